@@ -1,6 +1,7 @@
 #include "common/worker.h"
 
 #include "common/bytes.h"
+#include "common/clock.h"
 #include "common/log.h"
 
 #include <assert.h>
@@ -9,13 +10,19 @@
 #include <sys/eventfd.h>
 #include <unistd.h>
 
-enum { NO_WAKE_BYTES_MAX = 1 << 20 };
+enum { NO_WAKE_BYTES_MAX = 1 << 20, FULL_WAIT_US = 100000 };
 
 struct queue_node {
     struct queue_node *next;
     void *item;
     size_t bytes;
 };
+
+static _Thread_local bool is_urgent;
+static _Thread_local struct {
+    void (*call)(void *owner);
+    void *owner;
+} on_yield;
 
 enum err queue_open(struct queue *queue, size_t bytes_max)
 {
@@ -52,6 +59,24 @@ static void wake(struct queue *queue)
     queue->woken = true;
 }
 
+static void show_alive(void)
+{
+    if (on_yield.call != NULL)
+        on_yield.call(on_yield.owner);
+}
+
+/* With the lock, which it gives up meanwhile. */
+static void wait_for_room(struct queue *queue)
+{
+    uint64_t end_us = clock_now_us() + FULL_WAIT_US;
+    struct timespec end = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
+    if (pthread_cond_clockwait(&queue->not_full, &queue->lock, CLOCK_MONOTONIC, &end) == 0)
+        return;
+    pthread_mutex_unlock(&queue->lock);
+    show_alive();
+    pthread_mutex_lock(&queue->lock);
+}
+
 static void push(struct queue *queue, void *item, size_t bytes, bool now)
 {
     struct queue_node *node = bytes_zeroed(1, sizeof *node);
@@ -59,7 +84,7 @@ static void push(struct queue *queue, void *item, size_t bytes, bool now)
     node->bytes = bytes;
     pthread_mutex_lock(&queue->lock);
     while (!now && queue->bytes >= queue->bytes_max)
-        pthread_cond_wait(&queue->not_full, &queue->lock);
+        wait_for_room(queue);
     *queue->last = node;
     queue->last = &node->next;
     queue->bytes += bytes;
@@ -167,12 +192,6 @@ bool worker_use_batch_priority(void)
     return sched_setscheduler(0, SCHED_BATCH, &none) == 0;
 }
 
-static _Thread_local bool is_urgent;
-static _Thread_local struct {
-    void (*call)(void *owner);
-    void *owner;
-} on_yield;
-
 void worker_on_yield(void (*call)(void *owner), void *owner)
 {
     on_yield.call = call;
@@ -181,8 +200,7 @@ void worker_on_yield(void (*call)(void *owner), void *owner)
 
 void worker_yield(void)
 {
-    if (on_yield.call != NULL)
-        on_yield.call(on_yield.owner);
+    show_alive();
     if (!is_urgent)
         sched_yield();
 }

@@ -63,7 +63,8 @@ bool worker_use_batch_priority(void);
  * this about every tenth of a millisecond. */
 enum { YIELD_ROWS = 16 }; /* rows of SQLite that take about that long */
 void worker_yield(void);
-/* Each worker_yield of this thread makes this call first, so long work can show that it goes on. */
+/* Each worker_yield of this thread makes this call first, so long work can show that it goes on.
+ * So does a wait for room in a queue, now and then. */
 void worker_on_yield(void (*call)(void *owner), void *owner);
 
 /* True: worker_yield does nothing in this thread, because its backlog must not grow. */

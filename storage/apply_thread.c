@@ -21,6 +21,10 @@ enum { REPORT_MS = 100, REPORT_ENTRIES = 4096, YIELD_ENTRIES = 4, NEAR_ENTRIES =
 /* A FEED has at most 8 MiB: a slice, and the effect of one entry of the largest size. */
 #define SLICE_BYTES MiB(2)
 
+/* A key that was not used lately costs the state thread a page of state.db, however small its
+ * change is. It counts so in the queue, which thus holds about a second of work. */
+enum { KEY_BYTES = 4096, SLICE_KEYS = 2048 };
+
 struct apply_thread {
     struct storage_context *context;
     struct loop loop;
@@ -38,6 +42,7 @@ struct apply_thread {
     uint32_t consensus; /* neighbour, or NO_NEIGHBOUR */
     struct watchers watchers;
     uint64_t durable_index;
+    uint64_t published_keys;       /* new_keys of apply before the present slice */
     struct bytes effects, configs; /* of the present slice; configs: records that are no data */
 };
 
@@ -110,11 +115,17 @@ static enum err apply_record(struct apply_thread *thread, struct span record)
     return ERR_NONE;
 }
 
+static uint64_t slice_keys(const struct apply_thread *thread)
+{
+    return thread->apply.keys.new_keys - thread->published_keys;
+}
+
 /* The time bound keeps neighbours from taking this process for lost (link.h). */
 static bool slice_full(const struct apply_thread *thread, uint64_t first)
 {
     uint64_t count = thread->apply.at.index + 1 - first;
     return thread->effects.size + thread->configs.size >= SLICE_BYTES || count >= SLICE_ENTRIES ||
+           slice_keys(thread) >= SLICE_KEYS ||
            (count > 0 && clock_now_ms() - thread->loop.now_ms >= SLICE_MS);
 }
 
@@ -153,7 +164,9 @@ static enum err publish(struct apply_thread *thread, uint64_t first)
     struct blob *effects = blob_copy(bytes_span(&thread->effects));
     struct work_item *item =
         applied_item_new(&thread->apply, first, bytes_span(&thread->configs), effects);
-    queue_push_no_wake(&thread->context->queues->state, item, effects->size + item->records->size);
+    queue_push_no_wake(&thread->context->queues->state, item,
+                       effects->size + item->records->size + slice_keys(thread) * KEY_BYTES);
+    thread->published_keys = thread->apply.keys.new_keys;
     enum err err = watchers_publish(&thread->watchers, &thread->apply.at, effects);
     (void)watchers_send(&thread->watchers); /* the rest is sent in the next turns */
     blob_release(effects);
@@ -341,6 +354,7 @@ static enum err apply_thread_open(struct apply_thread *thread, struct link_optio
         .process = "storage", .handlers = handlers, .down = on_down, .life = context->life};
     TRY(service_path(context->base, LINK_FILE_APPLY, path));
     TRY(link_bind(&thread->link, &thread->loop, path, options, thread));
+    worker_on_yield(link_show_alive, &thread->link);
     loop_add_fd(&thread->loop, queue_fd(&context->queues->apply), drain_queue, thread);
     thread->report_timer = loop_add_timer(&thread->loop, REPORT_MS, 0, on_report_timer, thread);
     thread->timer_armed = true;

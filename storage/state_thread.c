@@ -147,6 +147,8 @@ static enum err handle_items(struct state_thread *thread, uint32_t max, uint32_t
     struct queue *queue = &thread->context->queues->state;
     for (*count = 0; *count < max && err == ERR_NONE && (item = queue_pop(queue)); ++*count) {
         err = on_item(thread, item);
+        if (err == ERR_NONE && state_writer_is_overfull(&thread->writer))
+            err = flush(thread);
         worker_yield();
         work_item_free(item);
     }

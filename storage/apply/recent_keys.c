@@ -19,7 +19,10 @@ void recent_keys_close(struct recent_keys *recent)
 void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id, uint64_t index)
 {
     struct recent_generation *young = &recent->generations[0];
-    uint32_t number = string_table_add(&young->names, key);
+    uint32_t known = young->names.count, number = string_table_add(&young->names, key);
+    if (number == known)
+        recent->new_keys +=
+            string_table_find(&recent->generations[1].names, key) == STRING_TABLE_NONE;
     if (number >= young->capacity) {
         young->capacity = young->capacity ? young->capacity * 2 : 256;
         young->ids = bytes_resize(young->ids, young->capacity, sizeof *young->ids);

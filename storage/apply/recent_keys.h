@@ -18,6 +18,7 @@ struct recent_generation {
 /* Zeroed is empty. */
 struct recent_keys {
     struct recent_generation generations[2]; /* the younger one first */
+    uint64_t new_keys; /* counter of those that were in neither when they were added */
 };
 
 /* `key` is random, as for string_table.h. */

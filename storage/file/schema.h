@@ -25,6 +25,7 @@ struct schema {
     enum schema_sync sync;
     uint32_t page_size, cache_kib;
     uint32_t checkpoint_pages; /* wal_autocheckpoint; 0: only by store_checkpoint */
+    uint32_t readers_wait_ms;  /* so long that checkpoint waits for readers; 0: not at all */
     bool exclusive;            /* one connection ever: no -shm file */
     bool no_wal;               /* written once under a temporary name: no WAL */
 };

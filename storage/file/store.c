@@ -168,6 +168,23 @@ static enum err checkpoint(struct store *store, int mode)
     return store_check(store, result);
 }
 
+/* In place of SQLite's own checkpoint after a commit, which copies only what no reader may need:
+ * beside readers that follow each other without a pause, the WAL would never begin anew. A busy
+ * handler would not do, as it waits for a lock that the next reader takes again. */
+static int restart_long_wal(void *owner, sqlite3 *db, const char *name, int frames)
+{
+    const struct schema *schema = ((const struct store *)owner)->schema;
+    if (frames < (int)schema->checkpoint_pages)
+        return SQLITE_OK;
+    for (uint32_t waited_ms = 0; waited_ms < schema->readers_wait_ms; waited_ms++) {
+        if (sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_RESTART, NULL, NULL) !=
+            SQLITE_BUSY)
+            break;
+        usleep(1000);
+    }
+    return SQLITE_OK; /* the commit stands, whatever became of the checkpoint */
+}
+
 static enum err commit(struct store *store, int *result)
 {
     *result = sqlite3_step(store->commit);
@@ -198,6 +215,8 @@ enum err store_open(struct store *store, const char *path, const struct schema *
     TRY(pragma_set_common(store->db));
     TRY(schema_admit(store->db, schema));
     TRY(pragma_set_writer(store->db, schema));
+    if (schema->readers_wait_ms > 0)
+        (void)sqlite3_wal_hook(store->db, restart_long_wal, store);
     TRY(schema_migrate(store->db, schema));
     TRY(prepare_transactions(store));
     return sync_parent(path);

@@ -36,4 +36,5 @@ const struct schema state_schema = {
     .page_size = 4096,
     .cache_kib = 8192,
     .checkpoint_pages = 8000,
+    .readers_wait_ms = 250, /* apply reads for one slice at a time */
 };

@@ -135,6 +135,11 @@ bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms)
     return due && has_free_space(writer);
 }
 
+bool state_writer_is_overfull(const struct state_writer *writer)
+{
+    return writer->buffer.collection.keys.count >= STATE_BUFFER_ROWS && has_free_space(writer);
+}
+
 enum err state_writer_flush(struct state_writer *writer, struct segment_set *segments,
                             uint64_t now_ms)
 {

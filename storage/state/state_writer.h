@@ -51,6 +51,9 @@ MUST_USE enum err state_writer_add_effects(struct state_writer *writer,
 /* True: the buffer is to be written now. Never on a full disk; the buffer stays small then, because
  * the journal accepts no entries either. */
 bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms);
+/* True: it is to be written before anything is added, even though a read waits. SQLite keeps all
+ * pages of a transaction in memory, up to four for a key. */
+bool state_writer_is_overfull(const struct state_writer *writer);
 /* Writes the buffer; on a full disk it waits there. After an error the node stops. ERR_IO: the disk
  * refused, or the state is damaged, which is noted for the next start. */
 MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment_set *segments,

@@ -5,6 +5,7 @@
 #include "tests/kit/storage_kit.h"
 
 #include <errno.h>
+#include <sys/stat.h>
 #include <sys/syscall.h>
 #include <unistd.h>
 
@@ -231,6 +232,46 @@ TEST(a_checkpoint_moves_everything_unless_a_reader_is_in_the_way)
     kit_drop(&kit);
 }
 
+static struct store *steady_reader;
+
+static void read_again(void)
+{
+    CHECK(store_run(steady_reader, "COMMIT; BEGIN") == ERR_NONE);
+    CHECK(count_rows(steady_reader) >= 0);
+}
+
+/* In place of that of libc: while the writer waits, the reader comes to its next transaction. */
+int usleep(useconds_t us)
+{
+    if (steady_reader != NULL)
+        read_again();
+    return 0;
+}
+
+TEST(a_reader_that_never_pauses_lets_no_wal_grow)
+{
+    struct kit kit = kit_make();
+    struct schema patient = first;
+    struct stat wal;
+    SCOPED(store) store = {0};
+    SCOPED(store) reader = {0};
+    patient.readers_wait_ms = 50;
+    CHECK(store_open(&store, db(&kit), &patient) == ERR_NONE);
+    CHECK(store_open_reader(&reader, db(&kit), &patient) == ERR_NONE);
+    CHECK(store_run(&reader, "BEGIN") == ERR_NONE);
+    steady_reader = &reader;
+    for (int turn = 0; turn < 20; turn++) {
+        read_again();
+        fill(&store, 60);
+    }
+    steady_reader = NULL;
+    CHECK(stat(kit_path(&kit, "t.db-wal"), &wal) == 0);
+    CHECK(wal.st_size < 2L * first.checkpoint_pages * first.page_size);
+    fill(&store, 200); /* a reader that stays keeps no commit from ending */
+    CHECK(count_rows(&store) == 1400);
+    kit_drop(&kit);
+}
+
 static long reads_left; /* before one is refused */
 
 static ssize_t refused_read(int fd, void *data, size_t size, off_t at)
@@ -291,5 +332,6 @@ TEST_MAIN(T(a_new_file_has_every_setting), T(a_copy_is_made_by_a_connection_like
           T(a_full_disk_before_the_commit_is_rolled_back), T(a_sealed_file_stands_alone),
           T(a_file_that_is_written_once_has_no_wal),
           T(a_checkpoint_moves_everything_unless_a_reader_is_in_the_way),
+          T(a_reader_that_never_pauses_lets_no_wal_grow),
           T(a_read_that_the_disk_refuses_is_no_corruption),
           T(a_full_disk_is_told_once_a_minute_and_all_else_each_time))

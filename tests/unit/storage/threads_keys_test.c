@@ -1,0 +1,74 @@
+/* The apply and state threads when keys come faster than state.db takes them. */
+#include "tests/kit/test.h"
+#include "tests/kit/threads_kit.h"
+
+#include <stdatomic.h>
+
+enum { PUT_KEYS = 1000, PUTS = 60, KEYS = PUTS * PUT_KEYS };
+
+static atomic_bool is_held;
+
+/* In place of that of libc: the state thread stands still, as behind a slow disk. */
+int sched_yield(void)
+{
+    char name[16] = "";
+    pthread_getname_np(pthread_self(), name, sizeof name);
+    while (strcmp(name, "state") == 0 && atomic_load(&is_held))
+        usleep(1000);
+    return 0;
+}
+
+/* Stores and commits puts whose keys repeat after so many. */
+static void put_keys(struct kit_threads *threads, struct log_kit *kit, uint32_t distinct)
+{
+    SCOPED(bytes) body = {0};
+    char key[16];
+    for (uint32_t put = 0; put < PUTS; put++) {
+        bytes_clear(&body);
+        change_body_begin(&body, PUT_KEYS);
+        for (uint32_t i = 0; i < PUT_KEYS; i++) {
+            snprintf(key, sizeof key, "k%u", (put * PUT_KEYS + i) % distinct);
+            change_body_add(&body, &(struct change){.has_key = true, .key = SPAN_TEXT(key)});
+        }
+        (void)kit_raw(kit, kit->last + 1, 1, bytes_span(&body));
+    }
+    kit_store(threads, bytes_span(&kit->records));
+    kit_commit(threads, kit->last, 1);
+}
+
+static bool is_full(struct queue *queue)
+{
+    return queue_bytes(queue) >= queue->bytes_max;
+}
+
+/* How many changes are applied while the state thread stands still. */
+static uint64_t applied_ahead(uint32_t distinct)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    atomic_store(&is_held, true);
+    put_keys(&threads, &kit, distinct);
+    KIT_WAIT(&threads, threads.fed_changes == KEYS || is_full(&threads.queues.state));
+    uint64_t ahead = threads.fed_changes;
+    atomic_store(&is_held, false);
+    KIT_WAIT(&threads, threads.applied == PUTS);
+    CHECK(kit_read(&threads, (struct message_read){.limit = 1}, NULL)->last_id == KEYS);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+    return ahead;
+}
+
+TEST(apply_waits_when_many_keys_are_not_written)
+{
+    CHECK(applied_ahead(KEYS) < KEYS / 2);
+}
+
+TEST(the_same_few_keys_make_nobody_wait)
+{
+    CHECK(applied_ahead(PUT_KEYS) == KEYS);
+}
+
+TEST_MAIN(T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait))
