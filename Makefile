@@ -2,7 +2,7 @@
 # make install    as scripts/install.mk says
 # make test       unit tests, transcripts, short simulation, under sanitizers
 # make tidy       format, lengths, layers, cycles, words
-# make analyze    clang-tidy and flake8 on files that scripts/analyze.skip does not list
+# make analyze    clang-tidy, flake8, mypy and eslint on files that scripts/analyze.skip does not list
 # make docs       docs/{protocol-inner,metrics,gateway-routes}.md from their tables
 # make format     clang-format in place
 # make clean
@@ -120,7 +120,7 @@ clean:
 format:
 	clang-format-14 -i $$(git ls-files --cached --others --exclude-standard '*.c' '*.h')
 
-analyze:
+analyze: node-library
 	@scripts/analyze
 
 tidy: all $(OUT)/libinternal.a

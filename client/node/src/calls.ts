@@ -99,6 +99,7 @@ export function checkMs(name: string, ms: unknown, most: number): number {
   return Math.round(ms);
 }
 
+// eslint-disable-next-line @typescript-eslint/no-explicit-any -- each check takes what the caller gave
 const CHECKS: { [name: string]: (name: string, value: any) => unknown } = {
   tags: (name, value) => checkTags(name, value, true), allTags: (name, value) => checkTags(name, value, true),
   noTags: (name, value) => checkTags(name, value, true), since: checkNumber, until: checkNumber, limit: checkNumber,

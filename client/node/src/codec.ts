@@ -7,6 +7,7 @@ export const CHANGE_BYTES_MAX = 1 << 20, BODY_BYTES_MAX = 4 << 20, KEY_BYTES_MAX
 const CHANGES_MAX = 1024, TAGS_MAX = 64, TAG_BYTES_MAX = 256, CTYPE_BYTES_MAX = 128, HEADERS_BYTES_MAX = 16 << 10;
 const NUMBER_MAX = (1n << 63n) - 1n;
 const CURSOR = /^ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,16})\.([0-9a-f]{64})$/;
+// eslint-disable-next-line no-control-regex -- it is there to find them
 const CONTROL = /[\u0000-\u001f\u007f-\u009f]/;
 /** Behind the head of the map, the first key, and the type of a number with 8 bytes. */
 const DEADLINE_AT = 1 + 1 + 8 + 1;
