@@ -65,6 +65,13 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
     }
 }
 
+/* Each node keeps the certificate that it saw last. */
+static void greet_again(struct ca *ca, uint64_t now_ms)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        endpoints_silent(&ca->endpoints, slot, now_ms);
+}
+
 void credentials_renewal_tick(struct ca *ca, uint64_t now_ms)
 {
     struct credentials_renewal *renewal = ca->renewal;
@@ -79,6 +86,8 @@ void credentials_renewal_tick(struct ca *ca, uint64_t now_ms)
         return;
     }
     bool has_new_key = memcmp(found.public_key, ca->own_keys.public_key, KEY_SIZE) != 0;
+    if (strcmp(found.certificate, renewal->credentials.certificate) != 0)
+        greet_again(ca, now_ms);
     renewal->credentials = found;
     if (!has_new_key)
         return;

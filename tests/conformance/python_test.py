@@ -1,6 +1,6 @@
 #!/usr/bin/python3
-"""python_test.py: what only the Python library has: threads, fork(), Ctrl-C and objects that nobody needs any more. No
-node listens, so all calls wait."""
+"""python_test.py: what only the Python library has: threads, fork(), Ctrl-C and objects that nobody needs any more,
+where no node listens, so that all calls wait; and put_each."""
 import asyncio
 import os
 import signal
@@ -12,7 +12,9 @@ import time
 sys.dont_write_bytecode = True
 HERE = os.path.dirname(os.path.realpath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "..", "client", "python"))
+sys.path.insert(0, os.path.join(HERE, "..", "cluster"))
 import changeagent  # noqa: E402
+import harness  # noqa: E402
 
 
 def state():
@@ -93,11 +95,31 @@ def end_dropped_followers(endpoint):
     asyncio.run(cancel_readers())
 
 
+def put_each_from_a_slow_source(endpoint):
+    """Replies that arrive while the source takes its time count, also behind the time-out of their puts."""
+    def changes():
+        for number in range(3):
+            yield changeagent.Change(str(number))
+            harness.wait_for("the put", 10, lambda: harness.ask(endpoint, "head").get("id") == first + number + 1)
+            time.sleep(0.6)
+
+    with changeagent.Client(endpoint) as client:
+        first = client.put("first").id
+    with changeagent.Client(endpoint, timeout=0.5) as client:
+        client.new_write()
+        assert [result.id - first for result in client.put_each(changes())] == [1, 2, 3]
+
+
 def main():
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore Ctrl-C
     with tempfile.TemporaryDirectory() as folder:
         for test in (close_while_threads_wait, interrupt_a_call, refuse_after_fork, end_dropped_followers):
             test("ipc://%s/nobody" % folder)
+    sandbox = harness.Sandbox("python", False)
+    try:
+        put_each_from_a_slow_source(sandbox.cluster(1).nodes[0].places()["api"])
+    finally:
+        sandbox.close(False)
 
 
 if __name__ == "__main__":

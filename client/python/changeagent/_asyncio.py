@@ -7,7 +7,8 @@ import weakref
 from types import TracebackType
 from typing import Any, AsyncIterator, Mapping, Optional, Sequence, Type, TypeVar, Union
 
-from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page)
+from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
+                     result_of)
 from ._dropped import Dropped
 from ._engine import NEVER, Engine, Log, Reply, Request
 from ._follow import Follower as Core
@@ -145,7 +146,8 @@ class AsyncClient:
     async def put_many(self, changes: Sequence[Change], expect: Expects = None, deadline: Optional[float] = None,
                        ack: str = "quorum", write: Optional[Write] = None) -> Result:
         """See Client.put_many."""
-        return await self._run(self._calls.put(changes, expect, deadline, ack, write))
+        put = self._calls.put(changes, expect, deadline, ack, write)
+        return result_of(put, await self._ask(put))
 
     async def delete(self, key: str, tags: Sequence[str] = (), expect: Expects = None) -> Result:
         """See Client.delete."""

@@ -129,8 +129,5 @@ class Attempt:
 
     def next_ms(self) -> int:
         """When tick() has something to do."""
-        if self.state in (SENT, PAUSED):
-            due = min(self.due_ms, self.deadline_ms)
-        else:
-            due = self.deadline_ms
+        due = self.due_ms if self.due_ms < self.deadline_ms and self.state in (SENT, PAUSED) else self.deadline_ms
         return min(due, self.end_ms) if self.end_ms and self.state != SENT else due

@@ -5,10 +5,11 @@ import os
 import weakref
 from collections import deque
 from types import TracebackType
-from typing import Any, Deque, Iterable, Iterator, Mapping, Optional, Sequence, Tuple, Type, TypeVar, Union
+from typing import Any, Deque, Iterable, Iterator, Mapping, Optional, Sequence, Type, TypeVar, Union
 
-from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page)
-from ._codec import check_number
+from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
+                     result_of)
+from ._codec import check_number, encode_body
 from ._dropped import Dropped
 from ._engine import NEVER, Engine, Log, Reply, Request
 from ._follow import Follower as Core
@@ -75,31 +76,24 @@ class Client:
         if self._pid != os.getpid():
             raise UsageError("the client belongs to the process before fork(); make a new one", "E_CLOSED")
 
-    def _start(self, request: Request) -> Started:
-        started = Started(request)
-
-        def done(_: Request, reply: Optional[Reply]) -> None:
-            started.reply = reply
-            self._loop.notify(started)
-
-        request.done = done
-        self._check_open()
-        self._engine.start(request, clock_ms())
-        return started
-
     def _finish(self, started: Started) -> Reply:
-        try:
-            self._loop.wait(started, NEVER, self._work)
-        finally:
-            if not started.ready:  # an exception, such as KeyboardInterrupt
-                self._engine.cancel(started.request)
+        if not started.ready:
+            with self._loop.lock:
+                try:
+                    self._loop.wait(started, NEVER, self._work)
+                finally:
+                    if not started.ready:  # an exception, such as KeyboardInterrupt
+                        self._engine.cancel(started.request)
         if started.request.error is not None:
             raise started.request.error
         return started.reply or {}
 
     def _ask(self, request: Request) -> Reply:
+        started = Started(request, self._loop)
         with self._loop.lock:
-            return self._finish(self._start(request))
+            self._check_open()
+            self._engine.start(request, clock_ms())
+        return self._finish(started)
 
     def _run(self, call: Call[T]) -> T:
         try:
@@ -129,40 +123,32 @@ class Client:
     def put_many(self, changes: Sequence[Change], expect: Expects = None, deadline: Optional[float] = None,
                  ack: str = "quorum", write: Optional[Write] = None) -> Result:
         """Writes up to 1024 changes as one: all or none of them, with consecutive ids."""
-        return self._run(self._calls.put(changes, expect, deadline, ack, write))
+        put = self._calls.put(changes, expect, deadline, ack, write)
+        return result_of(put, self._ask(put))
 
     def put_each(self, changes: Iterable[Change], under_way: int = 64) -> Iterator[Result]:
         """Writes each change by itself, many at a time, and gives their results. Those under way together may take
         effect in another order. Iterate to the end: what is left when you stop is given up."""
-        puts: Deque[Tuple[Call[Result], Started]] = deque()
+        if check_number("under_way", under_way) == 0:
+            raise UsageError("under_way: it is at least 1")
+        puts: Deque[Started] = deque()
         try:
             for change in changes:
-                if len(puts) >= check_number("under_way", under_way):
-                    yield self._next_of(puts)
-                call = self._calls.put([change], None, None, "quorum", None)
+                while puts and (puts[0].ready or len(puts) >= under_way):
+                    yield result_of(puts[0].request, self._finish(puts.popleft()))
+                started = Started(self._calls.plain_put(encode_body((change,))), self._loop)
+                puts.append(started)
                 with self._loop.lock:
-                    puts.append((call, self._start(next(call))))
+                    self._check_open()
+                    self._sockets.start_put(started.request)
                     if self._loop.is_watched():
                         self._work()
-                    else:
-                        self._sockets.send()
             while puts:
-                yield self._next_of(puts)
+                yield result_of(puts[0].request, self._finish(puts.popleft()))
         finally:
             with self._loop.lock:
-                for _, started in puts:
+                for started in puts:
                     self._engine.cancel(started.request)
-
-    def _next_of(self, puts: Deque[Tuple[Call[Result], Started]]) -> Result:
-        call, started = puts.popleft()
-        with self._loop.lock:
-            reply = self._finish(started)
-        try:
-            call.send(reply)
-        except StopIteration as result:
-            value: Result = result.value
-            return value
-        raise AssertionError("a put is one request")
 
     def delete(self, key: str, tags: Sequence[str] = (), expect: Expects = None) -> Result:
         """Writes a change that deletes the key."""

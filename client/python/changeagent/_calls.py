@@ -1,7 +1,8 @@
 """The calls of both clients: arguments to requests, replies to results.
 
-Each call is a generator: it yields requests, gets their replies, and returns the result. So the blocking client and
-the one for asyncio differ only in how they wait. Pure, but for the random identity of a write."""
+A put is one request. Each other call is a generator: it yields requests, gets their replies, and returns the result. So
+the blocking client and the one for asyncio differ only in how they wait. Pure, but for the random identity of a
+write."""
 from __future__ import annotations
 
 import dataclasses
@@ -29,7 +30,13 @@ CONSUMER = re.compile("[A-Za-z0-9._-]{1,32}")
 
 def request(verb: str, fields: Mapping[str, Any]) -> Request:
     """The client sets what is called when it is done."""
-    return Request(verb, {"verb": verb, **{name: value for name, value in fields.items() if value}}, lambda *_: None)
+    return Request(verb, {"verb": verb, **{name: value for name, value in fields.items() if value}})
+
+
+def result_of(put: Request, done: Reply) -> Result:
+    get = done.get
+    return Result(get("id") or 0, get("last_id") or 0, get("ts") or 0, get("hash") or b"", get("history") or "",
+                  get("cursor") or "", get("ack") or "quorum", put.write())
 
 
 def check_seconds(name: str, value: Any, most: float) -> int:
@@ -73,32 +80,28 @@ class Calls:
     # ---- writing ----
 
     def put(self, changes: Sequence[Change], expect: Expects, deadline: Optional[float], ack: str,
-            write: Optional[Write]) -> Call[Result]:
+            write: Optional[Write]) -> Request:
+        """One request, whose reply goes to result_of()."""
         conditions = [expect] if isinstance(expect, Expect) else list(expect or ())
         if ack not in ACKS:
             raise UsageError("ack: %r is none of %s" % (ack, ", ".join(ACKS)))
         if write is not None and (not isinstance(write, Write) or len(write.txid) != 16 or not write.born):
             raise UsageError("write: a Write from new_write() is expected, not %r" % (write,))
-        body = encode_body(changes, conditions, deadline is not None)
-        put = request("put", {"txid": write.txid if write else os.urandom(16), "ack": ack if ack != "quorum" else ""})
-        put.fields.update(born=write.born if write else self.engine.born, body=body)
-        put.write, put.named = Write(put.fields["txid"], put.fields["born"]), write is not None
+        put = self.plain_put(encode_body(changes, conditions, deadline is not None))
+        if write is not None:
+            put.fields.update(txid=write.txid, born=write.born)
+            put.named = True
+        if ack != "quorum":
+            put.fields["ack"] = ack
         extra_ms = ALL_MS if ack == "all" else 0
         put.patience_ms = self.engine.patience_ms + extra_ms
         if deadline is not None:
             most = min(DEADLINE_MS_MAX, self.engine.timeout_ms - 1)
             put.deadline_ms, put.reply_ms = check_seconds("deadline", deadline, most / 1000), REPLY_MS + extra_ms
-        return self._put(put)
+        return put
 
-    def _put(self, put: Request) -> Call[Result]:
-        done = yield put
-        assert put.write is not None
-        return self._result(done, put.write)
-
-    @staticmethod
-    def _result(done: Reply, write: Write) -> Result:
-        return Result(done.get("id") or 0, done.get("last_id") or 0, done.get("ts") or 0, done.get("hash") or b"",
-                      done.get("history") or "", done.get("cursor") or "", done.get("ack") or "quorum", write)
+    def plain_put(self, body: bytes) -> Request:
+        return Request("put", {"verb": "put", "txid": os.urandom(16), "born": self.engine.born, "body": body})
 
     def new_write(self) -> Call[Write]:
         while self.engine.born == 0:
@@ -112,9 +115,8 @@ class Calls:
 
     def _outcome(self, write: Write, abort: bool) -> Call[Result]:
         ask = request("outcome", {"txid": write.txid, "born": write.born, "abort": abort})
-        ask.write = write
         done = yield ask
-        return self._result(done, write)
+        return result_of(ask, done)
 
     # ---- reading ----
 

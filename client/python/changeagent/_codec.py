@@ -17,6 +17,7 @@ NUMBER_MAX = (1 << 63) - 1
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 CURSOR = re.compile(r"ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,20})\.([0-9a-f]{64})")
 CHANGES = b"\xa7changes"
+ONE_CHANGE = b"\x81" + CHANGES + b"\x91"  # the beginning of a body that has nothing else
 DEADLINE_AT = 1 + 1 + 8 + 1  # behind the head of the map, the first key, and the type of a number with 8 bytes
 NO_HASH = bytes(32)
 pack: Callable[[Any], bytes] = msgpack.Packer().pack  # packb() has a new buffer of 1 MiB each time
@@ -67,6 +68,13 @@ def check_number(name: str, number: Any, most: int = NUMBER_MAX) -> int:
     return number
 
 
+def _check_tag(name: str, tag: Any) -> None:
+    if not check_text(name, tag, TAG_BYTES_MAX):
+        raise UsageError("%s: a tag has at least one byte" % name)
+    if CONTROL.search(tag):
+        raise UsageError("%s: %r has a control character" % (name, tag))
+
+
 def check_tags(name: str, tags: Any, paths: bool) -> List[str]:
     """The tags as a list. With `paths`, PATH/* is one, too."""
     if isinstance(tags, (str, bytes)) or not hasattr(tags, "__iter__"):
@@ -75,10 +83,8 @@ def check_tags(name: str, tags: Any, paths: bool) -> List[str]:
     if len(found) > TAGS_MAX:
         raise UsageError("%s: %d tags; the limit is %d" % (name, len(found), TAGS_MAX), "E_LIMIT")
     for tag in found:
-        if not check_text(name, tag, TAG_BYTES_MAX):
-            raise UsageError("%s: a tag has at least one byte" % name)
-        if CONTROL.search(tag):
-            raise UsageError("%s: %r has a control character" % (name, tag))
+        if not (isinstance(tag, str) and 0 < len(tag) <= TAG_BYTES_MAX // 4 and tag.isprintable()):  # as most are
+            _check_tag(name, tag)
         if paths and "*" in tag and not (tag.index("*") == len(tag) - 1 > 1 and tag[-2] == "/"):
             raise UsageError("%s: %r: a star stands only at the end of PATH/*" % (name, tag))
     return found
@@ -142,6 +148,8 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
     if not 1 <= len(changes) <= CHANGES_MAX:
         raise UsageError("changes: %d of them; a put has 1 to %d" % (len(changes), CHANGES_MAX), "E_LIMIT")
     count = len(changes)
+    if count == 1 and not expect and not deadline:
+        return ONE_CHANGE + encode_change(changes[0])
     parts = [bytes((0x81 + bool(expect) + deadline,))]  # a map of so many fields
     if deadline:
         parts += [pack("deadline"), pack(2 ** 64 - 1)]

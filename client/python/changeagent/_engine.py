@@ -29,10 +29,11 @@ class Request:
     """`done` is called once, with the reply, or with None and `error` set."""
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
-                 "numbers", "refusal", "error", "write", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
+                 "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
                  "renewed")
 
-    def __init__(self, verb: str, fields: Reply, done: Callable[["Request", Optional[Reply]], None]) -> None:
+    def __init__(self, verb: str, fields: Reply,
+                 done: Callable[["Request", Optional[Reply]], None] = _ignore) -> None:
         self.verb, self.fields, self.done = verb, fields, done
         self.attempt: Attempt
         self.patience_ms = self.timeout_ms = 0   # 0: those of the client
@@ -41,11 +42,14 @@ class Request:
         self.numbers: List[int] = []
         self.refusal: Optional[Reply] = None
         self.error: Optional[Error] = None
-        self.write: Optional[Write] = None
         self.named = False                       # the write may have been sent before, by another call
         self.deadline_ms = self.reply_ms = 0
         self.has_deadline = self.queued = False
         self.renewed = False                     # it was denied, and tried again with another certificate
+
+    def write(self) -> Write:
+        """Of a put, or the one whose outcome is asked for."""
+        return Write(self.fields["txid"], self.fields.get("born", 0))
 
 
 class Engine:
@@ -69,15 +73,28 @@ class Engine:
 
     # ---- the beginning and the end of a request ----
 
-    def start(self, request: Request, now_ms: int) -> None:
+    def _add(self, request: Request, now_ms: int) -> None:
         attempt = request.attempt = Attempt(request.verb == "put", now_ms, request.timeout_ms or self.timeout_ms)
         attempt.stays_open = request.named
         if request.deadline_ms:
             attempt.set_end(now_ms + request.deadline_ms, request.reply_ms)
         request.patience_ms = request.patience_ms or self.patience_ms
         self._requests[request] = None
-        self._due_ms = min(self._due_ms, attempt.next_ms())
+
+    def start(self, request: Request, now_ms: int) -> None:
+        """It is sent by the next step()."""
+        self._add(request, now_ms)
+        self._due_ms = min(self._due_ms, request.attempt.next_ms())
         self._enqueue(request)
+
+    def start_at_once(self, put: Request, now_ms: int) -> Optional[bytes]:
+        """For a plain put: gives what to send to the current node. None: something is in the way, as for start()."""
+        if (self._queue or now_ms >= self._due_ms or self.nodes[self.current].state != ANSWERS
+                or not put.fields["born"] or len(self._sends) >= UNDER_WAY_MAX):
+            self.start(put, now_ms)
+            return None
+        self._add(put, now_ms)
+        return self._encode(put, self.current, now_ms)
 
     def _enqueue(self, request: Request) -> None:
         if not request.queued:
@@ -91,8 +108,8 @@ class Engine:
         for number in request.numbers:
             del self._sends[number]
         if reply is None:
-            request.error = error_of(request.attempt, request.verb, request.refusal, request.write,
-                                     self._unreachable(request))
+            write = request.write() if "txid" in request.fields else None
+            request.error = error_of(request.attempt, request.verb, request.refusal, write, self._unreachable(request))
         done, request.done = request.done, _ignore  # it knows the request: a circle, which is slow to free
         done(request, reply)
 
@@ -124,7 +141,9 @@ class Engine:
         if reply is None:
             self.log("invalid reply from", self.nodes[slot].endpoint)
             return None
-        self.born = max(self.born, reply.get("born") or 0)
+        born = reply.get("born") or 0
+        if born > self.born:
+            self.born = born
         verb = reply["verb"]
         if verb == "hello_is":
             self._on_hello(slot, reply, now_ms)
@@ -179,12 +198,14 @@ class Engine:
             self.deny_all(failed.get("detail") or "")
 
     def _can_renew(self, request: Request, failed: Reply) -> bool:
-        """The node was restarted, or the certificate was renewed: shows it again, once."""
+        """The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each
+        keeps the one that it saw last."""
         if failed.get("error") != "E_DENIED" or not self.certificate or request.renewed:
             return False
         request.renewed = True
         self.renew()
-        self._silent(request.slot, self.now_ms)
+        for slot in range(len(self.nodes)):
+            self._silent(slot, self.now_ms)
         return True
 
     def _is_worth_retry(self, request: Request, failed: Reply) -> bool:
@@ -306,7 +327,6 @@ class Engine:
             if self.born == 0:
                 return False
             request.fields["born"] = self.born
-            request.write = Write(request.fields["txid"], self.born)
         if not request.deadline_ms or request.has_deadline:
             return True
         age_ms = now_ms - self.log_now_ms
@@ -347,7 +367,9 @@ class Engine:
         attempt.sent(now_ms, request.patience_ms)
         request.numbers.append(self._number)
         self._sends[self._number] = (request, attempt.count)
-        self._due_ms = min(self._due_ms, attempt.next_ms())
+        due_ms = attempt.next_ms()
+        if due_ms < self._due_ms:
+            self._due_ms = due_ms
         fields = request.fields
         fields["req"] = self._number
         if attempt.is_write:

@@ -23,11 +23,16 @@ class Waiter:
 class Started(Waiter):
     """A request, whose reply one thread waits for."""
 
-    __slots__ = ("request", "reply")
+    __slots__ = ("request", "reply", "_loop")
 
-    def __init__(self, request: Request) -> None:
-        super().__init__()
-        self.request, self.reply = request, None  # type: Request, Optional[Reply]
+    def __init__(self, request: Request, loop: Loop) -> None:
+        self.ready, self.lock, self.request, self._loop = False, None, request, loop
+        self.reply: Optional[Reply] = None
+        request.done = self._done
+
+    def _done(self, _: Request, reply: Optional[Reply]) -> None:
+        self.reply = reply
+        self._loop.notify(self)
 
 
 class Loop:

@@ -10,7 +10,6 @@ import msgpack
 
 from ._engine import NEVER, Engine, Reply, Request
 from .errors import Error, NoLeader, TimedOut
-from .types import Write
 
 SEND_MS, RETRY_MS = 1000, 200
 FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")  # the program must know if it is never stored
@@ -79,7 +78,6 @@ class Place:
 
         self.request = Request("put", {"verb": "put", "txid": txid, "born": self._engine.born, "consumer": True,
                                        "body": msgpack.packb(body)}, sent)
-        self.request.write = Write(txid, self._engine.born)
         self._engine.start(self.request, now_ms)
 
     def cancel(self) -> None:

@@ -1,7 +1,8 @@
 """Checks what nodes send, and turns failures into exceptions. Pure."""
 from __future__ import annotations
 
-from typing import Any, Dict, Mapping, Optional, Type
+import functools
+from typing import Any, Dict, Mapping, Optional, Tuple, Type
 
 import msgpack
 
@@ -20,6 +21,7 @@ REPLY_TYPES: Dict[str, Any] = {
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
+FIELDS_MAX = 1024  # of a reply
 
 SENTENCES = {
     "E_TIMEOUT": "no reply in time; try again",
@@ -42,6 +44,12 @@ def _fits(fields: Mapping[Any, Any], types: Mapping[str, Any]) -> bool:
     return True
 
 
+@functools.lru_cache(maxsize=256)
+def _reply_fits(names: Tuple[Any, ...], kinds: Tuple[type, ...]) -> bool:
+    """As _fits. Most replies have the fields of an earlier one."""
+    return all(issubclass(kind, (type(None), REPLY_TYPES.get(name, object))) for name, kind in zip(names, kinds))
+
+
 def row_is_valid(row: Any) -> bool:
     return isinstance(row, dict) and isinstance(row.get("id"), int) and _fits(row, ROW_TYPES)
 
@@ -56,8 +64,10 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
         return None
     if reply["verb"] == "event":
         return reply if row_is_valid(reply) else None
-    if not _fits(reply, REPLY_TYPES):
+    if len(reply) > FIELDS_MAX or not _reply_fits(tuple(reply), tuple(map(type, reply.values()))):
         return None
+    if "changes" not in reply and "change" not in reply:
+        return reply
     rows = reply.get("changes") or ([reply["change"]] if reply.get("change") else [])
     return reply if all(map(row_is_valid, rows)) else None
 

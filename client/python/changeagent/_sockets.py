@@ -9,12 +9,14 @@ import time
 from typing import Any, Callable, List, Optional, Sequence
 
 import zmq
+import zmq.backend
 from zmq.utils.monitor import parse_monitor_message
 
 from ._credentials import Keys, read_credentials
-from ._engine import Engine
+from ._engine import Engine, Request
 from .errors import UsageError
 
+UNREAD_MS = 10  # so long replies may stay unread while puts are sent
 
 # As plain numbers: the operators of enums take longer than sending a message.
 NOBLOCK, NOBLOCK_MORE, POLLIN, POLLOUT = (
@@ -23,6 +25,9 @@ NOBLOCK, NOBLOCK_MORE, POLLIN, POLLOUT = (
 # Attributes of a socket take more time, and have no type.
 events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
 fd_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.FD)
+
+# zmq.Socket.send first looks at arguments that we do not use, which takes as long as the rest.
+send_frame: Callable[[zmq.Socket[bytes], bytes, int], object] = zmq.backend.Socket.send
 
 
 def clock_ms() -> int:
@@ -121,8 +126,8 @@ class Connection:
 
     def send(self, body: bytes) -> None:
         self.awake = True
-        self.dealer.send(b"", NOBLOCK_MORE)
-        self.dealer.send(body, NOBLOCK)
+        send_frame(self.dealer, b"", NOBLOCK_MORE)
+        send_frame(self.dealer, body, NOBLOCK)
 
     def close(self) -> None:
         if self._monitor is not None:
@@ -140,6 +145,7 @@ class Sockets:
                  watch: Callable[[int, Callable[[], None]], None], unwatch: Callable[[int], object]) -> None:
         self.engine, self.keys, self.watch, self.unwatch = engine, keys, watch, unwatch
         self._credentials, self._ready, self._renews = credentials, ready, False
+        self._look_ms = 0
         engine.renew = self._note_renewal
         self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
         self.subscriptions: List[Subscription] = []
@@ -227,6 +233,10 @@ class Sockets:
     def work(self) -> None:
         """Receives all that has arrived, handles timeouts, and sends."""
         now = clock_ms()
+        if now >= self._look_ms:  # perhaps nobody has watched the descriptors, and no reply may be taken for missing
+            self._look_ms = now + UNREAD_MS
+            for connection in self.connections:
+                connection.awake = True
         if self.keys is not None:
             self._check_handshakes(self.keys)
         while True:
@@ -240,9 +250,20 @@ class Sockets:
             if not self._send(now):
                 return
 
-    def send(self) -> None:
-        """Only sends. work() must follow before anybody waits for a descriptor: what arrives meanwhile wakes nobody."""
-        self._send(clock_ms())
+    def start_put(self, put: Request) -> None:
+        """Sends a plain put. Replies are only read if that has not been done for a while: work() must follow before
+        anybody waits for a descriptor, since what arrives meanwhile wakes nobody."""
+        now = clock_ms()
+        if now >= self._look_ms:
+            self.work()
+        body = self.engine.start_at_once(put, now)
+        if body is None:
+            self.work()
+            return
+        try:
+            self.connections[put.slot].send(body)
+        except zmq.Again:
+            self.engine.lost(put.slot, now)
 
     def _send(self, now: int) -> bool:
         out = self.engine.step(now)
