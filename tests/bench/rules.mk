@@ -56,6 +56,11 @@ $(OUT)/tests/bench/conditions_bench: $(OUT)/tests/bench/conditions_bench.o \
 bench-conditions: all $(OUT)/tests/bench/conditions_bench
 	@/usr/bin/python3 tests/bench/conditions.py $(CONDITIONS)
 
+# make bench-consumers    writes beside 1000 named consumers, and beside 1000 followers of a path each
+.PHONY: bench-consumers
+bench-consumers: all
+	@/usr/bin/python3 tests/bench/consumers.py
+
 # make bench-outbox       how fast rows of PostgreSQL reach the log; OUTBOX="--seconds 2 --pairs 1 --rows 100000" for less
 .PHONY: bench-outbox
 bench-outbox: all

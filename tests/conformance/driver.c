@@ -249,6 +249,22 @@ static enum ca_code skip(struct driver *driver, const json_t *in, json_t *out)
     return code;
 }
 
+/* As take, but prints how many microseconds after its log time each change came. */
+static enum ca_code delays(struct driver *driver, const json_t *in, json_t *out)
+{
+    enum ca_code code = CA_OK;
+    const struct ca_row *row;
+    json_t *us = json_array();
+    json_object_set_new(out, "us", us);
+    for (uint64_t left = number(in, "count"); left > 0 && code == CA_OK; left--) {
+        code = ca_follow_next(driver->follow, 60000, &row);
+        if (code == CA_OK)
+            json_array_append_new(us,
+                                  json_integer((json_int_t)(clock_wall_ns(NULL) - row->ts) / 1000));
+    }
+    return code;
+}
+
 static void add_to_digest(struct sha256_state *digest, const struct ca_row *row)
 {
     uint8_t id[8];
@@ -311,6 +327,7 @@ static const struct {
     {"take", take},        {"unfollow", unfollow},
     {"ack", ack},          {"skip", skip},
     {"digest", digest},    {"put_at_once", put_at_once},
+    {"delays", delays},
 };
 
 static void explain(const struct driver *driver, enum ca_code code, json_t *out)

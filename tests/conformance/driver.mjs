@@ -38,7 +38,7 @@ async function next(ms) {
 
 const commands = {
   open({ endpoints, timeout_ms: timeout, keys: [serverKey, publicKey, secretKey] = [], credentials }) {
-    client = new Client(endpoints, { timeout, ...(credentials && { credentials }), ...(serverKey && { serverKey, publicKey, secretKey }) });
+    client = new Client(endpoints, { timeout, log: console.error, ...(credentials && { credentials }), ...(serverKey && { serverKey, publicKey, secretKey }) });
   },
   close: () => client.close(),
   async put({ data, write, expect, deadline_ms: deadline, ...change }) {
@@ -73,6 +73,15 @@ const commands = {
   unfollow: () => follower.close(),
   async skip({ count }) {
     for (let i = 0; i < count; i++) await follower.next();
+  },
+  /** As take, but prints how many microseconds after its log time each change came. */
+  async delays({ count }) {
+    const us = [];
+    while (us.length < count) {
+      const { ts } = (await follower.next()).value;
+      us.push(Math.round((performance.timeOrigin + performance.now()) * 1000 - Number(ts / 1000n)));
+    }
+    return { us };
   },
   /** As take, but prints how many there were, and a digest of all since `follow`. */
   async digest({ count, ms }) {

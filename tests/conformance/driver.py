@@ -25,6 +25,10 @@ def show(change):
             "delete": change.delete, "data": bytes(change.data).hex(), "cursor": change.cursor}
 
 
+def delay_us(change):
+    return (time.time_ns() - change.ts) // 1000
+
+
 class Driver:
     """A client and one follower."""
 
@@ -136,6 +140,14 @@ class Driver:
                 pass
         else:
             self.wait(skip_all())
+
+    def delays(self, count):
+        """As take, but prints how many microseconds after its log time each change came."""
+        async def of_all():
+            return [delay_us(await self.follower.__anext__()) for _ in range(count)]
+        if self.wait is returned:
+            return {"us": [delay_us(next(self.follower)) for _ in range(count)]}
+        return {"us": self.wait(of_all())}
 
     def digest(self, count, ms):
         """As take, but prints how many there were, and a digest of all since `follow`."""

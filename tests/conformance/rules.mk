@@ -12,11 +12,14 @@ conformance-mistakes: all node-library
 .PHONY: bench-clients
 bench-clients: all $(OUT)/tests/conformance/driver node-library
 	@tests/conformance/bench
+	@/usr/bin/python3 tests/bench/consumers.py named
 
-# make conformance-long CHANGES=n    followers, while half of all events are lost and the nodes are killed in turn
+# make conformance-long CHANGES=n    followers, while half of all events are lost and the nodes are killed in turn;
+#                                    then a minute without nodes, a certificate that ends, 10 000 aborted followers
 .PHONY: conformance-long
-conformance-long: all $(OUT)/tests/conformance/driver node-library
+conformance-long: all $(OUT)/tests/conformance/driver $(OUT)/tests/cluster/clock.so node-library
 	@tests/conformance/storm $(CHANGES)
+	@tests/conformance/endurance
 
 # make client-examples    the examples of their manuals, as printed; FROM=--installed installs the libraries first
 .PHONY: client-examples
