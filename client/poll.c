@@ -175,20 +175,38 @@ static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms
     return wait_ms;
 }
 
-static uint32_t longest_wait(const struct ca *ca)
+/* Its node replies when there is a change. Until then, or until that reply is overdue, there is
+ * nothing to do. */
+static bool is_long_polling(const struct ca_follow *follow, uint64_t now)
 {
-    if (ca->request_count > 0)
+    const struct client_request *request = follow->request;
+    return request != NULL && request->message.type == MESSAGE_LIST &&
+           request->message.list.block_ms > 0 && request->attempt.state == ATTEMPT_SENT &&
+           request->slot < follow->ca->endpoints.count &&
+           follow->ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
+}
+
+static uint32_t longest_wait(const struct ca *ca, uint64_t now)
+{
+    uint32_t long_polls = 0;
+    bool follower_has_timers = false;
+    for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
+        bool waits = is_long_polling(follow, now);
+        long_polls += waits;
+        follower_has_timers |= !waits || follow->place != NULL || follow->tick != NULL;
+    }
+    if (ca->request_count > long_polls)
         return ca->born == 0 ? START_MS : TICK_MS;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
         if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN)
             return 5 * TICK_MS;
-    return ca->follows != NULL ? 5 * TICK_MS : QUIET_MS;
+    return follower_has_timers ? 5 * TICK_MS : QUIET_MS;
 }
 
 uint32_t ca_wait_ms(const struct ca *ca)
 {
     uint64_t now = clock_now_ms(), due = ca->socket.due_ms > now ? ca->socket.due_ms - now : 0;
-    uint32_t longest = shortest_wait_of_followers(ca, longest_wait(ca));
+    uint32_t longest = shortest_wait_of_followers(ca, longest_wait(ca, now));
     return due < longest ? (uint32_t)due : longest;
 }
 

@@ -266,7 +266,7 @@ enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const st
             return CA_AGAIN;
         bool live = follow->core.state != FOLLOW_CATCHING_UP && follow->slot != CLIENT_ANY;
         if (!live || !sub_socket_readable(&follow->socket))
-            client_poll(ca, next_wait(end));
+            client_poll(ca, (uint32_t)(end - now));
     }
 }
 

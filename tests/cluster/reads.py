@@ -1,13 +1,14 @@
 """Linearizable reads: what was acknowledged before is seen on every node, or nothing is answered."""
 import json
 import os
+import re
 import signal
 import subprocess
 import threading
 import time
 
-from harness import (ask, ask_until, check, now_us, percentile, put_map, put_until_done, run_tool, status, tool,
-                     wait_for, wait_leader)
+from harness import (ask, ask_until, check, must_stay, now_us, percentile, put_map, put_until_done, run_tool, status,
+                     tool, wait_for, wait_leader)
 
 LINEAR = "linearizable"
 
@@ -208,3 +209,20 @@ def test_an_old_leader_cut_off_answers_no_linearizable_read(sandbox):
     wait_leader(cluster.nodes)
     check(ask_until(leader.places()["api"], "head", "head_is", consistency=LINEAR)["id"] >= behind, "head is old")
     finish(sandbox, cluster, load, readers, least=50)
+
+
+def test_a_follower_of_a_quiet_path_sleeps(sandbox):
+    """A machine may have hundreds of them."""
+    api = sandbox.cluster(1).nodes[0].places()["api"]
+    follower = sandbox.run([os.path.join(tool.BIN, "changeagent"), "follow", "--since", "0", "--tag", "a/*", "-o",
+                            "ndjson", "--endpoints", api], stdout=subprocess.PIPE)
+
+    def wakeups_after_a_change():
+        check(put_map(api, {"changes": [{"tags": ["a/b"]}]})["verb"] == "put_done", "put")
+        check(follower.stdout.readline(), "it has ended")
+        with open("/proc/%d/status" % follower.pid, encoding="ascii") as file:
+            return int(re.search(r"\nvoluntary_ctxt_switches:\s+(\d+)", file.read()).group(1))
+    before = wakeups_after_a_change()
+    must_stay(1, lambda: follower.poll() is None, "it has ended")
+    count = wakeups_after_a_change() - before
+    check(count < 15, "it woke %d times in a second" % count)
