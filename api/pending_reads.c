@@ -41,48 +41,39 @@ static void copy_query(struct pending_read *pending, const struct read_query *qu
     copy_text(pending, query->keys.prefix, &pending->query.keys.prefix);
 }
 
-/* ---- terms as bits --------------------------------------------------------------------------- */
+/* ---- long polls by their terms --------------------------------------------------------------- */
 
-static uint64_t bit_of(struct span text)
+/* The empty term is that of polls without tags. */
+static struct poll_term **bucket_of(struct pending_reads *reads, struct span term)
 {
-    return UINT64_C(1) << (hash_short(text) & 63);
+    return &reads->buckets[hash_short(term) % PENDING_READS_BUCKETS];
 }
 
-/* A tag, and each path above it. */
-static uint64_t bits_of_tag(struct span tag)
+static void add_terms(struct pending_reads *reads, struct pending_read *pending)
 {
-    uint64_t bits = bit_of(tag);
-    for (size_t i = 0; i < tag.size; i++)
-        if (tag.data[i] == '/')
-            bits |= bit_of(SPAN(tag.data, i + 1));
-    return bits;
+    const struct texts *tags = &pending->query.read.tags;
+    pending->term_count = tags->count > 0 ? tags->count : 1;
+    pending->terms = bytes_zeroed(pending->term_count, sizeof *pending->terms);
+    for (uint32_t i = 0; i < pending->term_count; i++) {
+        struct span text = tags->count > 0 ? tags->at[i] : SPAN("", 0), path;
+        struct poll_term *term = &pending->terms[i];
+        struct poll_term **first = bucket_of(reads, filter_is_prefix(text, &path) ? path : text);
+        *term = (struct poll_term){.poll = pending, .next = *first, .link = first};
+        if (term->next != NULL)
+            term->next->link = &term->next;
+        *first = term;
+    }
 }
 
-/* Zero: it is no long poll. */
-static uint64_t bits_of_poll(const struct read_query *query)
+static void remove_terms(struct pending_read *pending)
 {
-    const struct texts *tags = &query->read.tags;
-    uint64_t bits = 0;
-    struct span path;
-    if (query->block_ms == 0)
-        return 0;
-    for (uint32_t i = 0; i < tags->count; i++)
-        bits |= bit_of(filter_is_prefix(tags->at[i], &path) ? path : tags->at[i]);
-    return tags->count > 0 ? bits : UINT64_MAX;
-}
-
-static uint64_t bits_of_effect(const struct effect *effect)
-{
-    struct change_walk walk;
-    struct change change;
-    uint64_t bits = 0;
-    if (effect->body.size == 0)
-        return UINT64_MAX;
-    change_walk_begin(&walk, effect->body);
-    while (change_walk_next(&walk, &change))
-        for (uint32_t i = 0; i < change.tags.count; i++)
-            bits |= bits_of_tag(change.tags.at[i]);
-    return bits;
+    for (uint32_t i = 0; i < pending->term_count; i++) {
+        struct poll_term *term = &pending->terms[i];
+        *term->link = term->next;
+        if (term->next != NULL)
+            term->next->link = term->link;
+    }
+    bytes_free(pending->terms);
 }
 
 /* ---- the table ------------------------------------------------------------------------------- */
@@ -104,7 +95,8 @@ enum err pending_reads_add(struct pending_reads *reads, const struct frontend_ro
     if (query != NULL)
         copy_query(pending, query);
     reads->slots[slot] = pending;
-    reads->terms[slot] = query != NULL ? bits_of_poll(query) : 0;
+    if (pending->query.block_ms > 0)
+        add_terms(reads, pending);
     reads->low = slot + 1;
     reads->count++;
     if (slot >= reads->high)
@@ -119,7 +111,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
     assert(reads->slots[slot] == pending);
     reads->polling -= pending->state == PENDING_READ_MATCH;
     reads->slots[slot] = NULL;
-    reads->terms[slot] = 0;
+    remove_terms(pending);
     reads->low = slot < reads->low ? slot : reads->low;
     reads->count--;
     while (reads->high > 0 && reads->slots[reads->high - 1] == NULL)
@@ -149,37 +141,52 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
     pending->state = state;
 }
 
-static bool matches(const struct pending_read *pending, const struct effect *effect)
+/* `tags` are those of a change of the effect; NULL: it came without its changes. */
+static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
+                      const struct effect *effect, const struct texts *tags)
 {
     const struct message_read *read = &pending->query.read;
     struct filter filter = {&read->tags, &read->all_tags, &read->no_tags};
-    struct change_walk walk;
-    struct change change;
-    if (effect->err != ERR_NONE || effect->links.size == 0 ||
-        effect->last_id <= pending->query.read.since)
-        return false;
-    if (filter_is_empty(&filter) || effect->body.size == 0)
-        return true;
-    change_walk_begin(&walk, effect->body);
-    while (change_walk_next(&walk, &change))
-        if (filter_matches(&filter, &change.tags))
-            return true;
-    return false;
+    if (pending->state != PENDING_READ_MATCH || pending->deadline_ms == 0 ||
+        effect->last_id <= read->since || (tags != NULL && !filter_matches(&filter, tags)))
+        return;
+    pending->deadline_ms = 0;
+    reads->woken = true;
+}
+
+static void wake_term(struct pending_reads *reads, struct span text, const struct effect *effect,
+                      const struct texts *tags)
+{
+    for (struct poll_term *term = *bucket_of(reads, text); term != NULL; term = term->next)
+        wake_poll(reads, term->poll, effect, tags);
+}
+
+/* Those without tags, those of each tag, and those of each path above it. */
+static void wake_for_change(struct pending_reads *reads, const struct effect *effect,
+                            const struct texts *tags)
+{
+    wake_term(reads, SPAN("", 0), effect, tags);
+    for (uint32_t i = 0; i < tags->count; i++) {
+        struct span tag = tags->at[i];
+        for (size_t size = 1; size <= tag.size; size++)
+            if (size == tag.size || tag.data[size - 1] == '/')
+                wake_term(reads, SPAN(tag.data, size), effect, tags);
+    }
 }
 
 void pending_reads_wake(struct pending_reads *reads, const struct effect *effect)
 {
-    if (reads->polling == 0 || effect->err != ERR_NONE)
+    struct change_walk walk;
+    struct change change;
+    if (reads->polling == 0 || effect->err != ERR_NONE || effect->links.size == 0)
         return;
-    uint64_t bits = bits_of_effect(effect);
-    for (uint32_t slot = 0; slot < reads->high; slot++) {
-        uint64_t terms = reads->terms[slot];
-        if ((terms & bits) == 0 && terms != UINT64_MAX) /* all ones: also changes without a tag */
-            continue;
-        struct pending_read *pending = reads->slots[slot];
-        if (pending == NULL || pending->state != PENDING_READ_MATCH || !matches(pending, effect))
-            continue;
-        pending->deadline_ms = 0;
-        reads->woken = true;
+    if (effect->body.size == 0) {
+        for (uint32_t slot = 0; slot < reads->high; slot++)
+            if (reads->slots[slot] != NULL)
+                wake_poll(reads, reads->slots[slot], effect, NULL);
+        return;
     }
+    change_walk_begin(&walk, effect->body);
+    while (change_walk_next(&walk, &change))
+        wake_for_change(reads, effect, &change.tags);
 }

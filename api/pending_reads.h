@@ -10,11 +10,18 @@
 #include "protocol/net/frontend_route.h"
 
 enum { PENDING_READS_MAX = 16384, PENDING_READS_BARRIER_MS = 2000 };
+enum { PENDING_READS_BUCKETS = 2 * PENDING_READS_MAX };
 
 enum pending_read_state {
     PENDING_READ_BARRIER, /* until query.wait_for_id and read_index are applied here */
     PENDING_READ_STORAGE, /* until storage replies */
     PENDING_READ_MATCH,   /* long poll: until a change matches */
+};
+
+/* One tag or path of a long poll, in the list of those with the same hash. */
+struct poll_term {
+    struct pending_read *poll;
+    struct poll_term *next, **link; /* `link` points to this one */
 };
 
 struct pending_read {
@@ -34,13 +41,14 @@ struct pending_read {
     uint64_t born;         /* OUTCOME, until that is known; else 0 */
     struct bytes texts;    /* which query lends */
     bool has_consensus_counters, has_storage_counters; /* STATUS */
+    struct poll_term *terms;                           /* of a long poll */
+    uint32_t term_count;
 };
 
 struct pending_reads {
     struct pending_read *slots[PENDING_READS_MAX];
-    /* Of long polls: a bit for each term of their tags. Most changes have none of these bits, so
-     * that a write does not look at each poll. */
-    uint64_t terms[PENDING_READS_MAX];
+    /* Long polls by the hashes of their terms: a change looks only at those that it may concern. */
+    struct poll_term *buckets[PENDING_READS_BUCKETS];
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
     uint32_t polling;          /* how many wait for a match */
     bool woken;                /* one of them has it */

@@ -88,6 +88,7 @@ struct ca {
     struct ca_options options;
     struct client_request **table; /* of those in progress, by number */
     uint64_t table_size, last_number;
+    uint64_t first_place;   /* where a walk through the table begins */
     uint32_t request_count; /* in the table */
     uint32_t outstanding;   /* puts whose results ca_next has not returned yet */
     struct request_queue to_send, finished;

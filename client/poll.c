@@ -98,6 +98,23 @@ static void deny(struct ca *ca, struct client_request *request)
     requests_finish(ca, request, NULL);
 }
 
+/* The table is mostly empty, so this begins where the first one was last time. */
+static void tick_requests(struct ca *ca, const bool *disconnected, uint64_t now)
+{
+    uint64_t count = ca->request_count, seen = 0, end = ca->first_place + ca->table_size;
+    for (uint64_t at = ca->first_place; at < end && seen < count; at++) {
+        struct client_request *request = ca->table[at & (ca->table_size - 1)];
+        if (request == NULL)
+            continue;
+        if (seen++ == 0)
+            ca->first_place = at;
+        if (ca->denied)
+            deny(ca, request);
+        else
+            tick_request(ca, request, disconnected, now);
+    }
+}
+
 static void tick(struct ca *ca)
 {
     uint64_t now = clock_now_ms();
@@ -111,11 +128,7 @@ static void tick(struct ca *ca)
     node_list_tick(ca, now);
     ca->denied = is_denied(ca);
     find_disconnected(ca, disconnected, now);
-    for (uint64_t at = 0; at < ca->table_size && ca->request_count > 0; at++)
-        if (ca->table[at] != NULL && ca->denied)
-            deny(ca, ca->table[at]);
-        else if (ca->table[at] != NULL)
-            tick_request(ca, ca->table[at], disconnected, now);
+    tick_requests(ca, disconnected, now);
     wait_log_tick(ca, now);
     pipeline_tick(ca);
     send_hellos(ca, now);

@@ -62,6 +62,8 @@ def paths(sandbox, cluster):
                               cluster.nodes[number % 3].recorded()["keyed_api"]], stdout=subprocess.PIPE)
                  for number in range(COUNT)]
     harness.check(all(follower.stdout.readline() for follower in followers), "a follower got nothing")
+    for follower in followers:  # they stand for other machines, and get the time that the nodes leave
+        os.sched_setscheduler(follower.pid, os.SCHED_IDLE, os.sched_param(0))
     yield
     harness.check(all(follower.poll() is None for follower in followers), "a follower has ended")
     for follower in followers:
