@@ -55,7 +55,7 @@ class Driver:
         """So many puts at a time: in threads, or in tasks; `each`: by put_each."""
         numbers = iter(range(count))  # next() is atomic
         if each:
-            for _ in self.client.put_each((changeagent.Change(b"x" * size, tags=tags) for _ in numbers), under_way):
+            for _ in self.client.put_each([changeagent.Change(b"x" * size, tags=tags)] * count, under_way):
                 pass
             return
         if self.wait is returned:

@@ -17,6 +17,7 @@ import type { Change, Count, Head, NewChange, Page, Result, Status, Write } from
 const PATIENCE_MS = 1500, COUNT_EXACT_MAX = 99999;
 /** Requests that are sent at once, though more may begin in the same turn: the nodes work while this program encodes. */
 const SEND_AT = 8;
+const PUT_NAMES = ["key", "tags", "type", "ctype", "headers", "delete", ...WRITE_NAMES];
 const Z85 = /^[0-9a-zA-Z.\-:+=^!/*?&<>()[\]{}@%$#]{40}$/;
 
 export interface ClientOptions {
@@ -157,7 +158,7 @@ export class Client {
 
   /** Writes one change, and returns when the outcome is known or the time is up. */
   async put(data: string | Uint8Array, options: PutOptions = {}): Promise<Result> {
-    checkNames("put", options, ["key", "tags", "type", "ctype", "headers", "delete", ...WRITE_NAMES]);
+    checkNames("put", options, PUT_NAMES);
     const { expect, deadline, ack, write, signal, ...change } = options;
     return this.putMany([{ data, ...change }], { expect, deadline, ack, write, signal });
   }

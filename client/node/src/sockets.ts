@@ -191,7 +191,8 @@ export class Sockets {
       if (out.length === 0) return;
       for (const [slot, body] of out) {
         const connection = this.#connections[slot]!;
-        connection.dealer.send([null, body]).catch(() => {
+        // Without the empty frame that REQ sends: a node needs none, and each frame costs as much as encoding the put.
+        connection.dealer.send(body).catch(() => {
           if (this.#closed) return;
           connection.up = false;
           this.engine.lost(slot, nowMs()); // just now: the next step tries another node

@@ -4,6 +4,7 @@ from __future__ import annotations
 import os
 import weakref
 from collections import deque
+from itertools import islice
 from types import TracebackType
 from typing import Any, Deque, Iterable, Iterator, Mapping, Optional, Sequence, Type, TypeVar, Union
 
@@ -128,20 +129,23 @@ class Client:
 
     def put_each(self, changes: Iterable[Change], under_way: int = 64) -> Iterator[Result]:
         """Writes each change by itself, many at a time, and gives their results. Those under way together may take
-        effect in another order. Iterate to the end: what is left when you stop is given up."""
+        effect in another order. Iterate to the end: what is left when you stop is given up. A list is written faster
+        than an iterator."""
         if check_number("under_way", under_way) == 0:
             raise UsageError("under_way: it is at least 1")
+        # An iterator may block, so what it has given is sent before it is asked again.
+        together = (under_way + 1) // 2 if isinstance(changes, (list, tuple)) else 1
+        source, plain_put, loop = iter(changes), self._calls.plain_put, self._loop
         puts: Deque[Started] = deque()
         try:
-            for change in changes:
-                while puts and (puts[0].ready or len(puts) >= under_way):
+            while group := [Started(plain_put(encode_body((one,))), loop) for one in islice(source, together)]:
+                while puts and (puts[0].ready or len(puts) + len(group) > under_way):
                     yield result_of(puts[0].request, self._finish(puts.popleft()))
-                started = Started(self._calls.plain_put(encode_body((change,))), self._loop)
-                puts.append(started)
-                with self._loop.lock:
+                with loop.lock:
                     self._check_open()
-                    self._sockets.start_put(started.request)
-                    if self._loop.is_watched():
+                    self._sockets.start_puts([started.request for started in group])
+                    puts += group
+                    if loop.is_watched():
                         self._work()
             while puts:
                 yield result_of(puts[0].request, self._finish(puts.popleft()))

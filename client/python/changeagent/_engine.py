@@ -87,14 +87,17 @@ class Engine:
         self._due_ms = min(self._due_ms, request.attempt.next_ms())
         self._enqueue(request)
 
-    def start_at_once(self, put: Request, now_ms: int) -> Optional[bytes]:
-        """For a plain put: gives what to send to the current node. None: something is in the way, as for start()."""
-        if (self._queue or now_ms >= self._due_ms or self.nodes[self.current].state != ANSWERS
-                or not put.fields["born"] or len(self._sends) >= UNDER_WAY_MAX):
-            self.start(put, now_ms)
-            return None
-        self._add(put, now_ms)
-        return self._encode(put, self.current, now_ms)
+    def start_puts(self, puts: Sequence[Request], now_ms: int) -> List[Tuple[int, bytes]]:
+        """For plain puts: returns what to send, as step() does. Nothing: something is in the way, and they wait."""
+        slot = self.current
+        if (self._queue or now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or not puts[0].fields["born"]
+                or len(self._sends) + len(puts) > UNDER_WAY_MAX):
+            for put in puts:
+                self.start(put, now_ms)
+            return []
+        for put in puts:
+            self._add(put, now_ms)
+        return [(slot, self._encode(put, slot, now_ms)) for put in puts]
 
     def _enqueue(self, request: Request) -> None:
         if not request.queued:

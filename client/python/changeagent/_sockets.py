@@ -6,7 +6,7 @@ from __future__ import annotations
 
 import operator
 import time
-from typing import Any, Callable, List, Optional, Sequence
+from typing import Any, Callable, List, Optional, Sequence, Tuple
 
 import zmq
 import zmq.backend
@@ -19,8 +19,7 @@ from .errors import UsageError
 UNREAD_MS = 10  # so long replies may stay unread while puts are sent
 
 # As plain numbers: the operators of enums take longer than sending a message.
-NOBLOCK, NOBLOCK_MORE, POLLIN, POLLOUT = (
-    int(flag) for flag in (zmq.NOBLOCK, zmq.NOBLOCK | zmq.SNDMORE, zmq.POLLIN, zmq.POLLOUT))
+NOBLOCK, POLLIN, POLLOUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
 
 # Attributes of a socket take more time, and have no type.
 events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
@@ -116,17 +115,16 @@ class Connection:
         return found
 
     def receive(self) -> List[bytes]:
-        """The bodies of all replies that have arrived. Each follows an empty frame."""
+        """All replies that have arrived. Each is one frame, as the requests are."""
         frames: List[bytes] = []
         try:
             while True:
                 frames.append(self.dealer.recv(NOBLOCK))
         except zmq.Again:
-            return [frame for frame in frames if frame]
+            return frames
 
     def send(self, body: bytes) -> None:
         self.awake = True
-        send_frame(self.dealer, b"", NOBLOCK_MORE)
         send_frame(self.dealer, body, NOBLOCK)
 
     def close(self) -> None:
@@ -250,29 +248,28 @@ class Sockets:
             if not self._send(now):
                 return
 
-    def start_put(self, put: Request) -> None:
-        """Sends a plain put. Replies are only read if that has not been done for a while: work() must follow before
+    def start_puts(self, puts: Sequence[Request]) -> None:
+        """Sends plain puts. Replies are only read if that has not been done for a while: work() must follow before
         anybody waits for a descriptor, since what arrives meanwhile wakes nobody."""
         now = clock_ms()
         if now >= self._look_ms:
             self.work()
-        body = self.engine.start_at_once(put, now)
-        if body is None:
+        out = self.engine.start_puts(puts, now)
+        self._send_all(out, now)
+        if len(out) < len(puts):
             self.work()
-            return
-        try:
-            self.connections[put.slot].send(body)
-        except zmq.Again:
-            self.engine.lost(put.slot, now)
 
     def _send(self, now: int) -> bool:
         out = self.engine.step(now)
+        self._send_all(out, now)
+        return bool(out)
+
+    def _send_all(self, out: List[Tuple[int, bytes]], now: int) -> None:
         for slot, body in out:
             try:
                 self.connections[slot].send(body)
             except zmq.Again:
                 self.engine.lost(slot, now)  # just now: the next step tries another node
-        return bool(out)
 
     def close(self) -> None:
         for subscription in list(self.subscriptions):
