@@ -96,6 +96,10 @@ def p99_ms(nodes, seconds):
     return run_bench(nodes, "--outstanding", "8", "--rate", "500", "--seconds", str(seconds))["p99_us"] / 1e3
 
 
+def print_turns(times):
+    print("    turns with: %s; without: %s" % tuple(" ".join("%.1f" % ms for ms in times[key]) for key in (True, False)))
+
+
 def compare_writes(maker, nodes, pairs, seconds):
     """Checkpoints without a pause, by turns with none."""
     maker.write(scope=["*"])
@@ -109,6 +113,7 @@ def compare_writes(maker, nodes, pairs, seconds):
             maker.end()
     quiet, busy = statistics.median(times[False]), statistics.median(times[True])
     line("p99 of writes meanwhile", "%.1f ms, else %.1f ms: %.2f x" % (busy, quiet, busy / quiet), "<= 2 x or + 5 ms")
+    print_turns(times)
 
 
 def compare_tables(nodes, pairs, seconds):
@@ -123,17 +128,35 @@ def compare_tables(nodes, pairs, seconds):
         times[full].append(p99_ms(nodes, seconds))
     none, full = statistics.median(times[False]), statistics.median(times[True])
     line("p99 of writes with 64 scopes", "%.1f ms, without %.1f ms: %.2f x" % (full, none, full / none), "<= 1.2 x")
+    print_turns(times)
+
+
+def memory_alone(sandbox, keys):
+    """One node, and one change of each key."""
+    nodes = sandbox.cluster(1).nodes
+    for first in range(0, keys, 1000):
+        body = {"changes": [{"key": "key-%d" % key, "data": b"x" * 256} for key in range(first, first + 1000)]}
+        harness.wait_for("a put", 60, lambda: (
+            harness.put_map(nodes[0].places()["api"], body) or {}).get("verb") == "put_done")
+    maker = checkpointing.Maker(sandbox, nodes, "one", checkpointing.directory_in(sandbox, "store"), takeover_s=3600)
+    took, memory, _ = made(maker)
+    line("memory at %d keys" % keys, "%.0f MB, in %.0f s" % (memory, took), "<= 128 MB")
+    took, memory = until(nodes, ["--checkpoint"], lambda text: text.startswith(b'{"live"'))
+    line("that of a consumer", "%.0f MB, in %.0f s" % (memory, took), "<= 64 MB")
 
 
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--changes", type=int, default=2000000)
     parser.add_argument("--keys", type=int, default=1000000)
-    parser.add_argument("--seconds", type=int, default=10)
-    parser.add_argument("--pairs", type=int, default=3)
+    parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--pairs", type=int, default=6)
+    parser.add_argument("--memory-keys", type=int, help="nothing but the memory for so many keys")
     flags = parser.parse_args()
     sandbox = harness.Sandbox("test_bench_checkpoint", True)
     try:
+        if flags.memory_keys:
+            return memory_alone(sandbox, flags.memory_keys)
         nodes = table.leader_first(sandbox.cluster().nodes)
         fill(nodes, flags.changes, flags.keys)
         checkpointing.put(nodes[0], {"key": "a", "tags": ["quiet"]})
@@ -141,6 +164,7 @@ def main():
         compare_with_dump(maker, nodes, flags.changes, flags.keys)
         compare_writes(maker, nodes, flags.pairs, flags.seconds)
         compare_tables(nodes, flags.pairs, flags.seconds)
+        sandbox.clusters[0].kill_all()
         nodes = table.leader_first(sandbox.cluster().nodes)
         fill(nodes, flags.changes, flags.changes // 10)
         maker = checkpointing.Maker(sandbox, nodes, "two", checkpointing.directory_in(sandbox, "store"))
