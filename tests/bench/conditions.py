@@ -1,9 +1,9 @@
 #!/usr/bin/python3
 """conditions.py [--keys N] [--turns N] [--seconds S]: what a condition on a key costs a put, on a cluster of three.
 
-Writes a second at 64 outstanding: in turns without a condition and with one on keys that were written a moment ago,
-then with one on any of N keys; the median of the ratios. Then the p99 of 500 plain puts a second, alone and beside 500
-conditional ones. Run as `make bench-conditions`.
+First the p99 of plain puts, 500 a second and at 64 outstanding: alone, and beside 500 other puts a second. Then writes
+a second at 64 outstanding, in turns with a condition and without: on keys that were written a moment ago, and on any of
+N keys. Each figure is a median of the turns. Run as `make bench-conditions`.
 """
 import argparse
 import json
@@ -45,55 +45,51 @@ class Load:
         self.process.wait()
 
 
-def report(kind, ratio):
-    middle = statistics.median(ratio)
-    print("%-7s %.2f times the writes/s without a condition (%s); must be %.1f" % (
-        kind, middle, " ".join("%.2f" % one for one in ratio), LEAST[kind]), flush=True)
-    return middle >= LEAST[kind]
+def compare(load, kind, control, turns, seconds):
+    """Whether puts of this kind are fast enough beside those to the same keys without a condition, and both rates."""
+    rates = {control: [], kind: []}
+    for turn in range(turns):
+        for one in rates if turn % 2 == 0 else reversed(rates):
+            rates[one].append(load.run(one, seconds))
+    ratios = [one / other for one, other in zip(rates[kind], rates[control])]
+    middle, conditional, usual = (statistics.median(values) for values in (ratios, rates[kind], rates[control]))
+    print("%-7s %.0f writes/s, %.0f without a condition: %.2f times (%s); must be %.1f" % (
+        kind, conditional, usual, middle, " ".join("%.2f" % one for one in ratios), LEAST[kind]), flush=True)
+    return middle >= LEAST[kind], conditional, usual
 
 
 def ratios(load, turns, seconds):
     """Any key comes last: its rows keep the disk busy for a while, which would slow down what follows."""
-    plain, recent = [], []
-    for turn in range(turns):
-        for kind in ("plain", "recent") if turn % 2 == 0 else ("recent", "plain"):
-            (plain if kind == "plain" else recent).append(load.run(kind, seconds))
-    kept = report("recent", [one / other for one, other in zip(recent, plain)])
-    usual = statistics.median(plain)
-    rate = {"random": [], "any": []}
-    for turn in range(turns):
-        for kind in rate if turn % 2 == 0 else reversed(rate):
-            rate[kind].append(load.run(kind, seconds))
-    kept = report("random", [one / usual for one in rate["random"]]) and kept
-    print("        %.2f times those of puts to the same keys without one" % (
-        sum(rate["random"]) / sum(rate["any"])), flush=True)
-    return kept
+    is_recent_fast, _, few_keys = compare(load, "recent", "plain", turns, seconds)
+    is_random_fast, random, _ = compare(load, "random", "any", turns, seconds)
+    print("        that is %.2f times the puts to few keys" % (random / few_keys), flush=True)
+    return is_recent_fast and is_random_fast
 
 
-def paced(leader, seconds):
-    """p99 of 500 plain puts a second, ms."""
-    return run_bench([leader], "--rate", "500", "--warm", "0", "--seconds", str(seconds))["p99_us"] / 1e3
-
-
-def beside(load, leader, turns, seconds):
-    p99 = {"alone": [], "recent": [], "random": []}
-    for _ in range(turns):
-        p99["alone"].append(paced(leader, seconds))
-        for kind in ("recent", "random"):
+def beside(load, leader, pace, turns, seconds):
+    """`pace`: the flags of the plain puts."""
+    def p99_ms(kind):
+        if kind != "alone":
             load.begin(kind, seconds, 500)
-            p99[kind].append(paced(leader, seconds))
+        row = run_bench([leader], *pace, "--warm", "0", "--seconds", str(seconds))
+        if kind != "alone":
             load.result()
-    alone, recent, random = (statistics.median(times) for times in p99.values())
-    print("p99 of plain puts: %.1f ms alone; beside 500 conditions a second %.1f ms on recent keys, at most 1.5 times; "
-          "%.1f ms on any key" % (alone, recent, random))
-    return recent <= 1.5 * alone
+        return row["p99_us"] / 1e3
+    p99 = {"alone": [], "plain": [], "recent": [], "random": []}
+    for turn in range(turns):
+        for kind in p99 if turn % 2 == 0 else reversed(p99):
+            p99[kind].append(p99_ms(kind))
+    alone, plain, recent, random = (statistics.median(times) for times in p99.values())
+    print("p99 with %s: %.1f ms alone; beside 500 puts a second %.1f ms, with a condition on recent keys %.1f ms, on "
+          "any key %.1f ms; at most 1.5 times" % (" ".join(pace), alone, plain, recent, random), flush=True)
+    return max(recent, random) <= 1.5 * alone
 
 
 def main(argv):
     parser = argparse.ArgumentParser(usage=__doc__)
     parser.add_argument("--keys", type=int, default=2000000)
     parser.add_argument("--turns", type=int, default=7)
-    parser.add_argument("--seconds", type=int, default=5)
+    parser.add_argument("--seconds", type=int, default=4)
     args = parser.parse_args(argv)
     base, cluster = tempfile.mkdtemp(prefix="changeagent-conditions."), None
     try:
@@ -102,10 +98,10 @@ def main(argv):
         cluster.up()
         leader = leader_first(cluster.nodes)[0]
         load = Load(leader, args.keys)
-        kept = ratios(load, args.turns, args.seconds)
-        kept = beside(load, leader, args.turns, args.seconds) and kept
+        kept = [beside(load, leader, pace, args.turns, 2) for pace in (("--rate", "500"), ("--outstanding", "64"))]
+        kept.append(ratios(load, args.turns, args.seconds))
         load.close()
-        return 0 if kept else 1
+        return 0 if all(kept) else 1
     finally:
         if cluster is not None:
             cluster.kill_all()
