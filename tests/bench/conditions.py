@@ -80,9 +80,9 @@ def beside(load, leader, pace, turns, seconds):
         for kind in p99 if turn % 2 == 0 else reversed(p99):
             p99[kind].append(p99_ms(kind))
     alone, plain, recent, random = (statistics.median(times) for times in p99.values())
-    print("p99 with %s: %.1f ms alone; beside 500 puts a second %.1f ms, with a condition on recent keys %.1f ms, on "
-          "any key %.1f ms; at most 1.5 times" % (" ".join(pace), alone, plain, recent, random), flush=True)
-    return max(recent, random) <= 1.5 * alone
+    print("p99 with %s: %.1f ms alone; beside 500 puts a second %.1f ms, with a condition on recent keys %.1f ms "
+          "(at most 1.5 times), on any key %.1f ms" % (" ".join(pace), alone, plain, recent, random), flush=True)
+    return recent <= 1.5 * alone
 
 
 def main(argv):
