@@ -1,6 +1,5 @@
 /** The part of msgpack that the protocol uses. Integers above 2^53 are bigints, and never rounded. Pure.
- *
- * @msgpack/msgpack refuses every map with the key __proto__: one change with such a header would stop all followers. */
+ * docs/dependencies.md says why it is not that of npm. */
 
 // eslint-disable-next-line @typescript-eslint/no-explicit-any -- replies.ts checks the types of what arrives
 export type Fields = { [name: string]: any };
