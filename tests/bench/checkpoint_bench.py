@@ -97,7 +97,8 @@ def p99_ms(nodes, seconds):
 
 
 def print_turns(times):
-    print("    turns with: %s; without: %s" % tuple(" ".join("%.1f" % ms for ms in times[key]) for key in (True, False)))
+    with_it, without = (" ".join("%.1f" % ms for ms in times[key]) for key in (True, False))
+    print("    turns with: %s; without: %s" % (with_it, without))
 
 
 def compare_writes(maker, nodes, pairs, seconds):

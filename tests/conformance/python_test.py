@@ -110,6 +110,17 @@ def put_each_from_a_slow_source(endpoint):
         assert [result.id - first for result in client.put_each(changes())] == [1, 2, 3]
 
 
+def put_each_of_a_list(endpoint):
+    """Each result is that of its change, and no more are under way than allowed."""
+    with changeagent.Client(endpoint) as client:
+        for under_way in (1, 7, 64):
+            ids = []
+            for result in client.put_each([changeagent.Change(str(number)) for number in range(100)], under_way):
+                assert len(client._engine._requests) <= under_way
+                ids.append(result.id)
+            assert [client.get(id).text() for id in ids] == [str(number) for number in range(100)]
+
+
 def main():
     signal.signal(signal.SIGINT, signal.default_int_handler)  # a shell's background jobs ignore Ctrl-C
     with tempfile.TemporaryDirectory() as folder:
@@ -117,7 +128,9 @@ def main():
             test("ipc://%s/nobody" % folder)
     sandbox = harness.Sandbox("python", False)
     try:
-        put_each_from_a_slow_source(sandbox.cluster(1).nodes[0].places()["api"])
+        endpoint = sandbox.cluster(1).nodes[0].places()["api"]
+        put_each_from_a_slow_source(endpoint)
+        put_each_of_a_list(endpoint)
     finally:
         sandbox.close(False)
 

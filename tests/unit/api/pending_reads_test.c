@@ -83,6 +83,18 @@ TEST(each_of_many_polls_is_woken_by_its_own_tag_alone)
         CHECK(is_woken(polls[i]) == (i == 500));
 }
 
+TEST(polls_of_one_tag_end_in_any_order)
+{
+    struct pending_read *polls[5];
+    for (size_t i = 0; i < COUNT_OF(polls); i++)
+        polls[i] = poll_for("a");
+    pending_reads_remove(&reads, polls[2]);
+    pending_reads_remove(&reads, polls[4]);
+    pending_reads_remove(&reads, polls[0]);
+    apply_change("a");
+    CHECK(is_woken(polls[1]) && is_woken(polls[3]));
+}
+
 TEST(a_slot_is_used_again_but_not_its_ticket)
 {
     struct pending_read *first = poll_for("a"), *second = poll_for("b");
@@ -97,6 +109,7 @@ TEST(a_slot_is_used_again_but_not_its_ticket)
 #define T_CLOSED(name) T_FIXTURE(name, NULL, tear_down)
 
 TEST_MAIN(T_CLOSED(a_change_wakes_those_who_wait_for_its_tag),
+          T_CLOSED(polls_of_one_tag_end_in_any_order),
           T_CLOSED(a_change_without_a_tag_wakes_those_who_wait_for_any),
           T_CLOSED(each_of_many_polls_is_woken_by_its_own_tag_alone),
           T_CLOSED(a_slot_is_used_again_but_not_its_ticket))
