@@ -1,7 +1,8 @@
 /* admin_members.c - lists the members of the cluster, and passes on requests to change them.
  *
  * Consensus replies at once with the present state and remembers nothing. While a client waits for
- * a change, the request is therefore repeated, to whoever leads by then. */
+ * a change, the request is therefore repeated, to whoever leads by then. Not when the client has
+ * left: another node may have done it, and a late copy would undo what was asked for since. */
 #include "api/internal.h"
 
 enum { LIST_MS = 2000, WAIT_MS_MAX = 60000, RETRY_MS = 150, OPS_MAX = 16 };
@@ -124,7 +125,9 @@ void admin_members_expire(struct api *api)
         struct member_request *pending = &api->member_requests[i];
         if (pending->ticket == 0)
             continue;
-        if (now_ms(api) > pending->deadline_ms + LIST_MS) /* not even the last one got a reply */
+        if (!frontend_is_connected(&api->frontend, &pending->route))
+            remove_request(pending);
+        else if (now_ms(api) > pending->deadline_ms + LIST_MS) /* the last copy got no reply */
             refuse(api, pending, api->state.leader == 0 ? ERR_NO_LEADER : ERR_TIMEOUT, SPAN("", 0));
         else if (now_ms(api) >= pending->sent_ms + RETRY_MS)
             send_request(api, pending);

@@ -134,6 +134,11 @@ static struct conn *conn_of(const struct frontend *frontend, const struct fronte
     return conn_find(route->keyed ? &frontend->keyed : &frontend->plain, route->conn);
 }
 
+bool frontend_is_connected(const struct frontend *frontend, const struct frontend_route *route)
+{
+    return conn_of(frontend, route) != NULL;
+}
+
 const uint8_t *frontend_peer_key(const struct frontend *frontend,
                                  const struct frontend_route *route)
 {

@@ -65,6 +65,9 @@ MUST_USE enum err frontend_open(struct frontend *frontend, struct loop *loop, vo
                                 const struct frontend_handlers *handlers, void *owner);
 void frontend_close(struct frontend *frontend);
 
+/* False: the connection that a request came by has ended. */
+bool frontend_is_connected(const struct frontend *frontend, const struct frontend_route *route);
+
 /* Lends the proven key of the client while its request is handled. Zeros, which are nobody's key:
  * it has disconnected. NULL: the endpoint is plain. */
 const uint8_t *frontend_peer_key(const struct frontend *frontend,

@@ -4,8 +4,8 @@ import json
 import os
 import subprocess
 
-from harness import (Failed, check, leads, longest_gap, now_us, put, put_until_done, status, tool, wait_for, wait_leader,
-                     wait_up)
+from harness import (Failed, ask, check, leads, longest_gap, must_stay, now_us, put, put_until_done, status, tool,
+                     wait_for, wait_leader, wait_up)
 
 CLI = os.path.join(tool.BIN, "changeagent")
 
@@ -245,3 +245,18 @@ def test_a_wiped_voter_is_admitted_again(sandbox):
     member(cluster.nodes[:2], *words_to_add(node))
     wait_for("it to follow", 15, lambda: (status(node) or {}).get("role") in ("follower", "leader"))
     judge(sandbox, cluster, cluster.nodes, load)
+
+
+def test_a_removal_is_not_repeated_for_a_client_that_has_left(sandbox):
+    """It may have had it done by another node, and added that member again since."""
+    cluster = sandbox.cluster()
+    asked, *others = cluster.nodes
+    wait_leader(cluster.nodes)
+    for node in others:
+        node.kill()
+    wait_for("no leader", 10, lambda: (status(asked) or {}).get("leader") == "")
+    check(ask(asked.places()["api"], "members", 0.3, ops=["remove node=" + id_of(others[0])], wait_ms=60000) is None,
+          "a reply without a leader")
+    cluster.up()
+    put_until_done(asked.places()["api"], "with a leader")
+    must_stay(1, lambda: [row["role"] for row in rows_of([asked]).values()] == ["voter"] * 3, "it was removed")
