@@ -2,7 +2,8 @@
 """consumers.py [named|paths]: writes at 64 outstanding on a cluster of three, in turns alone and beside 1000 consumers.
 
 named: each sends its place once a second. paths: each is a `changeagent follow` with a certificate, and waits for a
-path of its own that is not written to. Prints the median of the ratios, which must be at least 0.8."""
+path of its own that is not written to. They stand for other machines, so they get only the processor time that the
+nodes leave. Prints the median of the ratios, which must be at least 0.8."""
 import contextlib
 import os
 import resource
@@ -23,6 +24,7 @@ COUNT, PAIRS, SECONDS, LEAST = 1000, 6, 4, 0.8
 
 
 def send_places(node, is_over, verbs):
+    os.sched_setscheduler(0, os.SCHED_IDLE, os.sched_param(0))
     hello = harness.ask_until(node.places()["api"], "hello", "hello_is")
     socket, begin, sent = harness.context.socket(zmq.DEALER), time.monotonic(), 0
     socket.connect(node.places()["api"])
@@ -62,7 +64,7 @@ def paths(sandbox, cluster):
                               cluster.nodes[number % 3].recorded()["keyed_api"]], stdout=subprocess.PIPE)
                  for number in range(COUNT)]
     harness.check(all(follower.stdout.readline() for follower in followers), "a follower got nothing")
-    for follower in followers:  # they stand for other machines, and get the time that the nodes leave
+    for follower in followers:
         os.sched_setscheduler(follower.pid, os.SCHED_IDLE, os.sched_param(0))
     yield
     harness.check(all(follower.poll() is None for follower in followers), "a follower has ended")
