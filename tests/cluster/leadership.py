@@ -5,8 +5,8 @@ import subprocess
 import threading
 import time
 
-from harness import (Failed, ask, check, leader_of, log_of, longest_gap, now_us, put_until_done, status, tool, wait_for,
-                     wait_leader)
+from harness import (Failed, ask, check, leader_of, leads, log_of, longest_gap, now_us, put_until_done, status, tool,
+                     wait_for, wait_leader)
 
 CHANGEAGENT = os.path.join(tool.BIN, "changeagent")
 
@@ -71,7 +71,7 @@ def test_the_lead_goes_where_it_is_told(sandbox):
         moves = wait_leader(cluster.nodes) is not target
         code, text = command(cluster.nodes, "leader", "transfer", target.name)
         check(code == 0 and status(target)["node"] in text, "code %d: %s" % (code, text))
-        check(leader_of([target]) is target, "%s does not lead" % target.name)
+        check(leads(target), "%s does not lead" % target.name)  # its first entry may not be committed yet
         check(wait_leader(cluster.nodes) is target, "another one leads")
         check(status(target)["term"] == term + moves, "more elections than hand-overs")
     before = wait_leader(cluster.nodes)
