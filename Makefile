@@ -85,6 +85,9 @@ $(OUT)/tests/unit/%_test: $(OUT)/tests/unit/%_test.o $(OUT)/libcommands.a $(OUT)
 	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ -lcmocka $(LIBS) -o $@
 
+# Optimising the tests themselves takes longer than it saves.
+build/san/tests/unit/%.o: CFLAGS_ALL += -O0
+
 unit-programs: $(UNIT_TESTS:%=$(OUT)/%)
 
 -include $(wildcard tests/*/rules.mk)
