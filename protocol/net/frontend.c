@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "protocol/net/zmtp_frame.h"
+#include "protocol/wire.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -56,6 +57,61 @@ static void refuse_envelope(struct frontend *frontend, const struct frontend_rou
     frontend->refused_frames = NULL;
 }
 
+static void refuse(struct frontend *frontend, const struct frontend_route *route, uint64_t request,
+                   enum err err, const char *field)
+{
+    note_refusal(frontend, "not a request", err);
+    frontend->handlers->refuse(frontend->owner, route, request, err, field);
+}
+
+/* `err` and `field` are those of decoding the message. */
+static void handle(struct frontend *frontend, const struct frontend_route *route,
+                   const struct message *message, enum err err, const char *field)
+{
+    if (err == ERR_NONE && !message_info(message->type)->is_request)
+        err = ERR_UNKNOWN_VERB;
+    if (err == ERR_NONE && message->type == MESSAGE_BATCH) /* inside another one */
+        refuse(frontend, route, message->request, ERR_BAD_REQUEST, "verb");
+    else if (err != ERR_NONE)
+        refuse(frontend, route, message->request, err, field);
+    else
+        frontend->handlers->request(frontend->owner, route, message);
+}
+
+static enum err check_batch(struct span requests)
+{
+    struct wire_value list, item;
+    if (!wire_next(&requests, &list) || list.kind != WIRE_ARRAY)
+        return ERR_BAD_REQUEST;
+    if (list.number > FRONTEND_BATCH_MAX)
+        return ERR_LIMIT;
+    while (wire_next(&requests, &item))
+        if (item.kind != WIRE_BIN)
+            return ERR_BAD_REQUEST;
+    return ERR_NONE;
+}
+
+static void handle_batch(struct frontend *frontend, const struct frontend_route *route,
+                         const struct message *batch)
+{
+    struct span rest = batch->batch.requests;
+    struct wire_value item;
+    struct message message;
+    const char *field;
+    enum err err = check_batch(rest);
+    if (err != ERR_NONE) {
+        refuse(frontend, route, batch->request, err, "requests");
+        return;
+    }
+    frontend->received--;          /* its requests count in its place */
+    (void)wire_next(&rest, &item); /* the head of the list */
+    while (wire_next(&rest, &item)) {
+        frontend->received++;
+        err = message_decode_map(item.bytes, &message, &field);
+        handle(frontend, route, &message, err, field);
+    }
+}
+
 static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
 {
     struct frontend *frontend = owner;
@@ -68,18 +124,12 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
         return;
     }
     enum err err = message_decode_map(frames->frames[frames->count - 1], &message, &field);
-    if (!keep_route(&route, frames)) {
+    if (!keep_route(&route, frames))
         refuse_envelope(frontend, &route, message.request, frames);
-        return;
-    }
-    if (err == ERR_NONE && !message_info(message.type)->is_request)
-        err = ERR_UNKNOWN_VERB;
-    if (err == ERR_NONE) {
-        frontend->handlers->request(frontend->owner, &route, &message);
-        return;
-    }
-    note_refusal(frontend, "not a request", err);
-    frontend->handlers->refuse(frontend->owner, &route, message.request, err, field);
+    else if (err == ERR_NONE && message.type == MESSAGE_BATCH)
+        handle_batch(frontend, &route, &message);
+    else
+        handle(frontend, &route, &message, err, field);
 }
 
 static bool may_request(void *owner, const uint8_t key[KEY_SIZE])

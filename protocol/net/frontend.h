@@ -15,9 +15,10 @@
 #include "protocol/net/zmtp_socket.h"
 #include "protocol/net/frontend_route.h"
 
-enum { FRONTEND_TOPIC_MAX = 300 };
+enum { FRONTEND_TOPIC_MAX = 300, FRONTEND_BATCH_MAX = 256 };
 
 struct frontend_handlers {
+    /* Never a batch: each of its requests comes here. */
     void (*request)(void *owner, const struct frontend_route *route, const struct message *message);
     /* A message that is no valid request. `field`: the one that is wrong; may be NULL. */
     void (*refuse)(void *owner, const struct frontend_route *route, uint64_t request, enum err err,

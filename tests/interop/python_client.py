@@ -214,6 +214,47 @@ def check_req_socket(context, endpoint):
     socket.close()
 
 
+def check_batch(context, endpoint, tag):
+    """Each request has its own reply, with the envelope of the batch; a batch that is none does nothing."""
+    socket = context.socket(zmq.DEALER)
+    socket.setsockopt(zmq.LINGER, 0)
+    socket.connect(endpoint)
+
+    def send(requests, count):
+        socket.send_multipart([b"way back", msgpack.packb({"verb": "batch", "req": 999, "requests": requests})])
+        found = {}
+        for _ in range(count):
+            assert socket.poll(DEADLINE_S * 1000), "only %r came" % found
+            envelope, body = socket.recv_multipart()
+            assert envelope == b"way back"
+            answer = msgpack.unpackb(body, raw=False)
+            found[answer.get("req", 0)] = answer
+        return found
+
+    def one(verb, req, **fields):
+        return msgpack.packb(dict(fields, verb=verb, req=req), use_bin_type=True)
+
+    def a_put(req):
+        body = msgpack.packb({"changes": [{"tags": [tag]}]}, use_bin_type=True)
+        return one("put", req, txid=os.urandom(16), born=hello["born"], attempt=1, body=body)
+
+    hello = send([one("hello", 1)], 1)[1]
+    assert "batch" in hello["verbs"]
+    for requests, error in (([a_put(1)] * 257, "E_LIMIT"), ([a_put(1), "text"], "E_BAD_REQUEST"),
+                            ([a_put(1), [a_put(2)]], "E_BAD_REQUEST"), (a_put(1), "E_BAD_REQUEST"),
+                            (None, "E_BAD_REQUEST")):
+        assert send(requests, 1)[999]["error"] == error
+    found = send([a_put(1), one("nothing", 2), one("batch", 3, requests=[a_put(9)]), one("get", 4, id="x"),
+                  one("head_is", 5), b"\xc1", a_put(6)], 7)
+    assert [found[req].get("error") for req in range(7)] == [
+        "E_BAD_MESSAGE", None, "E_UNKNOWN_VERB", "E_BAD_REQUEST", "E_BAD_REQUEST", "E_UNKNOWN_VERB", None], found
+    found = send([a_put(req) for req in range(256)], 256)
+    ids = [found[req]["id"] for req in range(256)]
+    assert ids == sorted(ids)
+    assert send([one("estimate", 1, tags=[tag])], 1)[1]["count"] == 258
+    socket.close()
+
+
 def check_put_and_get(nodes, tag):
     change = {"type": 5, "key": "k", "tags": [tag, tag, "second"], "ctype": "text/plain",
               "headers": {"a": "1", "b": "2"}, "data": b"\x00bytes"}
@@ -549,6 +590,7 @@ def main(endpoints):
     check_long_poll(context, nodes, tag)
     check_follow(context, nodes, tag)
     check_late_follower(context, nodes, tag)
+    check_batch(context, endpoints[0], tag + "-batch")
     check_status(nodes)
     context.destroy(linger=0)
     print("interop: ok")

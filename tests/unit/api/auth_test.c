@@ -134,7 +134,7 @@ TEST(each_verb_of_clients_is_in_the_table)
         uint32_t found = 0;
         for (uint32_t row = 0; row < COUNT_OF(rows); row++)
             found += rows[row].message.type == type;
-        if (is_asked && found == 0)
+        if (is_asked && found == 0 && type != MESSAGE_BATCH) /* its requests are checked */
             fail_msg("%s is missing", info->name);
     }
 }
