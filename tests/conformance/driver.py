@@ -1,11 +1,11 @@
 #!/usr/bin/python3
 """driver.py [asyncio]: the driver of the Python library. `run` explains the commands."""
 import asyncio
+import concurrent.futures
 import hashlib
 import json
 import os
 import sys
-import threading
 import time
 
 sys.dont_write_bytecode = True
@@ -51,20 +51,21 @@ class Driver:
         deadline = deadline_ms / 1000 if deadline_ms else None
         return self.done(self.wait(self.client.put_many([change], conditions, deadline, write=name)))
 
-    def put_at_once(self, count, under_way, tags, size=0, each=False):
-        """So many puts at a time: in threads, or in tasks; `each`: by put_each."""
+    def put_at_once(self, count, under_way, tags, size=0, each=""):
+        """So many puts at a time: in threads, or in tasks; `each`: by put_each, of a "list" or an "iterator"."""
         numbers = iter(range(count))  # next() is atomic
         if each:
-            for _ in self.client.put_each([changeagent.Change(b"x" * size, tags=tags)] * count, under_way):
+            changes = [changeagent.Change(b"x" * size, tags=tags)] * count
+            for _ in self.client.put_each(changes if each == "list" else iter(changes), under_way):
                 pass
             return
         if self.wait is returned:
-            threads = [threading.Thread(target=lambda: [self.client.put(b"x" * size, tags=tags) for _ in numbers])
-                       for _ in range(under_way)]
-            for thread in threads:
-                thread.start()
-            for thread in threads:
-                thread.join()
+            def put_some():
+                for _ in numbers:
+                    self.client.put(b"x" * size, tags=tags)
+            with concurrent.futures.ThreadPoolExecutor(under_way) as pool:
+                for thread in [pool.submit(put_some) for _ in range(under_way)]:
+                    thread.result()  # raises what it raised
             return
 
         async def one():

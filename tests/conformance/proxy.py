@@ -80,6 +80,7 @@ class Proxy:
         self.api, self.stream = ("tcp://127.0.0.1:%d" % port for port in ports)
         self._node_api, self._node_stream = node_api, node_stream
         self._late, self._order = [], itertools.count()
+        self._knows_batch = False  # then the requests of a batch pass singly, and each meets its own faults
         self.start()
 
     def start(self):
@@ -166,7 +167,9 @@ class Proxy:
         heapq.heappush(self._late, (time.monotonic() + ms / 1000, next(self._order), where, frames))
 
     def _pass(self, source, where):
-        frames = source.recv_multipart()
+        return self._pass_message(source.recv_multipart(), where)
+
+    def _pass_message(self, frames, where):
         verb = verb_of(frames[-1]) if where != "node" else None
         if verb is not None and verb != "hello_is" and not self.faults.concern(verb, where):
             self._deliver(where, frames)
@@ -178,10 +181,12 @@ class Proxy:
         if not isinstance(fields, dict):
             self._deliver(where, frames)
             return True
+        if fields["verb"] == "batch" and self._knows_batch:
+            return all(self._pass_message(frames[:-1] + [body], where) for body in fields["requests"])
         if where == "node":
             self.faults.requests.append((fields["verb"], self.number, dict(fields, at=time.monotonic())))
         if fields["verb"] == "hello_is":
-            fields["stream"] = self.stream
+            fields["stream"], self._knows_batch = self.stream, "batch" in fields["verbs"]
             frames[-1] = msgpack.packb(fields)
         rule = self.faults.find(self.number, fields, where, frames[0])
         return self._meet(rule, where, frames, fields) if rule else self._deliver(where, frames) is None

@@ -78,7 +78,7 @@ def end_dropped_followers(endpoint):
     with changeagent.Client(endpoint) as client:
         for _ in range(20):
             assert client.follow().next(0.001) is None
-        assert len(client._engine._requests) <= 2, "requests are left"
+        assert client._engine.under_way() <= 2, "requests are left"
 
     async def read(client):
         async for _ in client.follow():
@@ -91,7 +91,7 @@ def end_dropped_followers(endpoint):
                 await asyncio.sleep(0.001)
                 task.cancel()
                 await asyncio.gather(task, return_exceptions=True)
-            assert len(client._engine._requests) <= 2, "requests are left"
+            assert client._engine.under_way() <= 2, "requests are left"
     asyncio.run(cancel_readers())
 
 
@@ -116,7 +116,7 @@ def put_each_of_a_list(endpoint):
         for under_way in (1, 7, 64):
             ids = []
             for result in client.put_each([changeagent.Change(str(number)) for number in range(100)], under_way):
-                assert len(client._engine._requests) <= under_way
+                assert client._engine.under_way() <= under_way
                 ids.append(result.id)
             assert [client.get(id).text() for id in ids] == [str(number) for number in range(100)]
 

@@ -35,6 +35,7 @@ node-library:
 conformance: all $(OUT)/tests/conformance/driver $(if $(CLIENTS),$(if $(filter node,$(CLIENTS)),node-library),node-library)
 	@/usr/bin/python3 tests/conformance/vectors.py
 	@/usr/bin/python3 tests/conformance/python_test.py
+	@/usr/bin/python3 tests/conformance/python_engine_test.py
 	@[ ! -e build/node/index.js ] || node tests/conformance/vectors.mjs
 	@tests/conformance/mistakes --check
 	@tests/conformance/run $(CLIENTS) $(SCENARIOS)

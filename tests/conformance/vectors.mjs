@@ -6,6 +6,7 @@ const library = new URL(process.env.CHANGEAGENT_NODE ?? "../../build/node/index.
 const { encodeBody, parseCursor, printCursor } = await import(new URL("codec.js", library));
 const { Rules } = await import(new URL("rules.js", library));
 const { decodeMap, encode } = await import(new URL("msgpack.js", library));
+const { inBatches } = await import(new URL("batches.js", library));
 const vectors = JSON.parse(readFileSync(new URL("vectors.json", import.meta.url), "utf8"));
 
 for (const { changes, expect, deadline, body } of vectors.bodies) {
@@ -34,3 +35,11 @@ const bytes = encode({ a: ["text", { b: 1 }], c: Buffer.from("data") });
 for (let size = 0; size < bytes.length; size++) assert.equal(decodeMap(bytes.subarray(0, size)), undefined);
 for (const hex of ["c0", "01", "8101", "810101", "81a161c1", "dfffffffff", "ddffffffff", "c6ffffffff", "80".repeat(2), "91".repeat(5000)])
   assert.equal(decodeMap(Buffer.from(hex, "hex")), undefined, hex);
+
+// Batches keep order and limits, and go only to nodes that know them.
+const small = encode({ verb: "head" }), large = encode({ verb: "put", body: Buffer.alloc(100 << 10) });
+const sends = [...Array(257).fill([0, small]), [1, small], [1, small], ...Array(3).fill([0, large]), [0, small]];
+const batches = inBatches(sends, [{ knowsBatch: true }, { knowsBatch: false }])
+  .map(([slot, body]) => (decodeMap(body).requests ?? [body]).map((one) => [slot, one]));
+assert.deepEqual(batches.map((batch) => batch.length), [256, 1, 1, 1, 2, 2]);
+assert.deepEqual(batches.flat(), sends);

@@ -16,7 +16,7 @@ import type { Change, Count, Head, NewChange, Page, Result, Status, Write } from
 
 const PATIENCE_MS = 1500, COUNT_EXACT_MAX = 99999;
 /** Requests that are sent at once, though more may begin in the same turn: the nodes work while this program encodes. */
-const SEND_AT = 8;
+const SEND_AT = 16;
 const PUT_NAMES = ["key", "tags", "type", "ctype", "headers", "delete", ...WRITE_NAMES];
 const Z85 = /^[0-9a-zA-Z.\-:+=^!/*?&<>()[\]{}@%$#]{40}$/;
 

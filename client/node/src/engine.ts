@@ -177,6 +177,7 @@ export class Engine {
     this.history = hello.history || this.history;
     node.stream = resolveStream(hello.stream ?? "", node.endpoint);
     node.denials = 0;
+    node.knowsBatch = hello.verbs?.includes("batch") ?? false;
     addNodes(this.nodes, hello.endpoints ?? []);
     const now = BigInt(hello.now ?? 0);
     // An older server has none: that counts only if no other has replied lately.
@@ -270,6 +271,7 @@ export class Engine {
     if (node.state !== "answers") return;
     node.state = "unknown";
     node.helloDueMs = nowMs;
+    node.knowsBatch = false; // it may come back with another version
   }
 
   #tick(nowMs: number): void {
@@ -299,10 +301,9 @@ export class Engine {
 
   #sendHellos(nowMs: number, out: Send[]): void {
     const allOfThem = this.#needsHello() && nowMs >= this.#bornDueMs;
-    const hello = encode({ verb: "hello", req: 0, ...(this.certificate && { certificate: this.certificate }) });
     this.nodes.forEach((node, slot) => {
       if (!node.up || !(allOfThem || (node.state === "unknown" && nowMs >= node.helloDueMs))) return;
-      out.push([slot, hello]);
+      out.push([slot, encode({ verb: "hello", req: 0, ...(this.certificate && { certificate: this.certificate }) })]);
       node.helloDueMs = nowMs + HELLO_MS;
     });
     if (allOfThem) this.#bornDueMs = nowMs + BORN_MS;

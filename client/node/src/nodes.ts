@@ -12,6 +12,7 @@ export class Node {
   stream = "";
   /** Of its hellos in a row. */
   denials = 0;
+  knowsBatch = false;
 
   constructor(readonly endpoint: string) {}
 }

@@ -1,5 +1,6 @@
 /** The ZeroMQ sockets of a client: a DEALER for each node, a SUB for each follower. */
 import { Dealer, Subscriber } from "zeromq";
+import { inBatches } from "./batches.js";
 import { readCredentials, type Keys } from "./credentials.js";
 import type { Engine } from "./engine.js";
 import type { Stream } from "./follow.js";
@@ -189,7 +190,7 @@ export class Sockets {
       this.#connections.forEach(({ up }, slot) => (this.engine.nodes[slot]!.up = up));
       const out = this.engine.step(now);
       if (out.length === 0) return;
-      for (const [slot, body] of out) {
+      for (const [slot, body] of inBatches(out, this.engine.nodes)) {
         const connection = this.#connections[slot]!;
         // Without the empty frame that REQ sends: a node needs none, and each frame costs as much as encoding the put.
         connection.dealer.send(body).catch(() => {

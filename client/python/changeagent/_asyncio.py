@@ -10,9 +10,11 @@ from typing import Any, AsyncIterator, Mapping, Optional, Sequence, Type, TypeVa
 from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
                      result_of)
 from ._dropped import Dropped
-from ._engine import NEVER, Engine, Log, Reply, Request
+from ._engine import NEVER, Engine
 from ._follow import Follower as Core
+from ._log import Log
 from ._options import find_endpoints, find_keys, find_max_lag
+from ._request import Reply, Request
 from ._sockets import Sockets, Subscription, clock_ms
 from .errors import Refused, UsageError
 from .types import Change, Count, Head, Page, Result, Status, Write

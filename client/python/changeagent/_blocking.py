@@ -12,10 +12,12 @@ from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, chec
                      result_of)
 from ._codec import check_number, encode_body
 from ._dropped import Dropped
-from ._engine import NEVER, Engine, Log, Reply, Request
+from ._engine import NEVER, Engine
 from ._follow import Follower as Core
+from ._log import Log
 from ._loop import Loop, Started, Waiter
 from ._options import find_endpoints, find_keys, find_max_lag
+from ._request import Reply, Request
 from ._sockets import Sockets, Subscription, clock_ms
 from .errors import Refused, UsageError
 from .types import Change, Count, Head, Page, Result, Status, Write

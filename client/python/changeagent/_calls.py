@@ -9,12 +9,14 @@ import dataclasses
 import datetime
 import os
 import re
+import struct
 from typing import Any, Dict, Generator, List, Mapping, Optional, Sequence, TypeVar, Union
 
 from ._codec import (BODY_BYTES_MAX, KEY_BYTES_MAX, NO_HASH, check_number, check_tags, check_text, cursor_parse,
                      decode_change, encode_body, position_of)
-from ._engine import Engine, Reply, Request
+from ._engine import Engine
 from ._follow import Start
+from ._request import Reply, Request
 from .errors import Refused, UsageError
 from .types import EPOCH, Change, Count, Expect, Head, Page, Result, Status, Write
 
@@ -25,6 +27,8 @@ Expects = Union[Expect, Sequence[Expect], None]
 
 COUNT_EXACT_MAX, PAGE_LIMIT_MAX, DEADLINE_MS_MAX, REPLY_MS, ALL_MS = 99999, 10000, 60000, 500, 2000
 ACKS = ("quorum", "sent", "all")
+new_tuple = tuple.__new__  # the constructor of a named tuple takes three times as long
+TXIDS = struct.Struct("16s" * 64)
 CONSUMER = re.compile("[A-Za-z0-9._-]{1,32}")
 
 
@@ -34,9 +38,10 @@ def request(verb: str, fields: Mapping[str, Any]) -> Request:
 
 
 def result_of(put: Request, done: Reply) -> Result:
-    get = done.get
-    return Result(get("id") or 0, get("last_id") or 0, get("ts") or 0, get("hash") or b"", get("history") or "",
-                  get("cursor") or "", get("ack") or "quorum", put.write())
+    get, fields = done.get, put.fields
+    return new_tuple(Result, (get("id") or 0, get("last_id") or 0, get("ts") or 0, get("hash") or b"",
+                              get("history") or "", get("cursor") or "", get("ack") or "quorum",
+                              new_tuple(Write, (fields["txid"], fields.get("born", 0)))))
 
 
 def check_seconds(name: str, value: Any, most: float) -> int:
@@ -66,6 +71,7 @@ def check_time(name: str, time: Any) -> int:
 class Calls:
     def __init__(self, engine: Engine, linearizable: bool, max_lag_ms: int) -> None:
         self.engine, self._reads = engine, {}
+        self._txids: List[bytes] = []  # random, and not used yet; threads need no lock for pop()
         if max_lag_ms:
             self._reads = {"consistency": "bounded", "max_lag_ms": max_lag_ms}
         elif linearizable:
@@ -88,6 +94,9 @@ class Calls:
         if write is not None and (not isinstance(write, Write) or len(write.txid) != 16 or not write.born):
             raise UsageError("write: a Write from new_write() is expected, not %r" % (write,))
         put = self.plain_put(encode_body(changes, conditions, deadline is not None))
+        if write is None and ack == "quorum" and deadline is None:
+            return put
+        put.is_plain = False
         if write is not None:
             put.fields.update(txid=write.txid, born=write.born)
             put.named = True
@@ -101,7 +110,14 @@ class Calls:
         return put
 
     def plain_put(self, body: bytes) -> Request:
-        return Request("put", {"verb": "put", "txid": os.urandom(16), "born": self.engine.born, "body": body})
+        try:
+            txid = self._txids.pop()
+        except IndexError:
+            txid, *self._txids = TXIDS.unpack(os.urandom(TXIDS.size))
+        born = self.engine.born
+        put = Request("put", {"verb": "put", "txid": txid, "born": born, "body": body})
+        put.is_plain = born != 0
+        return put
 
     def new_write(self) -> Call[Write]:
         while self.engine.born == 0:

@@ -104,14 +104,27 @@ def encode_headers(headers: Any) -> Dict[str, str]:
     return dict(headers)
 
 
+def _are_usual_tags(tags: Any) -> bool:
+    """True for most valid ones, and faster than check_tags. Of so few characters, no limit can be passed."""
+    try:
+        text = "".join(tags) if type(tags) in (list, tuple) else "\0"
+    except TypeError:
+        return False
+    return len(text) <= TAGS_MAX and text.isprintable() and all(tags)
+
+
 def encode_change(change: Change) -> bytes:
     """The same bytes as in the other libraries, so that a write can be sent again from any of them."""
     if not isinstance(change, Change):
         raise UsageError("changes: a Change is expected, not %s" % type(change).__name__)
-    if not isinstance(change.data, (bytes, bytearray, memoryview)):
-        raise UsageError("data: bytes or a text are expected, not %s" % type(change.data).__name__)
-    fields: Dict[str, Any] = {"type": check_number("type", change.type),
-                              "tags": check_tags("tags", change.tags, False)}
+    data, kind, tags = change.data, change.type, change.tags
+    if type(data) is not bytes:
+        if not isinstance(data, (bytes, bytearray, memoryview)):
+            raise UsageError("data: bytes or a text are expected, not %s" % type(data).__name__)
+        data = bytes(data)
+    fields: Dict[str, Any] = {
+        "type": kind if type(kind) is int and 0 <= kind <= 0xffff else check_number("type", kind),
+        "tags": tags if _are_usual_tags(tags) else check_tags("tags", tags, False)}
     if change.key is not None:
         fields["key"] = check_text("key", change.key, KEY_BYTES_MAX)
     if change.delete:
@@ -122,7 +135,7 @@ def encode_change(change: Change) -> bytes:
         fields["headers"] = encode_headers(change.headers)
     if change.ctype:
         fields["ctype"] = check_text("ctype", change.ctype, CTYPE_BYTES_MAX)
-    fields["data"] = bytes(change.data)
+    fields["data"] = data
     packed = pack(fields)
     if len(packed) > CHANGE_BYTES_MAX:
         raise UsageError("data: the change has %d bytes; the limit is %d" % (len(packed), CHANGE_BYTES_MAX), "E_LIMIT")

@@ -1,59 +1,29 @@
 """Requests from start to reply: their numbers, the choice of a node, timeouts, and which connections work.
 
-Pure: it gets the time, the replies and the state of the connections, and returns the messages to send."""
+Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
+
+Nearly every put is done by its first send, and the state for retries costs Python a third of its time. So a plain put
+gets that state only when anything else happens than its `put_done`: see _track()."""
 from __future__ import annotations
 
-import logging
 from collections import deque
-from typing import Any, Callable, Deque, Dict, List, Optional, Sequence, Tuple
+from typing import Callable, Deque, Dict, List, Optional, Sequence, Tuple
 
 import msgpack
 
 from ._attempt import FAILED, PAUSED, READY, SENT, Attempt, Refusal
 from ._codec import set_deadline
+from ._log import Log
 from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, add_nodes, resolve_stream
 from ._replies import decode, error_of
-from .errors import Error
-from .types import Write
+from ._request import Reply, Request, ignore
 
 HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
-Reply = Dict[str, Any]
-
-
-def _ignore(_: "Request", __: Optional[Reply]) -> None:
-    pass
-
-
-class Request:
-    """`done` is called once, with the reply, or with None and `error` set."""
-
-    __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
-                 "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
-                 "renewed")
-
-    def __init__(self, verb: str, fields: Reply,
-                 done: Callable[["Request", Optional[Reply]], None] = _ignore) -> None:
-        self.verb, self.fields, self.done = verb, fields, done
-        self.attempt: Attempt
-        self.patience_ms = self.timeout_ms = 0   # 0: those of the client
-        self.preferred, self.pinned = -1, False  # pinned: no other node may reply
-        self.slot = -1                           # of the last send
-        self.numbers: List[int] = []
-        self.refusal: Optional[Reply] = None
-        self.error: Optional[Error] = None
-        self.named = False                       # the write may have been sent before, by another call
-        self.deadline_ms = self.reply_ms = 0
-        self.has_deadline = self.queued = False
-        self.renewed = False                     # it was denied, and tried again with another certificate
-
-    def write(self) -> Write:
-        """Of a put, or the one whose outcome is asked for."""
-        return Write(self.fields["txid"], self.fields.get("born", 0))
 
 
 class Engine:
-    def __init__(self, endpoints: Sequence[str], timeout_ms: int, patience_ms: int, log: "Log") -> None:
+    def __init__(self, endpoints: Sequence[str], timeout_ms: int, patience_ms: int, log: Log) -> None:
         self.nodes = [Node(endpoint) for endpoint in endpoints]
         self.timeout_ms, self.patience_ms, self.log = timeout_ms, patience_ms, log
         self.current = 0
@@ -65,6 +35,8 @@ class Engine:
         self._queue: Deque[Request] = deque()
         self._sends: Dict[int, Tuple[Request, int]] = {}
         self._requests: Dict[Request, None] = {}
+        self._unsent: List[Request] = []         # plain puts without an attempt; only while the queue is empty
+        self._untracked: Dict[int, Request] = {}  # those of them that were sent, by their number
         self._number = 0
         self._due_ms = NEVER  # no request has a timeout before this
         self._pack = msgpack.Packer().pack
@@ -73,6 +45,18 @@ class Engine:
 
     # ---- the beginning and the end of a request ----
 
+    def start(self, request: Request, now_ms: int) -> None:
+        """It is sent by the next step()."""
+        if request.is_plain and not self._queue:
+            if not self._unsent:
+                self._due_ms = min(self._due_ms, now_ms + self.timeout_ms, now_ms + self.patience_ms)
+            request.start_ms = now_ms
+            self._unsent.append(request)
+        else:
+            self._track()
+            self._add(request, now_ms)
+            self._enqueue(request)
+
     def _add(self, request: Request, now_ms: int) -> None:
         attempt = request.attempt = Attempt(request.verb == "put", now_ms, request.timeout_ms or self.timeout_ms)
         attempt.stays_open = request.named
@@ -80,24 +64,21 @@ class Engine:
             attempt.set_end(now_ms + request.deadline_ms, request.reply_ms)
         request.patience_ms = request.patience_ms or self.patience_ms
         self._requests[request] = None
+        self._due_ms = min(self._due_ms, attempt.next_ms())
 
-    def start(self, request: Request, now_ms: int) -> None:
-        """It is sent by the next step()."""
-        self._add(request, now_ms)
-        self._due_ms = min(self._due_ms, request.attempt.next_ms())
-        self._enqueue(request)
+    def _track(self) -> None:
+        """Gives the plain puts the state that they would have as any other request."""
+        for number, put in self._untracked.items():
+            self._add(put, put.start_ms)
+            self._note_send(put, number, put.sent_ms)
+        for put in self._unsent:
+            self._add(put, put.start_ms)
+            self._enqueue(put)
+        self._untracked, self._unsent = {}, []
 
-    def start_puts(self, puts: Sequence[Request], now_ms: int) -> List[Tuple[int, bytes]]:
-        """For plain puts: returns what to send, as step() does. Nothing: something is in the way, and they wait."""
-        slot = self.current
-        if (self._queue or now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or not puts[0].fields["born"]
-                or len(self._sends) + len(puts) > UNDER_WAY_MAX):
-            for put in puts:
-                self.start(put, now_ms)
-            return []
-        for put in puts:
-            self._add(put, now_ms)
-        return [(slot, self._encode(put, slot, now_ms)) for put in puts]
+    def under_way(self) -> int:
+        """Requests that have begun and not ended."""
+        return len(self._requests) + len(self._untracked) + len(self._unsent)
 
     def _enqueue(self, request: Request) -> None:
         if not request.queued:
@@ -113,8 +94,15 @@ class Engine:
         if reply is None:
             write = request.write() if "txid" in request.fields else None
             request.error = error_of(request.attempt, request.verb, request.refusal, write, self._unreachable(request))
-        done, request.done = request.done, _ignore  # it knows the request: a circle, which is slow to free
+        done, request.done = request.done, ignore  # it knows the request: a circle, which is slow to free
         done(request, reply)
+
+    def _finish_plain(self, put: Request, reply: Reply) -> None:
+        last = reply.get("last_id") or 0
+        if last > self.seen:
+            self.seen = last
+        done, put.done = put.done, ignore
+        done(put, reply)
 
     def _unreachable(self, request: Request) -> str:
         return "".join("; %s: %s" % (node.endpoint, "another cluster" if node.state == FOREIGN else "no connection")
@@ -122,17 +110,21 @@ class Engine:
                        if (not node.up or node.state == FOREIGN) and (not request.pinned or slot == request.preferred))
 
     def cancel(self, request: Request) -> None:
-        request.attempt.end("E_CLOSED")
-        self._finish(request, None)
+        self._track()
+        if request in self._requests:
+            request.attempt.end("E_CLOSED")
+            self._finish(request, None)
 
     def deny_all(self, detail: str = "") -> None:
         """No node accepts the key or the certificate of this client."""
+        self._track()
         for request in list(self._requests):
             request.refusal = {"error": "E_DENIED", "detail": detail}
             request.attempt.end("E_DENIED")
             self._finish(request, None)
 
     def close(self) -> None:
+        self._track()
         for request in list(self._requests):
             self.cancel(request)
 
@@ -147,12 +139,17 @@ class Engine:
         born = reply.get("born") or 0
         if born > self.born:
             self.born = born
-        verb = reply["verb"]
+        verb, number = reply["verb"], reply.get("req") or 0
+        if number in self._untracked:
+            if verb == "put_done":
+                self._finish_plain(self._untracked.pop(number), reply)
+                return reply
+            self._track()
         if verb == "hello_is":
             self._on_hello(slot, reply, now_ms)
-        elif verb == "failed" and not reply.get("req"):
+        elif verb == "failed" and not number:
             self._on_hello_failed(slot, reply)
-        found = self._sends.get(reply.get("req") or 0)
+        found = self._sends.get(number)
         if found is None:
             return None  # it has finished; this reply was late
         request, send = found
@@ -183,7 +180,7 @@ class Engine:
         self.cluster = cluster or self.cluster
         self.history = hello.get("history") or self.history
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
-        node.denials = 0
+        node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
         add_nodes(self.nodes, hello.get("endpoints") or ())
         now = hello.get("now") or 0
         if now or now_ms - self.log_now_ms >= TOO_OLD_MS:  # an older server has none: only if no other replied lately
@@ -241,12 +238,12 @@ class Engine:
     def step(self, now_ms: int) -> List[Tuple[int, bytes]]:
         """Handles timeouts and lost connections (`up` of the nodes), and returns what to send to which node."""
         self.now_ms = now_ms
-        out: List[Tuple[int, bytes]] = []
         for slot, node in enumerate(self.nodes):
             if node.state == ANSWERS and not node.up:
                 self.lost(slot, now_ms)
         if now_ms >= self._due_ms:
             self._tick(now_ms)
+        out = self.send_plain_puts(now_ms) if self._unsent else []
         self._send_hellos(now_ms, out)
         if self._queue:
             self._send_queue(now_ms, out)
@@ -257,6 +254,7 @@ class Engine:
         if self.nodes[slot].state == ANSWERS:
             self.log("connection lost to", self.nodes[slot].endpoint)
         self._silent(slot, now_ms)
+        self._track()
         for request in self._requests:
             if request.slot == slot and request.attempt.state == SENT:
                 request.attempt.lost()
@@ -271,8 +269,10 @@ class Engine:
         node = self.nodes[slot]
         if node.state == ANSWERS:
             node.state, node.hello_due_ms = UNKNOWN, now_ms
+            node.knows_batch = False  # it may come back with another version
 
     def _tick(self, now_ms: int) -> None:
+        self._track()
         self._due_ms = NEVER
         for request in list(self._requests):
             attempt = request.attempt
@@ -363,38 +363,37 @@ class Engine:
                 blocked = blocked or not request.pinned  # writes of one connection stay in order
                 self._enqueue(request)
 
-    def _encode(self, request: Request, slot: int, now_ms: int) -> bytes:
-        attempt = request.attempt
+    def send_plain_puts(self, now_ms: int) -> List[Tuple[int, bytes]]:
+        """That part of step(). Nothing: something is in the way, and they wait for step()."""
+        slot, puts = self.current, self._unsent
+        if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS
+                or len(self._sends) + len(self._untracked) + len(puts) > UNDER_WAY_MAX):
+            self._track()
+            return []
+        self._unsent = []
+        return [(slot, self._encode(put, slot, now_ms, False)) for put in puts]
+
+    def _encode(self, request: Request, slot: int, now_ms: int, is_tracked: bool = True) -> bytes:
         self._number = self._number % 0xffffffff + 1
-        request.slot = slot
-        attempt.sent(now_ms, request.patience_ms)
-        request.numbers.append(self._number)
-        self._sends[self._number] = (request, attempt.count)
-        due_ms = attempt.next_ms()
-        if due_ms < self._due_ms:
-            self._due_ms = due_ms
-        fields = request.fields
+        request.slot, fields = slot, request.fields
         fields["req"] = self._number
-        if attempt.is_write:
-            fields["attempt"] = attempt.count
+        if is_tracked:
+            self._note_send(request, self._number, now_ms)
+        else:
+            request.sent_ms, self._untracked[self._number], fields["attempt"] = now_ms, request, 1
         packed: bytes = self._pack(fields)
         return packed
+
+    def _note_send(self, request: Request, number: int, now_ms: int) -> None:
+        attempt = request.attempt
+        attempt.sent(now_ms, request.patience_ms)
+        request.numbers.append(number)
+        self._sends[number] = (request, attempt.count)
+        self._due_ms = min(self._due_ms, attempt.next_ms())
+        if attempt.is_write:
+            request.fields["attempt"] = attempt.count
 
 
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
            "consumers": "consumers_are"}
-
-
-class Log:
-    """Each line once, and then once a minute, however often its reason occurs."""
-
-    def __init__(self, clock_ms: Callable[[], int]) -> None:
-        self._clock_ms, self._logger = clock_ms, logging.getLogger("changeagent")
-        self._logged: Dict[str, int] = {}
-
-    def __call__(self, event: str, about: str) -> None:
-        line, now = "%s %s" % (event, about), self._clock_ms()
-        if now >= self._logged.get(line, -60000) + 60000:
-            self._logged[line] = now
-            self._logger.warning(line)

@@ -6,10 +6,11 @@ from typing import Any, Callable, Dict, List, NamedTuple, Optional, Protocol, Se
 
 from . import _rules as rules
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, decode_change, position_of
-from ._engine import Engine, Reply, Request
+from ._engine import Engine
 from ._nodes import ANSWERS
 from ._place import Place
 from ._replies import SENTENCES, decode
+from ._request import Reply, Request
 from .errors import Error, NoLeader, Refused, TimedOut, Truncated
 from .types import Change
 

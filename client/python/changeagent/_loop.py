@@ -6,7 +6,8 @@ import socket
 import threading
 from typing import Callable, List, Optional
 
-from ._engine import NEVER, Reply, Request
+from ._engine import NEVER
+from ._request import Reply, Request
 from ._sockets import clock_ms
 
 

@@ -12,13 +12,14 @@ ENDPOINT = re.compile(r"(tcp://(\[[0-9A-Fa-f:.%\w]+\]|[^\s:/,]+):([0-9]{1,5}))|(
 class Node:
     """An endpoint. It is used after it has replied to a hello, until it leaves a request without reply."""
 
-    __slots__ = ("endpoint", "state", "hello_due_ms", "up", "stream", "denials")
+    __slots__ = ("endpoint", "state", "hello_due_ms", "up", "stream", "denials", "knows_batch")
 
     def __init__(self, endpoint: str) -> None:
         self.endpoint = endpoint
         self.state, self.hello_due_ms, self.up = UNKNOWN, 0, False
         self.stream = ""
         self.denials = 0  # of its hellos in a row
+        self.knows_batch = False
 
 
 def is_endpoint(text: Any) -> bool:

@@ -8,7 +8,8 @@ from typing import Any, Callable, Dict, Optional
 
 import msgpack
 
-from ._engine import NEVER, Engine, Reply, Request
+from ._engine import NEVER, Engine
+from ._request import Reply, Request
 from .errors import Error, NoLeader, TimedOut
 
 SEND_MS, RETRY_MS = 1000, 200

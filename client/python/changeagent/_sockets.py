@@ -12,8 +12,10 @@ import zmq
 import zmq.backend
 from zmq.utils.monitor import parse_monitor_message
 
+from ._batches import in_batches
 from ._credentials import Keys, read_credentials
-from ._engine import Engine, Request
+from ._engine import Engine
+from ._request import Request
 from .errors import UsageError
 
 UNREAD_MS = 10  # so long replies may stay unread while puts are sent
@@ -254,9 +256,11 @@ class Sockets:
         now = clock_ms()
         if now >= self._look_ms:
             self.work()
-        out = self.engine.start_puts(puts, now)
+        for put in puts:
+            self.engine.start(put, now)
+        out = self.engine.send_plain_puts(now)
         self._send_all(out, now)
-        if len(out) < len(puts):
+        if not out:
             self.work()
 
     def _send(self, now: int) -> bool:
@@ -265,7 +269,7 @@ class Sockets:
         return bool(out)
 
     def _send_all(self, out: List[Tuple[int, bytes]], now: int) -> None:
-        for slot, body in out:
+        for slot, body in in_batches(out, self.engine.nodes):
             try:
                 self.connections[slot].send(body)
             except zmq.Again:

@@ -1,0 +1,22 @@
+/** Requests that are ready together, as one message. Pure.
+ *
+ * libzmq's thread sends the first of single messages at once, and the nodes commit the rest in further, smaller groups. */
+import type { Send } from "./engine.js";
+import { encode } from "./msgpack.js";
+import type { Node } from "./nodes.js";
+
+const REQUESTS_MAX = 256, BYTES_MAX = 256 << 10;
+
+/** The same requests to the same nodes, in the same order. */
+export function inBatches(sends: readonly Send[], nodes: readonly Node[]): Send[] {
+  const batches: { slot: number; size: number; requests: Buffer[] }[] = [];
+  for (const [slot, body] of sends) {
+    const last = batches[batches.length - 1];
+    if (last?.slot === slot && nodes[slot]!.knowsBatch && last.requests.length < REQUESTS_MAX &&
+      last.size + body.length <= BYTES_MAX) {
+      last.requests.push(body);
+      last.size += body.length;
+    } else batches.push({ slot, size: body.length, requests: [body] });
+  }
+  return batches.map(({ slot, requests }) => [slot, requests.length > 1 ? encode({ verb: "batch", requests }) : requests[0]!]);
+}

@@ -1,0 +1,30 @@
+"""Requests that are ready together, as one message. Pure.
+
+libzmq's thread sends the first of single messages at once, and the nodes commit the rest in further, smaller groups."""
+from __future__ import annotations
+
+from typing import Iterator, List, Sequence, Tuple
+
+from ._codec import pack
+from ._nodes import Node
+
+REQUESTS_MAX, BYTES_MAX = 256, 256 << 10
+
+
+def _message(bodies: List[bytes]) -> bytes:
+    return pack({"verb": "batch", "requests": bodies}) if len(bodies) > 1 else bodies[0]
+
+
+def in_batches(sends: Sequence[Tuple[int, bytes]], nodes: Sequence[Node]) -> Iterator[Tuple[int, bytes]]:
+    """The same requests to the same nodes, in the same order."""
+    bodies: List[bytes] = []
+    last = size = most = 0
+    for slot, body in sends:
+        size += len(body)
+        if slot != last or size > BYTES_MAX or len(bodies) >= most:
+            if bodies:
+                yield last, _message(bodies)
+            bodies, last, size, most = [], slot, len(body), REQUESTS_MAX if nodes[slot].knows_batch else 1
+        bodies.append(body)
+    if bodies:
+        yield last, _message(bodies)

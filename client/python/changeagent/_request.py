@@ -1,0 +1,43 @@
+"""One request of a client, as the engine keeps it."""
+from __future__ import annotations
+
+from typing import Any, Callable, Dict, List, Optional
+
+from ._attempt import Attempt
+from .errors import Error
+from .types import Write
+
+Reply = Dict[str, Any]
+
+
+def ignore(_: "Request", __: Optional[Reply]) -> None:
+    pass
+
+
+class Request:
+    """`done` is called once, with the reply, or with None and `error` set."""
+
+    __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
+                 "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
+                 "renewed", "is_plain", "start_ms", "sent_ms")
+
+    def __init__(self, verb: str, fields: Reply,
+                 done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
+        self.verb, self.fields, self.done = verb, fields, done
+        self.attempt: Attempt
+        self.patience_ms = self.timeout_ms = 0   # 0: those of the client
+        self.preferred, self.pinned = -1, False  # pinned: no other node may reply
+        self.slot = -1                           # of the last send
+        self.numbers: List[int] = []
+        self.refusal: Optional[Reply] = None
+        self.error: Optional[Error] = None
+        self.named = False                       # the write may have been sent before, by another call
+        self.deadline_ms = self.reply_ms = 0
+        self.has_deadline = self.queued = False
+        self.renewed = False                     # it was denied, and tried again with another certificate
+        self.is_plain = False                    # a put with all its fields, and with none of the settings above
+        self.start_ms = self.sent_ms = 0         # of a plain one
+
+    def write(self) -> Write:
+        """Of a put, or the one whose outcome is asked for."""
+        return Write(self.fields["txid"], self.fields.get("born", 0))
