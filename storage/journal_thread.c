@@ -362,6 +362,7 @@ static enum err journal_thread_open(struct journal_thread *thread,
                     context->ballast_bytes);
     TRY(service_path(context->base, LINK_FILE_JOURNAL, path));
     TRY(link_bind(&thread->link, &thread->loop, path, options, thread));
+    worker_on_yield(link_show_alive, &thread->link); /* while it waits for the apply thread */
     loop_add_fd(&thread->loop, queue_fd(&context->queues->journal), on_queue, thread);
     loop_add_timer(&thread->loop, TICK_MS, TICK_MS, on_tick, thread);
     loop_add_timer(&thread->loop, SYNC_MS, SYNC_MS, on_sync, thread);

@@ -4,7 +4,7 @@
 
 #include <stdatomic.h>
 
-enum { PUT_KEYS = 1000, PUTS = 60, KEYS = PUTS * PUT_KEYS };
+enum { PUT_KEYS = 1000, PUTS = 60, KEYS = PUTS * PUT_KEYS, LARGE_PUTS = 48 };
 
 static atomic_bool is_held;
 
@@ -71,4 +71,52 @@ TEST(the_same_few_keys_make_nobody_wait)
     CHECK(applied_ahead(PUT_KEYS) == KEYS);
 }
 
-TEST_MAIN(T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait))
+/* Stores puts of half a MiB one by one, as a follower gets them. */
+static void put_large(struct kit_threads *threads, struct log_kit *kit)
+{
+    static const uint8_t data[512 << 10];
+    SCOPED(bytes) body = {0};
+    change_body_begin(&body, 1);
+    change_body_add(&body, &(struct change){.data = SPAN(data, sizeof data)});
+    for (uint32_t put = 0; put < LARGE_PUTS; put++) {
+        bytes_clear(&kit->records);
+        (void)kit_raw(kit, kit->last + 1, 1, bytes_span(&body));
+        kit_store(threads, bytes_span(&kit->records));
+    }
+}
+
+/* As if the state thread had written a little: apply takes a turn, and waits again. */
+static void let_apply_turn(struct kit_threads *threads)
+{
+    struct queue *state = &threads->queues.state;
+    pthread_mutex_lock(&state->lock);
+    state->bytes_max = state->bytes + 1;
+    pthread_mutex_unlock(&state->lock);
+    KIT_WAIT(threads, is_full(state));
+}
+
+/* What stays in the queue makes the journal wait, and with it the leader. */
+TEST(apply_that_is_behind_leaves_new_entries_in_the_queue)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    atomic_store(&is_held, true);
+    put_keys(&threads, &kit, KEYS);
+    KIT_WAIT(&threads, is_full(&threads.queues.state));
+    put_large(&threads, &kit);
+    for (uint32_t turn = 0; turn < 3; turn++)
+        let_apply_turn(&threads);
+    size_t left = queue_bytes(&threads.queues.apply);
+    atomic_store(&is_held, false);
+    kit_commit(&threads, kit.last, 1);
+    KIT_WAIT(&threads, threads.applied == PUTS + LARGE_PUTS);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+    CHECK(left >= MiB(4));
+}
+
+TEST_MAIN(T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait),
+          T(apply_that_is_behind_leaves_new_entries_in_the_queue))
