@@ -11,7 +11,8 @@ static uint64_t now_ms(const struct api *api)
     return api->base.loop.now_ms;
 }
 
-static void fill_estimate(const struct pending_read *pending, struct message *message)
+static void fill_estimate(const struct pending_read *pending, uint64_t applied_index,
+                          struct message *message)
 {
     const struct message_read *read = &pending->query.read;
     *message = (struct message){.type = MESSAGE_WEIGH};
@@ -25,21 +26,33 @@ static void fill_estimate(const struct pending_read *pending, struct message *me
         .since_time = read->since_time,
         .until_time = read->until_time,
         .exact = pending->query.exact,
+        .applied_index = applied_index,
     };
+}
+
+/* A read shows at least what this process has seen. The outcome of a write may be newer. */
+static uint64_t needed_index(const struct api *api, const struct pending_read *pending)
+{
+    bool for_write = pending->verb == MESSAGE_PUT || pending->verb == MESSAGE_OUTCOME;
+    bool is_newer = for_write && pending->query.read.since >= api->state.last_id;
+    return is_newer ? 0 : api->state.applied_index;
 }
 
 void reads_query_storage(struct api *api, struct pending_read *pending)
 {
     struct message message = {.type = MESSAGE_READ, .read = pending->query.read};
+    uint64_t needed = needed_index(api, pending);
     message.read.ticket = pending->ticket;
+    message.read.applied_index = needed;
     if (pending->query.has_since_hash)
         message.read.since_hash = SPAN(pending->query.since_hash, HASH_SIZE);
     if (pending->query.by_key) {
         message = (struct message){.type = MESSAGE_SCAN_KEYS, .scan_keys = pending->query.keys};
         message.scan_keys.ticket = pending->ticket;
+        message.scan_keys.applied_index = needed;
     }
     if (pending->query.counts_only)
-        fill_estimate(pending, &message);
+        fill_estimate(pending, needed, &message);
     bool for_outcome = pending->born != 0;
     if (for_outcome) {
         message = (struct message){.type = MESSAGE_OUTCOMES};

@@ -151,6 +151,14 @@ size_t queue_bytes(struct queue *queue)
     return bytes;
 }
 
+size_t queue_count(struct queue *queue)
+{
+    pthread_mutex_lock(&queue->lock);
+    size_t count = queue->count;
+    pthread_mutex_unlock(&queue->lock);
+    return count;
+}
+
 int queue_fd(const struct queue *queue)
 {
     return queue->wake_fd;

@@ -38,6 +38,7 @@ void queue_push_now(struct queue *queue, void *item, size_t bytes);
 
 void *queue_pop(struct queue *queue); /* NULL: empty */
 size_t queue_bytes(struct queue *queue);
+size_t queue_count(struct queue *queue);
 int queue_fd(const struct queue *queue); /* for loop_add_fd */
 
 struct worker {

@@ -25,11 +25,6 @@ enum { REPORT_MS = 100, REPORT_ENTRIES = 4096, YIELD_ENTRIES = 4, NEAR_ENTRIES =
  * change is. It counts so in the queue, which thus holds about a second of work. */
 enum { KEY_BYTES = 4096, SLICE_KEYS = 2048 };
 
-/* Beyond so many bytes of entries to apply, new ones stay in the queue from the journal thread.
- * When that is full, the journal waits: a follower stores no faster than it applies. A leader
- * refuses writes long before. */
-#define BACKLOG_BYTES MiB(16)
-
 struct apply_thread {
     struct storage_context *context;
     struct loop loop;
@@ -40,7 +35,6 @@ struct apply_thread {
     struct state_source source;
     bool ready;       /* the state is loaded and agrees with the log */
     bool more;        /* there is work left for the next turn of the loop */
-    bool is_behind;   /* the last slice left committed entries */
     bool is_reported; /* consensus knows the applied and the durable index */
     bool report_due, timer_armed;
     uint32_t report_timer;
@@ -187,7 +181,6 @@ static enum err advance(struct apply_thread *thread)
     const struct apply_queue_source source = {find_term, thread};
     uint64_t target, first = thread->apply.at.index + 1;
     TRY(apply_queue_target(&thread->queue, &source, &target));
-    thread->is_behind = false;
     if (target < first)
         return ERR_NONE;
     TRY(apply_slice(thread, first, target));
@@ -195,8 +188,7 @@ static enum err advance(struct apply_thread *thread)
     apply_queue_set_applied(&thread->queue, thread->apply.at.index);
     log_replay_release(&thread->replay, thread->apply.at.index);
     TRY(publish(thread, first));
-    thread->is_behind = thread->apply.at.index < target;
-    thread->more = thread->more || thread->is_behind;
+    thread->more = thread->more || thread->apply.at.index < target;
     return ERR_NONE;
 }
 
@@ -232,20 +224,14 @@ static enum err on_item(struct apply_thread *thread, const struct work_item *ite
     }
 }
 
-/* Not while the log on disk is replayed: that may take minutes, in which the journal must go on. */
-static bool has_backlog(const struct apply_thread *thread)
-{
-    return thread->is_behind && thread->queue.bytes >= BACKLOG_BYTES &&
-           thread->queue.first == thread->apply.at.index + 1;
-}
-
 static uint32_t drain_queue(void *owner)
 {
     struct apply_thread *thread = owner;
     uint32_t count = 0;
-    struct work_item *item;
-    struct queue *queue = &thread->context->queues->apply;
-    for (; count < DRAIN_ITEMS && !has_backlog(thread) && (item = queue_pop(queue)); count++) {
+    for (; count < DRAIN_ITEMS && !apply_queue_is_full(&thread->queue); count++) {
+        struct work_item *item = queue_pop(&thread->context->queues->apply);
+        if (item == NULL)
+            break;
         enum err err = on_item(thread, item);
         work_item_free(item);
         if (err != ERR_NONE) {

@@ -40,20 +40,10 @@ static void stop(struct state_thread *thread, const char *event, enum err err)
 
 /* ---- reports to the other threads ------------------------------------------------------------ */
 
-/* Never waits for the receiver, which may be waiting for this thread. */
-static void push(struct queue *queue, enum work_kind kind, uint64_t index, uint64_t last)
-{
-    struct work_item *item = bytes_zeroed(1, sizeof *item);
-    item->kind = kind;
-    item->index = index;
-    item->last = last;
-    queue_push_now(queue, item, sizeof *item);
-}
-
 static void report_written(struct state_thread *thread)
 {
-    push(&thread->context->queues->apply, WORK_WRITTEN, thread->writer.written,
-         thread->writer.durable);
+    work_item_push(&thread->context->queues->apply, WORK_WRITTEN, thread->writer.written,
+                   thread->writer.durable);
 }
 
 static enum err flush(struct state_thread *thread)
@@ -67,7 +57,7 @@ static enum err checkpoint(struct state_thread *thread)
 {
     TRY(state_writer_checkpoint(&thread->writer, clock_now_ms()));
     report_written(thread);
-    push(&thread->context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
+    work_item_push(&thread->context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
     return ERR_NONE;
 }
 
@@ -139,13 +129,16 @@ static enum err on_item(struct state_thread *thread, struct work_item *item)
     return ERR_NONE;
 }
 
-/* Handles at most `max` items; *count: how many there were. */
-static enum err handle_items(struct state_thread *thread, uint32_t max, uint32_t *count)
+/* Handles at most `max` items, up to a log index; *count: how many there were. */
+static enum err handle_items(struct state_thread *thread, uint32_t max, uint64_t until,
+                             uint32_t *count)
 {
-    struct work_item *item;
     enum err err = ERR_NONE;
     struct queue *queue = &thread->context->queues->state;
-    for (*count = 0; *count < max && err == ERR_NONE && (item = queue_pop(queue)); ++*count) {
+    for (*count = 0; *count < max && err == ERR_NONE; ++*count) {
+        struct work_item *item = thread->segments.applied < until ? queue_pop(queue) : NULL;
+        if (item == NULL)
+            break;
         err = on_item(thread, item);
         if (err == ERR_NONE && state_writer_is_overfull(&thread->writer))
             err = flush(thread);
@@ -163,7 +156,7 @@ static uint32_t on_queue(void *owner)
     uint64_t before = thread->applied_bytes;
     bool worked = true;
     worker_set_urgent(maintenance_is_urgent(files, queue_bytes(&thread->context->queues->state)));
-    enum err err = handle_items(thread, MAINTENANCE_ROUND_ITEMS, &count);
+    enum err err = handle_items(thread, MAINTENANCE_ROUND_ITEMS, UINT64_MAX, &count);
     uint32_t pieces = maintenance_steps(files, thread->applied_bytes - before);
     for (; pieces > 0 && worked && err == ERR_NONE && !thread->loop.stopped; pieces--)
         err = do_work(thread, &worked);
@@ -182,10 +175,15 @@ static void on_tick(void *owner)
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-static enum err handle_all_items(struct state_thread *thread)
+/* A request finds all that was applied before it came. Under full load the queue is long and never
+ * empty: then it only waits for the log index that it needs, unless that is 0. */
+static enum err catch_up(struct state_thread *thread, uint64_t needed)
 {
+    struct queue *queue = &thread->context->queues->state;
+    if (needed == 0 || queue_bytes(queue) <= MAINTENANCE_QUEUE_BYTES_MAX)
+        needed = UINT64_MAX;
     uint32_t count;
-    enum err err = handle_items(thread, UINT32_MAX, &count);
+    enum err err = handle_items(thread, (uint32_t)queue_count(queue), needed, &count);
     if (err != ERR_NONE)
         stop(thread, "keeper_failed", err);
     return err;
@@ -194,7 +192,7 @@ static enum err handle_all_items(struct state_thread *thread)
 static enum err on_read(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
+    TRY(catch_up(thread, message->read.applied_index));
     if (read_service_read(&thread->reads, neighbour, &message->read))
         maintenance_scrub_now(&thread->maintenance, "read_corrupt", message->read.since);
     return ERR_NONE;
@@ -203,7 +201,7 @@ static enum err on_read(void *owner, uint32_t neighbour, const struct message *m
 static enum err on_weigh(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
+    TRY(catch_up(thread, message->weigh.applied_index));
     if (read_service_count(&thread->reads, neighbour, &message->weigh))
         maintenance_scrub_now(&thread->maintenance, "read_corrupt", message->weigh.since);
     return ERR_NONE;
@@ -212,7 +210,7 @@ static enum err on_weigh(void *owner, uint32_t neighbour, const struct message *
 static enum err on_scan_keys(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
+    TRY(catch_up(thread, message->scan_keys.applied_index));
     if (read_service_scan(&thread->reads, neighbour, &message->scan_keys))
         maintenance_scrub_now(&thread->maintenance, "collection_corrupt", message->scan_keys.limit);
     return ERR_NONE;
@@ -221,9 +219,11 @@ static enum err on_scan_keys(void *owner, uint32_t neighbour, const struct messa
 static enum err on_fetch(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
-    enum err err =
-        state_replies_fetch(&thread->segments, &message->fetch, &thread->link, neighbour);
+    struct message_fetch fetch = message->fetch;
+    TRY(catch_up(thread, fetch.from));
+    if (fetch.from <= thread->segments.applied && fetch.to > thread->segments.applied)
+        fetch.to = thread->segments.applied; /* of later segments the queue may have news */
+    enum err err = state_replies_fetch(&thread->segments, &fetch, &thread->link, neighbour);
     thread->fetches++;
     if (err == ERR_CORRUPT &&
         maintenance_entry_damaged(&thread->maintenance, &thread->segments, &thread->writer,
@@ -251,7 +251,7 @@ static enum err on_snapshot_write(void *owner, uint32_t neighbour, const struct 
 static enum err on_may_cut(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
+    TRY(catch_up(thread, 0));
     if (thread->writer.lost)
         return ERR_NONE;
     if (state_replies_may_cut(&thread->segments, &thread->retention_tags, &thread->writer.buffer,
@@ -275,7 +275,7 @@ static enum err on_mend(void *owner, uint32_t neighbour, const struct message *m
 static enum err on_tag_heads(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
-    TRY(handle_all_items(thread));
+    TRY(catch_up(thread, 0));
     return read_service_tag_heads(&thread->reads, neighbour, &message->tag_heads);
 }
 
@@ -337,7 +337,8 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
         (struct link_options){.process = "storage", .handlers = handlers, .life = context->life};
     TRY(state_writer_open(&thread->writer, storage_home(context), context->found));
     if (!thread->writer.lost)
-        push(&context->queues->apply, WORK_LOAD, 0, 0); /* it loads while segments are opened */
+        work_item_push(&context->queues->apply, WORK_LOAD, 0,
+                       0); /* it loads while segments are opened */
     TRY(state_writer_open_segments(&thread->writer, &thread->segments, context->found));
     maintenance_open(&thread->maintenance, context->disk_low_bytes);
     thread->snapshots = (struct snapshot_service){.context = context,
@@ -347,7 +348,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
     TRY(snapshot_service_open(&thread->snapshots));
     if (!thread->writer.lost)
         report_written(thread); /* the apply thread may begin: state and log agree */
-    push(&context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
+    work_item_push(&context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
     TRY(service_path(context->base, LINK_FILE_STATE, path));
     TRY(link_bind(&thread->link, &thread->loop, path, options, thread));
     worker_on_yield(link_show_alive, &thread->link);

@@ -130,9 +130,7 @@ static void stop_thread(struct storage_thread *thread)
 {
     if (!thread->worker.started)
         return;
-    struct work_item *item = bytes_zeroed(1, sizeof *item);
-    item->kind = WORK_STOP;
-    queue_push_now(thread->queue, item, sizeof *item);
+    work_item_push(thread->queue, WORK_STOP, 0, 0);
     int code = worker_join(&thread->worker);
     if (code != EXIT_DONE) {
         log_error("thread_ended", kv_text("thread", thread->name), kv_u64("code", (uint64_t)code));

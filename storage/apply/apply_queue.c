@@ -120,7 +120,7 @@ enum err apply_queue_target(struct apply_queue *queue, const struct apply_queue_
             TRY(source->term(source->owner, candidate.index, &term));
         if (term != candidate.term)
             continue;
-        *target = candidate.index;
+        *target = queue->target = candidate.index;
         return ERR_NONE;
     }
     return ERR_NONE;
@@ -129,6 +129,12 @@ enum err apply_queue_target(struct apply_queue *queue, const struct apply_queue_
 bool apply_queue_is_waiting(const struct apply_queue *queue)
 {
     return queue->committed_count > 0;
+}
+
+bool apply_queue_is_full(const struct apply_queue *queue)
+{
+    return queue->bytes >= APPLY_QUEUE_FULL_BYTES && queue->target > queue->applied &&
+           queue->first == queue->applied + 1;
 }
 
 bool apply_queue_record(const struct apply_queue *queue, uint64_t index, struct span *record)

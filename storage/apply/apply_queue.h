@@ -11,7 +11,7 @@
 #include "common/bytes.h"
 #include "common/err.h"
 
-enum { APPLY_QUEUE_COMMITTED_MAX = 64 };
+enum { APPLY_QUEUE_COMMITTED_MAX = 64, APPLY_QUEUE_FULL_BYTES = 16 << 20 };
 
 struct apply_queue_committed {
     uint64_t index, term;
@@ -24,6 +24,7 @@ struct apply_queue_slot {
 
 struct apply_queue {
     uint64_t applied;
+    uint64_t target;    /* as found last */
     uint64_t disk_last; /* entries up to here are on disk only */
     uint64_t first;     /* log index of the oldest record in the ring; the others follow it */
     struct apply_queue_slot *ring;
@@ -60,6 +61,11 @@ MUST_USE enum err apply_queue_target(struct apply_queue *queue,
 
 /* True while a committed entry is missing here, or is still to be replaced. */
 bool apply_queue_is_waiting(const struct apply_queue *queue);
+
+/* True: no more entries should be added until some are applied. Those that wait then make the
+ * journal wait, so that a follower stores no faster than it applies. Never while the entries on
+ * disk are applied: that may take minutes, in which the journal must go on. */
+bool apply_queue_is_full(const struct apply_queue *queue);
 
 /* Lends the record at `index`. False: it is not in memory. */
 bool apply_queue_record(const struct apply_queue *queue, uint64_t index, struct span *record);

@@ -57,6 +57,18 @@ struct thread_queues {
     struct queue journal, apply, state;
 };
 
+/* Sends an item that has only numbers. Never waits for the receiver, which may be waiting for the
+ * sender. */
+static inline void work_item_push(struct queue *queue, enum work_kind kind, uint64_t index,
+                                  uint64_t last)
+{
+    struct work_item *item = bytes_zeroed(1, sizeof *item);
+    item->kind = kind;
+    item->index = index;
+    item->last = last;
+    queue_push_now(queue, item, sizeof *item);
+}
+
 /* Frees an item with all it owns, except the segment. */
 static inline void work_item_free(struct work_item *item)
 {

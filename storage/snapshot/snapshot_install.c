@@ -131,9 +131,6 @@ enum err snapshot_install_item(struct journal *journal, const struct work_item *
     enum err err = has_space ? snapshot_install_generation(journal, &install) : ERR_NOSPACE;
     if (err == ERR_NONE || err == ERR_IO || journal->state_queue == NULL)
         return err;
-    struct work_item *reply = bytes_zeroed(1, sizeof *reply);
-    reply->kind = WORK_REFUSED;
-    reply->index = (uint64_t)err;
-    queue_push_now(journal->state_queue, reply, sizeof *reply);
+    work_item_push(journal->state_queue, WORK_REFUSED, (uint64_t)err, 0);
     return err;
 }

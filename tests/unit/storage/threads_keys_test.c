@@ -5,17 +5,44 @@
 #include <stdatomic.h>
 
 enum { PUT_KEYS = 1000, PUTS = 60, KEYS = PUTS * PUT_KEYS, LARGE_PUTS = 48 };
+enum { BACKLOG_ITEMS = 1000 };
 
-static atomic_bool is_held;
+static atomic_bool is_held, stands;
+static struct queue *_Atomic refilled; /* gets an item for each that the state thread takes */
+
+/* One that changes nothing. */
+static void push_item(struct queue *queue, size_t bytes)
+{
+    struct work_item *item = bytes_zeroed(1, sizeof *item);
+    item->kind = WORK_GONE;
+    item->path = bytes_zeroed(1, 1);
+    queue_push_now(queue, item, bytes);
+}
 
 /* In place of that of libc: the state thread stands still, as behind a slow disk. */
 int sched_yield(void)
 {
     char name[16] = "";
     pthread_getname_np(pthread_self(), name, sizeof name);
-    while (strcmp(name, "state") == 0 && atomic_load(&is_held))
+    if (strcmp(name, "state") != 0 || atomic_load(&stands))
+        return 0;
+    while (atomic_load(&is_held)) {
+        atomic_store(&stands, true);
+        worker_yield(); /* keeps its link alive */
         usleep(1000);
+    }
+    struct queue *queue = atomic_load(&refilled);
+    while (queue != NULL && queue_count(queue) < BACKLOG_ITEMS)
+        push_item(queue, 1);
+    atomic_store(&stands, false);
     return 0;
+}
+
+/* Before its queue is long: then it would not yield any more. */
+static void hold_state_thread(struct kit_threads *threads)
+{
+    atomic_store(&is_held, true);
+    KIT_WAIT(threads, atomic_load(&stands));
 }
 
 /* Stores and commits puts whose keys repeat after so many. */
@@ -48,7 +75,7 @@ static uint64_t applied_ahead(uint32_t distinct)
     struct log_kit kit = {.term = 1, .ts = 1000};
     kit_threads_open(&threads);
     kit_start(&threads);
-    atomic_store(&is_held, true);
+    hold_state_thread(&threads);
     put_keys(&threads, &kit, distinct);
     KIT_WAIT(&threads, threads.fed_changes == KEYS || is_full(&threads.queues.state));
     uint64_t ahead = threads.fed_changes;
@@ -102,7 +129,7 @@ TEST(apply_that_is_behind_leaves_new_entries_in_the_queue)
     struct log_kit kit = {.term = 1, .ts = 1000};
     kit_threads_open(&threads);
     kit_start(&threads);
-    atomic_store(&is_held, true);
+    hold_state_thread(&threads);
     put_keys(&threads, &kit, KEYS);
     KIT_WAIT(&threads, is_full(&threads.queues.state));
     put_large(&threads, &kit);
@@ -118,5 +145,68 @@ TEST(apply_that_is_behind_leaves_new_entries_in_the_queue)
     CHECK(left >= MiB(4));
 }
 
-TEST_MAIN(T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait),
+/* Under full load the queue of the state thread is never empty. */
+TEST(requests_are_served_while_the_queue_stays_full)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    struct message fetch = {.type = MESSAGE_FETCH, .fetch = {.from = 1, .to = 1, .bytes = 1}};
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    kit_fill(&threads, &kit, 3);
+    kit_commit(&threads, kit.last, 1);
+    KIT_WAIT(&threads, threads.applied == 3);
+    atomic_store(&refilled, &threads.queues.state);
+    KIT_WAIT(&threads, queue_bytes(&threads.queues.state) >= BACKLOG_ITEMS);
+    CHECK(kit_read(&threads, (struct message_read){.limit = 1}, NULL)->last_id == 3);
+    CHECK(link_send(&threads.to_state, 0, &fetch) == ERR_NONE);
+    KIT_WAIT(&threads, threads.fetches == 1);
+    CHECK(threads.fetched.size > 0);
+    atomic_store(&refilled, NULL);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
+/* The last id that a read finds, when change 4 is at the end of a queue of so many bytes. */
+static uint64_t read_behind(size_t bytes, uint64_t applied_index)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    struct message read = {.type = MESSAGE_READ,
+                           .read = {.limit = 1, .applied_index = applied_index}};
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    kit_fill(&threads, &kit, 3);
+    kit_commit(&threads, 3, 1);
+    KIT_WAIT(&threads, threads.applied == 3);
+    CHECK(kit_read(&threads, (struct message_read){.limit = 1}, NULL)->last_id == 3);
+    hold_state_thread(&threads);
+    for (uint32_t i = 0; i < BACKLOG_ITEMS; i++)
+        push_item(&threads.queues.state, bytes / BACKLOG_ITEMS);
+    kit_fill(&threads, &kit, 1);
+    kit_commit(&threads, 4, 1);
+    KIT_WAIT(&threads, threads.applied == 4);
+    CHECK(link_send(&threads.to_state, 0, &read) == ERR_NONE);
+    link_flush(&threads.to_state);
+    atomic_store(&is_held, false);
+    KIT_WAIT(&threads, threads.pages == 2);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+    return threads.page.page.last_id;
+}
+
+/* Else each of many reads would wait for a second of work. */
+TEST(behind_a_long_queue_a_read_waits_only_for_its_index)
+{
+    CHECK(read_behind(MiB(32), 3) == 3);
+    CHECK(read_behind(MiB(32), 4) == 4);
+    CHECK(read_behind(MiB(32), 0) == 4);
+    CHECK(read_behind(MiB(1), 3) == 4);
+}
+
+TEST_MAIN(T(behind_a_long_queue_a_read_waits_only_for_its_index),
+          T(requests_are_served_while_the_queue_stays_full),
+          T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait),
           T(apply_that_is_behind_leaves_new_entries_in_the_queue))
