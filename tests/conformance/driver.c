@@ -221,7 +221,8 @@ static enum ca_code follow(struct driver *driver, const json_t *in, json_t *out)
                                         .since = number(in, "since"),
                                         .cursor = text(in, "cursor"),
                                         .now = json_is_true(json_object_get(in, "now")),
-                                        .consumer = text(in, "consumer")};
+                                        .consumer = text(in, "consumer"),
+                                        .hold_s = (uint32_t)number(in, "hold_s")};
     sha256_begin(&driver->digest);
     return ca_follow_open(driver->ca, &options, &driver->follow);
 }

@@ -64,10 +64,11 @@ const commands = {
   list: (query) => all(client.list(query)),
   scan: ({ prefix }) => all(client.scan(prefix)),
   count: async ({ tags }) => ({ is: (await client.count({ tags })).count }),
-  follow({ all_tags: allTags, no_tags: noTags, ...query }) {
+  follow({ all_tags: allTags, no_tags: noTags, hold_s: holdS, ...query }) {
     pending = undefined;
     sum = createHash("sha256");
-    follower = client.follow({ ...query, ...(allTags && { allTags }), ...(noTags && { noTags }) });
+    follower = client.follow({ ...query, ...(allTags && { allTags }), ...(noTags && { noTags }),
+      ...(holdS && { hold: holdS * 1000 }) });
   },
   ack: () => follower.ack(),
   unfollow: () => follower.close(),

@@ -106,7 +106,9 @@ class Driver:
     def count(self, tags):
         return {"is": self.wait(self.client.count(tags)).count}
 
-    def follow(self, **query):
+    def follow(self, hold_s=None, **query):
+        query["hold"] = hold_s
+
         async def open_follower():
             return self.client.follow(**query)
         self.sum = hashlib.sha256()
