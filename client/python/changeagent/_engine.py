@@ -2,8 +2,8 @@
 
 Pure: it gets the time, the replies and the state of the connections, and returns the messages to send.
 
-Nearly every put is done by its first send, and the state for retries costs Python a third of its time. So a plain put
-gets that state only when anything else happens than its `put_done`: see _track()."""
+Nearly every put is done by its first send, and the state for retries takes time to make. So a plain put gets that state
+only when something other than its `put_done` happens: see _track()."""
 from __future__ import annotations
 
 from collections import deque
