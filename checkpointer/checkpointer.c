@@ -5,7 +5,6 @@
 #include "checkpointer/paced_io.h"
 #include "checkpointer/schedule.h"
 #include "common/clock.h"
-#include "common/keys.h"
 #include "common/log.h"
 #include "common/service.h"
 #include "common/worker.h"
@@ -224,21 +223,9 @@ static void log_library(void *owner, const char *line)
 
 static enum err open_handle(struct checkpointer *self)
 {
-    const struct checkpointer_options *options = &self->options;
-    char public_key[KEY_TEXT_SIZE], secret_key[KEY_TEXT_SIZE];
-    struct ca_options ca_options = {.timeout_ms = TIMEOUT_MS, .log = log_library};
-    SCOPED(keys) keys = {0};
-    if (options->key_file != NULL) {
-        TRY(keys_read_file(&keys, options->key_file));
-        keys_print(keys.public_key, public_key);
-        keys_print(keys.secret_key, secret_key);
-        ca_options.server_key = options->server_key;
-        ca_options.public_key = public_key;
-        ca_options.secret_key = secret_key;
-    }
-    enum ca_code code =
-        ca_open(options->endpoints.at, options->endpoints.count, &ca_options, &self->context.ca);
-    memset(secret_key, 0, sizeof secret_key);
+    const struct ca_options options = {.timeout_ms = TIMEOUT_MS, .log = log_library};
+    enum ca_code code = client_config_open(&self->options.client, &options, &self->context.ca);
+    client_config_close(&self->options.client);
     return code == CA_OK ? ERR_NONE : code == CA_USAGE ? ERR_CONFIG : ERR_NOMEM;
 }
 

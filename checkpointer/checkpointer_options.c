@@ -1,8 +1,6 @@
 #include "checkpointer/checkpointer_options.h"
 
 #include "common/bytes.h"
-#include "common/keys.h"
-#include "protocol/net/address.h"
 #include "protocol/tag.h"
 
 #include <stdarg.h>
@@ -18,8 +16,7 @@
     }
 
 const struct option checkpointer_option_table[] = {
-    OPTION("endpoints", endpoints, OPTION_LIST, NULL, 0, 0,
-           "client endpoint of a node; repeated: one for each node"),
+    CLIENT_OPTIONS("checkpointer", struct checkpointer_options, client),
     OPTION("scope", scopes, OPTION_LIST, NULL, 0, 0,
            "what to make checkpoints of: * for everything, a tag, or PATH/*; can be repeated"),
     OPTION("store", store, OPTION_PATH, NULL, 0, 0,
@@ -37,9 +34,6 @@ const struct option checkpointer_option_table[] = {
            "so many seconds after the next one was due, the log behind them is still kept"),
     OPTION("s3_region", s3_region, OPTION_TEXT, NULL, 0, 0,
            "signs requests to the store for S3, with the AWS_* keys of the environment"),
-    OPTION("server_key", server_key, OPTION_TEXT, NULL, 0, 0,
-           "public key of the nodes, for endpoints with keys"),
-    OPTION("key_file", key_file, OPTION_PATH, NULL, 0, 0, "own key, which must be an operator's"),
     OPTION_END,
 };
 
@@ -55,20 +49,14 @@ __attribute__((format(printf, 2, 3))) static enum err refuse(const char *name, c
     return ERR_CONFIG;
 }
 
-static enum err check_endpoints(const struct option_list *endpoints)
+static enum err check_client(struct client_config *client)
 {
-    struct address address;
-    if (endpoints->count == 0)
-        return refuse("endpoints", "is missing; write endpoints = \"tcp://10.0.0.1:7600\"");
-    for (uint32_t i = 0; i < endpoints->count; i++) {
-        const char *endpoint = endpoints->at[i];
-        if (strlen(endpoint) >= ADDRESS_TEXT_MAX ||
-            address_parse(endpoint, false, &address) == ERR_CONFIG)
-            return refuse("endpoints",
-                          "'%.64s' is not an endpoint; write tcp://ADDRESS:PORT, one in each line",
-                          endpoint);
-    }
-    return ERR_NONE;
+    char errmsg[ERRMSG_MAX];
+    client->has_whole_paths = true;
+    if (client_config_check(client, errmsg) == ERR_NONE)
+        return ERR_NONE;
+    fprintf(stderr, "changeagent-checkpointer: checkpointer/%s\n", errmsg);
+    return ERR_CONFIG;
 }
 
 static enum err check_scopes(const struct option_list *scopes)
@@ -211,22 +199,6 @@ static enum err check_name(struct checkpointer_options *options)
     return ERR_NONE;
 }
 
-static enum err check_keys(const struct checkpointer_options *options)
-{
-    SCOPED(keys) own = {0};
-    uint8_t key[KEY_SIZE];
-    if ((options->server_key == NULL) != (options->key_file == NULL))
-        return refuse(options->key_file == NULL ? "key_file" : "server_key",
-                      "is missing: server_key and key_file belong together");
-    if (options->server_key != NULL && keys_parse(SPAN_TEXT(options->server_key), key) != ERR_NONE)
-        return refuse("server_key", "'%.64s' is not a public key, which has 40 characters of Z85",
-                      options->server_key);
-    if (options->key_file != NULL && keys_read_file(&own, options->key_file) != ERR_NONE)
-        return refuse("key_file", "'%.200s' cannot be used; `changeagent key new` creates one",
-                      options->key_file);
-    return ERR_NONE;
-}
-
 static enum err check_s3(const struct checkpointer_options *options)
 {
     if (options->s3_region == NULL)
@@ -241,12 +213,11 @@ static enum err check_s3(const struct checkpointer_options *options)
 
 enum err checkpointer_options_check(struct checkpointer_options *options)
 {
-    TRY(check_endpoints(&options->endpoints));
+    TRY(check_client(&options->client));
     TRY(check_scopes(&options->scopes));
     TRY(check_store(options));
     TRY(check_url(options));
     TRY(check_work(options->work));
     TRY(check_name(options));
-    TRY(check_keys(options));
     return check_s3(options);
 }

@@ -1,15 +1,16 @@
 /* checkpointer_options.h - the settings of the checkpointer, and what is wrong with them.
  *
- * They are described in docs/checkpoints.md. */
+ * They are described in docs/checkpointer.md. */
 #ifndef CHECKPOINTER_CHECKPOINTER_OPTIONS_H
 #define CHECKPOINTER_CHECKPOINTER_OPTIONS_H
 
-#include "common/options.h"
+#include "client/config/client_config.h"
 #include "protocol/checkpoint_record.h"
 
 struct checkpointer_options {
-    struct option_list endpoints, scopes;
-    const char *store, *url, *work, *name, *s3_region, *server_key, *key_file;
+    struct client_config client;
+    struct option_list scopes;
+    const char *store, *url, *work, *name, *s3_region;
     uint64_t every_s, takeover_s, hold_s;
     /* Values that follow from others: */
     char store_place[4096]; /* without slashes at its end */

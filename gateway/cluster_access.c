@@ -12,16 +12,8 @@ enum ca_code cluster_access_open(const struct cluster_access *access, const stru
 {
     struct ca_options options = *base;
     options.log = log_line;
-    if (access->server_key != NULL) {
-        options.server_key = access->server_key;
-        options.public_key = access->public_key;
-        options.secret_key = access->secret_key;
-    }
-    const char *const *endpoints = &access->endpoints[only >= 0 ? only : 0];
-    uint32_t count = only >= 0 ? 1 : access->count;
-    if (access->credentials != NULL)
-        return ca_open_credentials(endpoints, count, access->credentials, &options, ca);
-    return ca_open(endpoints, count, &options, ca);
+    return only >= 0 ? client_config_open_one(&access->config, (uint32_t)only, &options, ca)
+                     : client_config_open(&access->config, &options, ca);
 }
 
 static struct span span_of(struct ca_bytes bytes)

@@ -4,18 +4,15 @@
 #ifndef GATEWAY_CLUSTER_ACCESS_H
 #define GATEWAY_CLUSTER_ACCESS_H
 
-#include "client/changeagent.h"
-#include "common/keys.h"
+#include "client/config/client_config.h"
 #include "protocol/change.h"
 
 enum { ACCESS_ENDPOINTS_MAX = 16 };
 
 struct cluster_access {
-    const char *endpoints[ACCESS_ENDPOINTS_MAX];
+    struct client_config config;
+    const char *endpoints[ACCESS_ENDPOINTS_MAX]; /* borrowed from config */
     uint32_t count;
-    const char *credentials; /* path of their file; NULL: none */
-    const char *server_key;  /* NULL: without keys */
-    char public_key[KEY_TEXT_SIZE], secret_key[KEY_TEXT_SIZE];
 };
 
 /* Gives a handle with these options, to which the keys are added. `only`: for this one endpoint; a

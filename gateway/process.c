@@ -2,12 +2,10 @@
 
 #include "common/clock.h"
 #include "common/credentials.h"
-#include "common/endpoint_text.h"
 #include "common/log.h"
 #include "gateway/http_server.h"
 #include "gateway/listen_socket.h"
 #include "gateway/token_file.h"
-#include "protocol/net/address.h"
 
 #include <stddef.h>
 #include <stdio.h>
@@ -24,13 +22,11 @@ enum {
 
 struct process {
     struct service_base base;
-    const char *listen, *node_endpoint, *credentials, *server_key, *key_file, *tls_cert, *tls_key,
-        *tls_client_ca, *prefix;
-    struct option_list endpoints;
+    const char *listen, *node_endpoint, *tls_cert, *tls_key, *tls_client_ca, *prefix;
     uint64_t connections;
     bool plain;
     struct token_file tokens;
-    struct bytes texts, certificate, key, client_ca; /* texts: of the endpoints */
+    struct bytes certificate, key, client_ca;
     struct gateway gateway;
     struct http_server server;
     uint64_t stop_ms; /* when it was asked to end */
@@ -44,14 +40,8 @@ struct process {
 static const struct option options[] = {
     OPTION(listen, OPTION_TEXT, "127.0.0.1:7680", 0, 0,
            "HOST:PORT; port 0: a free one, see the log"),
-    OPTION(endpoints, OPTION_LIST, NULL, 0, 0,
-           "nodes of the cluster, with commas between them; preset: this node, or "
-           "CHANGEAGENT_ENDPOINTS, or tcp://127.0.0.1:7600"),
+    CLIENT_OPTIONS("gateway", struct process, gateway.access.config),
     OPTION(node_endpoint, OPTION_ENDPOINT, NULL, 0, 0, NULL), /* set by the supervisor */
-    OPTION(credentials, OPTION_PATH, NULL, 0, 0, "of a client, from changeagent authority sign"),
-    OPTION(server_key, OPTION_TEXT, NULL, 0, 0,
-           "public key of the cluster, if its endpoints need keys"),
-    OPTION(key_file, OPTION_PATH, NULL, 0, 0, "own key pair, from changeagent key new"),
     OPTION(tls_cert, OPTION_PATH, NULL, 0, 0, "certificate of this server, PEM"),
     OPTION(tls_key, OPTION_PATH, NULL, 0, 0, "its private key, PEM"),
     OPTION(tls_client_ca, OPTION_PATH, NULL, 0, 0, "clients need a certificate of this CA, PEM"),
@@ -81,8 +71,6 @@ static enum err check_access(const struct process *process)
         return refuse("tls_cert", "tls_cert and tls_key are both needed, or none");
     if (process->tls_client_ca != NULL && process->tls_cert == NULL)
         return refuse("tls_client_ca", "needs tls_cert and tls_key");
-    if ((process->server_key != NULL) != (process->key_file != NULL))
-        return refuse("server_key", "server_key and key_file are both needed, or none");
     if (process->prefix != NULL &&
         (process->prefix[0] != '/' || process->prefix[strlen(process->prefix) - 1] == '/'))
         return refuse("prefix", "begins with a slash and does not end with one, as in /ca");
@@ -94,81 +82,45 @@ static enum err check_access(const struct process *process)
     return ERR_NONE;
 }
 
-static enum err add_endpoint(struct process *process, char *endpoint)
+/* The gateway watches each endpoint as one node. */
+static enum err list_nodes(struct cluster_access *access)
 {
-    struct cluster_access *access = &process->gateway.access;
-    struct address address;
-    if (access->count == ACCESS_ENDPOINTS_MAX)
-        return refuse("endpoints", "at most 16");
-    if (strlen(endpoint) >= ADDRESS_TEXT_MAX ||
-        address_parse(endpoint, false, &address) == ERR_CONFIG) {
-        fprintf(stderr,
-                "changeagent-gateway: gateway/endpoints: '%.200s' is no endpoint, as in "
-                "tcp://10.0.0.1:7600\n",
-                endpoint);
-        return ERR_CONFIG;
+    if (access->config.address_count > ACCESS_ENDPOINTS_MAX)
+        return refuse("endpoints", "at most 16 are allowed");
+    for (access->count = 0; access->count < access->config.address_count; access->count++) {
+        const char *endpoint = access->config.addresses[access->count];
+        if (strncmp(endpoint, "srv://", strlen("srv://")) == 0)
+            return refuse("endpoints", "srv:// is not supported here; list the nodes themselves");
+        access->endpoints[access->count] = endpoint;
     }
-    access->endpoints[access->count++] = endpoint;
     return ERR_NONE;
 }
 
-/* Copies the endpoints of all sources that are set, the first of which counts. */
-static enum err read_endpoints(struct process *process)
-{
-    SCOPED(bytes) given = {0};
-    const char *environment = getenv("CHANGEAGENT_ENDPOINTS");
-    const char *other = process->node_endpoint != NULL                  ? process->node_endpoint
-                        : environment != NULL && environment[0] != '\0' ? environment
-                                                                        : "tcp://127.0.0.1:7600";
-    for (uint32_t i = 0; i < process->endpoints.count; i++) {
-        bytes_append(&given, ",", i > 0);
-        bytes_append_span(&given, SPAN_TEXT(process->endpoints.at[i]));
-    }
-    if (process->endpoints.count == 0)
-        bytes_append_span(&given, SPAN_TEXT(other));
-    bytes_append(&given, "", 1);
-    endpoint_text_complete_list((const char *)given.data, &process->texts);
-    char *rest = (char *)process->texts.data;
-    for (char *endpoint; (endpoint = strtok_r(rest, ", ", &rest)) != NULL;)
-        TRY(add_endpoint(process, endpoint));
-    return process->gateway.access.count > 0 ? ERR_NONE : refuse("endpoints", "names no endpoint");
-}
-
-static enum err read_keys(struct process *process)
-{
-    struct cluster_access *access = &process->gateway.access;
-    SCOPED(keys) keys = {0};
-    if (process->key_file == NULL)
-        return ERR_NONE;
-    if (keys_parse(SPAN_TEXT(process->server_key), keys.public_key) != ERR_NONE)
-        return refuse("server_key", "is not a public key, which has 40 characters of Z85");
-    if (keys_read_file(&keys, process->key_file) != ERR_NONE)
-        return refuse("key_file", "cannot be used; changeagent key new creates one");
-    keys_print(keys.public_key, access->public_key);
-    keys_print(keys.secret_key, access->secret_key);
-    access->server_key = process->server_key;
-    return ERR_NONE;
-}
-
-/* The file of a node names those of the node, too: they are no client's. */
-static enum err read_credentials(struct process *process)
+/* The section `node` may name credentials too. They are used unless they are those of a server. */
+static bool are_of_server(const char *path)
 {
     SCOPED(credentials) credentials = {0};
     char wrong[CREDENTIALS_WRONG_MAX];
-    const char *path =
-        process->credentials != NULL ? process->credentials : process->base.credentials;
-    if (path == NULL || process->key_file != NULL)
-        return ERR_NONE;
-    if (credentials_read(&credentials, path, wrong) != ERR_NONE)
-        return refuse("credentials", wrong);
-    bool is_server = strcmp(credentials.role, "server") == 0;
-    if (is_server && process->credentials == NULL)
-        return ERR_NONE;
-    if (is_server || !credentials.has_secret)
-        return refuse("credentials", is_server ? "these are of a server; sign some for a client"
-                                               : "the secret key was made elsewhere; use key_file");
-    process->gateway.access.credentials = path;
-    return ERR_NONE;
+    return credentials_read(&credentials, path, wrong) == ERR_NONE &&
+           strcmp(credentials.role, "server") == 0;
+}
+
+static enum err check_cluster(struct process *process)
+{
+    struct client_config *config = &process->gateway.access.config;
+    const char *shared = process->base.credentials;
+    char errmsg[ERRMSG_MAX];
+    if (config->endpoints.count == 0 && process->node_endpoint != NULL)
+        config->endpoints = (struct option_list){{process->node_endpoint}, 1};
+    if (config->credentials == NULL && shared != NULL && !are_of_server(shared))
+        config->credentials = shared;
+    if (client_config_check(config, errmsg) != ERR_NONE) {
+        fprintf(stderr, "changeagent-gateway: gateway/%s\n", errmsg);
+        return ERR_CONFIG;
+    }
+    if (config->is_server)
+        return refuse("credentials", "these are of a server; sign some for a client");
+    return list_nodes(&process->gateway.access);
 }
 
 static enum err read_tls(struct process *process)
@@ -187,9 +139,7 @@ static enum err check(void *self)
     struct process *process = self;
     pthread_mutex_init(&process->gateway.tokens_lock, NULL);
     TRY(check_access(process));
-    TRY(read_endpoints(process));
-    TRY(read_keys(process));
-    TRY(read_credentials(process));
+    TRY(check_cluster(process));
     TRY(read_tls(process));
     return token_file_open(&process->tokens, &process->gateway);
 }
@@ -287,7 +237,7 @@ static void close_gateway(void *self)
     if (gateway->tokens != NULL)
         tokens_close(gateway->tokens);
     bytes_free(gateway->tokens);
-    bytes_close(&process->texts);
+    client_config_close(&gateway->access.config);
     bytes_close(&process->certificate);
     bytes_close(&process->key);
     bytes_close(&process->client_ca);

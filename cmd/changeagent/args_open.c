@@ -1,12 +1,11 @@
 /* args_open.c - what verbs share besides their arguments: opening a handle and reporting errors. */
 #include "cmd/changeagent/args.h"
 
+#include "client/config/client_config.h"
 #include "client/operate.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
 #include "common/clock.h"
-#include "common/credentials.h"
-#include "common/keys.h"
 #include "common/progress.h"
 #include "protocol/net/address.h"
 
@@ -35,83 +34,6 @@ static const char *or_from_environment(const char *given, const char *name)
 {
     const char *found = given != NULL ? given : getenv(name);
     return found != NULL && *found != '\0' ? found : NULL;
-}
-
-/* Sets the options of an encrypted connection, if keys are given. `texts` holds the key pair, to
- * which the options then point. */
-static bool read_keys(const struct args *args, struct ca_options *options,
-                      char texts[2][KEY_TEXT_SIZE])
-{
-    const char *path = or_from_environment(args->key_file, "CHANGEAGENT_KEY_FILE");
-    SCOPED(keys) keys = {0};
-    options->server_key = or_from_environment(args->server_key, "CHANGEAGENT_SERVER_KEY");
-    if (path == NULL && options->server_key == NULL)
-        return true;
-    if (path == NULL || options->server_key == NULL) {
-        args_usage(args, "%s without %s: both are needed, or none",
-                   path != NULL ? "a key file" : "the key of the server",
-                   path != NULL ? "--server-key" : "--key-file");
-        return false;
-    }
-    if (keys_parse(SPAN_TEXT(options->server_key), keys.public_key) != ERR_NONE) {
-        args_usage(args, "--server-key '%s' is not a public key, which has 40 characters of Z85",
-                   options->server_key);
-        return false;
-    }
-    if (keys_read_file(&keys, path) != ERR_NONE) {
-        args_usage(args, "the key file %s cannot be used; changeagent key new creates one", path);
-        return false;
-    }
-    keys_print(keys.public_key, texts[0]);
-    keys_print(keys.secret_key, texts[1]);
-    options->public_key = texts[0];
-    options->secret_key = texts[1];
-    return true;
-}
-
-static bool is_port(const char *text)
-{
-    char *end;
-    unsigned long number = strtoul(text, &end, 10);
-    return *text >= '0' && *text <= '9' && *end == '\0' && number > 0 && number <= UINT16_MAX;
-}
-
-/* What is wrong with an endpoint that address_parse refuses. */
-static const char *explain_endpoint(const char *endpoint)
-{
-    const char *host = endpoint + strlen("tcp://"), *port = strrchr(endpoint, ':');
-    if (strncmp(endpoint, "ipc://", strlen("ipc://")) == 0)
-        return "a path has 1 to 107 bytes";
-    if (strncmp(endpoint, "tcp://", strlen("tcp://")) != 0)
-        return "it begins with tcp://, as in tcp://10.0.0.1:7600";
-    if (port < host || strchr(port, ']') != NULL)
-        return "the port is missing, as in tcp://10.0.0.1:7600";
-    if (port == host || *host == '*')
-        return "the host is missing, as in tcp://10.0.0.1:7600";
-    if (!is_port(port + 1))
-        return "the port is a number from 1 to 65535";
-    return "this is no name and no address of a host";
-}
-
-static bool check_endpoints(const struct args *args)
-{
-    struct address address;
-    if (args->endpoints.count == 0) {
-        args_usage(args, "CHANGEAGENT_ENDPOINTS names no endpoint");
-        return false;
-    }
-    for (uint32_t i = 0; i < args->endpoints.count; i++) {
-        const char *endpoint = args->endpoints.at[i];
-        bool fits = strlen(endpoint) < ADDRESS_TEXT_MAX;
-        if (fits && strncmp(endpoint, "srv://", strlen("srv://")) == 0)
-            continue;
-        if (!fits || address_parse(endpoint, false, &address) == ERR_CONFIG) {
-            args_usage(args, "endpoint %s: %s", endpoint,
-                       fits ? explain_endpoint(endpoint) : "it has at most 255 bytes");
-            return false;
-        }
-    }
-    return true;
 }
 
 /* True also while the name server does not reply: that says nothing about the name. */
@@ -147,25 +69,6 @@ static bool check_hosts(const struct args *args)
     return false;
 }
 
-/* Without a path, or with keys in the flags, it opens no credentials. */
-static enum ca_code open_with_credentials(const struct args *args, const struct ca_options *options,
-                                          struct ca **ca)
-{
-    SCOPED(credentials) credentials = {0};
-    char wrong[CREDENTIALS_WRONG_MAX];
-    const char *path = or_from_environment(args->credentials, "CHANGEAGENT_CREDENTIALS");
-    if (credentials_read(&credentials, path, wrong) != ERR_NONE) {
-        print_stderr("%s", wrong);
-        return CA_USAGE;
-    }
-    if (!credentials.has_secret) {
-        print_stderr("%s: the secret key was made elsewhere; use --key-file and --server-key",
-                     path);
-        return CA_USAGE;
-    }
-    return ca_open_credentials(args->endpoints.at, args->endpoints.count, path, options, ca);
-}
-
 /* Keys in flags count more than credentials in the environment. */
 static bool uses_credentials(const struct args *args)
 {
@@ -174,9 +77,47 @@ static bool uses_credentials(const struct args *args)
            (!has_keys && or_from_environment(NULL, "CHANGEAGENT_CREDENTIALS") != NULL);
 }
 
+/* Fills `config` from the flags and the environment. It borrows `list` for the endpoints. */
+static void read_config(const struct args *args, struct bytes *list, struct client_config *config)
+{
+    for (uint32_t i = 0; i < args->endpoints.count; i++) {
+        bytes_append_span(list, SPAN_TEXT(args->endpoints.at[i]));
+        bytes_append(list, ",", 1);
+    }
+    bytes_append(list, "", 1);
+    config->endpoints = (struct option_list){{(const char *)list->data}, 1};
+    if (uses_credentials(args)) {
+        config->credentials =
+            args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
+        return;
+    }
+    config->key_file = or_from_environment(args->key_file, "CHANGEAGENT_KEY_FILE");
+    config->server_key = or_from_environment(args->server_key, "CHANGEAGENT_SERVER_KEY");
+}
+
+/* The message starts with the name of an option, which is shown as the flag. */
+static bool check_config(const struct args *args, struct client_config *config)
+{
+    char errmsg[ERRMSG_MAX];
+    if (args->endpoints.count == 0) {
+        args_usage(args, "CHANGEAGENT_ENDPOINTS names no endpoint");
+        return false;
+    }
+    if (client_config_check(config, errmsg) == ERR_NONE)
+        return true;
+    for (char *at = errmsg; *at != ':'; at++)
+        *at = *at == '_' ? '-' : *at;
+    if (strncmp(errmsg, "credentials: ", strlen("credentials: ")) == 0)
+        print_stderr("%s", errmsg + strlen("credentials: ")); /* it names the file */
+    else
+        args_usage(args, "--%s", errmsg);
+    return false;
+}
+
 enum ca_code args_open(const struct args *args, const struct ca_options *base, struct ca **ca)
 {
-    char texts[2][KEY_TEXT_SIZE] = {0};
+    SCOPED(bytes) list = {0};
+    SCOPED(client_config) config = {0};
     struct ca_options options = base != NULL ? *base : (struct ca_options){0};
     options.timeout_ms = args->timeout_ms < UINT32_MAX ? (uint32_t)args->timeout_ms : UINT32_MAX;
     if (args->verbose)
@@ -184,14 +125,10 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     options.log = args->verbose ? print_log_line : print_troubles;
     options.linearizable = args->linearizable || args->has_max_lag_ms;
     options.max_lag_ms = args->max_lag_ms < UINT32_MAX ? (uint32_t)args->max_lag_ms : UINT32_MAX;
-    if (!check_endpoints(args) || !check_hosts(args))
+    read_config(args, &list, &config);
+    if (!check_config(args, &config) || !check_hosts(args))
         return CA_USAGE;
-    if (uses_credentials(args))
-        return open_with_credentials(args, &options, ca);
-    if (!read_keys(args, &options, texts))
-        return CA_USAGE;
-    enum ca_code code = ca_open(args->endpoints.at, args->endpoints.count, &options, ca);
-    memset(texts, 0, sizeof texts);
+    enum ca_code code = client_config_open(&config, &options, ca);
     if (code != CA_OK)
         print_stderr("no connection is possible: %s", ca_code_name(code));
     return code;

@@ -8,7 +8,7 @@
 #include <unistd.h>
 
 static const struct checkpointer_options good = {
-    .endpoints = {{"tcp://10.0.0.1:7600"}, 1},
+    .client.endpoints = {{"tcp://10.0.0.1:7600"}, 1},
     .scopes = {{"*", "coke/*", "lamp"}, 3},
     .store = "/tmp//",
     .work = "/tmp/work",
@@ -59,8 +59,8 @@ TEST(a_directory_is_seen_by_consumers_as_a_url)
 TEST(each_wrong_setting_is_named)
 {
     CHECK(fault_of(good)[0] == '\0');
-    WRONG(endpoints.count, 0, "endpoints");
-    WRONG(endpoints.at[0], "10.0.0.1:7600", "endpoints");
+    WRONG(client.endpoints.at[0], "10.0.0.1:76000", "endpoints");
+    WRONG(client.credentials, "/nonexistent.cred", "credentials");
     WRONG(scopes.count, 0, "scope");
     WRONG(scopes.at[1], "coke*", "scope");
     WRONG(scopes.at[1], "", "scope");
@@ -84,8 +84,8 @@ TEST(each_wrong_setting_is_named)
     WRONG(work, NULL, "work");
     WRONG(name, "a name", "name");
     WRONG(name, "a-name-that-is-longer-than-it-may-be", "name");
-    WRONG(key_file, "/tmp/key", "server_key");
-    WRONG(server_key, "a", "key_file");
+    WRONG(client.key_file, "/tmp/key", "server_key");
+    WRONG(client.server_key, "a", "key_file");
     WRONG(s3_region, "eu-north-1", "s3_region");
 }
 

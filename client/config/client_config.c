@@ -1,0 +1,178 @@
+#include "client/config/client_config.h"
+
+#include "common/credentials.h"
+#include "common/endpoint_text.h"
+
+#include <assert.h>
+#include <stdarg.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+__attribute__((format(printf, 2, 3))) static enum err reject(char errmsg[ERRMSG_MAX],
+                                                             const char *format, ...)
+{
+    va_list arguments;
+    va_start(arguments, format);
+    (void)vsnprintf(errmsg, ERRMSG_MAX, format, arguments);
+    va_end(arguments);
+    return ERR_CONFIG;
+}
+
+static bool starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
+/* ---- endpoints ------------------------------------------------------------------------------- */
+
+static bool is_port(const char *text)
+{
+    char *end;
+    unsigned long number = strtoul(text, &end, 10);
+    return *text >= '0' && *text <= '9' && *end == '\0' && number > 0 && number <= UINT16_MAX;
+}
+
+/* Returns why a completed endpoint is invalid, or NULL if it is valid. */
+static const char *find_fault(const char *endpoint)
+{
+    struct address address;
+    if (strlen(endpoint) >= ADDRESS_TEXT_MAX)
+        return "an endpoint has at most 255 bytes";
+    if (starts_with(endpoint, "srv://"))
+        return strcmp(endpoint, "srv://") == 0 ? "the name is missing, as in srv://example.com"
+                                               : NULL;
+    if (address_parse(endpoint, false, &address) != ERR_CONFIG)
+        return NULL;
+    if (starts_with(endpoint, "ipc://"))
+        return "a path has 1 to 107 bytes";
+    if (!starts_with(endpoint, "tcp://"))
+        return "it begins with tcp://, as in tcp://10.0.0.1:7600";
+    const char *host = endpoint + strlen("tcp://"), *port = strrchr(endpoint, ':');
+    if (port < host || strchr(port, ']') != NULL)
+        return "the port is missing, as in tcp://10.0.0.1:7600";
+    if (port == host || *host == '*')
+        return "the host is missing, as in tcp://10.0.0.1:7600";
+    if (!is_port(port + 1))
+        return "the port is a number from 1 to 65535";
+    return "the host is neither a name nor an address";
+}
+
+static enum err add_endpoint(struct client_config *config, const char *endpoint,
+                             char errmsg[ERRMSG_MAX])
+{
+    const char *fault = find_fault(endpoint);
+    if (fault != NULL)
+        return reject(errmsg, "endpoints: %.300s: %s", endpoint, fault);
+    if (config->address_count == CLIENT_CONFIG_ENDPOINTS_MAX)
+        return reject(errmsg, "endpoints: at most %d are allowed", CLIENT_CONFIG_ENDPOINTS_MAX);
+    memcpy(config->addresses[config->address_count++], endpoint, strlen(endpoint) + 1);
+    return ERR_NONE;
+}
+
+static enum err add_list(struct client_config *config, const char *list, char errmsg[ERRMSG_MAX])
+{
+    SCOPED(bytes) completed = {0};
+    endpoint_text_complete_list(list, &completed);
+    char *rest = (char *)completed.data;
+    for (char *endpoint; (endpoint = strtok_r(rest, ",", &rest)) != NULL;)
+        TRY(add_endpoint(config, endpoint, errmsg));
+    return ERR_NONE;
+}
+
+static enum err check_endpoints(struct client_config *config, char errmsg[ERRMSG_MAX])
+{
+    const char *environment = getenv("CHANGEAGENT_ENDPOINTS");
+    bool has_environment = environment != NULL && *environment != '\0';
+    config->address_count = 0;
+    if (config->endpoints.count == 0)
+        TRY(add_list(config, has_environment ? environment : "127.0.0.1", errmsg));
+    for (uint32_t i = 0; i < config->endpoints.count; i++) {
+        const char *given = config->endpoints.at[i];
+        bool is_path = config->has_whole_paths && starts_with(given, "ipc://");
+        TRY(is_path ? add_endpoint(config, given, errmsg) : add_list(config, given, errmsg));
+    }
+    if (config->address_count == 0)
+        return reject(errmsg, "endpoints: %s names no endpoint; write a host, as in 10.0.0.1:7600",
+                      config->endpoints.count == 0 ? "CHANGEAGENT_ENDPOINTS" : "the list");
+    return ERR_NONE;
+}
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+static enum err check_keys(struct client_config *config, char errmsg[ERRMSG_MAX])
+{
+    SCOPED(keys) keys = {0};
+    if (config->server_key == NULL || config->key_file == NULL)
+        return reject(errmsg, "%s: is missing; give both the server key and a key file, or neither",
+                      config->key_file == NULL ? "key_file" : "server_key");
+    if (keys_parse(SPAN_TEXT(config->server_key), keys.public_key) != ERR_NONE)
+        return reject(errmsg,
+                      "server_key: '%.64s' is not a public key, which has 40 characters of Z85",
+                      config->server_key);
+    if (keys_read_file(&keys, config->key_file) != ERR_NONE)
+        return reject(errmsg, "key_file: %.500s cannot be used; changeagent key new creates one",
+                      config->key_file);
+    keys_print(keys.public_key, config->public_key);
+    keys_print(keys.secret_key, config->secret_key);
+    return ERR_NONE;
+}
+
+static enum err check_credentials(struct client_config *config, char errmsg[ERRMSG_MAX])
+{
+    SCOPED(credentials) credentials = {0};
+    char wrong[CREDENTIALS_WRONG_MAX];
+    if (credentials_read(&credentials, config->credentials, wrong) != ERR_NONE)
+        return reject(errmsg, "credentials: %s", wrong);
+    if (!credentials.has_secret)
+        return reject(errmsg,
+                      "credentials: %.500s has no secret key, because the key was made elsewhere; "
+                      "use --key-file and --server-key",
+                      config->credentials);
+    config->is_server = strcmp(credentials.role, "server") == 0;
+    return ERR_NONE;
+}
+
+enum err client_config_check(struct client_config *config, char errmsg[ERRMSG_MAX])
+{
+    TRY(check_endpoints(config, errmsg));
+    if (config->server_key != NULL || config->key_file != NULL)
+        return check_keys(config, errmsg);
+    return config->credentials != NULL ? check_credentials(config, errmsg) : ERR_NONE;
+}
+
+/* ---- handles --------------------------------------------------------------------------------- */
+
+static enum ca_code open_handle(const struct client_config *config, const char *const *endpoints,
+                                size_t count, struct ca_options options, struct ca **ca)
+{
+    if (config->key_file != NULL) {
+        options.server_key = config->server_key;
+        options.public_key = config->public_key;
+        options.secret_key = config->secret_key;
+    } else if (config->credentials != NULL) {
+        return ca_open_credentials(endpoints, count, config->credentials, &options, ca);
+    }
+    return ca_open(endpoints, count, &options, ca);
+}
+
+enum ca_code client_config_open(const struct client_config *config,
+                                const struct ca_options *options, struct ca **ca)
+{
+    const char *endpoints[CLIENT_CONFIG_ENDPOINTS_MAX] = {0};
+    for (uint32_t i = 0; i < config->address_count; i++)
+        endpoints[i] = config->addresses[i];
+    return open_handle(config, endpoints, config->address_count, *options, ca);
+}
+
+enum ca_code client_config_open_one(const struct client_config *config, uint32_t slot,
+                                    const struct ca_options *options, struct ca **ca)
+{
+    assert(slot < config->address_count);
+    const char *endpoint = config->addresses[slot];
+    return open_handle(config, &endpoint, 1, *options, ca);
+}
+
+void client_config_close(struct client_config *config)
+{
+    explicit_bzero(config->secret_key, sizeof config->secret_key);
+}

@@ -1,0 +1,68 @@
+/* client_config.h - how the programs of this project connect to a cluster: endpoints, and either a
+ * credentials file or a key pair.
+ *
+ * This is not part of the client library. Only the endpoints have a default in the environment. A
+ * service never takes keys from there, or it could run with the permissions of the operator who
+ * started it; the command line does, and passes them in. */
+#ifndef CLIENT_CONFIG_CLIENT_CONFIG_H
+#define CLIENT_CONFIG_CLIENT_CONFIG_H
+
+#include "client/changeagent.h"
+#include "common/keys.h"
+#include "common/options.h"
+#include "protocol/net/address.h"
+
+#include <stddef.h>
+
+enum { CLIENT_CONFIG_ENDPOINTS_MAX = 64, ERRMSG_MAX = 1024 };
+
+struct client_config {
+    /* Set by the caller, who owns the strings. */
+    struct option_list endpoints; /* each is one or more, separated by commas or spaces */
+    const char *credentials;      /* ignored if there is a key file */
+    const char *server_key, *key_file;
+    bool has_whole_paths; /* an element that starts with ipc:// is one path, and is not split */
+
+    /* Set by client_config_check. */
+    char addresses[CLIENT_CONFIG_ENDPOINTS_MAX][ADDRESS_TEXT_MAX]; /* with scheme and port */
+    uint32_t address_count;
+    char public_key[KEY_TEXT_SIZE], secret_key[KEY_TEXT_SIZE]; /* from the key file */
+    bool is_server; /* the credentials are those of a server */
+};
+
+#define CLIENT_OPTION(section, type, member, name, kind, sentence)                                 \
+    {                                                                                              \
+        section, #name, kind, offsetof(type, member) + offsetof(struct client_config, name), NULL, \
+            0, 0, sentence                                                                         \
+    }
+
+/* The four rows of an option table that fill `member`, a struct client_config in `type`. */
+#define CLIENT_OPTIONS(section, type, member)                                                     \
+    CLIENT_OPTION(section, type, member, endpoints, OPTION_LIST,                                  \
+                  "nodes of the cluster, as HOST, HOST:PORT or tcp://HOST:PORT, separated by "    \
+                  "commas or repeated; default: CHANGEAGENT_ENDPOINTS, or tcp://127.0.0.1:7600"), \
+        CLIENT_OPTION(section, type, member, credentials, OPTION_PATH,                            \
+                      "credentials file, from changeagent authority sign"),                       \
+        CLIENT_OPTION(section, type, member, server_key, OPTION_TEXT,                             \
+                      "public key of the cluster; with key_file, instead of credentials"),        \
+        CLIENT_OPTION(section, type, member, key_file, OPTION_PATH,                               \
+                      "own key pair, from changeagent key new")
+
+/* Completes and checks the endpoints, and reads the key file or the credentials. Makes no
+ * connection and looks up no name. Returns ERR_CONFIG with "OPTION: reason" in `errmsg`. */
+MUST_USE enum err client_config_check(struct client_config *config, char errmsg[ERRMSG_MAX]);
+
+/* Opens a handle for all endpoints of a checked configuration, with `options` plus the keys. The
+ * caller closes it with ca_close. The library reads the credentials again when they are renewed.
+ * Any thread may call this. Returns CA_USAGE or CA_NOMEM as ca_open does. */
+enum ca_code client_config_open(const struct client_config *config,
+                                const struct ca_options *options, struct ca **ca);
+
+/* Like client_config_open, but for the single endpoint addresses[slot]. */
+enum ca_code client_config_open_one(const struct client_config *config, uint32_t slot,
+                                    const struct ca_options *options, struct ca **ca);
+
+/* Wipes the secret key from memory. Handles that are open have their own copy. */
+void client_config_close(struct client_config *config);
+
+#endif
