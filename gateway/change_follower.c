@@ -4,7 +4,7 @@
 #include "common/log.h"
 #include "protocol/change_json.h"
 
-#include <stdio.h>
+#include <poll.h>
 
 enum { IDLE_MS = 250, PAUSE_MS = 200, REST_MS = 10000 };
 
@@ -13,18 +13,37 @@ static bool stops(const struct change_follower *follower)
     return __atomic_load_n(&follower->stops, __ATOMIC_RELAXED);
 }
 
-static void add(struct change_follower *follower, struct ca_follow *follow,
-                const struct ca_row *row, struct bytes *json)
+/* The library has no cursor for a position whose hash it does not know. Zeros stand in for it. */
+static void print_cursor(const struct change_follower *follower, uint64_t id, struct ca_bytes hash,
+                         char text[CURSOR_TEXT_MAX])
+{
+    struct cursor cursor = follower->start;
+    cursor.id = id;
+    memset(cursor.hash, 0, HASH_SIZE);
+    if (hash.size == HASH_SIZE)
+        memcpy(cursor.hash, hash.data, HASH_SIZE);
+    cursor_print(&cursor, text);
+}
+
+static void add(struct change_follower *follower, const struct ca_row *row, struct bytes *json)
 {
     struct change change;
-    struct ring_item item = {.id = row->id};
+    struct ring_item item = {.id = row->id, .ts = row->ts};
     cluster_access_change(row, &change);
     bytes_clear(json);
     change_json_write(row->id, row->ts, &change, json);
-    ring_copy_cursor(item.cursor, ca_follow_cursor(follow));
+    print_cursor(follower, row->id, row->hash, item.cursor);
     item.tags = change.tags;
     item.json = bytes_span(json);
     ring_add(follower->ring, &item);
+}
+
+/* Passes the changes that the gateway may not read, so that quiet consumers outlive a trim. */
+static void advance(struct change_follower *follower, const struct ca_follow *follow)
+{
+    struct ring_position position = {.id = ca_follow_id(follow)};
+    print_cursor(follower, position.id, (struct ca_bytes){0}, position.cursor);
+    ring_advance(follower->ring, &position);
 }
 
 /* Follows until an error, the end, or until nobody has been there for a while. */
@@ -36,8 +55,10 @@ static enum ca_code follow_on(struct change_follower *follower, struct ca_follow
     while (!stops(follower) && clock_now_ms() < needed_ms + REST_MS) {
         enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
         if (code == CA_OK)
-            add(follower, follow, row, &json);
-        else if (code != CA_AGAIN)
+            add(follower, row, &json);
+        else if (code == CA_AGAIN)
+            advance(follower, follow);
+        else
             return code;
         if (ring_wait_consumers(follower->ring, 0))
             needed_ms = clock_now_ms();
@@ -53,6 +74,8 @@ static enum ca_code run_once(struct change_follower *follower, struct ca *ca)
     enum ca_code code = ca_head(ca, &head);
     if (code != CA_OK)
         return code;
+    if (cursor_parse(SPAN_TEXT(head.cursor), &follower->start) != ERR_NONE)
+        return CA_REFUSED;
     struct ca_follow_options options = {.cursor = head.cursor};
     code = ca_follow_open(ca, &options, &follow);
     if (code != CA_OK)
@@ -82,8 +105,7 @@ static int run(void *self)
             continue;
         log_warn("follower_restarts",
                  kv_text("reason", ca != NULL ? ca_last_error(ca)->detail : ca_code_name(code)));
-        if (ca != NULL)
-            ca_poll(ca, PAUSE_MS);
+        poll(NULL, 0, PAUSE_MS);
         ca_close(ca); /* it would stay with the log that it knows */
         ca = NULL;
     }

@@ -13,7 +13,8 @@ struct change_follower {
     struct worker worker;
     struct ring *ring;
     const struct cluster_access *access;
-    bool stops; /* atomic */
+    struct cursor start; /* where it last began */
+    bool stops;          /* atomic */
 };
 
 MUST_USE enum err change_follower_open(struct change_follower *follower, struct ring *ring,

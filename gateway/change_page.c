@@ -8,9 +8,6 @@
 #include "protocol/change_json.h"
 
 #include <assert.h>
-#include <stdio.h>
-
-enum { LAG_PAUSE_MS = 20 };
 
 /* A long poll waits as a consumer of the ring, and takes its changes from there. */
 struct long_poll {
@@ -73,60 +70,42 @@ static void suspend(void *owner)
 static http_step poll_again;
 
 /* Nothing is there yet: waits behind the empty page. False: there is news already. */
-static bool begin_poll(struct http_request *request, const struct ca_page_info *info,
-                       uint64_t log_number)
+static bool wait_after(struct http_request *request, const struct ca_page_info *info)
 {
     struct ring *ring = &request->gateway->ring;
     struct long_poll *poll = request->poll;
+    struct ring_position *position = &poll->consumer.position;
     struct cursor cursor;
-    if (poll == NULL) {
-        uint64_t limit = request->params.number[PARAM_LIMIT];
-        request->poll = poll = bytes_zeroed(1, sizeof *poll);
-        poll->due_ms = clock_now_ms() + 1000 * request->params.number[PARAM_BLOCK];
-        poll->limit = limit > 0 ? (uint32_t)limit : 100;
-        const struct texts *lists = request->params.lists;
-        poll->consumer.filter = (struct filter){&lists[0], &lists[1], &lists[2]};
-        poll->consumer.rights = request->rights;
-        poll->consumer.wake = resume;
-        poll->consumer.owner = request;
-        ring_join(ring, &poll->consumer);
-    }
     poll->at_start = info->at_start;
     poll->first_id = info->first_id;
     ring_copy_cursor(poll->prev, info->prev);
     enum err err = cursor_parse(SPAN_TEXT(info->next), &cursor);
     assert(err == ERR_NONE);
-    poll->consumer.position.id = cursor.id;
-    ring_copy_cursor(poll->consumer.position.cursor, info->next);
-    poll->consumer.log_number = log_number;
+    bool has_moved = position->cursor[0] == '\0' || position->id != cursor.id;
+    position->id = cursor.id;
+    ring_copy_cursor(position->cursor, info->next);
     poll->consumer.suspend = NULL; /* it is suspended already */
     request->step = poll_again;
-    return ring_wait(ring, &poll->consumer, poll->due_ms);
+    return (!has_moved && ring_pause(ring, &poll->consumer, clock_now_ms())) ||
+           ring_wait(ring, &poll->consumer, poll->due_ms);
 }
 
 static bool read_page(struct http_request *request, struct reader *reader)
 {
-    struct ca *ca = reader_handle(reader);
-    uint64_t log_number = ring_log_number(&request->gateway->ring);
-    struct change_query query;
-    struct ca_error error = {.code = CA_NOMEM};
+    struct change_query_size size = {(uint32_t)request->params.number[PARAM_LIMIT], QUERY_BYTES};
+    struct ca_error error;
     struct ca_page *page = NULL;
     struct ca_page_info info;
-    change_query_fill(&query, request);
-    if (request->poll != NULL)
-        query.query.cursor = request->poll->consumer.position.cursor;
-    if (ca == NULL || change_query_resolve(&query, ca, &error) != CA_OK) {
+    if (change_query_read(request, reader, size, &page, &error) != CA_OK) {
         http_request_fail(request, &error, false);
+        if (http_status_of(&error) == HTTP_GONE && error.code != CA_TRUNCATED)
+            reader_reset(reader); /* the log may have been replaced */
         return true;
     }
-    if (ca_list(ca, &query.query, &page) != CA_OK)
-        return read_job_fail(request, reader, ca);
     ca_page_info(page, &info);
-    bool blocks = request->params.number[PARAM_BLOCK] > 0 && ca_page_count(page) == 0 &&
-                  info.at_end && (request->poll == NULL || clock_now_ms() < request->poll->due_ms);
-    if (blocks && request->poll != NULL)
-        ca_poll(ca, LAG_PAUSE_MS); /* this node has less than the one that fills the ring */
-    bool waits = blocks && begin_poll(request, &info, log_number);
+    bool blocks = request->poll != NULL && ca_page_count(page) == 0 && info.at_end &&
+                  clock_now_ms() < request->poll->due_ms;
+    bool waits = blocks && wait_after(request, &info);
     if (!blocks)
         write_page(request, page, &info);
     ca_page_close(page);
@@ -169,6 +148,7 @@ static enum http_next poll_again(struct http_request *request)
     enum ring_state state = ring_read(ring, &poll->consumer, take_change, request);
     if (state == RING_BEHIND) {
         http_reply_close(&request->reply);
+        change_query_resume(&request->params, SPAN_TEXT(poll->consumer.position.cursor));
         return read_job_submit(request, read_page);
     }
     if (state == RING_AT_END && clock_now_ms() < poll->due_ms) {
@@ -176,8 +156,34 @@ static enum http_next poll_again(struct http_request *request)
         request->step = poll_again;
         return ring_wait(ring, &poll->consumer, poll->due_ms) ? HTTP_WAITS : poll_again(request);
     }
-    write_poll(request, poll->count < poll->limit && request->reply.body.size < QUERY_BYTES);
+    bool is_full = poll->count == poll->limit || request->reply.body.size >= QUERY_BYTES;
+    write_poll(request, !is_full);
     return HTTP_REPLY;
+}
+
+/* The client has gone, or has only closed its sending side. An empty page is right for both. */
+static void end_poll(struct http_request *request)
+{
+    ring_interrupt(&request->gateway->ring, &request->poll->consumer, true);
+}
+
+static void open_poll(struct http_request *request)
+{
+    const struct params *params = &request->params;
+    struct long_poll *poll = bytes_zeroed(1, sizeof *poll);
+    poll->due_ms = clock_now_ms() + 1000 * params->number[PARAM_BLOCK];
+    poll->limit = params->number[PARAM_LIMIT] > 0 ? (uint32_t)params->number[PARAM_LIMIT] : 100;
+    poll->consumer = (struct ring_consumer){
+        .filter = {&params->lists[0], &params->lists[1], &params->lists[2]},
+        .since_time = params->number[PARAM_SINCE_TIME],
+        .rights = request->rights,
+        .wake = resume,
+        .owner = request,
+    };
+    request->poll = poll;
+    request->on_hangup = end_poll;
+    http_loop_watch(&request->gateway->loop, request);
+    ring_join(&request->gateway->ring, &poll->consumer);
 }
 
 /* ---- starts ---------------------------------------------------------------------------------- */
@@ -200,12 +206,16 @@ static bool check_block(struct http_request *request)
 
 enum http_next change_page_start(struct http_request *request)
 {
-    const char *accept = http_request_header(request, "Accept");
-    bool is_stream = accept != NULL && strstr(accept, "text/event-stream") != NULL;
+    bool is_stream = event_stream_is_wanted(request);
     bool follows = is_stream || request->params.number[PARAM_BLOCK] > 0;
-    if (!change_query_allow(request) || (follows && !check_block(request)))
+    if (!change_query_allow(request) || !change_query_check_start(request) ||
+        (follows && !check_block(request)))
         return HTTP_REPLY;
-    return is_stream ? event_stream_start(request) : read_job_submit(request, read_page);
+    if (is_stream)
+        return event_stream_start(request);
+    if (follows)
+        open_poll(request);
+    return read_job_submit(request, read_page);
 }
 
 static bool read_change(struct http_request *request, struct reader *reader)

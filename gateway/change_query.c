@@ -1,5 +1,6 @@
 #include "gateway/change_query.h"
 
+#include "gateway/read_pool.h"
 #include "protocol/cursor.h"
 
 #include <stdio.h>
@@ -24,7 +25,43 @@ bool change_query_allow(struct http_request *request)
     return tags->count > 0;
 }
 
-void change_query_fill(struct change_query *query, const struct http_request *request)
+void change_query_drop_relative_time(struct params *params)
+{
+    if (params_is_relative(params, PARAM_SINCE_TIME))
+        params_remove(params, PARAM_SINCE_TIME);
+}
+
+bool change_query_check_start(struct http_request *request)
+{
+    struct params *params = &request->params;
+    bool has_start = params_has(params, PARAM_SINCE) || params_has(params, PARAM_CURSOR) ||
+                     params_has(params, PARAM_SINCE_TIME);
+    if (params->number[PARAM_OLDEST] != 0 && has_start) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "oldest: cannot be combined with since, cursor or since-time; give only "
+                         "one start");
+        return false;
+    }
+    if (params_has(params, PARAM_CURSOR))
+        change_query_drop_relative_time(params);
+    return true;
+}
+
+void change_query_resume(struct params *params, struct span cursor)
+{
+    params_remove(params, PARAM_SINCE);
+    params_remove(params, PARAM_OLDEST);
+    params->given |= 1u << PARAM_CURSOR;
+    params->text[PARAM_CURSOR] = cursor;
+}
+
+/* The query points to its own lists, so it must not be copied. */
+struct change_query {
+    struct ca_query query;
+    const char *tags[3][TEXTS_MAX]; /* any, all, none */
+};
+
+static void fill(struct change_query *query, const struct http_request *request)
 {
     const struct params *params = &request->params;
     struct ca_query *out = &query->query;
@@ -34,8 +71,6 @@ void change_query_fill(struct change_query *query, const struct http_request *re
         .since = params->number[PARAM_SINCE],
         .cursor = (const char *)params->text[PARAM_CURSOR].data,
         .before = (const char *)params->text[PARAM_BEFORE].data,
-        .limit = (uint32_t)params->number[PARAM_LIMIT],
-        .bytes = QUERY_BYTES,
         .until = params->number[PARAM_UNTIL],
         .since_time = params->number[PARAM_SINCE_TIME],
         .until_time = params->number[PARAM_UNTIL_TIME],
@@ -73,7 +108,9 @@ static void set_before(struct ca_query *query, uint64_t id)
     query->until_time = id > 1 ? query->until_time : 1; /* nothing is older than that */
 }
 
-enum ca_code change_query_resolve(struct change_query *query, struct ca *ca, struct ca_error *error)
+/* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
+ * in it must be those of the log: E_HISTORY. */
+static enum ca_code resolve(struct change_query *query, struct ca *ca, struct ca_error *error)
 {
     struct ca_query *out = &query->query;
     const char *text = out->before != NULL ? out->before : out->cursor;
@@ -99,5 +136,43 @@ enum ca_code change_query_resolve(struct change_query *query, struct ca *ca, str
     else
         out->since = cursor.id;
     out->cursor = NULL;
+    return CA_OK;
+}
+
+/* Changes the query so that it may succeed after E_TRUNCATED. Returns false if the request asks for
+ * changes that are gone. */
+static bool avoid_trimmed(struct ca_query *query, const struct params *params, uint64_t first_id)
+{
+    if (params->number[PARAM_OLDEST] != 0 && first_id > query->since + 1) {
+        query->since = first_id - 1;
+        return true;
+    }
+    /* A node rejects a time before its oldest change even if nothing after the cursor was trimmed.
+     * Such a time excludes no retained change, so the cursor alone decides. */
+    if (params_has(params, PARAM_CURSOR) && query->since_time != 0) {
+        query->since_time = 0;
+        return true;
+    }
+    return false;
+}
+
+enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
+                               struct change_query_size size, struct ca_page **page,
+                               struct ca_error *error)
+{
+    struct change_query query;
+    struct ca *ca = reader_handle(reader);
+    *error = (struct ca_error){.code = CA_NOMEM};
+    fill(&query, request);
+    query.query.limit = size.changes;
+    query.query.bytes = size.bytes;
+    if (ca == NULL || resolve(&query, ca, error) != CA_OK)
+        return error->code;
+    while (ca_list(ca, &query.query, page) != CA_OK) {
+        *error = *ca_last_error(ca);
+        if (error->code != CA_TRUNCATED ||
+            !avoid_trimmed(&query.query, &request->params, error->first_id))
+            return error->code;
+    }
     return CA_OK;
 }

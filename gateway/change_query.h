@@ -6,20 +6,27 @@
 
 enum { QUERY_BYTES = 1 << 20 };
 
-/* The query points to its own lists, so it must not be copied. */
-struct change_query {
-    struct ca_query query;
-    const char *tags[3][TEXTS_MAX]; /* any, all, none */
+/* The most that a page may contain. */
+struct change_query_size {
+    uint32_t changes, bytes;
 };
 
 /* Limits the lists of tags to what the token may read. False: it may not; the reply says so. */
 bool change_query_allow(struct http_request *request);
 
-void change_query_fill(struct change_query *query, const struct http_request *request);
+/* For a client that resumes: evaluated again, a relative `since-time` would skip changes. */
+void change_query_drop_relative_time(struct params *params);
 
-/* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
- * in it must be those of the log: E_HISTORY. */
-enum ca_code change_query_resolve(struct change_query *query, struct ca *ca,
-                                  struct ca_error *error);
+/* Returns false if the parameters name starts that exclude each other; the reply says so. */
+bool change_query_check_start(struct http_request *request);
+
+/* Makes the request continue at a cursor, which is borrowed, instead of its original start. */
+void change_query_resume(struct params *params, struct span cursor);
+
+/* Reads the page that the parameters describe. The caller closes it. A checkpoint in `error` is
+ * borrowed from the reader's handle. */
+enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
+                               struct change_query_size size, struct ca_page **page,
+                               struct ca_error *error);
 
 #endif

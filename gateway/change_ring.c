@@ -6,7 +6,7 @@
 
 /* A change in memory: the struct, its tags, and the bytes of both. */
 struct ring_stored {
-    uint64_t id;
+    uint64_t id, ts;
     size_t size; /* of the whole */
     char cursor[CURSOR_TEXT_MAX];
     struct span json;
@@ -23,6 +23,7 @@ static struct ring_stored *store(const struct ring_item *item)
     struct ring_stored *stored = bytes_zeroed(1, size);
     uint8_t *at = (uint8_t *)stored + head;
     stored->id = item->id;
+    stored->ts = item->ts;
     stored->size = size;
     memcpy(stored->cursor, item->cursor, sizeof stored->cursor);
     for (uint32_t i = 0; i < item->tags.count; i++) {
@@ -38,26 +39,32 @@ static struct ring_stored *store(const struct ring_item *item)
 static void fill_item(struct ring_item *item, const struct ring_stored *stored)
 {
     item->id = stored->id;
+    item->ts = stored->ts;
     memcpy(item->cursor, stored->cursor, sizeof item->cursor);
     item->json = stored->json;
     item->tags.count = stored->tag_count;
     memcpy(item->tags.at, stored->tags, stored->tag_count * sizeof *stored->tags);
 }
 
-static bool matches(const struct ring_consumer *consumer, const struct texts *tags)
+static bool matches(const struct ring_consumer *consumer, const struct ring_item *item)
 {
-    return filter_is_empty(&consumer->filter) || filter_matches(&consumer->filter, tags);
+    return item->ts >= consumer->since_time &&
+           (filter_is_empty(&consumer->filter) || filter_matches(&consumer->filter, &item->tags));
 }
 
-static void set_position(struct ring_consumer *consumer, const struct ring_item *item)
+static void set_position(struct ring_position *position, const struct ring_item *item)
 {
-    consumer->position.id = item->id;
-    memcpy(consumer->position.cursor, item->cursor, sizeof item->cursor);
+    position->id = item->id;
+    memcpy(position->cursor, item->cursor, sizeof item->cursor);
 }
+
+/* What cursors of one cluster and history have in common: ca1.CLUSTER.HISTORY */
+enum { LOG_NAME_SIZE = 4 + 32 + 1 + 16 };
 
 static bool is_behind(const struct ring *ring, const struct ring_consumer *consumer)
 {
-    return consumer->position.id < ring->base || consumer->log_number != ring->log_number;
+    bool is_same_log = memcmp(consumer->position.cursor, ring->head.cursor, LOG_NAME_SIZE) == 0;
+    return !ring->live || !is_same_log || consumer->position.id < ring->base;
 }
 
 static void wake(struct ring_consumer *consumer)
@@ -80,22 +87,25 @@ void ring_open(struct ring *ring)
     ring->items = bytes_zeroed(ring->capacity, sizeof(struct ring_stored *));
 }
 
-static struct ring_stored **slot_of(const struct ring *ring, uint64_t id)
+/* Index 0 is the oldest change. */
+static struct ring_stored **slot_of(const struct ring *ring, uint64_t index)
 {
-    return &ring->items[id % ring->capacity];
+    return &ring->items[(ring->first + index) % ring->capacity];
 }
 
 static void drop_first(struct ring *ring)
 {
-    struct ring_stored **slot = slot_of(ring, ++ring->base);
-    ring->bytes -= (*slot)->size;
-    bytes_free(*slot);
-    *slot = NULL;
+    struct ring_stored *stored = *slot_of(ring, 0);
+    ring->base = stored->id;
+    ring->bytes -= stored->size;
+    ring->first++;
+    ring->count--;
+    bytes_free(stored);
 }
 
 static void clear(struct ring *ring)
 {
-    while (ring->base < ring->last)
+    while (ring->count > 0)
         drop_first(ring);
 }
 
@@ -122,22 +132,70 @@ bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms)
     return found;
 }
 
-/* What cursors of one cluster and history have in common: ca1.CLUSTER.HISTORY */
-enum { LOG_NAME_SIZE = 4 + 32 + 1 + 16 };
+static void wake_all(struct ring *ring)
+{
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
+        if (at->waits)
+            wake(at);
+}
 
 void ring_begin(struct ring *ring, const struct ring_position *base)
 {
     pthread_mutex_lock(&ring->lock);
     clear(ring);
-    if (ring->begins > 0 && memcmp(ring->log, base->cursor, LOG_NAME_SIZE) != 0)
-        ring->log_number++;
-    memcpy(ring->log, base->cursor, LOG_NAME_SIZE);
-    ring->base = ring->last = base->id;
+    ring->base = base->id;
+    ring->head = *base;
     ring->live = true;
-    ring->begins++;
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
-        if (at->waits && is_behind(ring, at)) /* it reads from the cluster first */
+    wake_all(ring);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+static void grow(struct ring *ring)
+{
+    struct ring_stored **items = bytes_zeroed(2 * ring->capacity, sizeof(struct ring_stored *));
+    for (uint64_t index = 0; index < ring->count; index++)
+        items[index] = *slot_of(ring, index);
+    bytes_free(ring->items);
+    ring->items = items;
+    ring->first = 0;
+    ring->capacity *= 2;
+}
+
+/* Moves the waiting consumers to the head, or wakes them. `item` is the change there, or NULL. */
+static void announce_head(struct ring *ring, const struct ring_item *item)
+{
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
+        if (!at->waits || at->position.id >= ring->head.id)
+            continue;
+        if (is_behind(ring, at) || (item != NULL && matches(at, item)))
             wake(at);
+        else
+            at->position = ring->head;
+    }
+}
+
+void ring_add(struct ring *ring, const struct ring_item *item)
+{
+    struct ring_stored *stored = store(item);
+    pthread_mutex_lock(&ring->lock);
+    if (ring->count == ring->capacity)
+        grow(ring);
+    set_position(&ring->head, item);
+    ring->bytes += stored->size;
+    *slot_of(ring, ring->count++) = stored;
+    while (ring->bytes > RING_BYTES_MAX && ring->count > 1)
+        drop_first(ring);
+    announce_head(ring, item);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_advance(struct ring *ring, const struct ring_position *position)
+{
+    pthread_mutex_lock(&ring->lock);
+    if (position->id > ring->head.id) {
+        ring->head = *position;
+        announce_head(ring, NULL);
+    }
     pthread_mutex_unlock(&ring->lock);
 }
 
@@ -145,39 +203,7 @@ void ring_stop(struct ring *ring)
 {
     pthread_mutex_lock(&ring->lock);
     ring->live = false;
-    pthread_mutex_unlock(&ring->lock);
-}
-
-static void grow(struct ring *ring)
-{
-    struct ring larger = {.capacity = 2 * ring->capacity};
-    larger.items = bytes_zeroed(larger.capacity, sizeof(struct ring_stored *));
-    for (uint64_t id = ring->base + 1; id <= ring->last; id++)
-        *slot_of(&larger, id) = *slot_of(ring, id);
-    bytes_free(ring->items);
-    ring->items = larger.items;
-    ring->capacity = larger.capacity;
-}
-
-void ring_add(struct ring *ring, const struct ring_item *item)
-{
-    struct ring_stored *stored = store(item);
-    pthread_mutex_lock(&ring->lock);
-    if (ring->last - ring->base == ring->capacity)
-        grow(ring);
-    ring->last = item->id;
-    ring->bytes += stored->size;
-    *slot_of(ring, item->id) = stored;
-    while (ring->bytes > RING_BYTES_MAX && ring->last - ring->base > 1)
-        drop_first(ring);
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
-        if (!at->waits || at->position.id >= item->id)
-            continue;
-        if (is_behind(ring, at) || matches(at, &item->tags))
-            wake(at);
-        else
-            set_position(at, item);
-    }
+    wake_all(ring);
     pthread_mutex_unlock(&ring->lock);
 }
 
@@ -209,51 +235,86 @@ void ring_leave(struct ring *ring, struct ring_consumer *consumer)
     pthread_mutex_unlock(&ring->lock);
 }
 
-enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
-                          bool (*take)(void *owner, const struct ring_item *item), void *owner)
+/* The index of the first change after this id, or `count` if there is none. */
+static uint64_t index_after(const struct ring *ring, uint64_t id)
+{
+    uint64_t low = 0, high = ring->count;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        if ((*slot_of(ring, middle))->id <= id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static enum ring_state read_items(struct ring *ring, struct ring_consumer *consumer,
+                                  bool (*take)(void *owner, const struct ring_item *item),
+                                  void *owner)
 {
     struct ring_item item;
     enum ring_state state = RING_AT_END;
-    pthread_mutex_lock(&ring->lock);
-    if (consumer->ended)
-        state = RING_ENDED;
-    else if (is_behind(ring, consumer))
-        state = RING_BEHIND;
-    for (bool more = state == RING_AT_END; more && consumer->position.id < ring->last;) {
-        fill_item(&item, *slot_of(ring, consumer->position.id + 1));
-        set_position(consumer, &item);
-        if (!matches(consumer, &item.tags))
+    for (uint64_t index = index_after(ring, consumer->position.id); index < ring->count; index++) {
+        fill_item(&item, *slot_of(ring, index));
+        set_position(&consumer->position, &item);
+        if (!matches(consumer, &item))
             continue;
         state = RING_READ;
-        more = take(owner, &item);
+        if (!take(owner, &item))
+            return state;
     }
+    if (consumer->position.id < ring->head.id)
+        consumer->position = ring->head;
+    return state;
+}
+
+enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
+                          bool (*take)(void *owner, const struct ring_item *item), void *owner)
+{
+    pthread_mutex_lock(&ring->lock);
+    enum ring_state state = consumer->ended             ? RING_ENDED
+                            : is_behind(ring, consumer) ? RING_BEHIND
+                                                        : read_items(ring, consumer, take, owner);
     pthread_mutex_unlock(&ring->lock);
     return state;
+}
+
+static bool begin_wait(struct ring_consumer *consumer, uint64_t due_ms)
+{
+    if (consumer->ended)
+        return false;
+    consumer->waits = true;
+    consumer->due_ms = due_ms;
+    if (consumer->suspend != NULL)
+        consumer->suspend(consumer->owner);
+    return true;
 }
 
 bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms)
 {
     pthread_mutex_lock(&ring->lock);
-    bool has_news = is_behind(ring, consumer) || consumer->position.id < ring->last;
-    consumer->waits = !consumer->ended && !has_news;
-    consumer->due_ms = due_ms;
-    if (consumer->waits && consumer->suspend != NULL)
-        consumer->suspend(consumer->owner);
-    bool waits = consumer->waits;
+    bool has_news = is_behind(ring, consumer) || consumer->position.id < ring->head.id;
+    bool waits = !has_news && begin_wait(consumer, due_ms);
     pthread_mutex_unlock(&ring->lock);
     return waits;
 }
 
-bool ring_head(struct ring *ring, struct ring_position *position)
+bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms)
 {
     pthread_mutex_lock(&ring->lock);
-    bool known = ring->live && ring->last > ring->base;
-    if (known) {
-        position->id = ring->last;
-        memcpy(position->cursor, (*slot_of(ring, ring->last))->cursor, sizeof position->cursor);
-    }
+    bool waits = is_behind(ring, consumer) && begin_wait(consumer, now_ms + RING_PAUSE_MS);
     pthread_mutex_unlock(&ring->lock);
-    return known;
+    return waits;
+}
+
+void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends)
+{
+    pthread_mutex_lock(&ring->lock);
+    consumer->ended |= ends;
+    if (consumer->waits)
+        wake(consumer);
+    pthread_mutex_unlock(&ring->lock);
 }
 
 struct ring_position ring_position(struct ring *ring, const struct ring_consumer *consumer)
@@ -284,14 +345,6 @@ void ring_end(struct ring *ring, const struct tokens *tokens)
             wake(at);
     }
     pthread_mutex_unlock(&ring->lock);
-}
-
-uint64_t ring_log_number(struct ring *ring)
-{
-    pthread_mutex_lock(&ring->lock);
-    uint64_t number = ring->log_number;
-    pthread_mutex_unlock(&ring->lock);
-    return number;
 }
 
 uint64_t ring_consumers(struct ring *ring)

@@ -1,8 +1,8 @@
 /* change_ring.h - the newest changes, encoded once for all who follow the log.
  *
- * One thread adds every change (change_follower.h). Consumers are event streams and long polls:
- * each has a position, and no queue. Who is behind the ring reads from the cluster. Ids have no
- * gaps, so a change is found by its id alone. */
+ * One thread adds the changes (change_follower.h). Consumers are event streams and long polls: each
+ * has a position, and no queue. A consumer that the ring cannot serve reads from the cluster. Ids
+ * have gaps if the gateway's credentials do not permit it to read every change. */
 #ifndef GATEWAY_CHANGE_RING_H
 #define GATEWAY_CHANGE_RING_H
 
@@ -13,7 +13,7 @@
 
 #include <pthread.h>
 
-enum { RING_BYTES_MAX = 16 << 20 };
+enum { RING_BYTES_MAX = 16 << 20, RING_PAUSE_MS = 250 };
 
 /* Copies a cursor of the client library. */
 static inline void ring_copy_cursor(char to[CURSOR_TEXT_MAX], const char *cursor)
@@ -24,7 +24,7 @@ static inline void ring_copy_cursor(char to[CURSOR_TEXT_MAX], const char *cursor
 }
 
 struct ring_item {
-    uint64_t id;
+    uint64_t id, ts;
     char cursor[CURSOR_TEXT_MAX]; /* behind this change */
     struct texts tags;            /* to be matched when it is added; they are lent by the row */
     struct span json;
@@ -39,7 +39,7 @@ struct ring_position {
 struct ring_consumer {
     struct ring_consumer *next, **at; /* in the list of the ring */
     struct ring_position position;
-    uint64_t log_number;          /* from ring_log_number, before the position was read */
+    uint64_t since_time;          /* earlier changes do not match */
     struct filter filter;         /* points to the lists of the request */
     const struct rights *rights;  /* NULL: there are no tokens */
     uint64_t due_ms;              /* wakes then at the latest */
@@ -54,14 +54,12 @@ struct ring_stored;
 struct ring {
     pthread_mutex_t lock;
     pthread_cond_t has_consumers;
-    struct ring_stored **items; /* at id modulo capacity */
-    uint64_t capacity;
-    uint64_t base, last; /* has all changes behind `base`, up to `last` */
+    struct ring_stored **items; /* `count` of them from `first` on, modulo `capacity` */
+    uint64_t capacity, first, count;
+    uint64_t base;             /* the ring has all readable changes after this id ... */
+    struct ring_position head; /* ... and up to this position */
     size_t bytes;
-    bool live;           /* false: nobody adds changes */
-    uint64_t begins;     /* how often it began */
-    char log[64];        /* cluster and history of the changes, as in cursors */
-    uint64_t log_number; /* how often they were others than before */
+    bool live; /* false: no changes are being added */
     struct ring_consumer *consumers;
     uint64_t consumer_count;
 };
@@ -77,7 +75,12 @@ bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms);
 /* Begins anew, behind this position. */
 void ring_begin(struct ring *ring, const struct ring_position *base);
 void ring_add(struct ring *ring, const struct ring_item *item);
-void ring_stop(struct ring *ring); /* until the next ring_begin */
+
+/* Notes that there is no further readable change up to this position. */
+void ring_advance(struct ring *ring, const struct ring_position *position);
+
+/* Until the next ring_begin, all consumers read from the cluster. */
+void ring_stop(struct ring *ring);
 
 /* ---- for consumers --------------------------------------------------------------------------- */
 
@@ -87,7 +90,7 @@ void ring_leave(struct ring *ring, struct ring_consumer *consumer);
 enum ring_state {
     RING_READ,   /* `take` got something */
     RING_AT_END, /* nothing is left */
-    RING_BEHIND, /* the ring begins later */
+    RING_BEHIND, /* the ring begins later, is stopped, or has the changes of another log */
     RING_ENDED,
 };
 
@@ -99,14 +102,15 @@ enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
 /* Begins to wait for a change that matches. False: there is something to do already. */
 bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms);
 
-/* Copies the position of the newest change. False: it is not known. */
-bool ring_head(struct ring *ring, struct ring_position *position);
+/* For a consumer that is behind, but found nothing in the cluster: begins to wait until reading
+ * there is worth another try. Returns false if the ring can serve it by now. */
+bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms);
+
+/* Wakes the consumer if it waits. With `ends`, it never waits again. */
+void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends);
 
 /* Copies the position, which moves on while the consumer waits. */
 struct ring_position ring_position(struct ring *ring, const struct ring_consumer *consumer);
-
-/* Tells the logs apart that the ring has seen: a restored cluster has another one. */
-uint64_t ring_log_number(struct ring *ring);
 
 /* Wakes those that are due. */
 void ring_tick(struct ring *ring, uint64_t now_ms);

@@ -1,6 +1,7 @@
 #include "gateway/event_stream.h"
 
 #include "common/clock.h"
+#include "common/time_parse.h"
 #include "gateway/change_query.h"
 #include "gateway/read_job.h"
 #include "protocol/change_json.h"
@@ -11,8 +12,6 @@ enum {
     ALIVE_MS = 15000, /* proxies close what is silent for longer */
     PAGE_CHANGES = 1000,
     PAGE_BYTES = 256 << 10,
-    LAG_PAUSE_MS = 20,
-    RETRY_PAUSE_MS = 500,
     OUT_KEPT = 16 << 10,
 };
 
@@ -20,8 +19,12 @@ struct event_stream {
     struct ring_consumer consumer;
     struct bytes out; /* what follows, from `sent` on */
     size_t sent;
-    uint64_t due_ms;  /* when it must say something */
-    bool live, ended; /* ended: after `out` */
+    uint64_t due_ms;     /* when it must say something */
+    uint64_t start_time; /* of a stream that starts at the end, until it has found the end */
+    bool has_begun;      /* the first page was read, so there is a position */
+    bool live;           /* it has reached the end of the log, and has said so */
+    bool is_stuck;       /* the last read from the cluster failed, or did not move the position */
+    bool ended;          /* after `out` */
 };
 
 void event_stream_close(struct http_request *request)
@@ -49,6 +52,13 @@ static void add_id(struct http_request *request, const char *cursor)
     rights_hide_hash(request->rights, text);
     add(request->stream, "id: ");
     add(request->stream, text);
+    add(request->stream, "\n");
+}
+
+/* An event with nothing but an id moves the position at which the client resumes. */
+static void add_position(struct http_request *request, const char *cursor)
+{
+    add_id(request, cursor);
     add(request->stream, "\n");
 }
 
@@ -105,94 +115,127 @@ static void add_page(struct http_request *request, const struct ca_page *page)
     }
     gateway_count(&request->gateway->counters.events, ca_page_count(page));
     set_position(stream, info.next);
+    if (!info.at_end || stream->live)
+        return;
+    stream->live = true;
+    add(stream, "event: live\n");
+    add_id(request, info.next);
+    add(stream, "data: {}\n\n");
 }
 
-/* Reads behind the position, or at first from where the request says. */
-static enum ca_code read_page(struct http_request *request, struct ca *ca, bool is_first,
+static enum ca_code read_page(struct http_request *request, struct reader *reader,
                               struct ca_error *error)
 {
-    struct change_query query;
+    struct change_query_size size = {PAGE_CHANGES, PAGE_BYTES};
     struct ca_page *page;
-    uint64_t log_number = ring_log_number(&request->gateway->ring);
-    change_query_fill(&query, request);
-    if (!is_first)
-        query.query.cursor = request->stream->consumer.position.cursor;
-    query.query.limit = PAGE_CHANGES;
-    query.query.bytes = PAGE_BYTES;
-    enum ca_code code = change_query_resolve(&query, ca, error);
+    enum ca_code code = change_query_read(request, reader, size, &page, error);
     if (code != CA_OK)
         return code;
-    code = ca_list(ca, &query.query, &page);
-    if (code != CA_OK) {
-        *error = *ca_last_error(ca);
-        return code;
-    }
-    request->stream->consumer.log_number = log_number;
     add_page(request, page);
     ca_page_close(page);
     return CA_OK;
 }
 
-/* The stream is behind the ring. */
+/* The ring cannot serve the stream. */
 static bool catch_up(struct http_request *request, struct reader *reader)
 {
     struct event_stream *stream = request->stream;
-    struct ca *ca = reader_handle(reader);
-    struct ca_error error = {.code = CA_NOMEM};
+    struct ca_error error;
     uint64_t before = stream->consumer.position.id;
-    if (ca != NULL && read_page(request, ca, false, &error) == CA_OK) {
-        if (stream->consumer.position.id == before)
-            ca_poll(ca, LAG_PAUSE_MS); /* this node has less than the one that fills the ring */
-    } else if (http_status_is_temporary(http_status_of(&error))) {
-        add(stream, ":\n\n"); /* shows whether anybody is still there */
-        if (ca != NULL)
-            ca_poll(ca, RETRY_PAUSE_MS);
-    } else {
+    change_query_resume(&request->params, SPAN_TEXT(stream->consumer.position.cursor));
+    if (read_page(request, reader, &error) == CA_OK) {
+        stream->is_stuck = stream->consumer.position.id == before;
+    } else if (!http_status_is_temporary(http_status_of(&error))) {
         add_error(request, &error);
         reader_reset(reader);
     }
     return true;
 }
 
-/* ---- the start ---------------------------------------------------------------------------------
- */
+/* ---- the start ------------------------------------------------------------------------------- */
 
-static enum ca_code find_head(struct http_request *request, struct ca *ca, struct ca_error *error)
+static bool starts_at_end(const struct params *params)
 {
-    struct event_stream *stream = request->stream;
+    return !params_has(params, PARAM_SINCE) && !params_has(params, PARAM_CURSOR) &&
+           !params_has(params, PARAM_SINCE_TIME) && params->number[PARAM_OLDEST] == 0;
+}
+
+static enum ca_code find_end(struct http_request *request, struct reader *reader,
+                             struct ca_error *error)
+{
+    struct ring_position *position = &request->stream->consumer.position;
+    struct ca *ca = reader_handle(reader);
     struct ca_head head;
-    stream->consumer.log_number = ring_log_number(&request->gateway->ring);
-    if (ring_head(&request->gateway->ring, &stream->consumer.position))
-        return CA_OK;
-    if (ca_head(ca, &head) != CA_OK) {
-        *error = *ca_last_error(ca);
+    if (ca == NULL || ca_head(ca, &head) != CA_OK) {
+        *error = ca != NULL ? *ca_last_error(ca) : (struct ca_error){.code = CA_NOMEM};
         return error->code;
     }
-    set_position(stream, head.cursor);
+    set_position(request->stream, head.cursor);
+    change_query_resume(&request->params, SPAN_TEXT(position->cursor));
+    request->stream->start_time = 0;
+    add_position(request, position->cursor);
     return CA_OK;
 }
 
-/* Browsers give up for good at any status but 200. So what passes by itself ends the stream with
- * 200, and they come back. */
+/* Even a stream that starts at the end reads a page, for which a node checks its tags. */
 static bool begin(struct http_request *request, struct reader *reader)
 {
-    const uint32_t begins = 1u << PARAM_SINCE | 1u << PARAM_CURSOR | 1u << PARAM_SINCE_TIME;
-    struct ca *ca = reader_handle(reader);
-    struct ca_error error = {.code = CA_NOMEM};
-    enum ca_code code = CA_NOMEM;
-    if (ca != NULL)
-        code = (request->params.given & begins) == 0 ? find_head(request, ca, &error)
-                                                     : read_page(request, ca, true, &error);
+    struct ca_error error;
+    enum ca_code code = starts_at_end(&request->params) ? find_end(request, reader, &error) : CA_OK;
     if (code == CA_OK)
+        code = read_page(request, reader, &error);
+    request->stream->has_begun = code == CA_OK;
+    /* A time from Last-Event-ID only selects the first page. */
+    request->params.number[PARAM_SINCE_TIME] = request->stream->consumer.since_time;
+    if (code == CA_OK || http_status_is_temporary(http_status_of(&error)))
         return true;
-    if (http_status_is_temporary(http_status_of(&error))) {
-        request->stream->ended = true;
-        return true;
-    }
     event_stream_close(request);
     http_request_fail(request, &error, false);
     reader_reset(reader);
     return true;
+}
+
+/* An id that stands for a time, for a client that has no cursor yet: @SECONDS.NANOSECONDS */
+static void add_time(struct event_stream *stream, uint64_t ns)
+{
+    char text[48];
+    snprintf(text, sizeof text, "id: @%llu.%09llu\n\n", (unsigned long long)(ns / 1000000000),
+             (unsigned long long)(ns % 1000000000));
+    add(stream, text);
+}
+
+/* The id is repeated, because some clients forget it when they reconnect. A wrong one is rejected
+ * as a cursor. */
+static void resume_at(struct http_request *request, const char *id)
+{
+    struct params *params = &request->params;
+    char wrong[TIME_PARSE_WRONG_MAX];
+    uint64_t ns;
+    if (id[0] == '@' && time_parse(id, 0, &ns, wrong)) {
+        params->given |= 1u << PARAM_SINCE_TIME;
+        params->number[PARAM_SINCE_TIME] = ns;
+    } else {
+        change_query_resume(params, SPAN_TEXT(id));
+    }
+    add_position(request, id);
+}
+
+/* The end of the log and a relative time will be elsewhere when the client comes back. So it gets
+ * an id for its start before anything else. */
+static void set_start(struct http_request *request)
+{
+    const char *last = http_request_header(request, "Last-Event-ID");
+    struct params *params = &request->params;
+    bool resumes = last != NULL && *last != '\0';
+    if (resumes)
+        change_query_drop_relative_time(params);
+    request->stream->consumer.since_time = params->number[PARAM_SINCE_TIME];
+    if (resumes)
+        resume_at(request, last);
+    else if (params_is_relative(params, PARAM_SINCE_TIME))
+        add_time(request->stream, params->number[PARAM_SINCE_TIME]);
+    else if (starts_at_end(params))
+        request->stream->start_time = clock_wall_ns(NULL);
 }
 
 static void wake(void *owner)
@@ -205,15 +248,24 @@ static void suspend(void *owner)
     http_request_suspend(owner);
 }
 
+/* The client may only have closed its sending side. Writing to it shows whether it has gone. */
+static void probe(struct http_request *request)
+{
+    request->stream->due_ms = 0;
+    ring_interrupt(&request->gateway->ring, &request->stream->consumer, false);
+}
+
+bool event_stream_is_wanted(const struct http_request *request)
+{
+    const char *accept = http_request_header(request, "Accept");
+    return request->route->name == ROUTE_changes_read && accept != NULL &&
+           strstr(accept, "text/event-stream") != NULL;
+}
+
 enum http_next event_stream_start(struct http_request *request)
 {
-    const char *last = http_request_header(request, "Last-Event-ID");
     struct event_stream *stream = bytes_zeroed(1, sizeof *stream);
     const struct texts *lists = request->params.lists;
-    if (last != NULL && *last != '\0') {
-        request->params.given |= 1u << PARAM_CURSOR;
-        request->params.text[PARAM_CURSOR] = SPAN_TEXT(last);
-    }
     stream->consumer.filter = (struct filter){&lists[0], &lists[1], &lists[2]};
     stream->consumer.rights = request->rights;
     stream->consumer.wake = wake;
@@ -222,7 +274,10 @@ enum http_next event_stream_start(struct http_request *request)
     stream->due_ms = clock_now_ms() + ALIVE_MS;
     request->stream = stream;
     add(stream, "retry: 1000\n\n");
+    set_start(request);
     ring_join(&request->gateway->ring, &stream->consumer);
+    if (request->is_over_limit || gateway_stops(request->gateway))
+        return HTTP_REPLY;
     return read_job_submit(request, begin);
 }
 
@@ -244,53 +299,69 @@ static bool take_change(void *owner, const struct ring_item *item)
     return stream->out.size < taking->max;
 }
 
-/* At the end of the log: says so once, shows that it lives, or waits. True: it waits. */
-static bool rest(struct http_request *request)
+/* Browsers give up for good at any status but 200. So a stream that cannot begin for the moment
+ * ends with 200, and they come back. */
+static void postpone(struct http_request *request)
+{
+    struct event_stream *stream = request->stream;
+    if (stream->start_time != 0)
+        add_time(stream, stream->start_time);
+    if (request->is_over_limit)
+        add(stream, ": there are too many connections; see `connections`\n\n");
+    stream->ended = true;
+}
+
+/* Returns true if the request is suspended. */
+static bool read_cluster(struct http_request *request)
+{
+    struct event_stream *stream = request->stream;
+    bool pauses = stream->is_stuck;
+    stream->is_stuck = !pauses; /* until catch_up knows better */
+    if (pauses)
+        return ring_pause(&request->gateway->ring, &stream->consumer, clock_now_ms());
+    read_job_submit(request, catch_up);
+    return true;
+}
+
+/* Takes the next changes, or waits for them. Returns true if the request is suspended. */
+static bool advance(struct http_request *request, size_t max)
 {
     struct event_stream *stream = request->stream;
     struct ring *ring = &request->gateway->ring;
-    struct ring_position position = ring_position(ring, &stream->consumer);
-    if (!stream->live) {
-        stream->live = true;
-        add(stream, "event: live\n");
-        add_id(request, position.cursor);
-        add(stream, "data: {}\n\n");
-    } else if (clock_now_ms() >= stream->due_ms) {
-        add_id(request, position.cursor); /* moves the position of a quiet tag forward */
-        add(stream, "\n");
-    } else {
-        return ring_wait(ring, &stream->consumer, stream->due_ms);
+    struct taking taking = {request, max};
+    enum ring_state state = ring_read(ring, &stream->consumer, take_change, &taking);
+    if (state == RING_READ || state == RING_ENDED) {
+        stream->ended = state == RING_ENDED;
+        return false;
     }
-    return false;
+    if (clock_now_ms() >= stream->due_ms) { /* moves the position of a quiet tag forward */
+        add_position(request, ring_position(ring, &stream->consumer).cursor);
+        return false;
+    }
+    if (state == RING_BEHIND || !stream->live) /* the ring may end before the log does */
+        return read_cluster(request);
+    return ring_wait(ring, &stream->consumer, stream->due_ms);
 }
 
 /* Fills `out`. False: there is nothing now, and the request is suspended. */
 static bool fill(struct http_request *request, size_t max)
 {
     struct event_stream *stream = request->stream;
-    struct taking taking = {request, max};
-    while (stream->out.size == 0 && !stream->ended) {
-        switch (ring_read(&request->gateway->ring, &stream->consumer, take_change, &taking)) {
-        case RING_READ:
-            break;
-        case RING_ENDED:
-            stream->ended = true;
-            break;
-        case RING_AT_END:
-            if (rest(request))
-                return false;
-            break;
-        case RING_BEHIND:
-            read_job_submit(request, catch_up);
-            return false;
-        }
+    if (request->on_hangup == NULL) {
+        request->on_hangup = probe;
+        http_loop_watch(&request->gateway->loop, request);
     }
+    while (stream->out.size == 0 && !stream->ended)
+        if (advance(request, max))
+            return false;
     return true;
 }
 
 ssize_t event_stream_read(struct http_request *request, char *to, size_t max)
 {
     struct event_stream *stream = request->stream;
+    if (!stream->has_begun && !stream->ended)
+        postpone(request);
     if (stream->out.size == 0 && !fill(request, max))
         return 0;
     size_t size = stream->out.size - stream->sent;

@@ -8,6 +8,9 @@
 
 #include <sys/types.h>
 
+/* True for GET /changes with Accept: text/event-stream. */
+bool event_stream_is_wanted(const struct http_request *request);
+
 /* The step of GET /changes with Accept: text/event-stream. request->stream is set when it can
  * begin; else the reply is an error that ends it for good. */
 http_step event_stream_start;

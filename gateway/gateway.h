@@ -5,6 +5,7 @@
 #include "common/service.h"
 #include "gateway/change_follower.h"
 #include "gateway/change_ring.h"
+#include "gateway/http_loop.h"
 #include "gateway/node_watch.h"
 #include "gateway/put_thread.h"
 #include "gateway/read_pool.h"
@@ -18,6 +19,7 @@ struct gateway_counters {
 
 struct gateway {
     struct cluster_access access;
+    struct http_loop loop;
     struct read_pool readers, linearizable_readers;
     struct put_thread puts;
     struct ring ring;

@@ -4,6 +4,7 @@
 #include "gateway/change_page.h"
 #include "gateway/change_write.h"
 #include "gateway/cluster_info.h"
+#include "gateway/event_stream.h"
 #include "gateway/key_read.h"
 #include "gateway/metrics.h"
 #include "gateway/page_files.h"
@@ -145,14 +146,23 @@ static bool check_token(struct http_request *request)
     return request->reply.status == 0;
 }
 
-static bool check_peer(struct http_request *request, const struct http_peer *peer)
+/* A stream is not rejected with 503, after which a browser would not come back. */
+static bool check_capacity(struct http_request *request, const struct http_peer *peer)
 {
-    if (gateway_stops(request->gateway) && request->route->name != ROUTE_health)
+    if (event_stream_is_wanted(request))
+        request->is_over_limit = peer->is_over_limit;
+    else if (gateway_stops(request->gateway) && request->route->name != ROUTE_health)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY, "the gateway stops");
     else if (peer->is_over_limit)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_BUSY,
                          "there are too many connections; see `connections`");
-    else if (peer->has_no_certificate && request->route->right != RIGHT_NONE)
+    return request->reply.status == 0;
+}
+
+static bool check_peer(struct http_request *request, const struct http_peer *peer)
+{
+    if (check_capacity(request, peer) && peer->has_no_certificate &&
+        request->route->right != RIGHT_NONE)
         http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
                          "a client certificate of the CA in tls_client_ca is needed");
     return request->reply.status == 0;

@@ -1,18 +1,35 @@
 #include "gateway/http_request.h"
 
 #include "client/operate.h"
+#include "gateway/gateway.h"
 
 #include <microhttpd.h>
+#include <stdio.h>
 
 const char *http_request_header(const struct http_request *request, const char *name)
 {
     return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
 }
 
+/* The advice of a node names fields of its own protocol, so it is replaced by that for HTTP. */
+static void explain_gone(const struct ca_error *error, struct ca_error *shown)
+{
+    static const char advice[] = "to start at the oldest retained change, send oldest=true instead "
+                                 "of since, since-time, cursor, before or Last-Event-ID";
+    if (error->code == CA_TRUNCATED)
+        snprintf(shown->detail, sizeof shown->detail,
+                 "the changes before %llu were trimmed from the log; %s",
+                 (unsigned long long)error->first_id, advice);
+    else
+        snprintf(shown->detail, sizeof shown->detail, "%.130s; %s", error->detail, advice);
+}
+
 void http_request_fail(struct http_request *request, const struct ca_error *error, bool is_write)
 {
     struct ca_error shown = *error;
     struct ca_checkpoint checkpoint;
+    if (!is_write && http_status_of(error) == HTTP_GONE)
+        explain_gone(error, &shown);
     if (shown.checkpoint != NULL) {
         checkpoint = *shown.checkpoint;
         bool covered = rights_read_all(request->rights) ||
@@ -30,7 +47,7 @@ void http_request_suspend(struct http_request *request)
 
 void http_request_resume(struct http_request *request)
 {
-    MHD_resume_connection(request->connection);
+    http_loop_resume(&request->gateway->loop, request);
 }
 
 enum http_next http_request_is_ready(struct http_request *request)

@@ -30,6 +30,7 @@ struct http_request {
     char *uri; /* as it came */
     struct span path, query;
     bool began, refused;
+    bool is_over_limit; /* a stream that came when there were too many connections */
     const struct route *route;
     struct params params;
     struct rights *rights; /* NULL: there are no tokens */
@@ -37,7 +38,8 @@ struct http_request {
     uint64_t received, body_max; /* of the body */
     struct http_reply reply;
     http_step *step;
-    struct http_request *next; /* in a queue */
+    void (*on_hangup)(struct http_request *request); /* NULL: not watched; see http_loop.h */
+    struct http_request *next;                       /* in a queue */
     bool (*job)(struct http_request *request, struct reader *reader);
     struct event_stream *stream; /* NULL, unless it is one */
     struct long_poll *poll;

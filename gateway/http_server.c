@@ -56,6 +56,7 @@ static enum MHD_Result send_stream(struct http_request *request)
         MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, read_stream, request, NULL);
     add_header(response, "Content-Type", "text/event-stream");
     add_header(response, "Cache-Control", "no-store");
+    add_header(response, "Connection", request->is_over_limit ? "close" : "");
     add_header(response, "X-Accel-Buffering", "no"); /* nginx would keep the events */
     add_header(response, "X-Content-Type-Options", "nosniff");
     enum MHD_Result result = MHD_queue_response(request->connection, HTTP_OK, response);
@@ -106,6 +107,8 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
     struct http_request *request = *context;
     if (request == NULL)
         return;
+    if (request->on_hangup != NULL)
+        http_loop_unwatch(&server->gateway->loop, request);
     event_stream_close(request);
     long_poll_close(request);
     http_reply_close(&request->reply);
@@ -209,7 +212,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
          (void *)(uintptr_t)options->client_ca},
         {MHD_OPTION_END, 0, NULL},
     };
-    unsigned flags = MHD_USE_EPOLL_INTERNAL_THREAD | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
+    unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
                      (options->certificate != NULL ? MHD_USE_TLS : 0);
     server->daemon = MHD_start_daemon(
         flags, 0, NULL, NULL, on_request, server,                              /* */
@@ -225,7 +228,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
         MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[3],        /* */
         MHD_OPTION_END);
     if (server->daemon != NULL)
-        return ERR_NONE;
+        return http_loop_open(&gateway->loop, server->daemon);
     listen_socket_close(fd);
     log_error("http_failed",
               kv_text("advice", options->certificate != NULL
@@ -242,7 +245,9 @@ uint32_t http_server_active(const struct http_server *server)
 
 void http_server_close(struct http_server *server)
 {
-    if (server->daemon != NULL)
-        MHD_stop_daemon(server->daemon);
+    if (server->daemon == NULL)
+        return;
+    http_loop_close(&server->gateway->loop);
+    MHD_stop_daemon(server->daemon);
     server->daemon = NULL;
 }

@@ -132,8 +132,13 @@ static enum err take_value(struct params *params, enum param_name slot, struct s
     char reason[TIME_PARSE_WRONG_MAX];
     struct texts *list = &params->lists[slot == PARAM_TAG ? 0 : slot == PARAM_ALL_TAG ? 1 : 2];
     switch (param_table[slot].kind) {
-    case NUMBER:
     case FLAG:
+        params->number[slot] = span_is(text, "true");
+        if (!span_is(text, "true") && !span_is(text, "false") &&
+            !read_number(text, max, &params->number[slot]))
+            return refuse(wrong, "%s: must be 1 or true, or 0 or false", name);
+        break;
+    case NUMBER:
         if (!read_number(text, max, &params->number[slot]))
             return refuse(wrong, "%s: must be a whole number from 0 to %llu", name,
                           (unsigned long long)max);
@@ -141,6 +146,7 @@ static enum err take_value(struct params *params, enum param_name slot, struct s
     case TIME:
         if (!time_parse((const char *)text.data, now_ns, &params->number[slot], reason))
             return refuse(wrong, "%s: %s", name, reason);
+        params->text[slot] = text;
         break;
     case TEXT:
     case LIST:
@@ -222,6 +228,23 @@ enum err params_read(struct params *params, const struct route *route, struct sp
         query = SPAN(query.data + size + (end != NULL), query.size - size - (end != NULL));
     }
     return ERR_NONE;
+}
+
+bool params_is_relative(const struct params *params, enum param_name name)
+{
+    const uint64_t now_ns = UINT64_C(1) << 62;
+    const char *text = (const char *)params->text[name].data;
+    char reason[TIME_PARSE_WRONG_MAX];
+    uint64_t earlier, later;
+    return text != NULL && time_parse(text, now_ns, &earlier, reason) &&
+           time_parse(text, now_ns + 1000000000, &later, reason) && earlier != later;
+}
+
+void params_remove(struct params *params, enum param_name name)
+{
+    params->given &= ~(1u << name);
+    params->number[name] = 0;
+    params->text[name] = (struct span){0};
 }
 
 void params_close(struct params *params)

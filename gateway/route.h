@@ -51,6 +51,13 @@ const struct route *route_find(const char *method, struct span path, char allow[
  * ERR_BAD_REQUEST: `wrong` gets a sentence that names the parameter. */
 MUST_USE enum err params_read(struct params *params, const struct route *route, struct span path,
                               struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX]);
+
+/* True if a TIME parameter depends on when it is read, as `-2h` and `now` do. */
+bool params_is_relative(const struct params *params, enum param_name name);
+
+/* Afterwards the parameter counts as not given. Not for a LIST. */
+void params_remove(struct params *params, enum param_name name);
+
 void params_close(struct params *params);
 
 #endif

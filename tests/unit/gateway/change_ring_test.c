@@ -125,11 +125,52 @@ TEST(who_comes_from_another_log_reads_from_the_cluster)
 {
     struct ring_consumer consumer = consumer_at(20);
     struct ring_position restored = at(LOG_B, 15);
-    consumer.log_number = ring_log_number(&ring);
     ring_join(&ring, &consumer);
     CHECK(ring_wait(&ring, &consumer, UINT64_MAX));
     ring_begin(&ring, &restored);
     CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND);
+    ring_leave(&ring, &consumer);
+}
+
+TEST(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    consumer.position = at(LOG_B, 10);
+    add(11, "a", 10);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
+}
+
+TEST(ids_may_have_gaps)
+{
+    struct ring_consumer consumer = consumer_at(12);
+    for (uint64_t id = 11; id <= 9011; id += 3)
+        add(id, "a", 1);
+    CHECK(read_some(&consumer, 2) == RING_READ && taken[0] == 14 && taken[1] == 17);
+    CHECK(read_some(&consumer, 5000) == RING_READ && taken_count == 2998);
+}
+
+TEST(consumers_pass_the_changes_that_the_gateway_may_not_read)
+{
+    struct ring_consumer waiting = consumer_at(10), busy = consumer_at(10);
+    struct ring_position later = at(LOG_A, 500);
+    ring_join(&ring, &waiting);
+    CHECK(ring_wait(&ring, &waiting, UINT64_MAX));
+    ring_advance(&ring, &later);
+    CHECK(woken == 0 && strcmp(waiting.position.cursor, later.cursor) == 0);
+    CHECK(read_some(&busy, 9) == RING_AT_END && busy.position.id == 500);
+    ring_leave(&ring, &waiting);
+}
+
+TEST(consumers_of_a_stopped_ring_read_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    struct ring_position base = at(LOG_A, 10);
+    ring_join(&ring, &consumer);
+    CHECK(!ring_pause(&ring, &consumer, 0) && ring_wait(&ring, &consumer, UINT64_MAX));
+    ring_stop(&ring);
+    CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND && ring_pause(&ring, &consumer, 0));
+    ring_begin(&ring, &base);
+    CHECK(woken == 2 && read_some(&consumer, 9) == RING_AT_END);
     ring_leave(&ring, &consumer);
 }
 
@@ -155,4 +196,8 @@ TEST_MAIN(T_FIXTURE(a_consumer_reads_on_from_its_position, set_up, tear_down),
           T_FIXTURE(the_oldest_changes_make_room, set_up, tear_down),
           T_FIXTURE(more_changes_than_places_fit, set_up, tear_down),
           T_FIXTURE(who_comes_from_another_log_reads_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one, set_up, tear_down),
+          T_FIXTURE(ids_may_have_gaps, set_up, tear_down),
+          T_FIXTURE(consumers_pass_the_changes_that_the_gateway_may_not_read, set_up, tear_down),
+          T_FIXTURE(consumers_of_a_stopped_ring_read_from_the_cluster, set_up, tear_down),
           T_FIXTURE(time_and_the_end_wake_everybody, set_up, tear_down))

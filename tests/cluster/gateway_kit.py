@@ -1,0 +1,92 @@
+"""Helpers for the tests of delivery through the gateway."""
+import os
+import re
+import socket
+import subprocess
+
+from harness import check, put_map, status, tool, wait_for
+from retention import configure
+
+EVENTS = {"Accept": "text/event-stream"}
+
+
+def write(node, *changes):
+    """Writes past the gateway, and returns the id of the last change."""
+    done = put_map(node.places()["api"], {"changes": list(changes)})
+    check(done["verb"] == "put_done", "%r" % done)
+    return done["last_id"]
+
+
+def trim(node, past):
+    """Writes changes with the tag `noise` until the change `past` is trimmed. Returns the first retained id."""
+    api = node.places()["api"]
+    for _ in range(3):
+        write(node, *[{"tags": ["noise"], "data": "x"}] * 10)
+    check(configure(api, {"retention.min_records": 20})["verb"] == "put_done", "the retention is set")
+    wait_for("a trim past %d" % past, 30, lambda: status(node)["first_id"] > past + 1)
+    check(configure(api, {"retention.min_records": 0})["verb"] == "put_done", "the retention is removed")
+    return status(node)["first_id"]
+
+
+def send(gateway, path, headers=None):
+    """Sends a GET request and returns its socket."""
+    line = socket.create_connection(("127.0.0.1", gateway.port), 20)
+    fields = "".join("%s: %s\r\n" % field for field in (headers or {}).items())
+    line.sendall(("GET %s HTTP/1.0\r\n%s\r\n" % (path, fields)).encode())
+    return line
+
+
+def read_until(line, end):
+    """Reads until the text contains `end`."""
+    text = ""
+    while end not in text:
+        more = line.recv(1 << 16).decode()
+        check(more, "the reply ended before %r: %s" % (end, text))
+        text += more
+    return text
+
+
+def last_event_id(text):
+    """The header with which a browser resumes after it has received this."""
+    ids = re.findall(r"^id: (.*)$", text, re.M)
+    return {"Last-Event-ID": ids[-1]} if ids else {}
+
+
+def ids_until_live(gateway, path, headers=None):
+    """The ids of the changes that a new stream gets before the event `live`."""
+    with send(gateway, path, dict(EVENTS, **(headers or {}))) as line:
+        past = read_until(line, "event: live").partition("event: live")[0]
+    return [int(found) for found in re.findall(r'^data: {"_id":(\d+)', past, re.M)]
+
+
+def ids_of(page):
+    return [change["_id"] for change in page["changes"]]
+
+
+def gauge(gateway, name):
+    """A metric of the gateway; None while it rejects the request."""
+    found = re.search(r"^changeagent_gateway_%s (\d+)" % name, gateway.ask("GET", "/metrics")[2].decode(), re.M)
+    return found and int(found.group(1))
+
+
+class Tenant:
+    """A node that requires certificates, and the credentials of a client that may read `shop/*`."""
+
+    def __init__(self, sandbox):
+        self.dir = sandbox.dir
+        self.run("authority", "new", "ca")
+        self.run("authority", "sign", "ca", "server", "n1")
+        self.sign("shop/*")
+        self.api, stream = ["tcp://127.0.0.1:%d" % port for port in tool.free_ports(2)]
+        self.node = sandbox.cluster(1, {"node": {"credentials": os.path.join(self.dir, "ca", "n1.cred")},
+                                        "api": {"keyed_listen": self.api, "keyed_stream": stream}}).nodes[0]
+        self.flags = ("--credentials", os.path.join(self.dir, "ca", "web.cred"))
+
+    def run(self, *words):
+        done = subprocess.run([os.path.join(tool.BIN, "changeagent"), *words], cwd=self.dir, capture_output=True,
+                              text=True, check=False, timeout=20)
+        check(done.returncode == 0, "%s: %s" % (" ".join(words), done.stderr))
+
+    def sign(self, *terms):
+        flags = [word for term in terms for word in ("--read", term, "--write", term)]
+        self.run("authority", "sign", "ca", "client", "web", *flags)
