@@ -138,9 +138,17 @@ static void note_effect(struct node_state *state, const struct effect *effect)
     while (effect_link_next(&links, &link))
         memcpy(state->hash, link.hash, HASH_SIZE);
     state->last_id = effect->last_id;
-    state->ts = effect->ts;
-    if (state->first_id == 0)
-        state->first_id = effect->first_id;
+}
+
+/* This comes before the effects, because the replies to them and the reads for those replies use
+ * it. The lists come after them, so that a client that removes its own key still gets a reply. */
+static void set_position(struct node_state *state, const struct message_feed *feed)
+{
+    state->applied_index = feed->applied_index;
+    state->ts = feed->ts;
+    state->outcome_floor = feed->outcome_floor;
+    state->first_id = feed->first_id;
+    set_log(state, feed->cluster, feed->history, feed->parent, feed->fork_id);
 }
 
 enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct message *message)
@@ -151,21 +159,16 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
     bool resumes = message->feed.whole && !api->feed.live;
     if (resumes)
         subscriptions_resume(api);
+    set_position(&api->state, &message->feed);
     while (effect_next(&rest, &effect)) {
         note_effect(&api->state, &effect);
         writes_on_effect(api, &effect);
         feed_publish(&api->feed, &effect);
         reads_on_effect(api, &effect);
     }
-    api->state.applied_index = message->feed.applied_index;
-    api->state.ts = message->feed.ts;
-    api->state.outcome_floor = message->feed.outcome_floor;
-    api->state.first_id = message->feed.first_id;
     TRY(settings_load(message->feed.settings, &api->state.settings));
     if (message->feed.lists_changed)
         TRY(set_tables(api, message->feed.holders, message->feed.rules, message->feed.clients));
-    set_log(&api->state, message->feed.cluster, message->feed.history, message->feed.parent,
-            message->feed.fork_id);
     if (message->feed.revocations_changed)
         TRY(set_revocations(api, message->feed.revocations));
     if (message->feed.validators_changed)

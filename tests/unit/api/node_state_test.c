@@ -1,0 +1,74 @@
+/* The replies to writes are built while the effects of a feed are handled, and use the state of
+ * the node. This file stands in for the rest of the api and records the state at that moment. */
+#include "api/internal.h"
+
+#include "tests/kit/test.h"
+
+static struct api tested;
+static struct node_state seen;
+
+void writes_on_effect(struct api *api, const struct effect *effect)
+{
+    seen = api->state;
+}
+
+/* clang-format off */
+void admin_on_consensus_lost(struct api *api) {}
+void admin_set_drained(struct api *api, bool drained) {}
+enum err checkpoints_on_feed(struct api *api, struct span saved) { return ERR_NONE; }
+void feed_pause(struct feed *feed) {}
+void feed_publish(struct feed *feed, const struct effect *effect) {}
+void read_barrier_retry(struct api *api) {}
+void reads_check_keys(struct api *api) {}
+void reads_on_effect(struct api *api, const struct effect *effect) {}
+void status_on_consensus_lost(struct api *api) {}
+void subscriptions_request_tag_heads(struct api *api) {}
+void subscriptions_resume(struct api *api) {}
+void writes_on_removed(struct api *api) {}
+void writes_propose_again(struct api *api) {}
+void writes_request_outcomes(struct api *api) {}
+/* clang-format on */
+
+/* Handles a feed with the put of change 5 at log index 8, which is not the last entry applied. */
+static void feed_one_put(void)
+{
+    static const uint8_t hash[HASH_SIZE] = {1}, cluster[CLUSTER_ID_SIZE] = {2};
+    uint8_t settings[SETTINGS_COUNT * 8];
+    SCOPED(bytes) links = {0}, effects = {0};
+    struct effect put = {.change_count = 1, .index = 8, .first_id = 5, .last_id = 5, .ts = 80};
+    effect_link_append(&links, hash, NULL, 0);
+    put.links = bytes_span(&links);
+    effect_encode(&put, &effects);
+    settings_save(&settings_default, settings);
+    tested.state = (struct node_state){.applied_index = 7, .history = 1, .first_id = 1};
+    const struct message message = {.type = MESSAGE_FEED,
+                                    .feed = {.applied_index = 9,
+                                             .ts = 90,
+                                             .outcome_floor = 30,
+                                             .first_id = 3,
+                                             .cluster = SPAN(cluster, sizeof cluster),
+                                             .history = 2,
+                                             .parent = 1,
+                                             .fork_id = 4,
+                                             .effects = bytes_span(&effects),
+                                             .settings = SPAN(settings, sizeof settings)}};
+    CHECK(node_state_on_feed(&tested, 0, &message) == ERR_NONE);
+}
+
+/* With a lower index, a busy storage looks for the hash before it has the change. */
+TEST(the_hash_for_an_abort_is_read_at_the_index_of_the_feed)
+{
+    feed_one_put();
+    CHECK(seen.last_id == 5 && seen.applied_index == 9);
+}
+
+TEST(a_reply_has_the_history_and_the_time_of_the_feed)
+{
+    feed_one_put();
+    CHECK(seen.founded && seen.history == 2 && seen.fork_id == 4);
+    CHECK(seen.ts == 90 && seen.outcome_floor == 30 && seen.first_id == 3);
+    CHECK(tested.state.ts == 90 && tested.state.hash[0] == 1);
+}
+
+TEST_MAIN(T(the_hash_for_an_abort_is_read_at_the_index_of_the_feed),
+          T(a_reply_has_the_history_and_the_time_of_the_feed))
