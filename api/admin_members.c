@@ -1,11 +1,17 @@
 /* admin_members.c - lists the members of the cluster, and passes on requests to change them.
  *
- * Consensus replies at once with the present state and remembers nothing. While a client waits for
- * a change, the request is therefore repeated, to whoever leads by then. Not when the client has
- * left: another node may have done it, and a late copy would undo what was asked for since. */
+ * Consensus replies immediately with the present state and remembers nothing. While a client waits
+ * for a change, the request is therefore repeated, to whichever node leads by then. A late or
+ * repeated copy must not undo what was requested since, so each round starts with a list, which is
+ * harmless however late it is handled. The changes are submitted only in direct response to that
+ * list. If they may have taken effect already, consensus is only asked for their state. */
 #include "api/internal.h"
 
 enum { LIST_MS = 2000, WAIT_MS_MAX = 60000, RETRY_MS = 150, OPS_MAX = 16 };
+enum { RESULT_MS = 1000 }; /* how long the reply to the second step of a round is awaited */
+enum {
+    SINCE_UNKNOWN = 1
+}; /* a `since` that only asks for the state, and is echoed until the commit */
 
 static uint64_t now_ms(const struct api *api)
 {
@@ -18,17 +24,29 @@ static void remove_request(struct member_request *pending)
     *pending = (struct member_request){0};
 }
 
-static void send_request(struct api *api, struct member_request *pending)
+/* Each step has its own ticket, so that a late reply is not taken for that of the next step. */
+static void send_step(struct api *api, struct member_request *pending, enum member_step step)
 {
     struct message message = {.type = MESSAGE_MEMBERS_ASK};
+    struct message_members_ask *ask = &message.members_ask;
+    if (step != pending->step)
+        pending->ticket = ++api->member_ticket;
+    ask->ticket = pending->ticket;
+    ask->ops.count = step == MEMBER_STEP_LIST ? 0 : pending->count;
     size_t at = 0;
-    for (uint32_t i = 0; i < pending->count; at += pending->sizes[i++])
-        message.members_ask.ops.at[i] = SPAN(pending->ops.data + at, pending->sizes[i]);
-    message.members_ask.ops.count = pending->count;
-    message.members_ask.ticket = pending->ticket;
-    message.members_ask.since = pending->since;
+    for (uint32_t i = 0; i < ask->ops.count; at += pending->sizes[i++])
+        ask->ops.at[i] = SPAN(pending->ops.data + at, pending->sizes[i]);
+    ask->since = step == MEMBER_STEP_CHECK && pending->since == 0 ? SINCE_UNKNOWN : pending->since;
+    pending->step = step;
+    pending->is_answered = false;
     pending->sent_ms = now_ms(api);
     link_notify(&api->consensus, 0, &message);
+}
+
+static void begin_round(struct api *api, struct member_request *pending)
+{
+    bool is_committed = pending->since != 0 && pending->count > 0;
+    send_step(api, pending, is_committed ? MEMBER_STEP_CHECK : MEMBER_STEP_LIST);
 }
 
 static void refuse(struct api *api, struct member_request *pending, enum err err,
@@ -49,7 +67,7 @@ static void reply(struct api *api, struct member_request *pending,
     struct message_members_told *body = &message.members_told;
     body->done = are->done;
     body->detail = are->detail;
-    body->since = are->since;
+    body->since = pending->since;
     body->index = are->index;
     body->joint = are->joint;
     body->stale = are->error.size > 0;
@@ -83,19 +101,82 @@ void admin_members_request(struct api *api, const struct frontend_route *route,
                                        .ticket = ++api->member_ticket,
                                        .since = members->since,
                                        .count = members->ops.count,
+                                       .index_before = api->state.commit_index,
                                        .deadline_ms =
                                            now_ms(api) + (is_list ? LIST_MS : members->wait_ms)};
     for (uint32_t i = 0; i < pending->count; i++) {
         pending->sizes[i] = (uint16_t)members->ops.at[i].size;
         bytes_append_span(&pending->ops, members->ops.at[i]);
     }
-    send_request(api, pending);
+    begin_round(api, pending);
 }
 
 /* Without a leader, a list shows what this node knows. */
 static bool is_stale_list(const struct member_request *pending, enum err err)
 {
     return pending->count == 0 && err == ERR_NO_LEADER;
+}
+
+static void submit(struct api *api, struct member_request *pending, uint64_t index)
+{
+    pending->may_be_applied = true;
+    pending->index_before = index;
+    pending->index_after = 0;
+    send_step(api, pending, MEMBER_STEP_SUBMIT);
+}
+
+/* A leader has listed the members, and `index` is its configuration. After a delay the client may
+ * have given up and asked for something else; one that still wants the changes repeats them. */
+static void on_list(struct api *api, struct member_request *pending, uint64_t index)
+{
+    if (pending->may_be_applied && index != pending->index_before) {
+        send_step(api, pending, MEMBER_STEP_CHECK);
+    } else if (pending->was_delayed && index > pending->index_before) {
+        refuse(api, pending, ERR_TIMEOUT,
+               SPAN_TEXT("the members changed while this node could not reach the leader, so the "
+                         "request was not carried out; send it again if it still applies"));
+    } else {
+        pending->was_delayed = false;
+        submit(api, pending, index);
+    }
+}
+
+/* The configuration in the reply to the changes lacks them, so the leader was not ready for them.
+ */
+static bool was_not_applied(const struct member_request *pending, enum err err, uint64_t index)
+{
+    return pending->step == MEMBER_STEP_CHECK && pending->since == 0 && err == ERR_ABORTED &&
+           index == pending->index_after;
+}
+
+static void note_reply(struct member_request *pending, enum err err,
+                       const struct message_members_are *are)
+{
+    bool is_echo = pending->step == MEMBER_STEP_CHECK && are->since == SINCE_UNKNOWN;
+    if (are->since != 0 && !is_echo)
+        pending->since = are->since;
+    if (pending->step != MEMBER_STEP_SUBMIT)
+        return;
+    pending->index_after = are->index;
+    pending->may_be_applied = err == ERR_NONE && are->index != pending->index_before;
+}
+
+static void on_reply(struct api *api, struct member_request *pending, enum err err,
+                     const struct message_members_are *are)
+{
+    bool may_wait = now_ms(api) < pending->deadline_ms;
+    pending->is_answered = err != ERR_NO_LEADER && err != ERR_NOT_READY;
+    if (pending->step == MEMBER_STEP_LIST && pending->count > 0 && err == ERR_NONE) {
+        on_list(api, pending, are->index);
+        return;
+    }
+    note_reply(pending, err, are);
+    if (was_not_applied(pending, err, are->index))
+        submit(api, pending, are->index);
+    else if (is_stale_list(pending, err) || (err == ERR_NONE && (are->done || !may_wait)))
+        reply(api, pending, are);
+    else if (err != ERR_NONE && (!err_retryable(err) || !may_wait))
+        refuse(api, pending, err, are->detail);
 }
 
 enum err admin_members_on_reply(void *owner, uint32_t neighbour, const struct message *message)
@@ -106,17 +187,20 @@ enum err admin_members_on_reply(void *owner, uint32_t neighbour, const struct me
                                        : ERR_NONE;
     for (uint32_t i = 0; i < MEMBER_REQUESTS_MAX; i++) {
         struct member_request *pending = &api->member_requests[i];
-        if (pending->ticket != are->ticket || pending->ticket == 0)
-            continue;
-        bool may_wait = now_ms(api) < pending->deadline_ms;
-        if (are->since != 0)
-            pending->since = are->since;
-        if (is_stale_list(pending, err) || (err == ERR_NONE && (are->done || !may_wait)))
-            reply(api, pending, are);
-        else if (err != ERR_NONE && (!err_retryable(err) || !may_wait))
-            refuse(api, pending, err, are->detail);
+        if (pending->ticket == are->ticket && pending->ticket != 0)
+            on_reply(api, pending, err, are);
     }
     return ERR_NONE;
+}
+
+static void repeat_if_due(struct api *api, struct member_request *pending)
+{
+    bool awaits_result = pending->step != MEMBER_STEP_LIST && !pending->is_answered;
+    if (now_ms(api) <
+        pending->sent_ms + (awaits_result && pending->since == 0 ? RESULT_MS : RETRY_MS))
+        return;
+    pending->was_delayed = pending->was_delayed || !pending->is_answered;
+    begin_round(api, pending);
 }
 
 void admin_members_expire(struct api *api)
@@ -129,8 +213,8 @@ void admin_members_expire(struct api *api)
             remove_request(pending);
         else if (now_ms(api) > pending->deadline_ms + LIST_MS) /* the last copy got no reply */
             refuse(api, pending, api->state.leader == 0 ? ERR_NO_LEADER : ERR_TIMEOUT, SPAN("", 0));
-        else if (now_ms(api) >= pending->sent_ms + RETRY_MS)
-            send_request(api, pending);
+        else
+            repeat_if_due(api, pending);
     }
 }
 

@@ -51,6 +51,9 @@ struct read_barrier {
 };
 
 /* A client that waits for a change of the members (admin_members.c). */
+/* What a request for changes of the membership has asked consensus last (admin_members.c). */
+enum member_step { MEMBER_STEP_LIST, MEMBER_STEP_SUBMIT, MEMBER_STEP_CHECK };
+
 struct member_request {
     struct frontend_route route;
     uint64_t request, since, sent_ms, deadline_ms;
@@ -58,6 +61,12 @@ struct member_request {
     struct bytes ops; /* one after the other */
     uint16_t sizes[TEXTS_MAX];
     uint32_t count;
+    enum member_step step;
+    bool is_answered;      /* a leader has replied to that step */
+    bool was_delayed;      /* a step had no such reply in time */
+    bool may_be_applied;   /* the changes were submitted, and may have taken effect */
+    uint64_t index_before; /* the configuration was this one, or older, before they were */
+    uint64_t index_after;  /* the configuration in the reply to them; 0: there was no reply */
 };
 
 enum { MEMBER_REQUESTS_MAX = 16, ACK_ALL_MAX = 4096 };
