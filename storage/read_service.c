@@ -31,6 +31,13 @@ static enum err find_newest(void *owner, struct span key, uint64_t *id)
     return ERR_NONE;
 }
 
+static enum err prove_unmatched(void *owner, const struct filter *filter, uint64_t since,
+                                uint64_t *clear_to)
+{
+    struct state_writer *writer = ((struct read_service *)owner)->writer;
+    return trimmed_tags_prove(&writer->trimmed, &writer->state.store, filter, since, clear_to);
+}
+
 static bool is_timed_out(void *owner)
 {
     const struct read_service *service = owner;
@@ -40,7 +47,8 @@ static bool is_timed_out(void *owner)
 bool read_service_read(struct read_service *service, uint32_t neighbour,
                        const struct message_read *read)
 {
-    const struct query_callbacks callbacks = {find_tag_start, find_newest, is_timed_out, service};
+    const struct query_callbacks callbacks = {find_tag_start, find_newest, is_timed_out, service,
+                                              prove_unmatched};
     struct message reply = {.type = MESSAGE_PAGE};
     service->due_ms = clock_now_ms() + READ_MS;
     if (service->writer->lost) {

@@ -98,6 +98,27 @@ void index_lookup_ids_close(struct index_lookup_ids *ids)
     *ids = (struct index_lookup_ids){0};
 }
 
+uint64_t index_lookup_tag_count(const struct index_lookup *lookup)
+{
+    return lookup->file != NULL ? lookup->file->tag_count : lookup->memory->tags.count;
+}
+
+enum err index_lookup_tag_at(const struct index_lookup *lookup, uint64_t number, struct span *tag,
+                             struct index_lookup_ids *ids)
+{
+    if (lookup->file == NULL) {
+        *tag = string_table_text(&lookup->memory->tags, (uint32_t)number);
+        ids->offsets = lookup->memory->lists[number].offsets;
+        ids->count = lookup->memory->lists[number].count;
+        return ERR_NONE;
+    }
+    TRY(index_reader_tag_at(lookup->file, number, &ids->own));
+    *tag = bytes_span(&lookup->file->tag);
+    ids->offsets = (const uint32_t *)(const void *)ids->own.data;
+    ids->count = (uint32_t)(ids->own.size / sizeof *ids->offsets);
+    return ERR_NONE;
+}
+
 uint32_t index_lookup_ids_slot(const struct index_lookup_ids *ids, uint64_t offset)
 {
     uint32_t low = 0, high = ids->count;

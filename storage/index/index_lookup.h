@@ -28,6 +28,12 @@ MUST_USE enum err index_lookup_tag(const struct index_lookup *lookup, struct spa
                                    struct index_lookup_ids *ids);
 void index_lookup_ids_close(struct index_lookup_ids *ids);
 
+/* Iterates over all tags of the segment, by numbers below their count. A tag keeps its number until
+ * the segment is sealed. `tag` is borrowed until the next call. ERR_CORRUPT, ERR_IO. */
+uint64_t index_lookup_tag_count(const struct index_lookup *lookup);
+MUST_USE enum err index_lookup_tag_at(const struct index_lookup *lookup, uint64_t number,
+                                      struct span *tag, struct index_lookup_ids *ids);
+
 /* Position of the first offset at or above `offset`; ids->count: there is none. */
 uint32_t index_lookup_ids_slot(const struct index_lookup_ids *ids, uint64_t offset);
 

@@ -234,6 +234,13 @@ enum err index_reader_prefix(struct index_reader *reader, struct span prefix, st
     return ERR_NONE;
 }
 
+enum err index_reader_tag_at(struct index_reader *reader, uint64_t rank, struct bytes *offsets)
+{
+    uint64_t previous;
+    TRY(read_name(reader, rank));
+    return read_ids(reader, rank, &previous, offsets);
+}
+
 /* Appends the blocks of all rows of a statement. */
 static enum err read_all_blocks(struct index_reader *reader, const char *sql, struct bytes *whole)
 {

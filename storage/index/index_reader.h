@@ -48,6 +48,11 @@ MUST_USE enum err index_reader_tag(struct index_reader *reader, struct span tag,
 MUST_USE enum err index_reader_prefix(struct index_reader *reader, struct span prefix,
                                       struct bytes *offsets);
 
+/* Appends those of the tag with this rank, which is below tag_count, and copies the tag to
+ * reader->tag. ERR_CORRUPT. */
+MUST_USE enum err index_reader_tag_at(struct index_reader *reader, uint64_t rank,
+                                      struct bytes *offsets);
+
 /* Reads the whole file into an empty index, and so checks all of it. ERR_CORRUPT. */
 MUST_USE enum err index_reader_load(struct index_reader *reader, struct segment_index *index);
 

@@ -79,7 +79,27 @@ static enum err limit_by_time(struct query *query, struct message_page *page)
     return ERR_NONE;
 }
 
-/* Checks that `since` is a position of this log, and that nothing after it was cut: a reader never
+/* Moves the start past the trimmed changes if none of them matches. The index of a trimmed change
+ * gives the exact answer for as long as it exists; the state knows the rest by tag. */
+static enum err skip_trimmed(struct query *query)
+{
+    const struct query_callbacks *callbacks = query->callbacks;
+    uint64_t at = query->since, last = query->segments->first_id - 1, found;
+    if (callbacks->prove_unmatched != NULL)
+        TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, query->since, &at));
+    if (at < last) {
+        if (segment_set_find_id(query->segments, at + 1) == NULL)
+            return ERR_TRUNCATED;
+        TRY(filter_scan_next(&query->scan, at, last, &found));
+        if (found != 0 || query->scan.stopped)
+            return ERR_TRUNCATED;
+        filter_scan_reset(&query->scan);
+    }
+    query->since = last;
+    return ERR_NONE;
+}
+
+/* Checks that `since` is a position of this log, and that no match after it was cut: a reader never
  * misses a change without an error. */
 static enum err check_position(struct query *query)
 {
@@ -91,8 +111,10 @@ static enum err check_position(struct query *query)
     if (request->since > query->segments->last_id)
         return ERR_AHEAD;
     bool from_since = !query->backwards && request->since_time == 0;
-    if ((from_since || request->since > 0) && request->since + 1 < first)
-        return ERR_TRUNCATED;
+    if ((from_since || request->since > 0) && request->since + 1 < first) {
+        bool may_skip = from_since && !request->exact && query->end + 1 >= first;
+        return may_skip ? skip_trimmed(query) : ERR_TRUNCATED;
+    }
     if (request->since_hash.size == 0)
         return ERR_NONE;
     TRY(segment_set_hash(query->segments, request->since, hash));
@@ -248,7 +270,8 @@ static enum err read_forwards(struct query *query, struct message_page *page)
     page->scanned_to = page->at_end ? query->end : found == 0 ? query->scan.reached : at;
     page->scanned_to = higher(page->scanned_to, query->since);
     page->next_id = page->scanned_to;
-    return no_match_before(query, query->since, &page->at_start);
+    page->at_start = query->request->since == 0 && query->request->since_time == 0;
+    return page->at_start ? ERR_NONE : no_match_before(query, query->since, &page->at_start);
 }
 
 /* Rows were found from the newest on; clients get them from the oldest on. */

@@ -5,6 +5,7 @@
 #ifndef STORAGE_INDEX_QUERY_H
 #define STORAGE_INDEX_QUERY_H
 
+#include "protocol/filter.h"
 #include "protocol/message.h"
 #include "storage/index/segment_set.h"
 
@@ -24,6 +25,9 @@ struct query_callbacks {
     /* True: time is up, and the page ends with what it has. */
     bool (*is_late)(void *owner);
     void *owner;
+    /* Finds an id such that no trimmed change above `since` and up to it matches. May be NULL. */
+    enum err (*prove_unmatched)(void *owner, const struct filter *filter, uint64_t since,
+                                uint64_t *clear_to);
 };
 
 struct query_buffers {

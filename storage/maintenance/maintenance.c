@@ -86,6 +86,8 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
                           struct state_writer *writer, uint64_t now_ms, bool *worked)
 {
     *worked = true;
+    if (trimmed_tags_due(&writer->trimmed, segments))
+        return state_writer_record_trim(writer, segments);
     if (maintenance->deletion.path != NULL)
         return slow_delete_step(&maintenance->deletion);
     if (segment_purge_due(segments, writer))

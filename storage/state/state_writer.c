@@ -24,6 +24,7 @@ static enum err open_state(struct state_writer *writer, const char *path,
     TRY(state_open(&writer->state, path));
     TRY(state_read_mark(&writer->state, mark));
     TRY(state_tables_read(&writer->state.store, &writer->buffer.tables));
+    TRY(trimmed_tags_open(&writer->trimmed, &writer->state.store));
     return mark->index > found->last_index ? ERR_CORRUPT : ERR_NONE;
 }
 
@@ -153,6 +154,16 @@ enum err state_writer_flush(struct state_writer *writer, struct segment_set *seg
     writer->written = writer->buffer.at.index;
     writer->written_at = writer->buffer.at;
     writer->flushes++;
+    return ERR_NONE;
+}
+
+enum err state_writer_record_trim(struct state_writer *writer, struct segment_set *segments)
+{
+    struct store *store = &writer->state.store;
+    if (has_free_space(writer))
+        return state_damage_on_corrupt(store->path,
+                                       trimmed_tags_step(&writer->trimmed, store, segments));
+    trimmed_tags_skip(&writer->trimmed, segments); /* deleting the segments is more urgent */
     return ERR_NONE;
 }
 

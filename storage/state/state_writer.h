@@ -8,6 +8,7 @@
 #define STORAGE_STATE_STATE_WRITER_H
 
 #include "storage/state/state_buffer.h"
+#include "storage/state/trimmed_tags.h"
 #include "storage/index/segment_set.h"
 
 enum {
@@ -20,6 +21,7 @@ struct state_writer {
     bool lost; /* there is no state, and the log cannot rebuild it: nothing is applied or read */
     struct state state;
     struct state_buffer buffer;
+    struct trimmed_tags trimmed;
     uint64_t written, durable;          /* log indexes */
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
     uint64_t not_before_ms;             /* of the next checkpoint */
@@ -58,6 +60,10 @@ bool state_writer_is_overfull(const struct state_writer *writer);
  * refused, or the state is damaged, which is noted for the next start. */
 MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment_set *segments,
                                      uint64_t now_ms);
+
+/* Does one step of trimmed_tags.h. Errors: as state_writer_flush(). */
+MUST_USE enum err state_writer_record_trim(struct state_writer *writer,
+                                           struct segment_set *segments);
 
 /* True: a full segment waits for its entries to be durable here, or the last checkpoint was long
  * ago. */

@@ -266,7 +266,7 @@ static inline bool is_late(void *owner)
 static inline const struct message_page *ask(struct node *node, struct message_read read,
                                              const char *tag)
 {
-    const struct query_callbacks calls = {first_use, newest_of, is_late, node};
+    const struct query_callbacks calls = {first_use, newest_of, is_late, node, NULL};
     if (tag != NULL)
         read.tags.at[read.tags.count++] = SPAN_TEXT(tag);
     node->asked = 0;
