@@ -141,6 +141,14 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
     pending->state = state;
 }
 
+void pending_reads_advance(struct pending_read *pending, uint64_t id)
+{
+    if (id <= pending->query.read.since)
+        return;
+    pending->query.read.since = id;
+    pending->query.has_since_hash = false;
+}
+
 /* `tags` are those of a change of the effect; NULL: it came without its changes. */
 static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
                       const struct effect *effect, const struct texts *tags)
@@ -150,6 +158,7 @@ static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
     if (pending->state != PENDING_READ_MATCH || pending->deadline_ms == 0 ||
         effect->last_id <= read->since || (tags != NULL && !filter_matches(&filter, tags)))
         return;
+    pending_reads_advance(pending, reads->seen_id);
     pending->deadline_ms = 0;
     reads->woken = true;
 }
@@ -174,13 +183,12 @@ static void wake_for_change(struct pending_reads *reads, const struct effect *ef
     }
 }
 
-void pending_reads_wake(struct pending_reads *reads, const struct effect *effect)
+static void wake_for_effect(struct pending_reads *reads, const struct effect *effect)
 {
     struct change_walk walk;
     struct change change;
-    if (reads->polling == 0 || effect->err != ERR_NONE || effect->links.size == 0)
-        return;
-    if (effect->body.size == 0) {
+    bool follows_gap = effect->first_id > reads->seen_id + 1;
+    if (effect->body.size == 0 || follows_gap) {
         for (uint32_t slot = 0; slot < reads->high; slot++)
             if (reads->slots[slot] != NULL)
                 wake_poll(reads, reads->slots[slot], effect, NULL);
@@ -189,4 +197,14 @@ void pending_reads_wake(struct pending_reads *reads, const struct effect *effect
     change_walk_begin(&walk, effect->body);
     while (change_walk_next(&walk, &change))
         wake_for_change(reads, effect, &change.tags);
+}
+
+void pending_reads_wake(struct pending_reads *reads, const struct effect *effect)
+{
+    if (effect->err != ERR_NONE || effect->links.size == 0)
+        return;
+    if (reads->polling > 0)
+        wake_for_effect(reads, effect);
+    if (effect->last_id > reads->seen_id)
+        reads->seen_id = effect->last_id;
 }

@@ -53,6 +53,7 @@ struct pending_reads {
     uint32_t polling;          /* how many wait for a match */
     bool woken;                /* one of them has it */
     uint64_t sequence;
+    uint64_t seen_id; /* no change up to this one matches a poll that still waits */
 };
 
 void pending_reads_close(struct pending_reads *reads);
@@ -70,6 +71,10 @@ struct pending_read *pending_reads_find(struct pending_reads *reads, uint64_t ti
 /* Moves a read to another state. */
 void pending_reads_set_state(struct pending_reads *reads, struct pending_read *pending,
                              enum pending_read_state state);
+
+/* Moves the start of a long poll to `id`, up to which nothing has matched. Without this, a trim
+ * that passes the position where the poll began would fail it. */
+void pending_reads_advance(struct pending_read *pending, uint64_t id);
 
 /* True if a read waits for something else than its first match. */
 static inline bool pending_reads_is_busy(const struct pending_reads *reads)

@@ -210,6 +210,7 @@ static void wait_for_match(struct api *api, struct pending_read *pending,
                            const struct message_page *page)
 {
     api->counters.polls++;
+    pending_reads_advance(pending, page->scanned_to);
     if (page->last_id < api->state.last_id) {
         reads_query_storage(api, pending);
         return;
@@ -341,6 +342,8 @@ static void expire(struct api *api, struct pending_read *pending)
     } else if (pending->verb == MESSAGE_STATUS) {
         status_reply(api, pending);
     } else if (pending->state == PENDING_READ_MATCH) {
+        if (pending->deadline_ms != 0) /* no change has woken it */
+            pending_reads_advance(pending, api->pending_reads.seen_id);
         reads_query_storage(api, pending); /* this time, the page is the reply even if empty */
     } else {
         reply_error(api, &pending->route, pending->request,
