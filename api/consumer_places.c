@@ -19,10 +19,22 @@ void consumers_request(struct api *api, const struct frontend_route *route,
 {
     struct read_query query;
     struct refusal refusal = request_consumers(&api->state, &message->consumers, &query);
+    query.keys.prefix = message->consumers.name; /* the pending read keeps a copy of it */
     if (refusal.err != ERR_NONE)
         reply_error(api, route, message->request, refusal.err, refusal.detail);
     else
         reads_begin(api, route, message->request, MESSAGE_CONSUMERS, &query);
+}
+
+static void keep_only(struct consumers *table, struct span name)
+{
+    uint64_t kept = 0;
+    for (uint64_t slot = 0; slot < table->count; slot++) {
+        const char *text = table->at[slot].name;
+        if (span_equal(SPAN(text, strnlen(text, CONSUMER_NAME_MAX)), name))
+            table->at[kept++] = table->at[slot];
+    }
+    table->count = kept;
 }
 
 static void answer(struct api *api, const struct pending_read *pending,
@@ -50,6 +62,8 @@ enum err consumers_on_read(void *owner, uint32_t neighbour, const struct message
     struct consumers *table = bytes_zeroed(1, sizeof *table);
     enum err err = consumers_load(message->consumers_read.consumers, table);
     if (err == ERR_NONE) {
+        if (pending->query.keys.prefix.size > 0)
+            keep_only(table, pending->query.keys.prefix);
         answer(api, pending, table);
         pending_reads_remove(&api->pending_reads, pending);
     }

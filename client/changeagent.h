@@ -355,9 +355,11 @@ void ca_status_close(struct ca_status *status);
 
 /* ---- following -------------------------------------------------------------------------- */
 
+#define CA_SINCE_OLDEST UINT64_MAX /* from the oldest change that the log has kept */
+
 /* All zero: all changes from the first one on. */
 struct ca_follow_options {
-    uint64_t since;     /* changes after this id */
+    uint64_t since;     /* changes after this id, or CA_SINCE_OLDEST */
     const char *cursor; /* instead of since: changes after this cursor */
     bool now;           /* instead of since: only changes that are still to come */
     const char *const *tags;
@@ -388,9 +390,9 @@ enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const st
  * that it does not fall behind what is kept. Empty: it is not known yet. */
 const char *ca_follow_cursor(struct ca_follow *follow);
 
-/* For a consumer, changes are done when the next one is asked for. This says so of the last one,
- * too. Places are sent at most once a second, and at the end: after a crash the changes of the last
- * second come again. */
+/* For a consumer, changes are done when the next one is asked for. This marks the last one as done.
+ * Positions are sent at most once a second, and at the end: after a crash the changes of the last
+ * second come again. Two followers with one name both get every change, and log a warning. */
 void ca_follow_ack(struct ca_follow *follow);
 uint64_t ca_follow_id(const struct ca_follow *follow);     /* all up to this id was returned */
 uint64_t ca_follow_healed(const struct ca_follow *follow); /* gaps of the stream that were filled */

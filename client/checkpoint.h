@@ -28,11 +28,12 @@
  * the log. Its cursor is then empty until the last row of the checkpoint: whoever stops before it
  * begins again. Rows of a checkpoint have no `hash`, and deleted keys are absent.
  *
- * Only `cursor` and tags of the options may be set. The checkpoint is that of the only tag asked
- * for, else that of all changes. If there is none, the log is read from its first change on, and if
- * that was cut, the follower ends with CA_TRUNCATED. CA_AGAIN also means that a file is being
- * loaded or its server does not reply; the log of the program says which. In an event loop, call
- * ca_follow_next again after ca_wait_ms, whatever ca_poll returned. */
+ * Only `cursor`, `consumer`, `hold_s` and tags of the options may be set. A consumer with a stored
+ * position resumes there, as with a cursor. The checkpoint is that of the only tag asked for, else
+ * that of all changes. If there is none, the log is read from its first change on; if a match was
+ * trimmed from it, the follower ends with CA_TRUNCATED and no reset. CA_AGAIN also means that a
+ * file is being loaded or its server does not reply; the log of the program says which. In an event
+ * loop, call ca_follow_next again after ca_wait_ms, whatever ca_poll returned. */
 enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *options,
                              struct ca_follow **follow);
 

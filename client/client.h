@@ -20,6 +20,7 @@
 #include "protocol/net/sub_socket.h"
 
 enum { CLIENT_ANY = ENDPOINTS_MAX, CLIENT_TEXT_MAX = 256, CLIENT_SLOTS_MAX = 32768 };
+enum { CLIENT_BORN_AGE_MS = 5000 };
 
 struct client_request;
 
@@ -95,9 +96,11 @@ struct ca {
     struct pipeline pipeline;
     struct client_request *unused; /* to be used again */
     struct txid_pool *txids;
-    uint64_t born; /* newest log time that a node reported; 0: none yet */
-    uint64_t seen; /* highest change id that this handle has written or read */
+    uint64_t born;    /* newest log time that a node reported; 0: none yet */
+    uint64_t born_ms; /* when a node last reported one */
+    uint64_t seen;    /* highest change id that this handle has written or read */
     uint64_t tick_due_ms, born_due_ms;
+    uint64_t received_ms;         /* when the sockets were last read: later replies are no older */
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
     bool needs_log_now;           /* a new hello */
     char cluster[36], history[20];
@@ -108,6 +111,13 @@ struct ca {
     struct ca_error error;           /* for ca_last_error */
     struct ca_checkpoint checkpoint; /* that the last E_TRUNCATED named */
 };
+
+/* The cluster forgets outcomes after a week or two million writes, and rejects a write whose `born`
+ * is older than that. So a handle that was idle asks for the log time before it writes. */
+static inline bool client_has_fresh_born(const struct ca *ca, uint64_t now_ms)
+{
+    return ca->born != 0 && now_ms - ca->born_ms < CLIENT_BORN_AGE_MS;
+}
 
 /* Reads show at least this change from now on. */
 static inline void client_note_seen(struct ca *ca, uint64_t id)

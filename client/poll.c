@@ -17,7 +17,10 @@ enum {
 static void send_hellos(struct ca *ca, uint64_t now)
 {
     bool waiting = ca->to_send.first != NULL || ca->pipeline.next != NULL;
-    bool need_born = ((waiting && ca->born == 0) || ca->needs_log_now) && now >= ca->born_due_ms;
+    bool put_waits = ca->pipeline.next != NULL ||
+                     (ca->to_send.first != NULL && ca->to_send.first->message.type == MESSAGE_PUT);
+    bool lacks_born = (waiting && ca->born == 0) || (put_waits && !client_has_fresh_born(ca, now));
+    bool need_born = (lacks_born || ca->needs_log_now) && now >= ca->born_due_ms;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         bool due = endpoints_hello_due(&ca->endpoints, slot, now) == slot;
         if ((due || need_born) && requests_send_hello(ca, slot))
@@ -155,7 +158,9 @@ static uint32_t ready_followers(struct ca *ca)
     uint32_t found = 0;
     for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
         bool readable = follow->slot != CLIENT_ANY && sub_socket_readable(&follow->socket);
-        found += follow->page != NULL || (readable && follow->core.state != FOLLOW_CATCHING_UP);
+        bool has_change =
+            follow->page != NULL || (readable && follow->core.state != FOLLOW_CATCHING_UP);
+        found += has_change && !follow->is_held_back;
     }
     return found;
 }

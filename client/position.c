@@ -6,7 +6,8 @@
 
 enum ca_code position_open(struct position *position, const struct ca_follow_options *options)
 {
-    struct cursor cursor = {.id = options->since};
+    bool is_oldest = options->since == CA_SINCE_OLDEST;
+    struct cursor cursor = {.id = is_oldest ? 0 : options->since};
     if (options->cursor != NULL) {
         struct span text = SPAN_TEXT(options->cursor);
         if (text.size >= sizeof position->start || cursor_parse(text, &cursor) != ERR_NONE)
@@ -15,7 +16,7 @@ enum ca_code position_open(struct position *position, const struct ca_follow_opt
         memcpy(position->hash, cursor.hash, HASH_SIZE);
     }
     position->id = cursor.id;
-    position->has_hash = options->cursor != NULL || (cursor.id == 0 && !options->now);
+    position->has_hash = options->cursor != NULL || (cursor.id == 0 && !options->now && !is_oldest);
     return CA_OK;
 }
 
@@ -29,10 +30,10 @@ void position_move(struct position *position, uint64_t id, struct span hash)
 
 void position_move_to(struct position *position, const char *next)
 {
-    static const uint8_t unknown[HASH_SIZE];
     struct cursor cursor;
-    if (cursor_parse(SPAN_TEXT(next), &cursor) == ERR_NONE && cursor.id > position->id &&
-        memcmp(cursor.hash, unknown, HASH_SIZE) != 0)
+    if (cursor_parse(SPAN_TEXT(next), &cursor) != ERR_NONE)
+        return;
+    if (cursor.id > position->id || (cursor.id == position->id && !position->has_hash))
         position_move(position, cursor.id, SPAN(cursor.hash, HASH_SIZE));
 }
 
@@ -64,11 +65,22 @@ bool position_accepts_history(struct position *position, struct span history)
 bool position_accepts_page(struct position *position, struct span next)
 {
     struct cursor cursor;
-    char history[20];
+    char history[POSITION_HISTORY_SIZE];
     if (next.size == 0 || cursor_parse(next, &cursor) != ERR_NONE)
         return true;
     snprintf(history, sizeof history, "%016llx", (unsigned long long)cursor.history);
     return position_accepts_history(position, SPAN_TEXT(history));
+}
+
+void position_copy_history(const struct position *position, const char *reported,
+                           char history[POSITION_HISTORY_SIZE])
+{
+    struct cursor cursor;
+    if (position->history[0] == 0 && cursor_parse(SPAN_TEXT(position->start), &cursor) == ERR_NONE)
+        snprintf(history, POSITION_HISTORY_SIZE, "%016llx", (unsigned long long)cursor.history);
+    else
+        snprintf(history, POSITION_HISTORY_SIZE, "%s",
+                 position->history[0] != 0 ? position->history : reported);
 }
 
 const char *position_print(struct position *position, const char *cluster, const char *history)
@@ -76,6 +88,8 @@ const char *position_print(struct position *position, const char *cluster, const
     struct cursor cursor = {.id = position->id};
     uint8_t number[8] = {0};
     position->text[0] = 0;
+    if (position->history[0] == 0 && position->start[0] != 0)
+        return position->start; /* no node has confirmed that it is of the reported history */
     if (position->history[0] != 0)
         history = position->history;
     if (!position->has_hash || !read_hex(cluster, 32, cursor.cluster) ||

@@ -235,7 +235,7 @@ enum ca_code ca_write_new(struct ca *ca, struct ca_write *write)
 {
     txid_draw(ca->txids, write->txid, TXID_SIZE);
     uint64_t end = clock_now_ms() + ca->options.timeout_ms;
-    while (ca->born == 0 && clock_now_ms() < end) {
+    while (!client_has_fresh_born(ca, clock_now_ms()) && clock_now_ms() < end) {
         struct client_request *request =
             requests_open(ca, MESSAGE_HEAD); /* any reply contains it */
         if (request == NULL)

@@ -217,8 +217,12 @@ static bool has_born(struct ca *ca, struct client_request *request)
 {
     if (request->message.type != MESSAGE_PUT || request->message.put.born != 0)
         return true;
+    if (!client_has_fresh_born(ca, ca->received_ms)) {
+        ca->needs_log_now = true;
+        return false;
+    }
     request->message.put.born = request->result.write.born = ca->born;
-    return ca->born != 0;
+    return true;
 }
 
 /* Writes the end of a put as log time into its body, before it is first sent. The time of a hello

@@ -11,6 +11,8 @@ static void note_born(struct ca *ca, uint64_t born)
 {
     if (born > ca->born)
         ca->born = born;
+    if (born > 0)
+        ca->born_ms = ca->received_ms;
 }
 
 /* That of an older server, which has none, counts only if no other has replied lately. */
@@ -153,6 +155,23 @@ static void rename_write(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
+/* The only send of an identity that nobody else has was rejected for its age, so the write was not
+ * done. The reply has brought a newer `born`. */
+static bool was_born_too_early(const struct client_request *request, enum err err)
+{
+    return err == ERR_OUTCOME_EXPIRED && request->message.type == MESSAGE_PUT && !request->named &&
+           request->attempt.count == 1;
+}
+
+static void renew_born(struct ca *ca, struct client_request *request)
+{
+    txid_draw(ca->txids, request->result.write.txid, TXID_SIZE);
+    request->message.put.born = 0;
+    attempt_rename(&request->attempt, clock_now_ms());
+    request->attempt.has_error = false;
+    pipeline_refused(ca, request);
+}
+
 static void on_failed(struct ca *ca, struct client_request *request, uint32_t send,
                       const struct message_failed *failed)
 {
@@ -160,6 +179,10 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
     enum err err = err_by_name((const char *)failed->error.data, failed->error.size);
     if (can_rename(ca, request, err, outcome_by_name(failed->outcome, err))) {
         rename_write(ca, request);
+        return;
+    }
+    if (was_born_too_early(request, err)) {
+        renew_born(ca, request);
         return;
     }
     struct attempt_refusal refusal = {
@@ -257,5 +280,6 @@ uint32_t requests_receive(struct ca *ca)
         if (rpc_receive(&message, &body))
             on_message(ca, slot, body);
     }
+    ca->received_ms = clock_now_ms();
     return found;
 }

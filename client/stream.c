@@ -216,14 +216,16 @@ static bool step(struct ca_follow *follow, const struct ca_row **row)
 {
     uint64_t now = clock_now_ms();
     check_rights(follow, now);
-    if (follow->page != NULL && deliver_page(follow, now, row))
+    follow->is_held_back = stream_place_holds_back(follow, now);
+    if (!follow->is_held_back && follow->page != NULL && deliver_page(follow, now, row))
         return true;
-    if (follow->page == NULL && deliver_stream(follow, now, row))
+    if (!follow->is_held_back && follow->page == NULL && deliver_stream(follow, now, row))
         return true;
-    stream_place_step(follow, now);
-    if (follow->page != NULL || follow->error.code != CA_OK || !stream_place_is_known(follow))
+    stream_place_done(follow); /* the position may have passed changes that do not match */
+    if (follow->page != NULL || follow->error.code != CA_OK || !stream_place_is_known(follow) ||
+        follow->needs_reset)
         return false;
-    if (!follow->topics.by_pages)
+    if (!follow->topics.by_pages && !follow->is_held_back) /* unread, any stream seems silent */
         find_node(follow, now);
     if (follow->request != NULL || now < follow->pause_ms)
         return false;
@@ -240,12 +242,9 @@ static uint32_t next_wait(uint64_t end)
     return now >= end ? 0 : end - now < STEP_MS ? (uint32_t)(end - now) : STEP_MS;
 }
 
-enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const struct ca_row **row)
+static enum ca_code next(struct ca_follow *follow, uint64_t end, const struct ca_row **row)
 {
-    uint64_t end = clock_now_ms() + wait_ms;
     struct ca *ca = follow->ca;
-    *row = NULL;
-    stream_place_done(follow);
     for (;;) {
         if (stream_state_is_due(follow)) {
             enum ca_code code = stream_state_next(follow, next_wait(end), row);
@@ -260,14 +259,24 @@ enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const st
         if (follow->error.code != CA_OK)
             return client_fail_as(ca, &follow->error);
         uint64_t now = clock_now_ms();
-        if (client_poll(ca, 0) > 0 || follow->page != NULL)
+        if (client_poll(ca, 0) > 0 || (follow->page != NULL && !follow->is_held_back))
             continue;
         if (now >= end)
             return CA_AGAIN;
         bool live = follow->core.state != FOLLOW_CATCHING_UP && follow->slot != CLIENT_ANY;
-        if (!live || !sub_socket_readable(&follow->socket))
+        if (!live || follow->is_held_back || !sub_socket_readable(&follow->socket))
             client_poll(ca, (uint32_t)(end - now));
     }
+}
+
+enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const struct ca_row **row)
+{
+    uint64_t now = clock_now_ms();
+    *row = NULL;
+    stream_place_enter(follow, now);
+    enum ca_code code = next(follow, now + wait_ms, row);
+    stream_place_leave(follow);
+    return code;
 }
 
 /* ---- open and close -------------------------------------------------------------------------- */
@@ -293,6 +302,8 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
     follow->slot = CLIENT_ANY;
     follow->tried = ca->endpoints.count - 1;
     follow->from_now = options->now;
+    follow->from_oldest =
+        options->since == CA_SINCE_OLDEST && options->cursor == NULL && !options->now;
     follow->next = ca->follows;
     ca->follows = follow;
     enum ca_code code = open_parts(follow, options);
@@ -330,7 +341,7 @@ uint64_t ca_follow_healed(const struct ca_follow *follow)
 bool ca_follow_live(const struct ca_follow *follow)
 {
     return follow->core.state == FOLLOW_LIVE && follow_is_joined(&follow->core) &&
-           follow->page == NULL;
+           follow->page == NULL && !follow->is_held_back;
 }
 
 void ca_follow_close(struct ca_follow *follow)

@@ -18,7 +18,10 @@ struct ca_follow {
     struct sub_socket socket;
     uint32_t slot, tried; /* the node of the socket, or CLIENT_ANY; the node tried last */
     uint64_t moved_ms;
-    bool from_now; /* the head of the log must be requested before anything else */
+    bool from_now;     /* the head of the log must be requested before anything else */
+    bool from_oldest;  /* no page has come yet, and a trim only moves the start */
+    bool needs_reset;  /* it has no position, unless it is a consumer with a stored one */
+    bool is_held_back; /* changes may be waiting, but a position must be stored first */
     struct client_request *request;
     struct ca_page *page;
     uint32_t next_row;         /* of the page */
@@ -33,6 +36,13 @@ struct ca_follow {
     void (*tick)(struct ca_follow *follow, uint64_t now); /* called now and then; may be NULL */
     uint32_t busy_ms; /* the library must be called again after this; 0: no need */
 };
+
+/* Returns false while the id to start at is not known. A follower of the state has none until it is
+ * reset, unless it was given a cursor. */
+static inline bool stream_has_start(const struct ca_follow *follow)
+{
+    return !follow->from_now && !follow->from_oldest && !follow->needs_reset;
+}
 
 /* ---- stream_pages.c -------------------------------------------------------------------------- */
 

@@ -36,13 +36,22 @@ static void on_truncated(struct ca_follow *follow, const struct ca_error *error)
     follow->slot = CLIENT_ANY;
 }
 
+static void start_at_oldest(struct ca_follow *follow, uint64_t first_id, uint64_t now)
+{
+    follow_begin(&follow->core, follow->topics.count, first_id - 1, now);
+    position_move(&follow->position, first_id - 1, (struct span){0});
+    follow->pause_ms = 0;
+}
+
 /* A follower ends only with errors that a retry cannot change. */
 static void list_failed(struct ca_follow *follow, const struct ca_error *error)
 {
     uint64_t now = clock_now_ms();
     bool is_passing = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER;
     follow->pause_ms = now + STREAM_LAG_MS;
-    if (error->code == CA_TRUNCATED && follow->topics.tags > 0 && !follow->topics.by_pages)
+    if (error->code == CA_TRUNCATED && follow->from_oldest && error->first_id > 0)
+        start_at_oldest(follow, error->first_id, now);
+    else if (error->code == CA_TRUNCATED && follow->topics.tags > 0 && !follow->topics.by_pages)
         on_truncated(follow, error);
     else if (!is_passing && !may_catch_up(follow, error, now))
         follow->error = *error;
@@ -65,6 +74,9 @@ static void on_page(struct ca *ca, struct client_request *request, const struct 
     }
     page_set_info(follow->page, &reply->list_is);
     follow->next_row = 0;
+    if (follow->from_oldest && reply->list_is.first_id > follow->core.position + 1)
+        start_at_oldest(follow, reply->list_is.first_id, clock_now_ms());
+    follow->from_oldest = false;
     follow->position.start[0] = 0;
     follow->ahead_due_ms = 0;
 }
@@ -80,6 +92,7 @@ static void on_head(struct ca *ca, struct client_request *request, const struct 
     }
     follow_begin(&follow->core, follow->topics.count, reply->head_is.id, clock_now_ms());
     position_move(&follow->position, reply->head_is.id, reply->head_is.hash);
+    (void)position_accepts_page(&follow->position, reply->head_is.cursor);
     follow->from_now = false;
 }
 

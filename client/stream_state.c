@@ -2,6 +2,7 @@
 
 #include "client/checkpoint_file.h"
 #include "client/checkpoint_loader.h"
+#include "client/stream_place.h"
 #include "client/temporary_file.h"
 #include "common/clock.h"
 
@@ -12,10 +13,11 @@
 enum { PAUSE_MS = 1000, PAUSE_MS_MAX = 30000, BUSY_MS = 1, IDLE_MS = 100 };
 
 enum phase {
-    PHASE_LOG,  /* the log is read; errors may lead to a reset */
-    PHASE_LOAD, /* finds and copies a checkpoint; the caller still has its old rows */
-    PHASE_ROWS, /* returns the rows of the checkpoint */
-    PHASE_END,  /* of the follower: follow->error says why */
+    PHASE_LOG,        /* the log is read; errors may lead to a reset */
+    PHASE_LOAD,       /* finds and copies a checkpoint; the caller still has its old rows */
+    PHASE_FIRST_PAGE, /* there is no checkpoint; the log is read, and its first page resets */
+    PHASE_ROWS,       /* returns the rows of the checkpoint */
+    PHASE_END,        /* of the follower: follow->error says why */
 };
 
 struct stream_state {
@@ -49,7 +51,7 @@ static void leave_log(struct ca_follow *follow)
     sub_socket_close(&follow->socket);
     follow->page = NULL;
     follow->slot = CLIENT_ANY;
-    follow->from_now = false;
+    follow->from_now = follow->needs_reset = false;
     follow->error = follow->truncated = (struct ca_error){0};
     follow_moved(&follow->core, clock_now_ms());
 }
@@ -94,6 +96,7 @@ static enum ca_code begin_load(struct ca_follow *follow)
                    "the log behind it was cut meanwhile; every_s of the checkpointer is too short");
     if (state->cause.code == CA_REFUSED) /* other reads must not wait for ids of a lost history */
         follow->ca->seen = 0;
+    stream_place_suspend(follow, state->cause.code == CA_REFUSED);
     leave_log(follow);
     state->phase = PHASE_LOAD;
     state->due_ms = state->reset_ms + PAUSE_MS;
@@ -114,20 +117,30 @@ static void close_copy(struct stream_state *state)
     state->file = NULL;
 }
 
-/* Without a checkpoint, the log is read from its first change on. */
+/* Without a checkpoint, the log is read from its first change on. A caller that is reset drops its
+ * rows, so the reset waits until a page has shown that no match was trimmed. */
 static enum ca_code start_without(struct ca_follow *follow)
 {
     struct stream_state *state = follow->state;
     bool is_cut = state->loader.list.first_id > 1 && state->tags.count == 0;
     if (is_cut || state->cause.code == CA_TRUNCATED)
         return end_with(follow, CA_TRUNCATED, ERR_TRUNCATED,
-                        "the log was cut, and no checkpoint is listed to start from: run "
-                        "changeagent-checkpointer, or follow the log from its first change on");
+                        "the log was trimmed, and no checkpoint is listed to start from: run "
+                        "changeagent-checkpointer, or follow the log from its oldest change");
     close_copy(state);
-    follow->position = (struct position){.has_hash = true};
+    follow->position = (struct position){0};
     follow_begin(&follow->core, follow->topics.count, 0, clock_now_ms());
-    state->phase = PHASE_LOG;
+    state->phase = PHASE_FIRST_PAGE;
     follow->busy_ms = 0;
+    return CA_AGAIN;
+}
+
+static enum ca_code reset_to_start(struct ca_follow *follow)
+{
+    follow->state->phase = PHASE_LOG;
+    follow->state->reset_ms = clock_now_ms();
+    follow->position.has_hash = true;
+    stream_place_resume(follow);
     return CA_RESET;
 }
 
@@ -140,6 +153,7 @@ static void go_on_behind(struct ca_follow *follow)
     if (position_open(&follow->position, &options) == CA_OK)
         (void)position_accepts_page(&follow->position, SPAN_TEXT(state->cursor));
     client_note_seen(follow->ca, state->loaded_id);
+    stream_place_resume(follow);
 }
 
 static enum err open_file(struct stream_state *state)
@@ -208,7 +222,8 @@ static enum ca_code pause(struct ca_follow *follow)
 static enum ca_code load(struct ca_follow *follow, uint32_t wait_ms)
 {
     struct stream_state *state = follow->state;
-    bool is_early = clock_now_ms() < state->due_ms;
+    uint64_t now = clock_now_ms();
+    bool is_early = stream_place_holds_back(follow, now) || now < state->due_ms;
     follow->busy_ms = is_early ? IDLE_MS : BUSY_MS;
     if (is_early) {
         client_poll(follow->ca, wait_ms);
@@ -263,7 +278,10 @@ bool stream_state_is_due(const struct ca_follow *follow)
     const struct stream_state *state = follow->state;
     if (state == NULL || state->phase == PHASE_END)
         return false;
-    return state->phase != PHASE_LOG || needs_reset(&follow->error);
+    if (state->phase == PHASE_FIRST_PAGE)
+        return follow->page != NULL || needs_reset(&follow->error);
+    return state->phase != PHASE_LOG || needs_reset(&follow->error) ||
+           (follow->needs_reset && follow->error.code == CA_OK && stream_place_is_known(follow));
 }
 
 enum ca_code stream_state_next(struct ca_follow *follow, uint32_t wait_ms,
@@ -278,6 +296,8 @@ enum ca_code stream_state_next(struct ca_follow *follow, uint32_t wait_ms,
         return code;
     case PHASE_ROWS:
         return next_row(follow, row);
+    case PHASE_FIRST_PAGE:
+        return follow->page != NULL ? reset_to_start(follow) : begin_load(follow);
     default:
         return begin_load(follow);
     }
@@ -294,6 +314,9 @@ enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor)
     if (has_cursor)
         return CA_OK;
     follow->position.has_hash = false; /* there is no cursor before the reset */
+    follow->needs_reset = true;
+    if (!stream_place_is_known(follow))
+        return CA_OK;
     enum ca_code code = begin_load(follow);
     return code == CA_AGAIN ? CA_OK : code;
 }

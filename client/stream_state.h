@@ -5,8 +5,8 @@
 
 #include "client/stream.h"
 
-/* Makes an open follower one of the state. It begins with a reset unless it `has_cursor`. CA_NOMEM,
- * CA_REFUSED: there is no room for a checkpoint. */
+/* Makes an open follower one of the state. It begins with a reset unless it `has_cursor`, or is a
+ * consumer with a stored position. CA_NOMEM, CA_REFUSED: there is no room for a checkpoint. */
 enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor);
 
 /* True: stream_state_next has something to do before the log is read. */

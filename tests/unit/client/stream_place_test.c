@@ -3,6 +3,8 @@
 
 #include "tests/kit/client_kit.h"
 
+#include <poll.h>
+
 enum { CHANGES = 5 };
 
 static struct stage *stage;
@@ -77,6 +79,20 @@ TEST(places_are_sent_at_most_once_a_second)
     ca_follow_close(follow);
 }
 
+/* All five changes come in one page, and the program never waits inside the library. */
+TEST(a_slow_program_stores_its_position_within_a_page)
+{
+    struct ca_follow *follow = consume(0);
+    CHECK(next_is(follow, 1));
+    for (uint64_t id = 2; id <= 3; id++) {
+        (void)poll(NULL, 0, 1050); /* the work on a change */
+        CHECK(next_is(follow, id));
+        CHECK(stage->nodes[0].consumers.count == 1);
+        CHECK(stage->nodes[0].consumers.at[0].position == id - 1);
+    }
+    ca_follow_close(follow);
+}
+
 TEST(a_hold_is_renewed_while_nothing_comes)
 {
     const struct ca_row *row;
@@ -134,5 +150,6 @@ TEST(a_place_is_set_and_removed_by_hand)
 
 TEST_MAIN(F(a_consumer_goes_on_behind_the_last_change_that_is_done),
           F(places_are_sent_at_most_once_a_second), F(a_hold_is_renewed_while_nothing_comes),
+          F(a_slow_program_stores_its_position_within_a_page),
           F(a_place_that_cannot_be_kept_ends_the_follower),
           F(a_wrong_name_is_refused_before_anything_is_sent), F(a_place_is_set_and_removed_by_hand))
