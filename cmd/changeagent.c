@@ -2,7 +2,9 @@
 #include "cmd/changeagent/help.h"
 #include "cmd/changeagent/verbs.h"
 
+#include <fcntl.h>
 #include <string.h>
+#include <unistd.h>
 
 static const struct {
     const char *name;
@@ -20,10 +22,20 @@ static int run_verb(const struct args *args)
     return verbs[i].run(args);
 }
 
+/* A socket would take the number of a standard stream that the parent has closed, and get what is
+ * printed. The substitute is opened the wrong way round, so that using it still fails. */
+static void reserve_standard_streams(void)
+{
+    for (int fd = STDIN_FILENO; fd <= STDERR_FILENO; fd++)
+        if (fcntl(fd, F_GETFD) < 0)
+            (void)open("/dev/null", fd == STDIN_FILENO ? O_WRONLY : O_RDONLY);
+}
+
 int main(int argc, char **argv)
 {
     struct args args = {0};
     int code = EXIT_USAGE;
+    reserve_standard_streams();
     if (args_read(&args, argc - 1, argv + 1))
         code = args.help            ? help_print(args.verb, args.action)
                : args.shows_version ? verb_version(&args)

@@ -49,7 +49,7 @@
     X(ERR_AHEAD, "E_AHEAD", false, NONE, "the position is above the head of this log")             \
     X(ERR_HISTORY, "E_HISTORY", false, NONE, "it belongs to another history of the log")           \
     X(ERR_TRUNCATED, "E_TRUNCATED", false, NONE,                                                   \
-      "changes before first_id were removed; take them from a dump, or start at first_id")         \
+      "changes before first_id were trimmed; to continue without them, read since first_id - 1")   \
     X(ERR_NOSPACE, "E_NOSPACE", true, NONE, "the disk is nearly full; free space on the node")     \
     X(ERR_IO, "E_IO", false, OPEN, "a disk operation failed; the log of the node has the details") \
     X(ERR_CORRUPT, "E_CORRUPT", false, NONE, "stored data is damaged; repair the node")            \

@@ -55,15 +55,16 @@ struct args {
         has_bytes_s, has_operator;
     bool lines, now, follow, all, help, verbose, linearizable, assume_yes;
     bool reverse, headers_only, latest, removes, if_absent, raw, shows_version, new_key,
-        from_checkpoint;
+        from_checkpoint, oldest;
     bool dry_run, has_retries, has_position;
     bool awaits_hosts; /* an endpoint has its scheme: an unknown host may become known */
     uint64_t retries, position;
     const char *consumer, *url, *tag, *secret, *on_failure;
     uint64_t check_timeout_ms;
     enum output output;
-    const char *words[ARGS_WORDS_MAX]; /* arguments that are not flags, behind the verb */
-    uint32_t word_count, plain_words;  /* plain: those in front of "--" */
+    const char
+        *words[ARGS_WORDS_MAX + 1];   /* arguments after the verb that are not flags, and NULL */
+    uint32_t word_count, plain_words; /* plain: those in front of "--" */
 };
 
 /* Reads all arguments; flags may also stand in front of the verb. `args` is zeroed before and keeps

@@ -21,12 +21,13 @@ static void print_log_line(void *owner, const char *line)
     print_stderr("%s", line);
 }
 
-/* Why a checkpoint is not loaded; and where somebody looks on, why nothing happens, and when it
- * goes on. */
+/* Why a checkpoint is not loaded, and that a consumer name is shared; and where somebody looks on,
+ * why nothing happens, and when it goes on. */
 static void print_troubles(void *owner, const char *line)
 {
     bool is_wait = strncmp(line, "waits: ", 7) == 0 || strncmp(line, "goes on", 7) == 0;
-    if (strncmp(line, "checkpoint ", 11) == 0 || (is_wait && isatty(STDERR_FILENO)))
+    bool is_warning = strncmp(line, "checkpoint ", 11) == 0 || strncmp(line, "consumer ", 9) == 0;
+    if (is_warning || (is_wait && isatty(STDERR_FILENO)))
         print_stderr("%s", line);
 }
 

@@ -1,6 +1,7 @@
 #include "cmd/changeagent/change_command.h"
 
 #include "cmd/changeagent/change_variables.h"
+#include "cmd/changeagent/exec.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/clock.h"
 
@@ -8,7 +9,6 @@
 #include <fcntl.h>
 #include <poll.h>
 #include <signal.h>
-#include <spawn.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -19,7 +19,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { PAUSE_MS = 1000, PAUSE_MAX_MS = 60000, POLL_MS = 200 };
+enum { PAUSE_MS = 1000, PAUSE_MAX_MS = 60000, POLL_MS = 200, NO_PIDFD_MS = 2 };
 
 /* ---- signals --------------------------------------------------------------------------------- */
 
@@ -69,34 +69,14 @@ static int open_input(struct ca_bytes input)
     return fd;
 }
 
-/* Returns 0, or an errno. */
-static int start(const struct change_command *command, char **variables, int input, pid_t *pid)
-{
-    posix_spawn_file_actions_t files;
-    posix_spawnattr_t attributes;
-    sigset_t none;
-    char *words[64 + 1] = {0};
-    sigemptyset(&none);
-    for (size_t i = 0; command->words[i] != NULL && i < 64; i++)
-        memcpy(&words[i], &command->words[i], sizeof words[i]); /* spawn changes none */
-    posix_spawn_file_actions_init(&files);
-    posix_spawn_file_actions_adddup2(&files, input, STDIN_FILENO);
-    posix_spawnattr_init(&attributes);
-    posix_spawnattr_setflags(&attributes, POSIX_SPAWN_SETSIGMASK);
-    posix_spawnattr_setsigmask(&attributes, &none);
-    int error = posix_spawnp(pid, words[0], &files, &attributes, words, variables);
-    posix_spawnattr_destroy(&attributes);
-    posix_spawn_file_actions_destroy(&files);
-    return error;
-}
-
-/* Waits for the end of the process. The second signal is passed on to it. */
+/* Waits for the end of the process and returns its status, or -1 if that is not known. The second
+ * signal is passed on to it. */
 static int wait_for_end(struct change_command *command, struct ca *ca, pid_t pid)
 {
-    int status = 0, pid_fd = pidfd_open(pid, 0);
-    while (waitpid(pid, &status, pid_fd >= 0 ? WNOHANG : 0) == 0) {
+    int status = -1, pid_fd = pidfd_open(pid, 0);
+    while (waitpid(pid, &status, WNOHANG) == 0) {
         bool was_stopped = command->stopped;
-        uint32_t signals = wait_for(command, ca, pid_fd, POLL_MS);
+        uint32_t signals = wait_for(command, ca, pid_fd, pid_fd >= 0 ? POLL_MS : NO_PIDFD_MS);
         if (signals > 1 || (signals == 1 && was_stopped))
             kill(pid, SIGTERM);
     }
@@ -108,7 +88,9 @@ static int wait_for_end(struct change_command *command, struct ca *ca, pid_t pid
 static void report(const struct change_command *command, uint64_t id, int status)
 {
     const char *name = command->words[0];
-    if (WIFSIGNALED(status))
+    if (status == -1)
+        print_stderr("change %llu: the exit code of %s is not known", (unsigned long long)id, name);
+    else if (WIFSIGNALED(status))
         print_stderr("change %llu: %s was ended by signal %d", (unsigned long long)id, name,
                      WTERMSIG(status));
     else
@@ -121,7 +103,7 @@ static bool run_once(struct change_command *command, struct ca *ca, const struct
 {
     pid_t pid;
     int fd = open_input(input);
-    int error = fd < 0 ? errno : start(command, variables, fd, &pid);
+    int error = fd < 0 ? errno : exec_child(command->words, variables, fd, &pid);
     if (fd >= 0)
         close(fd);
     if (error != 0) {
@@ -171,13 +153,15 @@ static bool can_run(const char *path)
     return stat(path, &info) == 0 && S_ISREG(info.st_mode) && access(path, X_OK) == 0;
 }
 
-/* As posix_spawnp finds it. */
+/* As execvp finds it. */
 bool change_command_exists(const char *name)
 {
     const char *directories = getenv("PATH");
     char path[4096];
-    if (strchr(name, '/') != NULL || directories == NULL)
+    if (strchr(name, '/') != NULL)
         return can_run(name);
+    if (directories == NULL)
+        directories = "/bin:/usr/bin";
     for (const char *at = directories;; at++) {
         int size = (int)strcspn(at, ":");
         snprintf(path, sizeof path, "%.*s/%s", size > 0 ? size : 1, size > 0 ? at : ".", name);
@@ -192,6 +176,8 @@ bool change_command_exists(const char *name)
 enum err change_command_open(struct change_command *command)
 {
     sigset_t signals;
+    /* While SIGCHLD is ignored, as a parent may have left it, exit codes are discarded. */
+    (void)signal(SIGCHLD, SIG_DFL);
     sigemptyset(&signals);
     sigaddset(&signals, SIGTERM);
     sigaddset(&signals, SIGINT);

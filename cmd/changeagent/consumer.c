@@ -77,6 +77,22 @@ static int list(struct ca *ca, const struct args *args)
     return EXIT_OK;
 }
 
+/* A follower reads its position only when it starts. */
+static void warn_if_running(struct ca *ca, const char *name)
+{
+    enum { RECENT_S = 30 };
+    struct ca_consumers consumers;
+    if (ca_consumers(ca, &consumers) != CA_OK)
+        return;
+    uint64_t recent = ca_log_time(ca) - RECENT_S * UINT64_C(1000000000);
+    for (uint32_t i = 0; i < consumers.count; i++)
+        if (strcmp(consumers.at[i].name, name) == 0 && consumers.at[i].acked > recent)
+            print_stderr("warning: %s has stored its position within the last %d s; if it is still "
+                         "running, it overwrites this change, so stop it first",
+                         name, RECENT_S);
+    ca_consumers_close(&consumers);
+}
+
 static int set(struct ca *ca, const struct args *args)
 {
     uint64_t hold_s = CA_UNCHANGED;
@@ -87,6 +103,8 @@ static int set(struct ca *ca, const struct args *args)
     else if (args->for_time != NULL && !duration_parse(args->for_time, &hold_s))
         return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
                           args->for_time);
+    if (args->has_position)
+        warn_if_running(ca, args->words[1]);
     if (ca_consumer_set(ca, args->words[1], args->has_position ? args->position : CA_UNCHANGED,
                         hold_s, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
@@ -95,6 +113,7 @@ static int set(struct ca *ca, const struct args *args)
 
 static int remove_consumer(struct ca *ca, const struct args *args)
 {
+    warn_if_running(ca, args->words[1]);
     if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
     return list(ca, args);

@@ -1,10 +1,18 @@
-/* exec.h - replaces this process by another program of the package, which is in the same
- * directory. */
+/* exec.h - runs other programs: one of the package in place of this process, or a command of the
+ * user as a child. */
 #ifndef CMD_CHANGEAGENT_EXEC_H
 #define CMD_CHANGEAGENT_EXEC_H
 
-/* Executes the program `name`; `argv` has its arguments without the name and ends with NULL.
- * Returns only on failure, which is reported on stderr: the exit code. */
+#include <sys/types.h>
+
+/* Executes the program `name`, which is in the same directory as this one; `argv` has its arguments
+ * without the name and ends with NULL. Returns only on failure, which is reported on stderr: the
+ * exit code. */
 int exec_program(const char *name, const char *const argv[]);
+
+/* Starts a command, searched in PATH, with `input` as its standard input. It gets SIGTERM if this
+ * process is killed: an orphan could finish an old change after a new follower has done later ones.
+ * Returns 0, or an errno. */
+int exec_child(const char *const argv[], char **variables, int input, pid_t *pid);
 
 #endif

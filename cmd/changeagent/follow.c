@@ -2,6 +2,7 @@
 #include "client/checkpoint.h"
 #include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/follow_command.h"
+#include "cmd/changeagent/follow_error.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/time_parse.h"
 #include "cmd/changeagent/verbs.h"
@@ -10,6 +11,7 @@
 #include <poll.h>
 #include <signal.h>
 #include <stdio.h>
+#include <string.h>
 #include <unistd.h>
 
 /* By SIGTERM or SIGINT: a consumer then sends its place, and ends. */
@@ -26,6 +28,11 @@ static void catch_signals(void)
     const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
+    sigset_t both; /* the parent may have left them blocked */
+    sigemptyset(&both);
+    sigaddset(&both, SIGTERM);
+    sigaddset(&both, SIGINT);
+    sigprocmask(SIG_UNBLOCK, &both, NULL);
 }
 
 /* Waits for work of the library. False: nobody reads the output any more. */
@@ -90,7 +97,7 @@ static int print_changes(struct ca *ca, struct ca_follow *follow, const struct a
         if (code == CA_AGAIN)
             continue;
         if (code != CA_OK)
-            return args_fail(ca_last_error(ca));
+            return follow_error_report(args, ca_last_error(ca));
         print_followed(row, ca_follow_cursor(follow), output);
         printed++;
     }
@@ -117,7 +124,7 @@ static int find_start(struct ca *ca, const struct args *args, struct ca_follow_o
         struct ca_page_info info;
         struct ca_page *page;
         if (ca_list(ca, &query, &page) != CA_OK)
-            return args_fail(ca_last_error(ca));
+            return follow_error_report(args, ca_last_error(ca));
         ca_page_info(page, &info);
         snprintf(cursor, 256, "%s", info.next);
         if (ca_page_count(page) > 0)
@@ -132,12 +139,27 @@ static int find_start(struct ca *ca, const struct args *args, struct ca_follow_o
     return EXIT_OK;
 }
 
+/* Then --since-time does not apply, and must not fail because that time was trimmed. */
+static bool has_stored_position(struct ca *ca, const struct args *args)
+{
+    struct ca_consumers consumers;
+    bool found = false;
+    if (args->consumer == NULL || args->since_time == NULL || ca_consumers(ca, &consumers) != CA_OK)
+        return false;
+    for (uint32_t i = 0; i < consumers.count; i++)
+        found = found || strcmp(consumers.at[i].name, args->consumer) == 0;
+    ca_consumers_close(&consumers);
+    return found;
+}
+
 static int check_flags(const struct args *args)
 {
-    bool has_place = args->has_since || args->since_time != NULL || args->now;
-    if (args->now + args->has_since + (args->cursor != NULL) + (args->since_time != NULL) > 1)
-        return args_usage(args,
-                          "only one of --since, --since-time, --cursor and --now is possible");
+    bool has_place = args->has_since || args->since_time != NULL || args->now || args->oldest;
+    int starts = args->now + args->oldest + args->has_since + (args->cursor != NULL) +
+                 (args->since_time != NULL);
+    if (starts > 1)
+        return args_usage(
+            args, "only one of --since, --since-time, --cursor, --oldest and --now is possible");
     if (args->from_checkpoint && has_place)
         return args_usage(args, "--checkpoint goes with --cursor, not with another place");
     if (args->from_checkpoint && args->word_count > 0)
@@ -150,7 +172,7 @@ static int check_flags(const struct args *args)
 static int follow(struct ca *ca, const struct args *args)
 {
     struct ca_follow_options options = {
-        .since = args->since,
+        .since = args->oldest ? CA_SINCE_OLDEST : args->since,
         .cursor = args->cursor,
         .now = args->now,
         .tags = args->tags.at,
@@ -168,7 +190,7 @@ static int follow(struct ca *ca, const struct args *args)
         return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
                           args->for_time);
     options.hold_s = (uint32_t)hold_s;
-    int exit = find_start(ca, args, &options, cursor);
+    int exit = has_stored_position(ca, args) ? EXIT_OK : find_start(ca, args, &options, cursor);
     if (exit != EXIT_OK)
         return exit;
     if ((args->from_checkpoint ? ca_follow_state : ca_follow_open)(ca, &options, &follower) !=

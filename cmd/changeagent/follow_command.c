@@ -1,6 +1,7 @@
 #include "cmd/changeagent/follow_command.h"
 
 #include "cmd/changeagent/change_command.h"
+#include "cmd/changeagent/follow_error.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
@@ -44,7 +45,7 @@ static int follow_all(struct ca *ca, struct ca_follow *follow, const struct args
             continue;
         }
         if (code != CA_OK)
-            return args_fail(ca_last_error(ca));
+            return follow_error_report(args, ca_last_error(ca));
         const char *behind = ca_follow_cursor(follow);
         switch (run_for(command, ca, row, behind, args->output)) {
         case CHANGE_COMMAND_FAILED:
