@@ -112,6 +112,15 @@ export class Attempt {
     }
   }
 
+  /** Makes the write ready again and returns true, if this send is the only one that could have taken effect. The caller
+   * knows that it did not. */
+  takeBack(send: number): boolean {
+    if (this.state !== "sent" || this.staysOpen || this.#unsettled.size > 1 || !this.#unsettled.delete(send)) return false;
+    this.state = "ready";
+    this.sameNode = true;
+    return true;
+  }
+
   /** The connection of the last send is lost: tries another node at once. */
   lost(): void {
     if (this.state !== "sent") return;

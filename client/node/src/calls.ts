@@ -67,8 +67,10 @@ export interface FollowOptions extends Filter, CallOptions {
   since?: number;
   cursor?: string;
   now?: boolean;
-  /** The cluster keeps the place under this name, and the above is for the first time. A change is done when the next one
-   * is asked for, or at ack(). */
+  /** Start at the oldest change that the log retains. */
+  oldest?: boolean;
+  /** The cluster stores the position under this name; the options above apply only until it has one. A change is done when
+   * the next one is requested, or at ack(). */
   consumer?: string;
   /** Milliseconds: for so long after the last sign of life of the consumer, the log is kept from its place on. */
   hold?: number;
@@ -77,7 +79,7 @@ export interface FollowOptions extends Filter, CallOptions {
 const FILTER_NAMES = ["tags", "allTags", "noTags"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
 const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "headersOnly", "limit", "block", "signal"];
-const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "signal", "consumer", "hold"];
+const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold"];
 export const WRITE_NAMES = ["expect", "deadline", "ack", "write", "signal"];
 
 // ---- arguments ------------------------------------------------------------------------------------
@@ -126,7 +128,7 @@ function checkQuery(what: string, given: object, names: readonly string[]): Fiel
     const checked = CHECKS[name] ? CHECKS[name](name, value) : Boolean(value);
     if (checked && !(Array.isArray(checked) && checked.length === 0)) fields[WIRE_NAMES[name] ?? name] = checked;
   }
-  const starts = ["since", "cursor", "before", "now"].filter((name) => fields[name]);
+  const starts = ["since", "cursor", "before", "now", "oldest"].filter((name) => fields[name]);
   if (starts.length > 1) throw new UsageError(`${starts.join(" and ")}: only one of them`);
   return fields;
 }
@@ -139,7 +141,7 @@ export function checkFollow(given: FollowOptions): Start {
   const fields = checkQuery("follow", given, FOLLOW_NAMES);
   if (fields.hold && !fields.consumer) throw new UsageError("hold: it is for a consumer");
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
-    cursor: fields.cursor ?? "", now: fields.now ?? false, consumer: fields.consumer ?? "",
+    cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",
     holdS: Math.ceil((fields.hold ?? 0) / 1000) };
 }
 
@@ -161,11 +163,11 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   if (!ACKS.includes(ack)) throw new UsageError(`ack: ${String(ack)} is none of ${ACKS.join(", ")}`);
   if (write !== undefined && !isWrite(write)) throw new UsageError("write: one from newWrite() is expected");
   const conditions = Array.isArray(expect) ? expect : [expect as Expect];
-  const fields: Fields = { txid: write?.txid ?? newTxid(), born: write?.born ?? engine.born,
+  const fields: Fields = { txid: write?.txid ?? newTxid(), born: write?.born ?? 0n,
     body: encodeBody(changes, conditions, deadline !== undefined) };
   if (ack !== "quorum") fields.ack = ack;
   const put = new Request("put", fields), extraMs = ack === "all" ? ALL_MS : 0;
-  put.write = { txid: fields.txid, born: fields.born };
+  put.write = write;
   put.named = write !== undefined;
   put.patienceMs = engine.patienceMs + extraMs;
   if (deadline !== undefined) {

@@ -92,6 +92,8 @@ export class Client {
     if (own && options.credentials !== undefined) throw new UsageError("credentials: the keys are in the file; leave them out");
     const file = options.credentials === undefined ? undefined : readCredentials(options.credentials);
     this.engine = new Engine(found, checkMs("timeout", timeout, 86400000), PATIENCE_MS, logOnce(log, nowMs));
+    this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);
+    this.engine.wallMs = () => Date.now();
     this.engine.certificate = file?.certificate ?? "";
     this.sockets = new Sockets(this.engine, own ?? file?.keys, options.credentials, () => this.work());
   }
@@ -108,6 +110,11 @@ export class Client {
 
   async [Symbol.asyncDispose](): Promise<void> {
     await this.close();
+  }
+
+  /** @internal */
+  get isClosed(): boolean {
+    return this.#closed;
   }
 
   /** @internal The few requests that begin in one turn of the event loop are sent together. */
@@ -176,7 +183,7 @@ export class Client {
 
   /** The identity of a write. Store it before put(), and you can ask for the outcome after a crash. */
   async newWrite(options: CallOptions = {}): Promise<Write> {
-    while (this.engine.born === 0n) await this.#ask(new Request("head", {}), options.signal); // any reply has the log time
+    while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal); // any reply has the log time
     return { txid: randomBytes(16), born: this.engine.born };
   }
 
@@ -264,7 +271,7 @@ export class Client {
   // ---- following ----
 
   /** Gives each matching change once and in order, for ever: all from the first one on, or those after `since` or
-   * `cursor`, or with `now` only new ones. */
+   * `cursor`, with `now` only new ones, or with `oldest` all that the log retains. */
   follow(options: FollowOptions = {}): Follower {
     const start = checkFollow(options);
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");

@@ -59,7 +59,15 @@ export class Engine {
   /** Shown with each hello; empty: there is none. `renew` is called when it was refused: there may be a new one. */
   certificate = "";
   renew: () => void = () => {};
+  /** For lines that the user must see even without a log. */
+  warn: Log = () => {};
+  /** The wall clock. Unlike `nowMs`, it also advances while the machine is suspended. */
+  wallMs: () => number = () => 0;
   #current = 0;
+  /** When a reply last contained `born`, by both clocks. */
+  #bornMs = -Infinity;
+  #bornWallMs = 0;
+  #needsBorn = false;
   #logNow = 0n;
   #logNowMs = -TOO_OLD_MS - 1;
   #needsLogNow = false;
@@ -103,8 +111,10 @@ export class Engine {
   #finish(request: Request, reply?: Fields): void {
     if (!this.#requests.delete(request)) return;
     for (const number of request.numbers) this.#sends.delete(number);
-    if (reply === undefined)
+    if (reply === undefined) {
+      if (request.verb === "put") request.write ??= { txid: request.fields.txid, born: this.born };
       request.error = errorOf(request.attempt, request.verb, request.refusal, request.write, this.#unreachable(request));
+    }
     request.done(request, reply);
   }
 
@@ -141,8 +151,7 @@ export class Engine {
       this.log("invalid reply from", this.nodes[slot]!.endpoint);
       return;
     }
-    const born = BigInt(reply.born ?? 0);
-    if (born > this.born) this.born = born;
+    if (reply.born) this.#noteBorn(BigInt(reply.born), nowMs);
     if (reply.verb === "hello_is") this.#onHello(slot, reply, nowMs);
     else if (reply.verb === "failed" && !reply.req) this.#onHelloFailed(slot, reply);
     const found = this.#sends.get(reply.req ?? 0);
@@ -155,6 +164,17 @@ export class Engine {
       request.attempt.done();
       this.#finish(request, reply);
     }
+  }
+
+  #noteBorn(born: bigint, nowMs: number): void {
+    if (born > this.born) this.born = born;
+    if (nowMs !== this.#bornMs) this.#bornWallMs = this.wallMs();
+    this.#bornMs = nowMs;
+  }
+
+  /** Nodes reject a new write whose `born` is older than the outcomes that they keep. */
+  hasRecentBorn(nowMs: number): boolean {
+    return nowMs - this.#bornMs <= OLD_MS && this.wallMs() - this.#bornWallMs <= OLD_MS;
   }
 
   #noteSeen(reply: Fields): void {
@@ -221,6 +241,11 @@ export class Engine {
 
   #onFailed(request: Request, send: number, failed: Fields, nowMs: number): void {
     const attempt = request.attempt;
+    if (failed.error === "E_OUTCOME_EXPIRED" && request.fields.born < this.born && attempt.isWrite && attempt.takeBack(send)) {
+      request.fields.born = 0n; // nobody else knows this identity, so it can get a newer time
+      this.#enqueue(request);
+      return;
+    }
     request.refusal = failed;
     attempt.refused(send, {
       error: failed.error || "E_BAD_MESSAGE",
@@ -243,7 +268,9 @@ export class Engine {
     });
     if (nowMs >= this.#dueMs) this.#tick(nowMs);
     this.#sendHellos(nowMs, out);
+    this.#needsBorn = false;
     if (this.#queue.length > 0) this.#sendQueue(nowMs, out);
+    if (this.#needsBorn) this.#sendHellos(nowMs, out);
     return out;
   }
 
@@ -296,7 +323,7 @@ export class Engine {
 
   /** Puts need the log time before they are first sent. */
   #needsHello(): boolean {
-    return this.#needsLogNow || (this.born === 0n && this.#queue.length > 0);
+    return this.#needsLogNow || (this.#needsBorn && !this.hasRecentBorn(this.nowMs));
   }
 
   #sendHellos(nowMs: number, out: Send[]): void {
@@ -328,7 +355,8 @@ export class Engine {
     const { fields, attempt } = request;
     if (request.verb !== "put") return true;
     if (!fields.born) {
-      if (this.born === 0n) return false;
+      this.#needsBorn = !this.hasRecentBorn(nowMs);
+      if (this.#needsBorn) return false;
       fields.born = this.born;
       request.write = { txid: fields.txid, born: this.born };
     }
@@ -385,6 +413,6 @@ export function logOnce(write: (line: string) => void, nowMs: () => number): Log
     const line = `${event} ${about}`, now = nowMs();
     if (now < (logged.get(line) ?? -60000) + 60000) return;
     logged.set(line, now);
-    write(line);
+    queueMicrotask(() => write(line)); // an exception in it must not interrupt the engine
   };
 }

@@ -29,6 +29,7 @@ export interface Start {
   since: number;
   cursor: string;
   now: boolean;
+  oldest: boolean;
   /** The name under which the cluster keeps the place; empty: none. */
   consumer: string;
   holdS: number;
@@ -39,31 +40,38 @@ class Position {
   #id: number;
   /** Empty: not known. */
   #hash: Buffer;
+  /** The position before the change that was returned last. */
+  #idBefore = 0;
+  #hashBefore: Buffer = NO_HASH;
   /** Of the changes returned; empty: not known yet. */
-  history = "";
+  history: string;
   /** Sent until the first page has arrived. */
   start: string;
 
   constructor(start: Start) {
     const cursor = parseCursor(start.cursor);
     this.#id = cursor?.id ?? start.since;
-    this.#hash = cursor?.hash ?? (this.#id === 0 && !start.now ? NO_HASH : Buffer.alloc(0));
+    this.#hash = cursor?.hash ?? (this.#id === 0 && !start.now && !start.oldest ? NO_HASH : Buffer.alloc(0));
+    this.history = cursor?.history ?? "";
     this.start = start.cursor;
   }
 
-  get id(): number {
-    return this.#id;
+  /** With `beforeLast`, the change that was returned last does not count. */
+  id(beforeLast = false): number {
+    return beforeLast ? this.#idBefore : this.#id;
   }
 
   move(id: number, hash: Buffer): void {
+    this.#idBefore = this.#id;
+    this.#hashBefore = this.#hash;
     this.#id = id;
     this.#hash = hash;
   }
 
-  /** To the cursor of a page: beyond changes that do not match. */
+  /** To the cursor of a page: beyond changes that do not match. A hash of zeros is valid; nodes do not compare it. */
   moveTo(next: string): void {
     const cursor = parseCursor(next);
-    if (cursor && cursor.id > this.#id && !cursor.hash.equals(NO_HASH)) this.move(cursor.id, cursor.hash);
+    if (cursor && (cursor.id > this.#id || (cursor.id === this.#id && this.#hash.length === 0))) this.move(cursor.id, cursor.hash);
   }
 
   /** False: the log was replaced. Its changes must not be mixed with those returned before. */
@@ -73,10 +81,9 @@ class Position {
   }
 
   /** Empty: it is not known yet. */
-  print({ cluster, history }: Engine): string {
-    const own = this.history || history;
-    return this.#hash.length > 0 && cluster && own
-      ? printCursor({ cluster, history: own, id: this.#id, hash: this.#hash }) : "";
+  print({ cluster, history }: Engine, beforeLast: boolean): string {
+    const own = this.history || history, hash = beforeLast ? this.#hashBefore : this.#hash;
+    return hash.length > 0 && cluster && own ? printCursor({ cluster, history: own, id: this.id(beforeLast), hash }) : "";
   }
 }
 
@@ -87,10 +94,13 @@ export class FollowerCore {
   error: ChangeagentError | undefined;
   /** Called when a reply has arrived. */
   wake: () => void = () => {};
-  readonly #place: Place | undefined;
+  /** Of a named consumer. */
+  readonly place: Place | undefined;
   #byPages: boolean;
   readonly #topics: readonly string[];
   #fromNow: boolean;
+  /** Until the first page has arrived, a trim only moves the start. */
+  #fromOldest: boolean;
   /** The node of the stream, and the one tried last. */
   #slot = -1;
   #tried: number;
@@ -109,37 +119,33 @@ export class FollowerCore {
     this.#byPages = start.allTags.length + start.noTags.length > 0 || terms.some((tag) => tag.endsWith("/*"));
     this.#topics = start.tags.length > 0 ? start.tags.map((tag) => `t${tag}\0`) : ["a"];
     this.position = new Position(start);
-    this.rules = new Rules(this.#byPages ? 0 : this.#topics.length, this.position.id, nowMs);
+    this.rules = new Rules(this.#byPages ? 0 : this.#topics.length, this.position.id(), nowMs);
     this.#fromNow = start.now;
+    this.#fromOldest = start.oldest;
     this.#tried = engine.nodes.length - 1;
     if (start.consumer) {
-      const fail = (error: ChangeagentError): void => {
-        this.error = error;
-        this.wake();
-      };
-      this.#place = new Place(engine, start.consumer, start.holdS, (id) => this.#onPlace(id), fail);
+      this.place = new Place(engine, start.consumer, start.holdS,
+        { found: (id) => this.#onPlace(id), failed: (error) => (this.error = error), wake: () => this.wake() });
     }
   }
 
-  // ---- the place of a consumer ----
+  // ---- the start ----
 
+  #startAt(id: number, hash: Buffer): void {
+    this.rules.position = id;
+    this.position.move(id, hash);
+    this.place?.begin(id);
+  }
+
+  /** A stored position replaces the start in the options. */
   #onPlace(id: number | undefined): void {
-    this.wake();
-    if (id === undefined) return;
-    this.#fromNow = false;
-    this.position.start = "";
-    this.position.move(id, Buffer.alloc(0));
-    this.rules = new Rules(this.rules.topics, id, this.engine.nowMs);
-  }
-
-  /** All that was returned is done. */
-  ack(): void {
-    if (this.#place?.isKnown) this.#place.done = Math.max(this.#place.done, this.position.id);
-  }
-
-  /** Before cancel(): false while the place is not sent yet. */
-  finish(nowMs: number): boolean {
-    return this.#place === undefined || this.#place.finish(this.position.history, nowMs);
+    if (id !== undefined) {
+      this.#fromNow = this.#fromOldest = false;
+      this.position.start = this.position.history = "";
+      this.#startAt(id, Buffer.alloc(0));
+    } else if (!this.#fromNow) {
+      this.place!.begin(this.position.id());
+    }
   }
 
   // ---- what was received ----
@@ -230,6 +236,10 @@ export class FollowerCore {
 
   /** A follower ends only with errors that a retry cannot change. */
   #listFailed(error: ChangeagentError, nowMs: number): void {
+    if (error instanceof Truncated && this.#fromOldest && error.firstId - 1 > this.rules.position) {
+      this.#startAt(error.firstId - 1, Buffer.alloc(0));
+      return;
+    }
     this.#pauseMs = nowMs + LAG_MS;
     if (error instanceof Truncated && this.start.tags.length > 0 && !this.#byPages) {
       // What was cut may all have been of other tags. A new subscription tells.
@@ -260,6 +270,10 @@ export class FollowerCore {
     this.engine.start(request, nowMs);
   }
 
+  #mayAsk(nowMs: number): boolean {
+    return this.#request === undefined && nowMs >= this.#pauseMs;
+  }
+
   #requestPage(nowMs: number): void {
     const { rules, start, engine } = this;
     const fields: Fields = { limit: LIST_LIMIT, bytes: LIST_BYTES, min_id: rules.target };
@@ -282,6 +296,7 @@ export class FollowerCore {
       }
       this.#page = page;
       this.#nextRow = 0;
+      this.#fromOldest = false;
       this.position.start = "";
       this.#aheadDueMs = 0;
     });
@@ -290,8 +305,8 @@ export class FollowerCore {
   #requestHead(nowMs: number): void {
     this.#ask(new Request("head", { min_id: this.engine.seen }), nowMs, (head) => {
       this.#fromNow = false;
-      this.rules.position = this.rules.target = head.id ?? 0;
-      this.position.move(head.id ?? 0, head.hash ?? NO_HASH);
+      this.rules.target = head.id ?? 0;
+      this.#startAt(head.id ?? 0, head.hash ?? NO_HASH);
     });
   }
 
@@ -300,25 +315,19 @@ export class FollowerCore {
   /** Undefined: nothing there yet. What ended it is thrown, each time. */
   next(nowMs: number): Change | undefined {
     if (this.error) throw this.error;
-    if (this.#place) {
-      this.ack();
-      this.#place.step(this.position.history, nowMs);
-      if (!this.#place.isKnown) return undefined;
+    if (this.place && this.place.state !== "running") {
+      if (this.place.state === "new" && this.#mayAsk(nowMs)) this.#requestHead(nowMs);
+      return undefined;
     }
     let change = this.#page && this.#fromPage(this.#page, nowMs);
-    if (!change && !this.#page) change = this.#fromStream(nowMs);
-    if (change || this.#page || this.error) return change;
+    change ??= this.#fromStream(nowMs);
+    if (change || this.error) return change;
     if (!this.#byPages) this.#findNode(nowMs);
-    if (this.#request === undefined && nowMs >= this.#pauseMs) {
+    if (this.#mayAsk(nowMs)) {
       if (this.#fromNow) this.#requestHead(nowMs);
       else if (this.rules.state === "catching up" || this.#byPages) this.#requestPage(nowMs);
     }
     return undefined;
-  }
-
-  /** Whether only a message or time leads on; else next() is worth another call at once. */
-  isWaiting(): boolean {
-    return this.#page === undefined && this.error === undefined;
   }
 
   /** In how many ms next() should be called again, if nothing arrives. */
@@ -330,7 +339,7 @@ export class FollowerCore {
     const request = this.#request;
     this.#request = undefined;
     if (request) this.engine.cancel(request);
-    this.#place?.cancel();
+    this.place?.cancel();
     this.stream.close();
   }
 }

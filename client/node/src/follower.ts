@@ -1,10 +1,17 @@
 import type { Client } from "./client.js";
 import { FollowerCore, type Start } from "./follow.js";
+import { Handover } from "./handover.js";
 import { Subscription, nowMs } from "./sockets.js";
 import type { Change } from "./types.js";
 
-/** For the place of a consumer. */
-const END_MS = 1000;
+/** While changes are waiting, the event loop still runs this often: for replies, timers and signals. */
+const YIELD_MS = 20;
+/** After a handler that took AWAY_MS, the next change waits up to HOLD_MS until the position is stored. */
+const AWAY_MS = 1000, HOLD_MS = 1000;
+/** How often a consumer looks for a position that is due while a handler runs, and how long close() waits for the last. */
+const KEEP_MS = 100, END_MS = 2000;
+
+type Next = IteratorResult<Change, undefined>;
 
 /** Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end it with
  * an error: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED. A signal, close() or leaving the
@@ -14,7 +21,16 @@ export class Follower implements AsyncIterableIterator<Change> {
   readonly #core: FollowerCore;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => void this.close();
-  #wake: () => void = () => {};
+  readonly #waiting = new Set<() => void>();
+  /** Of the last call of next(), and whether that call has taken a change. */
+  #handover: Handover<Change> | undefined;
+  #hasChange = false;
+  #deliveredMs = Infinity;
+  #yieldDueMs = 0;
+  /** Until then changes are held back: while the position is checked, or with `#holdsForStore` until it is stored. */
+  #holdEndMs = 0;
+  #holdsForStore = false;
+  #keeper: NodeJS.Timeout | undefined;
   #closed: Promise<void> | undefined;
 
   /** @internal */
@@ -26,56 +42,131 @@ export class Follower implements AsyncIterableIterator<Change> {
     stream.wake = this.#core.wake = () => this.#wake();
     client.followers.add(this);
     if (signal?.aborted) void this.close();
-    signal?.addEventListener("abort", this.#onAbort, { once: true });
+    else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
 
-  /** The position after the last change. It also moves over changes that do not match: store it now and then. Empty: it
-   * is not known yet. */
+  /** The position after the last change that was received. It also moves over changes that do not match, so store it from
+   * time to time. It is empty until it is known. */
   get cursor(): string {
-    return this.#core.position.print(this.#client.engine);
+    return this.#core.position.print(this.#client.engine, this.#isUnreceived());
   }
 
-  async next(): Promise<IteratorResult<Change, undefined>> {
-    while (!this.#closed) {
-      const change = this.#core.next(nowMs());
-      if (change) return { value: change, done: false };
-      if (!this.#core.isWaiting()) continue;
+  #isUnreceived(): boolean {
+    return this.#hasChange && this.#handover!.isUnread;
+  }
+
+  // ---- the next change ----
+
+  /** If the previous call lost a Promise.race(), this one returns the change that the previous one did not deliver. */
+  next(): Promise<Next> {
+    if (this.#handover?.isUnread && !this.#closed) return this.#handover.offer();
+    const now = nowMs();
+    this.ack();
+    if (this.#closed) return this.return();
+    this.#hasChange = false;
+    if (this.#core.place && now - this.#deliveredMs > AWAY_MS) this.#hold(now, true);
+    const change = this.#core.error ? undefined : this.#take(now);
+    this.#handover = new Handover(change ? { value: change, done: false } : this.#read());
+    return this.#handover.offer();
+  }
+
+  async #read(): Promise<Next> {
+    for (;;) {
+      if (this.#core.error) throw this.#core.error;
       this.#client.work();
-      await this.#wait();
+      await (nowMs() >= this.#yieldDueMs ? this.#yield() : this.#wait());
+      if (this.#closed) return this.#closed.then(() => ({ value: undefined, done: true }));
+      const change = this.#take(nowMs());
+      if (change) return { value: change, done: false };
     }
-    return { value: undefined, done: true };
+  }
+
+  /** Returns undefined if there is no change yet, or if the event loop must run first. */
+  #take(now: number): Change | undefined {
+    if (now >= this.#yieldDueMs || (this.#core.place && !this.#mayDeliver(now))) return undefined;
+    const change = this.#core.next(now);
+    if (change) {
+      this.#hasChange = true;
+      this.#deliveredMs = now;
+    } else {
+      this.ack(); // the position may have moved over changes that do not match
+    }
+    return change;
+  }
+
+  async #yield(): Promise<void> {
+    await new Promise((resolve) => setImmediate(resolve));
+    this.#yieldDueMs = nowMs() + YIELD_MS;
   }
 
   #wait(): Promise<void> {
     return new Promise((resolve) => {
-      const timer = setTimeout(resolve, this.#core.waitMs());
-      this.#wake = () => {
+      const wake = (): void => {
+        this.#waiting.delete(wake);
         clearTimeout(timer);
         resolve();
       };
+      const timer = setTimeout(wake, this.#holdEndMs ? KEEP_MS : this.#core.waitMs());
+      this.#waiting.add(wake);
     });
   }
 
+  #wake(): void {
+    for (const wake of this.#waiting) wake();
+  }
+
+  // ---- the position of a consumer ----
+
+  /** For a consumer: the last change that was received is done. */
+  ack(): void {
+    this.#core.place?.ack(this.#core.position.id(this.#isUnreceived()));
+  }
+
+  #hold(now: number, forStore: boolean): void {
+    if (this.#holdEndMs === 0) this.#holdEndMs = now + HOLD_MS;
+    this.#holdsForStore ||= forStore;
+  }
+
+  /** Starts the request that is due. The event loop sends it before the next change is delivered. */
+  #keep(now: number): void {
+    const { place, position, error } = this.#core;
+    if (error || !place!.step(position.history, now)) return;
+    if (place!.isChecking && place!.state === "running") this.#hold(now, false);
+    this.#yieldDueMs = 0;
+    this.#client.work();
+  }
+
+  #mayDeliver(now: number): boolean {
+    const place = this.#core.place!;
+    this.#keeper ??= setInterval(() => this.#keep(nowMs()), KEEP_MS).unref();
+    this.#keep(now);
+    if (now < this.#holdEndMs && (place.isChecking || (this.#holdsForStore && !place.isStored))) return false;
+    this.#holdEndMs = 0;
+    this.#holdsForStore = false;
+    return now < this.#yieldDueMs;
+  }
+
+  // ---- the end ----
+
   /** Called when a loop is left. */
-  async return(): Promise<IteratorResult<Change, undefined>> {
+  async return(): Promise<Next> {
     await this.close();
     return { value: undefined, done: true };
   }
 
-  /** For a consumer: the last change is done, too. */
-  ack(): void {
-    this.#core.ack();
-  }
-
-  /** Ends the loop. The place of a consumer is sent first. */
+  /** Ends the loop. A consumer first stores the position of the last change that is done. */
   close(): Promise<void> {
-    return (this.#closed ??= this.#close());
+    // A handler that was still running at the first call may have finished its change since then.
+    return (this.#closed = this.#closed ? this.#closed.then(() => this.#close()) : this.#close());
   }
 
   async #close(): Promise<void> {
-    const end = nowMs() + END_MS;
+    const { place, position } = this.#core, end = nowMs() + END_MS;
     this.#signal?.removeEventListener("abort", this.#onAbort);
-    while (!this.#core.finish(nowMs()) && nowMs() < end) {
+    clearInterval(this.#keeper);
+    this.#client.followers.add(this);
+    if (!this.#client.isClosed) place?.flush(position.history, nowMs());
+    while (place?.isSending && nowMs() < end) {
       this.#client.work();
       await new Promise((resolve) => setTimeout(resolve, 5));
     }

@@ -1,57 +1,122 @@
-/** The place of a named consumer, which the cluster keeps. Pure: time is an argument.
+/** The position of a named consumer, which the cluster stores. Pure: time is an argument.
  *
- * It is read first, and sent at most once a second, and at the end. After a crash the changes since then come again. */
+ * It is read first. A new consumer stores its start before it receives anything, so that a restart continues from there.
+ * After that the position is sent at most once a second, and at the end. */
 import { randomBytes } from "node:crypto";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, TimedOut, type ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 
-const SEND_MS = 1000, RETRY_MS = 200;
-/** The program must know if its place is never stored. */
+const SEND_MS = 1000, RETRY_MS = 200, CHECK_MS = 10000;
+/** After these errors the position can never be stored, which the application must know. */
 const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT"];
+/** The start is not in the log. The first read then reports the error, or finds a way to continue. */
+const BAD_START = ["E_TRUNCATED", "E_AHEAD", "E_HISTORY"];
+
+export interface PlaceOwner {
+  /** Called once, with the stored position; undefined if the consumer is new. */
+  found(id: number | undefined): void;
+  failed(error: ChangeagentError): void;
+  /** Called when a request has ended. */
+  wake(): void;
+}
 
 export class Place {
-  isKnown = false;
+  /** "new": waiting for begin(). Changes may be delivered only in the state "running". */
+  state: "reading" | "new" | "registering" | "running" = "reading";
   /** All changes up to this id are done. */
-  done = 0;
-  #sent = 0;
+  #done = 0;
+  /** Undefined while the cluster has no position for this consumer. */
+  #stored: number | undefined;
+  /** Log time of our last write; undefined if its outcome is unknown. */
+  #acked: bigint | undefined;
   #request: Request | undefined;
+  /** The position in the write that is in flight. */
+  #sending: number | undefined;
   #dueMs = 0;
+  #checkMs = 0;
   #renewMs: number;
 
-  /** `found` is called once, with the place; undefined: the consumer is new, and begins where the options say. */
   constructor(private readonly engine: Engine, private readonly name: string, private readonly holdS: number,
-    private readonly found: (id: number | undefined) => void, private readonly failed: (error: ChangeagentError) => void) {
+    private readonly owner: PlaceOwner) {
     this.#renewMs = holdS ? 0 : Infinity;
   }
 
-  /** Reads the place, or sends it if that is due. `history` is that of the changes returned. */
-  step(history: string, nowMs: number): void {
-    if (this.#request || nowMs < this.#dueMs) return;
-    if (!this.isKnown) this.#read(nowMs);
-    else if (this.done > this.#sent || nowMs >= this.#renewMs) this.#send(history, nowMs);
+  /** Sets the start of a consumer that has no stored position. */
+  begin(id: number): void {
+    if (this.#stored !== undefined) return;
+    this.state = "registering";
+    this.#done = id;
+    this.#dueMs = 0;
+  }
+
+  ack(id: number): void {
+    if (this.state === "running" && id > this.#done) this.#done = id;
+  }
+
+  /** Whether the cluster has the position of the last change that is done. */
+  get isStored(): boolean {
+    return this.#stored !== undefined && this.#stored >= this.#done;
+  }
+
+  /** Whether a position that is due waits for the reply to #check(). */
+  get isChecking(): boolean {
+    return this.#request !== undefined && this.#sending === undefined;
+  }
+
+  /** Starts the request that is due, and returns true if there is one. `history` is that of the changes delivered. */
+  step(history: string, nowMs: number): boolean {
+    if (this.#request || nowMs < this.#dueMs || this.state === "new") return false;
+    if (this.state === "reading") this.#read(nowMs);
+    else if (this.isStored && nowMs < this.#renewMs) return false;
+    else if (this.#acked !== undefined && nowMs >= this.#checkMs) this.#check(nowMs);
+    else this.#send(history, nowMs);
+    return true;
+  }
+
+  #start(request: Request, nowMs: number, onEnd: (reply: Fields | undefined, error: ChangeagentError) => void): void {
+    this.#request = request;
+    request.done = (_, reply) => {
+      if (this.#request !== request) return; // it was cancelled
+      this.#request = this.#sending = undefined;
+      onEnd(reply, request.error!);
+      this.owner.wake();
+    };
+    this.engine.start(request, nowMs);
+  }
+
+  /** Linearizable, because a node that lags may have an older row. Older nodes ignore `name` and return all rows. */
+  #readRow(nowMs: number, onRow: (row: Fields | undefined) => void, onError: (error: ChangeagentError) => void): void {
+    this.#start(new Request("consumers", { consistency: "linearizable", name: this.name }), nowMs, (reply, error) => {
+      if (reply) onRow((reply.consumers ?? []).find((row: Fields | null) => row?.name === this.name));
+      else onError(error);
+    });
   }
 
   #read(nowMs: number): void {
-    // A node that lags may not have the last place yet, and then some changes would come again.
-    this.#request = new Request("consumers", { consistency: "linearizable" });
-    this.#request.done = ({ error }, reply) => {
-      this.#request = undefined;
-      if (reply === undefined) {
-        this.#dueMs = this.engine.nowMs + RETRY_MS;
-        if (!(error instanceof TimedOut || error instanceof NoLeader)) this.failed(error!);
-        return;
-      }
-      const row: Fields | undefined = (reply.consumers ?? []).find((one: Fields | null) => one?.name === this.name);
-      this.isKnown = true;
-      if (row) this.done = this.#sent = row.position ?? 0;
-      this.found(row && this.done);
-    };
-    this.engine.start(this.#request, nowMs);
+    this.#readRow(nowMs, (row) => {
+      this.state = row ? "running" : "new";
+      if (row) this.#done = this.#stored = row.position ?? 0;
+      this.owner.found(this.#stored);
+    }, (error) => {
+      this.#dueMs = this.engine.nowMs + RETRY_MS;
+      if (!(error instanceof TimedOut || error instanceof NoLeader)) this.owner.failed(error);
+    });
+  }
+
+  /** Warns if the row is not the one that we wrote last. If it cannot be read, the next write reports why. */
+  #check(nowMs: number): void {
+    const again = (): void => void (this.#checkMs = this.engine.nowMs + CHECK_MS);
+    this.#readRow(nowMs, (row) => {
+      again();
+      if (row && BigInt(row.acked ?? 0) === this.#acked) return;
+      this.engine.warn(`consumer ${this.name}:`, "another process uses this consumer name, or its position was changed; " +
+        "give each process a name of its own, and stop a consumer before you set its position");
+    }, again);
   }
 
   #send(history: string, nowMs: number): void {
-    const own = history || this.engine.history, position = this.done;
+    const own = history || this.engine.history, position = this.#done;
     this.#dueMs = nowMs + SEND_MS;
     if (!own) return;
     const body: Fields = { name: this.name, position, history: own };
@@ -59,25 +124,38 @@ export class Place {
       body.hold_s = this.holdS;
       this.#renewMs = nowMs + Math.floor((this.holdS * 1000) / 3);
     }
-    const request = new Request("put", { txid: randomBytes(16), born: this.engine.born, consumer: true, body: encode(body) });
-    request.write = { txid: request.fields.txid, born: this.engine.born };
-    request.done = ({ error }, reply) => {
-      this.#request = undefined;
-      if (reply) this.#sent = Math.max(this.#sent, position);
-      else if (FOR_EVER.includes(error!.code)) this.failed(error!);
-      else this.engine.log("the place of a consumer is not stored:", error!.detail);
-    };
-    this.#request = request;
-    this.engine.start(request, nowMs);
+    this.#acked = undefined;
+    this.#sending = position;
+    const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
+    this.#start(request, nowMs, (reply, error) => (reply ? this.#onStored(position, reply) : this.#onNotStored(error)));
   }
 
-  /** At the end: sends what is left. True: nothing is. */
-  finish(history: string, nowMs: number): boolean {
-    if (this.isKnown && !this.#request && this.done > this.#sent) this.#send(history, nowMs);
-    return !this.isKnown || !this.#request;
+  #onStored(position: number, reply: Fields): void {
+    this.state = "running";
+    this.#stored = position;
+    this.#acked = reply.ts ? BigInt(reply.ts) : undefined;
+  }
+
+  #onNotStored(error: ChangeagentError): void {
+    if (FOR_EVER.includes(error.code)) this.owner.failed(error);
+    else if (this.state === "registering" && BAD_START.includes(error.code)) this.state = "running";
+    else this.engine.log("the position of a consumer was not stored:", error.detail);
+  }
+
+  /** Sends the last position immediately, unless it is stored or in flight. */
+  flush(history: string, nowMs: number): void {
+    if (this.state === "reading" || this.state === "new" || this.#sending === this.#done) return;
+    this.cancel();
+    if (!this.isStored) this.#send(history, nowMs);
+  }
+
+  get isSending(): boolean {
+    return this.#sending !== undefined;
   }
 
   cancel(): void {
-    if (this.#request) this.engine.cancel(this.#request);
+    const request = this.#request;
+    this.#request = this.#sending = undefined;
+    if (request) this.engine.cancel(request);
   }
 }
