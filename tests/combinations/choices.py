@@ -1,0 +1,143 @@
+"""The tables from which a seed draws its scenario, and the pairs of choices that cannot occur together."""
+import itertools
+import random
+from collections import namedtuple
+
+import events
+import programs
+
+# starts: the words of STARTS that it knows. is_costly: it starts a process for each change.
+Consumer = namedtuple("Consumer", "command starts prints_positions is_costly", defaults=(True, False))
+Filter = namedtuple("Filter", "options matches")
+Credentials = namedtuple("Credentials", "client sign may_read")
+Scenario = namedtuple("Scenario", "seed choices steps")  # steps: (event, whether the consumer then catches up)
+
+
+def is_below(change, path):
+    return any(tag.startswith(path) for tag in change.tags)
+
+
+POSITIONS = {"id", "cursor", "now", "oldest"}
+CONSUMERS = {
+    "command line": Consumer(programs.command_line, POSITIONS | {"name", "checkpoint"}, prints_positions=False),
+    "follow -- CMD": Consumer(programs.command_for_each, POSITIONS | {"name"}, prints_positions=False, is_costly=True),
+    "C": Consumer(programs.c_library, POSITIONS | {"name", "checkpoint"}),
+    "Python": Consumer(programs.python_library, POSITIONS | {"name"}),
+    "asyncio": Consumer(programs.asyncio_library, POSITIONS | {"name"}),
+    "Node": Consumer(programs.node_library, POSITIONS | {"name"}),
+    "gateway events": Consumer(programs.gateway_events, POSITIONS),
+}
+
+# Each word of a start gives options. A tenant may use the consumer names below its own name.
+START_WORDS = {
+    "id": lambda play: {"since": play.random.randint(0, play.world.log.head)},
+    "cursor": lambda play: {"cursor": play.random.choice(play.cursors)},
+    "now": lambda play: {"now": True},
+    "oldest": lambda play: {"oldest": True},
+    "name": lambda play: {"consumer": "shop.reader"},
+    "checkpoint": lambda play: {"checkpoint": True},
+}
+STARTS = ["id", "cursor", "now", "oldest", "name", "checkpoint", "name+id", "name+cursor", "name+now", "name+oldest",
+          "checkpoint+cursor", "checkpoint+name", "checkpoint+name+cursor"]
+
+# The tags that changes can have.
+TAG_SETS = [("shop/a",), ("shop/b",), ("shop/a", "shop/b"), ("shop/c/d",), ("bank/x", "shop/c/e"), ("shop/c",),
+            ("bank/x",), ("shop",), ()]
+FILTERS = {
+    "none": Filter({}, lambda change: True),
+    "a tag": Filter({"tags": ["shop/a"]}, lambda change: "shop/a" in change.tags),
+    "several tags": Filter({"tags": ["shop/a", "shop/b"]}, lambda change: bool({"shop/a", "shop/b"} & {*change.tags})),
+    "a path": Filter({"tags": ["shop/c/*"]}, lambda change: is_below(change, "shop/c/")),
+}
+
+CREDENTIALS = {
+    "none": Credentials(None, None, lambda change: True),
+    "operator": Credentials("admin", ["operator", "admin"], lambda change: True),
+    "tenant": Credentials("shop", ["client", "shop", "--read", "shop/*"], lambda change: is_below(change, "shop/")),
+}
+
+WRITERS = {
+    "protocol": programs.write_by_protocol,
+    "command line": programs.write_by_command_line,
+}
+
+LOGS = {
+    "empty": events.empty_log,
+    "written": events.written_log,
+    "trimmed": events.trimmed_log,
+    "with a checkpoint": events.log_with_checkpoint,
+    "trimmed, with a checkpoint": events.trimmed_log_with_checkpoint,
+}
+
+NODES = {"one": 1, "three": 3}
+
+EVENTS = {
+    "writes": events.writes,
+    "burst": events.burst,
+    "deletions": events.deletions,
+    "tagged deletions": events.tagged_deletions,
+    "quiet": events.quiet,
+    "trim": events.trim,
+    "quiet trim": events.quiet_trim,
+    "checkpoint": events.checkpoint,
+    "restore": events.restore,
+    "validator": events.validator,
+    "renewed certificate": events.renewed_certificate,
+    "new key": events.new_key,
+    "killed node": events.killed_node,
+    "killed consumer": events.killed_consumer,
+    "cancelled consumer": events.cancelled_consumer,
+    "paused consumer": events.paused_consumer,
+    "slow consumer": events.slow_consumer,
+}
+
+# A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
+DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
+              "log": LOGS, "nodes": NODES}
+WEIGHTS = {("nodes", "three"): 0.15, ("event", "trim"): 2, ("event", "killed consumer"): 2}  # all others have 1
+
+# Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
+CONFLICTS = [
+    ("only C and the command line without a command load checkpoints", "consumer", "start",
+     lambda consumer, start: "checkpoint" in start and "checkpoint" not in CONSUMERS[consumer].starts),
+    ("the gateway has no named consumers", "consumer", "start",
+     lambda consumer, start: "name" in start and "name" not in CONSUMERS[consumer].starts),
+    ("without credentials there is no certificate", "credentials", "event",
+     lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
+]
+
+
+def is_missing(product, choice):
+    """Whether an older checkout lacks this choice."""
+    return choice[0] == "start" and "oldest" in choice[1] and "--oldest" not in product.follow_help
+
+
+def conflict(one, other):
+    """The reason why these two choices cannot occur together, or None."""
+    for reason, first, second, applies in CONFLICTS:
+        for a, b in ((one, other), (other, one)):
+            if (a[0], b[0]) == (first, second) and applies(a[1], b[1]):
+                return reason
+    return None
+
+
+def pairs(choices):
+    return {(a, b) for a, b in itertools.combinations(sorted(set(choices)), 2) if a[0] != b[0] or a[0] == "event"}
+
+
+def all_choices():
+    return [(dimension, name) for dimension, names in {**DIMENSIONS, "event": EVENTS}.items() for name in names]
+
+
+def draw(seed):
+    """The dimensions are drawn in a random order, so that a choice with many conflicts does not become rare."""
+    source, chosen = random.Random(seed), []
+
+    def add(dimension):
+        possible = [choice for choice in all_choices() if choice[0] == dimension and choice not in chosen and
+                    not any(conflict(choice, other) for other in chosen)]
+        chosen.extend(source.choices(possible, [WEIGHTS.get(choice, 1) for choice in possible]))
+        return chosen[-1][1]
+    choices = {dimension: add(dimension) for dimension in source.sample(list(DIMENSIONS), len(DIMENSIONS))}
+    steps = [(add("event"), source.random() < 0.4) for _ in range(source.randint(3, 6))]
+    return Scenario(seed, {dimension: choices[dimension] for dimension in DIMENSIONS}, steps)

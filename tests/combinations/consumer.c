@@ -1,0 +1,129 @@
+/* consumer.c - the consumer for the C library. It takes the flags of `changeagent follow`, and
+ * README.md describes its output. Keys, tags and data of the test need no escaping in JSON. */
+#include "client/changeagent.h"
+#include "client/checkpoint.h"
+
+#include <inttypes.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { IDLE_MS = 250, LIST_MAX = 8 };
+
+struct arguments {
+    const char *endpoints[LIST_MAX], *tags[LIST_MAX];
+    size_t endpoint_count;
+    const char *credentials;
+    bool checkpoint;
+    struct ca_follow_options follow;
+};
+
+static volatile sig_atomic_t is_stopped;
+
+static void on_signal(int number)
+{
+    is_stopped = number;
+}
+
+static void parse_value(struct arguments *arguments, const char *flag, char *value)
+{
+    struct ca_follow_options *follow = &arguments->follow;
+    if (strcmp(flag, "--endpoints") == 0)
+        while (value != NULL && arguments->endpoint_count < LIST_MAX)
+            arguments->endpoints[arguments->endpoint_count++] = strsep(&value, ",");
+    else if (strcmp(flag, "--credentials") == 0)
+        arguments->credentials = value;
+    else if (strcmp(flag, "--tag") == 0 && follow->tag_count < LIST_MAX)
+        arguments->tags[follow->tag_count++] = value;
+    else if (strcmp(flag, "--since") == 0)
+        follow->since = strtoull(value, NULL, 10);
+    else if (strcmp(flag, "--cursor") == 0)
+        follow->cursor = value;
+    else if (strcmp(flag, "--consumer") == 0)
+        follow->consumer = value;
+    else
+        abort();
+}
+
+static void parse(struct arguments *arguments, char **words)
+{
+    arguments->follow.tags = arguments->tags;
+    while (*words != NULL) {
+        const char *flag = *words++;
+        if (strcmp(flag, "--now") == 0)
+            arguments->follow.now = true;
+        else if (strcmp(flag, "--checkpoint") == 0)
+            arguments->checkpoint = true;
+#ifdef CA_SINCE_OLDEST /* an older checkout lacks it */
+        else if (strcmp(flag, "--oldest") == 0)
+            arguments->follow.since = CA_SINCE_OLDEST;
+#endif
+        else if (*words != NULL)
+            parse_value(arguments, flag, *words++);
+        else
+            abort();
+    }
+}
+
+static void print_string(const char *before, struct ca_bytes bytes)
+{
+    printf("%s\"%.*s\"", before, (int)bytes.size, bytes.size > 0 ? (const char *)bytes.data : "");
+}
+
+static void print_change(const struct ca_row *row, const char *cursor)
+{
+    printf("{\"id\":%" PRIu64 ",\"delete\":%d,\"cursor\":\"%s\"", row->id, row->removes, cursor);
+    print_string(",\"key\":", row->key);
+    print_string(",\"data\":", row->data);
+    printf(",\"tags\":[");
+    for (uint32_t i = 0; i < row->tag_count; i++)
+        print_string(i > 0 ? "," : "", row->tags[i]);
+    printf("]}\n");
+}
+
+/* Returns the code that ended the follower, or CA_OK after SIGTERM. */
+static enum ca_code print_all(struct ca_follow *follow)
+{
+    char printed[256] = "";
+    while (!is_stopped) {
+        const struct ca_row *row;
+        enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
+        const char *cursor = ca_follow_cursor(follow);
+        if (code == CA_OK)
+            print_change(row, cursor);
+        else if (code == CA_RESET)
+            printf("{\"reset\":%" PRIu64 "}\n", ca_follow_id(follow));
+        else if (code != CA_AGAIN)
+            return code;
+        else if (cursor[0] != '\0' && strcmp(cursor, printed) != 0)
+            printf("{\"cursor\":\"%s\"}\n", cursor);
+        snprintf(printed, sizeof printed, "%s", cursor);
+        if (fflush(stdout) != 0)
+            abort();
+    }
+    return CA_OK;
+}
+
+int main(int count, char **words)
+{
+    struct arguments given = {0};
+    struct ca_follow *follow;
+    struct ca *ca;
+    if (count < 2 || signal(SIGTERM, on_signal) == SIG_ERR)
+        return 2;
+    parse(&given, words + 1);
+    enum ca_code code = given.credentials == NULL
+                            ? ca_open(given.endpoints, given.endpoint_count, NULL, &ca)
+                            : ca_open_credentials(given.endpoints, given.endpoint_count,
+                                                  given.credentials, NULL, &ca);
+    if (code != CA_OK)
+        return 2;
+    code = (given.checkpoint ? ca_follow_state : ca_follow_open)(ca, &given.follow, &follow);
+    if (code == CA_OK)
+        code = print_all(follow);
+    if (code != CA_OK)
+        fprintf(stderr, "%s: %s\n", ca_last_error(ca)->name, ca_last_error(ca)->detail);
+    ca_close(ca);
+    return code == CA_OK ? 0 : 1;
+}

@@ -1,0 +1,34 @@
+// The consumer for the Node library: consumer.mjs LIBRARY OPTIONS. README.md describes its output.
+import { writeSync } from "node:fs";
+
+const IDLE_MS = 250;
+const { Client, ChangeagentError } = await import(process.argv[2]);
+const options = JSON.parse(process.argv[3]);
+const client = new Client(options.endpoints, { credentials: options.credentials ?? undefined });
+const abort = new AbortController();
+process.on("SIGTERM", () => abort.abort());
+const follower = client.follow({ ...options.follow, signal: abort.signal });
+let printed = "";
+
+function show(line) {
+  const bytes = Buffer.from(JSON.stringify(line) + "\n");
+  for (let sent = 0; sent < bytes.length;) sent += writeSync(1, bytes, sent);
+  printed = line.cursor;
+}
+
+const timer = setInterval(() => {
+  if (!abort.signal.aborted && follower.cursor && follower.cursor !== printed) show({ cursor: follower.cursor });
+}, IDLE_MS);
+try {
+  for await (const change of follower) {
+    const { id, key, tags, cursor } = change;
+    show({ id, key, tags, cursor, data: change.text(), delete: change.delete });
+  }
+} catch (error) {
+  if (!(error instanceof ChangeagentError)) throw error;
+  console.error(error.code, error.message);
+  process.exitCode = 1;
+} finally {
+  clearInterval(timer);
+  await client.close();
+}

@@ -1,0 +1,206 @@
+"""What the log holds before the consumer starts, and what happens while it runs. Each function gets the Play."""
+import signal
+import time
+
+from harness import check
+from model import Draft
+from oracle import Fault
+
+LARGE = 32 << 10  # two such changes fill a pipe
+
+
+# ---- writing ----
+
+
+def writes(play):
+    for _ in range(play.random.randint(1, 4)):
+        play.write(play.random.randint(1, 4))
+
+
+def burst(play):
+    """Sometimes more than one page, unless the consumer starts a process for each change."""
+    is_large = play.random.random() < 0.2 and not play.consumer.is_costly
+    for _ in range(3 if is_large else 1):
+        play.write(750 if is_large else 130, matching=True)
+        play.write(20)
+
+
+def delete(play, with_tags):
+    play.write(2, matching=True, keyed=True)
+    state = play.world.log.state()
+    keys = play.random.sample(sorted(state), min(len(state), play.random.randint(1, 4)))
+    play.put([Draft(key, state[key].tags if with_tags else None, "", True) for key in keys])
+
+
+def deletions(play):
+    delete(play, with_tags=False)
+
+
+def tagged_deletions(play):
+    delete(play, with_tags=True)
+
+
+def quiet(play):
+    """Nothing matches for longer than the interval of stored positions, or than a long poll."""
+    seconds = play.random.choice((1.5, 1.5, 6))
+    for _ in range(3):
+        play.write(2, matching=False)
+        time.sleep(seconds / 3)
+
+
+def validator(play):
+    play.world.set_validator()
+    change = {"tags": list(play.draw_tags(matching=True)), "data": "invalid"}
+    reply = play.world.put({"changes": [change]}, may_fail=True)
+    check(reply.get("error") == "E_REJECTED", "the validator did not reject a put: %r" % reply)
+    writes(play)
+
+
+# ---- the log ----
+
+
+def trim_log(play):
+    """Trims up to the newest checkpoint, to the start of a put, or everything."""
+    log = play.world.log
+    possible = [first_id for first_id in log.put_starts + [log.head + 1]
+                if first_id - log.first_id >= max(1, (log.head + 1 - first_id) // 8)]
+    usable = [first_id for first_id in possible if log.checkpoints and first_id <= log.checkpoints[-1].id + 1]
+    draw = play.random.random()
+    if possible:
+        first_id = usable[-1] if usable and draw < 0.7 else play.random.choice(possible[-3:])
+        play.note("the log is trimmed and starts at %d" % first_id)
+        play.world.trim(first_id)
+        play.oracle.trimmed()
+
+
+def trim(play):
+    writes(play)
+    trim_log(play)
+
+
+def quiet_trim(play):
+    """The trim passes the last matching change, but removes none that the consumer lacks."""
+    if play.reader.process:
+        play.reader.catch_up()
+    for _ in range(4):
+        play.write(2, matching=False)
+    trim_log(play)
+
+
+def checkpoint(play):
+    play.write(2, matching=True, keyed=True)
+    scopes = play.random.choice([["*"], ["*", play.scope], [play.scope]]) if play.scope != "*" else ["*"]
+    play.note("checkpoints of %s are made at %d" % (scopes, play.world.log.head))
+    play.world.checkpoint(scopes)
+
+
+def restore(play):
+    fork_id = play.world.back_up()
+    play.note("a backup is made at %d" % fork_id)
+    if play.random.random() < 0.8:
+        writes(play)
+        play.write(1, matching=True)
+    if play.random.random() < 0.6 and play.reader.process:
+        play.reader.catch_up()
+    play.note("the backup is restored")
+    play.world.restore(fork_id)
+    play.oracle.newest_log = play.world.log
+    writes(play)
+
+
+# ---- credentials and nodes ----
+
+
+def renewed_certificate(play):
+    play.world.renew_certificate()
+    writes(play)
+
+
+def new_key(play):
+    play.world.replace_key()
+    writes(play)
+
+
+def killed_node(play):
+    node = play.random.choice(play.world.nodes)
+    writes(play)
+    play.note("%s is killed" % node.name)
+    play.world.kill_node(node)
+    if play.world.nodes:
+        writes(play)
+    play.world.start_node(node)
+    writes(play)
+
+
+# ---- the consumer: it stays in this condition until the scenario lets it catch up ----
+
+
+def interrupt(play, how):
+    play.reader.resume()
+    writes(play)
+    if play.random.random() < 0.7:
+        play.reader.catch_up()
+        play.write(3)
+    how()
+    play.note("it is interrupted at position %d" % play.oracle.low)
+    writes(play)
+
+
+def killed_consumer(play):
+    interrupt(play, lambda: play.reader.end(signal.SIGKILL))
+
+
+def cancelled_consumer(play):
+    interrupt(play, play.reader.cancel)
+
+
+def paused_consumer(play):
+    interrupt(play, lambda: play.reader.process and play.reader.process.send_signal(signal.SIGSTOP))
+
+
+def slow_consumer(play):
+    """The handler blocks, because its output is not read. A named consumer must store positions within a page."""
+    reader = play.reader
+    play.write(1, matching=True)
+    reader.catch_up()
+    reader.is_slow = True
+    third = play.world.log.head + 3
+    play.write(28, matching=True, size=LARGE)
+
+    def take_one_change():
+        if play.oracle.low >= third + 20:
+            raise Fault("slow consumer stores no position", "it has received change %d" % play.oracle.low)
+        reader.read(0, LARGE)
+    if reader.name:
+        reader.wait_stored(third, "slow consumer stores no position", every=1.1, meanwhile=take_one_change)
+    else:
+        time.sleep(1.1)
+
+
+# ---- before the start ----
+
+
+def empty_log(play):
+    pass
+
+
+def written_log(play):
+    writes(play)
+    tagged_deletions(play)
+    writes(play)
+
+
+def trimmed_log(play):
+    written_log(play)
+    trim_log(play)
+
+
+def log_with_checkpoint(play):
+    written_log(play)
+    checkpoint(play)
+    writes(play)
+
+
+def trimmed_log_with_checkpoint(play):
+    log_with_checkpoint(play)
+    trim_log(play)

@@ -1,0 +1,191 @@
+"""The rule. A consumer gets exactly the matching changes, in order, and repeats only what is documented; or it gets an
+error that is justified. The oracle is given what the consumer printed, and raises Fault. It does no input or output."""
+
+
+class Fault(Exception):
+    """The product broke the rule. `kind` is a constant by which failures are counted."""
+
+    def __init__(self, kind, detail):
+        super().__init__("%s: %s" % (kind, detail))
+        self.kind = kind
+
+
+def parse_cursor(cursor):
+    """Returns its history and its id."""
+    words = cursor.split(".")
+    return words[2], int(words[3])
+
+
+def brief(change):
+    what = "deletion" if change.delete else "change"
+    return "%s %d (key %r, tags %s, data %r)" % (what, change.id, change.key, list(change.tags), change.data[:12])
+
+
+class Oracle:
+    """Judges one consumer through all its restarts.
+
+    The consumer's position is between `low` and `high`. They differ only until its first output after a start: a named
+    consumer may repeat what followed its stored position, and `now` and `oldest` depend on the moment of the start."""
+
+    def __init__(self, log, matches, scopes):
+        self.log = self.newest_log = log  # they differ while the consumer has not noticed a restore
+        self.matches = matches
+        self.scopes = scopes  # of the checkpoints that it can load; None if it does not use checkpoints
+        self.low = self.high = 0
+        self.done = 0  # the application has every matching change up to here
+        self.last_id = 0  # of the last change that it received
+        self.state = {}  # what the application has made of the changes
+        self.missing_rows = {}  # of the state that a reset has announced
+        self.may_reset = self.must_reset = self.is_oldest = self.follows_reset = False
+        self.trims_at_start = 0
+
+    # ---- what the test does ----
+
+    def assume(self, position):
+        """The application has, or gives up, everything up to this position of the newest log."""
+        self.log, self.done, self.last_id = self.newest_log, position, position
+        self.state = self.log.state(self.matches, position)
+
+    def started(self, low, high, log, may_reset=False, is_oldest=False):
+        self.low, self.high, self.log = low, high, log
+        self.may_reset, self.is_oldest, self.follows_reset = may_reset, is_oldest, False
+        self.must_reset, self.missing_rows = self.must_reset or bool(self.missing_rows), {}
+        self.trims_at_start = len(log.trims)
+
+    def trimmed(self):
+        if self.is_oldest:
+            self.high = max(self.high, self.log.first_id - 1)
+            self.done = max(self.done, self.high)
+
+    def check_stored(self, position):
+        skipped = self.newest_log.first_match(self.matches, self.done, position)
+        if skipped:
+            raise Fault("stored position is too far", "it is %d, but %s was not received" % (position, brief(skipped)))
+
+    # ---- what the consumer prints ----
+
+    def on_change(self, change, cursor):
+        if self.missing_rows:
+            self.on_row(change)
+            return
+        self.check_state_is_complete(brief(change))
+        self.follow_history(cursor)
+        if change.id <= self.low:
+            raise Fault("repeated change", "%s came at position %d" % (brief(change), self.low))
+        self.move(change.id - 1, brief(change))
+        written = self.log.changes[change.id - 1] if change.id <= self.log.head else None
+        if change != written or not self.matches(change):
+            kind = "deletion has wrong tags" if written and change.delete and written.delete else "wrong change"
+            raise Fault(kind, "%s came; written was %s" % (brief(change), written and brief(written)))
+        if not cursor or parse_cursor(cursor)[1] != change.id:
+            raise Fault("wrong cursor", "%s came with the cursor %r" % (brief(change), cursor))
+        self.low = self.high = self.last_id = change.id
+        self.done, self.follows_reset = max(self.done, change.id), False
+        if change.delete:
+            self.state.pop(change.key, None)
+        elif change.key:
+            self.state[change.key] = change
+
+    def on_row(self, row):
+        if self.missing_rows.get(row.key) != row:
+            raise Fault("wrong state after a reset", "%s came; the state at %d lacks %s" % (
+                brief(row), self.low, sorted(self.missing_rows)))
+        self.state[row.key] = self.missing_rows.pop(row.key)
+
+    def on_position(self, position, cursor=None):
+        """The consumer says that it has delivered everything up to here."""
+        self.check_state_is_complete("position %d" % position)
+        self.follow_history(cursor)
+        self.move(position, "position %d" % position)
+
+    def on_reset(self, position):
+        is_trimmed = self.low + 1 < self.newest_log.first_id
+        if self.scopes is None or not (self.may_reset or is_trimmed or self.is_replaced()):
+            raise Fault("unjustified reset", "reset to %d at position %d; the log starts at %d" % (
+                position, self.low, self.log.first_id))
+        if self.missing_rows:
+            self.check_state_is_complete("another reset")
+        if position > self.newest_log.head:
+            raise Fault("wrong state after a reset", "reset to %d, after the end of the log" % position)
+        if position > self.newest_log.fork_id:
+            self.log = self.newest_log
+        self.low = self.high = self.done = self.last_id = position
+        self.state, self.missing_rows = {}, self.newest_log.state(self.matches, position)
+        self.may_reset, self.must_reset, self.follows_reset = False, False, True
+
+    def on_error(self, name, text):
+        """Returns if the error is justified."""
+        if self.missing_rows:
+            self.check_state_is_complete(name)
+        if name == "E_HISTORY" and self.is_replaced() and self.scopes is None:
+            return
+        if name == "E_DENIED" and self.scopes == [] and not self.follows_reset:
+            return
+        if name != "E_TRUNCATED":
+            raise Fault("unjustified %s" % name, "at position %d: %s" % (self.low, text))
+        log = self.newest_log
+        position = 0 if self.scopes is not None and self.is_replaced() else self.low
+        missed = log.first_match(self.matches, position, log.first_id - 1)
+        if not missed and not self.log.first_match(self.matches, position, self.log.first_id - 1):
+            raise Fault("stopped although nothing was missed", "at position %d; the log starts at %d: %s" % (
+                position, log.first_id, text))
+        if missed and self.scopes is not None:
+            self.check_no_reset_was_possible(missed, text)
+
+    # ---- questions ----
+
+    def is_replaced(self):
+        return self.log is not self.newest_log
+
+    def awaited(self):
+        """What the consumer has yet to print, as (kind of fault, description); None if it has caught up."""
+        log = self.newest_log
+        if self.missing_rows or self.must_reset:
+            return "incomplete state", "the rest of the state"
+        if self.is_replaced() and self.last_id > log.fork_id:
+            return "restore not reported", "E_HISTORY or a reset"
+        change = log.first_match(self.matches, min(self.high, log.fork_id) if self.is_replaced() else self.high)
+        return change and ("missed deletion" if change.delete else "missed change", brief(change))
+
+    def check_final_state(self):
+        wanted = self.newest_log.state(self.matches)
+        wrong = sorted(key for key in {*wanted, *self.state} if wanted.get(key) != self.state.get(key))
+        if wrong:
+            raise Fault("wrong final state", "these keys differ: %s" % wrong)
+
+    # ---- helpers ----
+
+    def move(self, position, what):
+        skipped = self.log.first_match(self.matches, min(self.high, position), position)
+        if skipped:
+            raise Fault("missed deletion" if skipped.delete else "missed change",
+                        "%s came, but not %s" % (what, brief(skipped)))
+        self.low = max(self.low, position)
+        self.high = max(self.low, min(self.high, self.done))
+        self.done, self.is_oldest = max(self.done, position), self.is_oldest and position < self.log.first_id - 1
+
+    def follow_history(self, cursor):
+        """A consumer may continue in a restored log if it has received nothing that the restore removed."""
+        log = self.newest_log
+        if not cursor or not self.is_replaced() or parse_cursor(cursor)[0] != log.history:
+            return
+        if self.last_id > log.fork_id:
+            raise Fault("restore not reported", "it continues in the new log, although it has the lost change %d" %
+                        self.last_id)
+        self.log = log
+        self.low, self.high, self.done = (min(value, log.fork_id) for value in (self.low, self.high, self.done))
+
+    def check_state_is_complete(self, what):
+        if self.missing_rows or self.must_reset:
+            raise Fault("incomplete state", "%s came, but the state of the last reset lacks %s" % (
+                what, sorted(self.missing_rows) or "rows since the restart"))
+
+    def check_no_reset_was_possible(self, missed, text):
+        """A checkpoint counts if it was listed before the consumer could notice the trim."""
+        log = self.newest_log
+        trim = next(number for number, first_id in enumerate(log.trims) if first_id > missed.id)
+        if self.follows_reset and trim < self.trims_at_start and not self.is_replaced():
+            raise Fault("incomplete state", "a reset was announced, but %s had been trimmed" % brief(missed))
+        for checkpoint in log.checkpoints:
+            if checkpoint.scope in self.scopes and checkpoint.id + 1 >= log.first_id and checkpoint.trims <= trim:
+                raise Fault("checkpoint not used", "%r is usable: %s" % (checkpoint, text))

@@ -1,0 +1,118 @@
+"""Plays the scenario of one seed."""
+import random
+
+import choices
+from harness import check
+from model import Draft
+from oracle import Oracle
+from reader import CannotContinue, Reader
+from world import World
+
+KEYS_PER_TAG_SET = 3
+
+
+class Play:
+    def __init__(self, scenario):
+        self.scenario, chosen = scenario, scenario.choices
+        self.random = random.Random("play %d" % scenario.seed)
+        self.consumer = choices.CONSUMERS[chosen["consumer"]]
+        self.filter = choices.FILTERS[chosen["filter"]]
+        self.credentials = choices.CREDENTIALS[chosen["credentials"]]
+        self.writer = choices.WRITERS[chosen["writer"]]
+        self.start_words = chosen["start"].split("+")
+        tags = self.filter.options.get("tags", [])
+        self.scope = tags[0] if len(tags) == 1 else "*"  # of the checkpoint that the consumer looks for first
+        self.world = self.oracle = self.reader = None
+        self.cursors = []  # from before the start
+        self.serial = 0  # makes the data of each change unique
+        self.notes, self.occurred = [], list(chosen.items())
+
+    def note(self, text):
+        self.notes.append("  " + text)
+
+    def matches(self, change):
+        return self.filter.matches(change) and self.credentials.may_read(change)
+
+    def loadable_scopes(self):
+        """A client that cannot read everything cannot load the checkpoint of everything."""
+        if "checkpoint" not in self.start_words:
+            return None
+        reads_all = self.credentials.may_read(Draft("", (), "", False))
+        return [scope for scope in dict.fromkeys((self.scope, "*")) if scope != "*" or reads_all]
+
+    # ---- writing ----
+
+    def draw_tags(self, matching):
+        """Returns None if nothing can be written that does not match."""
+        possible = [tags for tags in choices.TAG_SETS if self.matches(Draft("", tags, "", False)) == matching]
+        return self.random.choice(possible) if possible else None
+
+    def draft(self, matching, keyed, size):
+        if matching is None:
+            matching = self.random.random() < 0.5 or self.draw_tags(False) is None
+        tags = self.draw_tags(matching)
+        if tags is None:
+            return None
+        # A key keeps its tags if checkpoints are loaded, because their scopes treat a change of tags differently.
+        keeps_tags = "checkpoint" in self.start_words or self.random.random() < 0.8
+        group = choices.TAG_SETS.index(tags if keeps_tags else self.random.choice(choices.TAG_SETS))
+        key = "k%d/%d" % (group, self.random.randrange(KEYS_PER_TAG_SET)) if keyed or self.random.random() < 0.8 else ""
+        self.serial += 1
+        return Draft(key, tags, ("v%d" % self.serial).ljust(size, "x"), False)
+
+    def write(self, count, matching=None, keyed=False, size=0):
+        """Writes one put of changes that match, that do not match, or by default of both kinds."""
+        self.put([draft for draft in (self.draft(matching, keyed, size) for _ in range(count)) if draft])
+
+    def put(self, drafts):
+        if not drafts:
+            return
+        last_id = self.writer(self.world, drafts)
+        self.world.log.append(drafts)
+        check(last_id == self.world.log.head, "a put ended at id %d instead of %d" % (last_id, self.world.log.head))
+        if self.reader is None:
+            self.cursors.append(self.world.head_cursor())
+
+    # ---- the scenario ----
+
+    def start_consumer(self):
+        start = {}
+        for word in self.start_words:
+            start |= choices.START_WORDS[word](self)
+        self.reader = Reader(self, start, self.filter.options)
+        self.oracle.assume(self.reader.position_in_options()[0])
+        log = self.world.log
+        if self.reader.name and log.head and self.random.random() < 0.4:  # an earlier run has left a position
+            position = self.random.randint(log.first_id - 1, log.head)
+            self.world.move_position(self.reader.name, position)
+            self.oracle.assume(position)
+        self.reader.launch()
+
+    def finish(self):
+        self.notes.append("end")
+        self.write(1, matching=True)
+        self.reader.catch_up()
+        if self.reader.uses_checkpoints:
+            self.oracle.check_final_state()
+        if self.reader.name:
+            self.reader.wait_stored(self.world.log.head, "position not stored")
+
+    def run(self, product, sandbox, patience_s):
+        chosen = self.scenario.choices
+        self.world = World(product, sandbox, choices.NODES[chosen["nodes"]], self.credentials.client, patience_s)
+        self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes())
+        self.cursors.append(self.world.head_cursor())
+        choices.LOGS[chosen["log"]](self)
+        self.notes.append("start, with the log from %d to %d" % (self.world.log.first_id, self.world.log.head))
+        try:
+            self.start_consumer()
+            for event, catches_up in self.scenario.steps:
+                self.notes.append("%s, after change %d" % (event, self.world.log.head))
+                choices.EVENTS[event](self)
+                self.occurred.append(("event", event))
+                self.reader.drain()
+                if catches_up:
+                    self.reader.catch_up()
+            self.finish()
+        except CannotContinue:
+            self.note("it may not load any checkpoint, so the scenario ends")

@@ -1,0 +1,59 @@
+"""The built checkout that is tested, and what all seeds of a run share: the C consumer and the certificates."""
+import glob
+import os
+import shutil
+import subprocess
+
+from harness import ROOT, check, tool
+
+HERE = os.path.dirname(os.path.realpath(__file__))
+PYTHON = "/usr/bin/python3"
+LIBRARIES = "-lczmq -lzmq -lmsgpackc -lsodium -lsqlite3 -lcurl -ljansson -lm".split()
+
+
+def run(*argv, **more):
+    done = subprocess.run(argv, capture_output=True, text=True, check=False, timeout=300, **more)
+    check(done.returncode == 0, "%s exited with code %d: %s" % (" ".join(argv), done.returncode, done.stderr[-600:]))
+    return done.stdout
+
+
+class Product:
+    def __init__(self, checkout, directory):
+        self.root, self.dir = os.path.abspath(checkout or ROOT), directory
+        tool.BIN = os.path.join(self.root, "build", "bin")
+        self.command = self.program("changeagent")
+        self.c_consumer = os.path.join(directory, "consumer")
+        self.authority = os.path.join(directory, "ca")
+        # Python would otherwise compile the library at each start.
+        self.environment = {name: value for name, value in os.environ.items()
+                            if not name.startswith(("CHANGEAGENT_", "PYTHON"))}
+        self.environment.update(PYTHONPATH=os.path.join(self.root, "client", "python"), TMPDIR=directory,
+                                PYTHONPYCACHEPREFIX=os.path.join(directory, "bytecode"))
+        self.follow_help = run(self.command, "follow", "--help")
+
+    def program(self, name):
+        return os.path.join(tool.BIN, name)
+
+    def prepare(self, clients):
+        """`clients`: name -> the arguments of `authority sign` after the folder."""
+        self.build_c_consumer()
+        run(PYTHON, "-c", "import asyncio, changeagent, json", env=self.environment)
+        run(self.command, "authority", "new", self.authority)
+        run(self.command, "authority", "sign", self.authority, "server", "n1", "n2", "n3")
+        for name, words in clients.items():
+            for key in (0, 1):
+                for renewal in (0, 1):
+                    flags = ["--for", "%dd" % (100 + renewal)] + (["--new-key"] if key and not renewal else [])
+                    run(self.command, "authority", "sign", self.authority, *words, *flags)
+                    shutil.copy(os.path.join(self.authority, name + ".cred"), self.certificate(name, key, renewal))
+
+    def certificate(self, name, key, renewal):
+        return os.path.join(self.dir, "%s-%d-%d.cred" % (name, key, renewal))
+
+    def build_c_consumer(self):
+        sources = [path for folder in ("client", "protocol", "common")
+                   for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
+        objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
+        run("gcc", "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
+            "-I", self.root, os.path.join(HERE, "consumer.c"), *objects, "-Wl,--as-needed", *LIBRARIES,
+            "-o", self.c_consumer)

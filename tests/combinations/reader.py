@@ -1,0 +1,231 @@
+"""The application around the consumer: starts its process, passes its output to the oracle, keeps its cursor, restarts
+it, and follows the manual's advice after a justified error."""
+import json
+import re
+import select
+import signal
+import subprocess
+import time
+
+from harness import Failed, wait_for
+from model import Change
+from oracle import Fault, parse_cursor
+
+CLOSE_S = 1  # a library waits this long for its last position to be stored
+
+
+class CannotContinue(Exception):
+    """The consumer ended with a justified error for which there is no remedy. The seed has passed."""
+
+
+class Reader:
+    def __init__(self, play, start, filter_options):
+        """`start`: the options that say where to start."""
+        self.play, self.world, self.oracle = play, play.world, play.oracle
+        self.start, self.filter_options = start, filter_options
+        self.name, self.uses_checkpoints = start.get("consumer"), "checkpoint" in start
+        self.keeps_id = "since" in start
+        self.process, self.buffer, self.error = None, b"", None
+        self.is_slow = False
+        self.received = []  # ids, since the last start or reset
+        self.has_position = False  # it has printed one since the last start
+
+    # ---- starting ----
+
+    def remember(self, **position):
+        """Replaces the position among the options of the next start."""
+        kept = {name: value for name, value in self.start.items() if name in ("consumer", "checkpoint")}
+        self.start = kept | position
+
+    def position_in_options(self):
+        """Returns the position that the options ask for, and the log to which it belongs."""
+        log = self.world.log
+        if "cursor" in self.start:
+            history, position = parse_cursor(self.start["cursor"])
+            return position, log if history == log.history else log.parent
+        if "now" in self.start:
+            return log.head, log
+        return log.first_id - 1 if "oldest" in self.start else self.start.get("since", 0), log
+
+    def rewind_after_restore(self):
+        """An id or a name does not show a restore, so the operator takes the application back to the backup."""
+        oracle, fork_id = self.oracle, self.world.log.fork_id
+        if not oracle.is_replaced():
+            return
+        if self.error == "E_HISTORY" and not self.name or "since" in self.start and not self.name:
+            self.remember(since=min(oracle.done, fork_id))
+        if self.name or "cursor" not in self.start:
+            oracle.assume(min(oracle.done, fork_id))
+
+    def follow_advice(self):
+        log = self.world.log
+        if self.error == "E_DENIED" or self.error == "E_TRUNCATED" and self.oracle.scopes == []:
+            raise CannotContinue()
+        if self.error == "E_TRUNCATED" and self.uses_checkpoints:
+            self.world.checkpoint(self.oracle.scopes[:1])
+        elif self.error == "E_TRUNCATED":
+            self.oracle.assume(log.first_id - 1)
+            if self.name:
+                self.world.move_position(self.name, log.first_id - 1)
+            else:
+                self.remember(since=log.first_id - 1)
+        elif self.error == "E_HISTORY" and self.name and self.world.stored_position(self.name) is None:
+            self.remember(since=min(self.oracle.done, log.fork_id))
+
+    def expect_start(self):
+        """Tells the oracle where this start must continue. Returns the stored position, if there is one."""
+        oracle = self.oracle
+        stored = self.world.stored_position(self.name) if self.name else None
+        if stored is not None:
+            oracle.check_stored(stored)
+            # A position that was in flight when the process ended can still be stored.
+            oracle.started(stored, max(stored, oracle.done), self.world.log)
+            return stored
+        position, log = self.position_in_options()
+        is_absent = self.uses_checkpoints and "cursor" not in self.start
+        if not self.uses_checkpoints:
+            oracle.done = max(oracle.done, position)
+        oracle.started(position, max(position, oracle.done) if self.name else position, log,
+                       may_reset=is_absent, is_oldest="oldest" in self.start)
+        return None
+
+    def launch(self):
+        self.rewind_after_restore()
+        self.follow_advice()
+        self.world.wait_applied()
+        stored = self.expect_start()
+        shown = {name: parse_cursor(value)[1] if name == "cursor" else value for name, value in self.start.items()}
+        self.play.note("the consumer starts with %s%s" % (shown, "; stored position %s" % stored if self.name else ""))
+        argv = self.play.consumer.command(self.world, self.start | self.filter_options)
+        with open(self.world.path("consumer.log"), "wb") as log:
+            self.process = self.world.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=log,
+                                                  bufsize=0, env=self.world.product.environment)
+        self.buffer, self.error, self.received, self.has_position = b"", None, [], False
+        if "now" in self.start and stored is None:
+            self.wait_for_now()
+
+    def wait_for_now(self):
+        """Only what is written after the consumer has asked for the head is promised to it."""
+        if self.name:
+            self.wait_stored(self.world.log.head, "start position not stored")
+        elif self.play.consumer.prints_positions:
+            self.read_until(lambda: None if self.has_position else ("no start", "its first position"))
+        else:
+            deadline = time.monotonic() + self.world.patience_s
+            while self.process and not self.received:
+                if time.monotonic() > deadline:
+                    raise Fault("no start", "none of the changes written after the start came")
+                self.oracle.high = self.world.log.head
+                self.play.write(1, matching=True)
+                self.read(0.3)
+
+    def wait_stored(self, position, kind, every=0.1, meanwhile=None):
+        def is_stored():
+            (meanwhile or self.drain)()
+            stored = self.world.stored_position(self.name)
+            return self.error or stored is not None and stored >= position
+        try:
+            wait_for("position %d to be stored" % position, self.world.patience_s, is_stored, every)
+        except Failed as failed:
+            raise Fault(kind, "%s; stored is %s" % (failed, self.world.stored_position(self.name))) from failed
+
+    # ---- output ----
+
+    def on_line(self, line):
+        oracle, cursor = self.oracle, line.get("cursor")
+        if "reset" in line:
+            self.play.note("it prints a reset to %d" % line["reset"])
+            oracle.on_reset(line["reset"])
+            self.received = []
+            self.remember()
+        elif "id" in line:
+            is_row = bool(oracle.missing_rows)
+            oracle.on_change(Change(line["id"], line.get("key") or "", tuple(sorted(line.get("tags", ()))),
+                                    line.get("data") or "", bool(line.get("delete"))), cursor)
+            self.received += [] if is_row else [line["id"]]
+        else:
+            oracle.on_position(line["live"] if "live" in line else parse_cursor(cursor)[1], cursor)
+        self.has_position = True
+        if cursor and not self.name:
+            self.remember(**{"since": parse_cursor(cursor)[1]} if self.keeps_id else {"cursor": cursor})
+
+    def read(self, seconds, size=1 << 16, is_ending=False):
+        """Judges what arrives within this time. Returns whether anything did."""
+        if not self.process or not select.select([self.process.stdout], [], [], seconds)[0]:
+            return False
+        data = self.process.stdout.read(size)
+        *lines, self.buffer = (self.buffer + data).split(b"\n")
+        with open(self.world.path("consumer.out"), "ab") as copy:
+            copy.write(data)
+        for line in lines:
+            self.on_line(json.loads(line))
+        if not data:
+            self.on_exit(is_ending)
+        return True
+
+    def on_exit(self, is_expected):
+        code = self.process.wait()
+        self.process.stdout.close()
+        self.process, self.is_slow = None, False
+        with open(self.world.path("consumer.log"), errors="replace") as log:
+            text = log.read().strip()
+        names = re.findall(r"\bE_[A-Z_]+", text)
+        if is_expected and (code <= 0 or not names):
+            return
+        self.error = "E_TRUNCATED" if code == 7 else names[-1] if names else "exit"
+        self.play.note("it exits with code %d, %s" % (code, self.error))
+        self.oracle.on_error(self.error, " ".join(text[-300:].split()))
+
+    def drain(self):
+        while not self.is_slow and self.read(0):
+            pass
+
+    def read_until(self, awaited, is_ending=False):
+        """Reads until awaited() returns None or the process exits."""
+        deadline = time.monotonic() + self.world.patience_s
+        while self.process and awaited():
+            position = self.oracle.last_id
+            if not self.read(max(0, deadline - time.monotonic()), is_ending=is_ending) or time.monotonic() > deadline:
+                kind, what = awaited() or (None, None)
+                if kind:
+                    raise Fault(kind, "waited %g s at position %d for %s" % (
+                        self.world.patience_s, self.oracle.low, what))
+            if self.oracle.last_id > position:
+                deadline = time.monotonic() + self.world.patience_s
+
+    # ---- what events do ----
+
+    def resume(self):
+        """Makes the consumer run at full speed, whatever has happened to it."""
+        self.is_slow = False
+        if self.process:
+            self.process.send_signal(signal.SIGCONT)
+            self.drain()
+        if not self.process:
+            self.launch()
+
+    def catch_up(self):
+        """Waits until the consumer has everything. A restore and a trim can each end it once."""
+        for _ in range(4):
+            self.resume()
+            self.read_until(self.oracle.awaited)
+            if self.process:
+                self.play.note("it has caught up with change %d" % self.world.log.head)
+                return
+        raise Fault("advice does not help", "the consumer ends with %s again and again" % self.error)
+
+    def end(self, number):
+        self.is_slow = False
+        if self.process:
+            self.process.send_signal(number)
+            self.process.send_signal(signal.SIGCONT)
+            self.read_until(lambda: ("no exit", "the exit after signal %d" % number), is_ending=True)
+
+    def cancel(self):
+        """After an orderly end, a named consumer repeats at most the change that it had in hand."""
+        begin = time.monotonic()
+        self.end(signal.SIGTERM)
+        had_time = time.monotonic() - begin < CLOSE_S * 0.9
+        is_trimmed = len(self.received) > 1 and self.received[-2] + 1 < self.world.log.first_id
+        if self.name and had_time and len(self.received) > 1 and not is_trimmed and not self.oracle.is_replaced():
+            self.wait_stored(self.received[-2], "position not stored at the end")

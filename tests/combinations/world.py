@@ -1,0 +1,208 @@
+"""The cluster of one seed, and what can be done to it. Each operation also updates the model."""
+import http.server
+import os
+import re
+import shutil
+import subprocess
+import threading
+import time
+
+import msgpack
+from zmq.utils import z85
+
+from harness import ask, check, status, tool, wait_for
+from model import Checkpoint, Log
+from product import run
+
+
+class Validator(http.server.BaseHTTPRequestHandler):
+    """Rejects the puts that contain the word `invalid`."""
+
+    def do_POST(self):
+        body = self.rfile.read(int(self.headers["Content-Length"]))
+        self.send_response(422 if b"invalid" in body else 204)
+        self.end_headers()
+
+    def log_message(self, *arguments):
+        pass
+
+
+class World:
+    def __init__(self, product, sandbox, node_count, client, patience_s):
+        """`client`: the name in the consumer's certificate, or None."""
+        self.product, self.sandbox, self.client, self.patience_s = product, sandbox, client, patience_s
+        self.cluster = sandbox.cluster(node_count, start=False)
+        self.nodes = list(self.cluster.nodes)  # those that run
+        self.api = {node: node.places()["api"] for node in self.nodes}
+        self.endpoints = [self.configure(node) for node in self.nodes]  # for the consumer
+        self.credentials, self.key, self.renewal = None, 0, 0
+        self.gateway_port = None
+        if client:
+            self.install_certificate()
+        for node in self.nodes:
+            node.launch()
+        self.wait_ready()
+        self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] > 1)
+        self.log = Log(self.ask("hello")["history"])
+
+    def path(self, name):
+        return os.path.join(self.sandbox.dir, name)
+
+    def wait(self, what, condition):
+        return wait_for(what, max(self.patience_s, 60), condition, every=0.1)
+
+    # ---- requests ----
+
+    def ask(self, verb, may_fail=False, **fields):
+        """Repeats the request at one node after the other until the reply is definite."""
+        attempts = []
+
+        def attempt():
+            attempts.append(self.nodes[len(attempts) % len(self.nodes)])
+            more = {"attempt": len(attempts)} if verb == "put" else {}
+            reply = ask(self.api[attempts[-1]], verb, 5, **fields, **more)
+            return reply if reply and not reply.get("retryable") else None
+        reply = self.wait("a reply to %s" % verb, attempt)
+        check(may_fail or reply["verb"] != "failed", "%s failed: %r" % (verb, reply))
+        return reply
+
+    def put(self, body, **fields):
+        return self.ask("put", txid=os.urandom(16), born=self.ask("hello")["born"], body=msgpack.packb(body), **fields)
+
+    def command(self, *words, **more):
+        return run(self.product.command, *words, "--timeout", "120000",
+                   "--endpoints", ",".join(self.api[node] for node in self.nodes), env=self.product.environment, **more)
+
+    def head_cursor(self):
+        return self.ask("head", min_id=self.log.head)["cursor"]
+
+    def stored_position(self, name):
+        rows = self.ask("consumers", consistency="linearizable").get("consumers", [])
+        return next((row.get("position", 0) for row in rows if row["name"] == name), None)
+
+    def move_position(self, name, position):
+        self.put({"name": name, "position": position, "history": self.log.history, "move": True}, consumer=True)
+
+    # ---- nodes ----
+
+    def configure(self, node):
+        """Returns the endpoint that the consumer uses."""
+        settings = {"storage": {"ballast_mib": 0, "disk_low_mib": 1}}
+        if self.client:
+            listen, stream = ("tcp://127.0.0.1:%d" % port for port in tool.free_ports(2))
+            settings["node"] = {"credentials": os.path.join(self.product.authority, node.name + ".cred")}
+            settings["api"] = {"keyed_listen": listen, "keyed_stream": stream}
+        self.cluster.write_config(node, self.cluster.members(), settings)
+        return listen if self.client else self.api[node]
+
+    def wait_all(self, what, condition):
+        for node in self.nodes:
+            self.wait("%s at %s" % (what, node.name), lambda node=node: condition(status(node) or {}))
+
+    def wait_ready(self):
+        self.wait_all("readiness", lambda state: state.get("ready") and state["history"])
+
+    def wait_applied(self):
+        """Reads are local by default, so `now` and `oldest` are exact only when no node lags."""
+        self.wait_all("the whole log", lambda state: state.get("last_id") == self.log.head and
+                      max(1, state.get("first_id", 0)) >= self.log.first_id)
+
+    def kill_node(self, node):
+        node.kill(60)
+        self.nodes.remove(node)
+
+    def start_node(self, node):
+        node.launch()
+        self.nodes.append(node)
+        self.wait_ready()
+
+    # ---- the log ----
+
+    def trim(self, first_id):
+        """`first_id` must start a put or follow the head, and remove at least an eighth of what remains."""
+        kept = self.log.head + 1 - first_id
+        setting = "retention.min_records" if kept else "retention.min_age_s"
+        self.put({setting: kept or 1}, settings=True)
+        self.wait_all("a trim to %d" % first_id, lambda state: state.get("first_id") == first_id)
+        self.put({setting: 0}, settings=True)
+        self.log.trims.append(first_id)
+
+    def checkpoint(self, scopes):
+        """The checkpoints hold the log for only a second, so that a later trim can pass them."""
+        os.makedirs(self.path("store"), exist_ok=True)
+        argv = [self.product.program("changeagent-checkpointer"), "--once", "--every-s", "1", "--hold-s", "0",
+                "--takeover-s", "120", "--name", "test", "--store", self.path("store"), "--work", self.path("work")]
+        argv += [word for node in self.nodes for word in ("--endpoints", self.api[node])]
+        argv += [word for scope in scopes for word in ("--scope", scope)]
+
+        def make():
+            with open(self.path("checkpointer.log"), "ab") as log:
+                subprocess.run(argv, stderr=log, env=self.product.environment, check=False, timeout=300)
+            rows = self.ask("checkpoints", consistency="linearizable").get("checkpoints", [])
+            if {row["scope"] for row in rows if row["id"] == self.log.head} >= set(scopes):
+                return True
+            time.sleep(0.5)  # the next one is due a second after the last
+            return False
+        self.wait_applied()
+        self.wait("checkpoints of %s" % scopes, make)
+        self.log.checkpoints += [Checkpoint(scope, self.log.head, len(self.log.trims)) for scope in scopes]
+
+    def back_up(self):
+        self.wait_applied()
+        self.command("node", "backup", self.path("backup"))
+        return self.log.head
+
+    def restore(self, fork_id):
+        """The first node continues alone, at its old addresses."""
+        first = self.cluster.nodes[0]
+        for node in list(self.nodes):
+            self.kill_node(node)
+        shutil.rmtree(first.data)
+        with open(first.config) as file:
+            settings = re.sub(r" +(member|expect) = .*\n", "", file.read())
+        with open(first.config, "w") as file:
+            file.write(settings)
+        with open(first.log, "ab") as log:
+            self.sandbox.run([self.product.program("changeagentd"), "--config", first.config, "--restore",
+                              self.path("backup")], stdin=subprocess.DEVNULL, stdout=log, stderr=log, process_group=0)
+        self.nodes = [first]
+        self.wait_ready()
+        self.log = self.log.restored(self.ask("hello")["history"], fork_id)
+        self.wait_applied()
+
+    # ---- other programs ----
+
+    def set_validator(self):
+        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Validator)
+        threading.Thread(target=server.serve_forever, args=(60,), daemon=True).start()
+        url = "http://127.0.0.1:%d/" % server.server_port
+        self.put({"name": "test", "url": url, "timeout_ms": 3000}, validator=True)
+
+    def gateway(self):
+        """Starts the gateway at the first call, with the consumer's credentials. Returns its port."""
+        if self.gateway_port is None:
+            self.gateway_port, = tool.free_ports(1)
+            argv = [self.product.program("changeagent-gateway"), "--listen", "127.0.0.1:%d" % self.gateway_port,
+                    "--endpoints", ",".join(self.endpoints)]
+            argv += ["--credentials", self.credentials] if self.client else []
+            with open(self.path("gateway.log"), "ab") as log:
+                self.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.product.environment)
+        return self.gateway_port
+
+    # ---- certificates ----
+
+    def install_certificate(self):
+        self.credentials = self.path("consumer.cred")
+        shutil.copy(self.product.certificate(self.client, self.key, self.renewal), self.credentials + ".new")
+        os.rename(self.credentials + ".new", self.credentials)
+
+    def renew_certificate(self):
+        self.renewal = 1
+        self.install_certificate()
+
+    def replace_key(self):
+        with open(self.credentials) as file:
+            old_key = z85.decode(re.search(r'public-key = "(.*)"', file.read()).group(1))
+        self.key = 1
+        self.install_certificate()
+        self.put({"writer": old_key[:16], "until": int(time.time()) + 200 * 86400}, revoke=True)
