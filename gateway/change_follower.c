@@ -46,12 +46,13 @@ static void advance(struct change_follower *follower, const struct ca_follow *fo
     ring_advance(follower->ring, &position);
 }
 
-/* Follows until an error, the end, or until nobody has been there for a while. */
+/* Follows until an error, the end, new credentials, or until there has been no consumer for a
+ * while. */
 static enum ca_code follow_on(struct change_follower *follower, struct ca_follow *follow)
 {
     SCOPED(bytes) json = {0};
     const struct ca_row *row;
-    uint64_t needed_ms = clock_now_ms();
+    uint64_t needed_ms = clock_now_ms(), checked_ms = needed_ms;
     while (!stops(follower) && clock_now_ms() < needed_ms + REST_MS) {
         enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
         if (code == CA_OK)
@@ -62,6 +63,11 @@ static enum ca_code follow_on(struct change_follower *follower, struct ca_follow
             return code;
         if (ring_wait_consumers(follower->ring, 0))
             needed_ms = clock_now_ms();
+        if (needed_ms < checked_ms + IDLE_MS)
+            continue;
+        checked_ms = needed_ms;
+        if (cluster_handle_is_outdated(&follower->handle))
+            break;
     }
     return CA_OK;
 }
@@ -82,7 +88,7 @@ static enum ca_code run_once(struct change_follower *follower, struct ca *ca)
         return code;
     base.id = head.id;
     ring_copy_cursor(base.cursor, head.cursor);
-    ring_begin(follower->ring, &base);
+    ring_begin(follower->ring, &base, follower->handle.version);
     code = follow_on(follower, follow);
     ring_stop(follower->ring);
     ca_follow_close(follow);
@@ -92,24 +98,18 @@ static enum ca_code run_once(struct change_follower *follower, struct ca *ca)
 static int run(void *self)
 {
     struct change_follower *follower = self;
-    const struct ca_options options = {.timeout_ms = 2000};
-    struct ca *ca = NULL;
     while (!stops(follower)) {
         if (!ring_wait_consumers(follower->ring, IDLE_MS))
             continue;
-        enum ca_code code =
-            ca != NULL ? CA_OK : cluster_access_open(follower->access, &options, -1, &ca);
-        if (code == CA_OK)
-            code = run_once(follower, ca);
-        if (code == CA_OK)
+        struct ca *ca = cluster_handle_get(&follower->handle);
+        if (ca != NULL && run_once(follower, ca) == CA_OK)
             continue;
-        log_warn("follower_restarts",
-                 kv_text("reason", ca != NULL ? ca_last_error(ca)->detail : ca_code_name(code)));
+        log_warn("follower_restarts", kv_text("reason", ca != NULL ? ca_last_error(ca)->detail
+                                                                   : "no handle can be opened"));
         poll(NULL, 0, PAUSE_MS);
-        ca_close(ca); /* it would stay with the log that it knows */
-        ca = NULL;
+        cluster_handle_close(&follower->handle); /* it would stay with the log that it knows */
     }
-    ca_close(ca);
+    cluster_handle_close(&follower->handle);
     return 0;
 }
 
@@ -117,7 +117,8 @@ enum err change_follower_open(struct change_follower *follower, struct ring *rin
                               const struct cluster_access *access)
 {
     follower->ring = ring;
-    follower->access = access;
+    follower->handle =
+        (struct cluster_handle){.access = access, .options.timeout_ms = 2000, .only = -1};
     return worker_start(&follower->worker, "follower", run, follower);
 }
 

@@ -7,12 +7,12 @@
 
 #include "common/worker.h"
 #include "gateway/change_ring.h"
-#include "gateway/cluster_access.h"
+#include "gateway/cluster_handle.h"
 
 struct change_follower {
     struct worker worker;
     struct ring *ring;
-    const struct cluster_access *access;
+    struct cluster_handle handle;
     struct cursor start; /* where it last began */
     bool stops;          /* atomic */
 };

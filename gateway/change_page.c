@@ -105,6 +105,8 @@ static bool read_page(struct http_request *request, struct reader *reader)
     ca_page_info(page, &info);
     bool blocks = request->poll != NULL && ca_page_count(page) == 0 && info.at_end &&
                   clock_now_ms() < request->poll->due_ms;
+    if (blocks)
+        request->poll->consumer.permissions = reader_permissions(reader);
     bool waits = blocks && wait_after(request, &info);
     if (!blocks)
         write_page(request, page, &info);

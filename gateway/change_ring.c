@@ -64,7 +64,8 @@ enum { LOG_NAME_SIZE = 4 + 32 + 1 + 16 };
 static bool is_behind(const struct ring *ring, const struct ring_consumer *consumer)
 {
     bool is_same_log = memcmp(consumer->position.cursor, ring->head.cursor, LOG_NAME_SIZE) == 0;
-    return !ring->live || !is_same_log || consumer->position.id < ring->base;
+    bool is_usable = ring->live && is_same_log && consumer->permissions == ring->permissions;
+    return !is_usable || consumer->position.id < ring->base;
 }
 
 static void wake(struct ring_consumer *consumer)
@@ -139,12 +140,13 @@ static void wake_all(struct ring *ring)
             wake(at);
 }
 
-void ring_begin(struct ring *ring, const struct ring_position *base)
+void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions)
 {
     pthread_mutex_lock(&ring->lock);
     clear(ring);
     ring->base = base->id;
     ring->head = *base;
+    ring->permissions = permissions;
     ring->live = true;
     wake_all(ring);
     pthread_mutex_unlock(&ring->lock);

@@ -39,6 +39,7 @@ struct ring_position {
 struct ring_consumer {
     struct ring_consumer *next, **at; /* in the list of the ring */
     struct ring_position position;
+    uint64_t permissions;         /* with which it last read from the cluster */
     uint64_t since_time;          /* earlier changes do not match */
     struct filter filter;         /* points to the lists of the request */
     const struct rights *rights;  /* NULL: there are no tokens */
@@ -58,6 +59,7 @@ struct ring {
     uint64_t capacity, first, count;
     uint64_t base;             /* the ring has all readable changes after this id ... */
     struct ring_position head; /* ... and up to this position */
+    uint64_t permissions;      /* with which the changes were read */
     size_t bytes;
     bool live; /* false: no changes are being added */
     struct ring_consumer *consumers;
@@ -72,8 +74,9 @@ void ring_close(struct ring *ring);
 /* Waits up to wait_ms until there is a consumer. */
 bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms);
 
-/* Begins anew, behind this position. */
-void ring_begin(struct ring *ring, const struct ring_position *base);
+/* Empties the ring and starts after this position. `permissions` identifies the credentials with
+ * which the changes are read: the ring only serves consumers that have read with the same. */
+void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions);
 void ring_add(struct ring *ring, const struct ring_item *item);
 
 /* Notes that there is no further readable change up to this position. */
@@ -90,7 +93,7 @@ void ring_leave(struct ring *ring, struct ring_consumer *consumer);
 enum ring_state {
     RING_READ,   /* `take` got something */
     RING_AT_END, /* nothing is left */
-    RING_BEHIND, /* the ring begins later, is stopped, or has the changes of another log */
+    RING_BEHIND, /* the ring begins later, is stopped, or is of other credentials or another log */
     RING_ENDED,
 };
 

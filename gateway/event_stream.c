@@ -131,6 +131,7 @@ static enum ca_code read_page(struct http_request *request, struct reader *reade
     enum ca_code code = change_query_read(request, reader, size, &page, error);
     if (code != CA_OK)
         return code;
+    request->stream->consumer.permissions = reader_permissions(reader);
     add_page(request, page);
     ca_page_close(page);
     return CA_OK;
@@ -315,10 +316,13 @@ static void postpone(struct http_request *request)
 static bool read_cluster(struct http_request *request)
 {
     struct event_stream *stream = request->stream;
+    struct ring *ring = &request->gateway->ring;
+    uint64_t now_ms = clock_now_ms();
     bool pauses = stream->is_stuck;
     stream->is_stuck = !pauses; /* until catch_up knows better */
     if (pauses)
-        return ring_pause(&request->gateway->ring, &stream->consumer, clock_now_ms());
+        return ring_pause(ring, &stream->consumer, now_ms) ||
+               ring_wait(ring, &stream->consumer, now_ms + RING_PAUSE_MS);
     read_job_submit(request, catch_up);
     return true;
 }

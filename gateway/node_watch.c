@@ -1,6 +1,7 @@
 #include "gateway/node_watch.h"
 
 #include "common/clock.h"
+#include "gateway/cluster_handle.h"
 #include "protocol/change_json.h"
 
 #include <stdio.h>
@@ -112,21 +113,18 @@ static bool wait_round(struct watched_node *node)
 static int run(void *self)
 {
     struct watched_node *node = self;
-    const struct ca_options options = {.timeout_ms = WATCH_REPLY_MS};
-    struct ca *ca = NULL;
+    struct cluster_handle handle = {
+        .access = node->watch->access, .options.timeout_ms = WATCH_REPLY_MS, .only = node->slot};
     while (wait_round(node)) {
         struct ca_status state = {0};
         struct bytes changes = {0};
-        enum ca_code code = CA_OK;
-        if (ca == NULL)
-            code = cluster_access_open(node->watch->access, &options, node->slot, &ca);
-        if (code == CA_OK)
-            code = ca_status(ca, 0, &state);
+        struct ca *ca = cluster_handle_get(&handle);
+        enum ca_code code = ca != NULL ? ca_status(ca, 0, &state) : CA_NOMEM;
         if (code == CA_OK)
             add_changes(ca, &changes);
         store(node, code, &state, &changes);
     }
-    ca_close(ca);
+    cluster_handle_close(&handle);
     return 0;
 }
 

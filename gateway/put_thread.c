@@ -1,5 +1,7 @@
 #include "gateway/put_thread.h"
 
+#include "gateway/cluster_handle.h"
+
 #include <poll.h>
 #include <stdio.h>
 
@@ -47,11 +49,17 @@ static void finish_puts(struct ca *ca)
 static int run(void *self)
 {
     struct put_thread *thread = self;
-    const struct ca_options options = {.timeout_ms = PUT_TIMEOUT_MS, .outstanding = 16384};
-    struct ca *ca;
-    if (cluster_access_open(thread->access, &options, -1, &ca) != CA_OK)
+    struct cluster_handle handle = {
+        .access = thread->access,
+        .options = {.timeout_ms = PUT_TIMEOUT_MS, .outstanding = 16384},
+        .only = -1,
+    };
+    struct ca *ca = cluster_handle_get(&handle);
+    if (ca == NULL)
         return 1;
     while (!__atomic_load_n(&thread->stops, __ATOMIC_ACQUIRE) || ca_outstanding(ca) > 0) {
+        if (ca_outstanding(ca) == 0)
+            ca = cluster_handle_get(&handle);
         struct pollfd fds[] = {{queue_fd(&thread->queue), POLLIN, 0}, {ca_fd(ca), POLLIN, 0}};
         take_puts(thread, ca);
         uint32_t did = ca_poll(ca, 0);
@@ -60,7 +68,7 @@ static int run(void *self)
         if (did == 0)
             poll(fds, COUNT_OF(fds), (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
     }
-    ca_close(ca);
+    cluster_handle_close(&handle);
     return 0;
 }
 

@@ -4,19 +4,17 @@ enum { READ_TIMEOUT_MS = 5000 };
 
 struct ca *reader_handle(struct reader *reader)
 {
-    const struct read_pool *pool = reader->pool;
-    const struct ca_options options = {.timeout_ms = READ_TIMEOUT_MS,
-                                       .linearizable = pool->linearizable};
-    if (reader->handle == NULL &&
-        cluster_access_open(pool->access, &options, -1, &reader->handle) != CA_OK)
-        reader->handle = NULL;
-    return reader->handle;
+    return cluster_handle_get(&reader->handle);
 }
 
 void reader_reset(struct reader *reader)
 {
-    ca_close(reader->handle);
-    reader->handle = NULL;
+    cluster_handle_close(&reader->handle);
+}
+
+uint64_t reader_permissions(const struct reader *reader)
+{
+    return cluster_handle_is_outdated(&reader->handle) ? UINT64_MAX : reader->handle.version;
 }
 
 /* NULL: the end. */
@@ -54,10 +52,13 @@ enum err read_pool_open(struct read_pool *pool, const struct cluster_access *acc
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->has_work, NULL);
     pool->last = &pool->first;
-    pool->access = access;
-    pool->linearizable = linearizable;
     for (uint32_t i = 0; i < count; i++, pool->count++) {
         pool->readers[i].pool = pool;
+        pool->readers[i].handle = (struct cluster_handle){
+            .access = access,
+            .options = {.timeout_ms = READ_TIMEOUT_MS, .linearizable = linearizable},
+            .only = -1,
+        };
         TRY(worker_start(&pool->readers[i].worker, "reader", run, &pool->readers[i]));
     }
     return ERR_NONE;

@@ -6,7 +6,7 @@
 #define GATEWAY_READ_POOL_H
 
 #include "common/worker.h"
-#include "gateway/cluster_access.h"
+#include "gateway/cluster_handle.h"
 #include "gateway/http_request.h"
 
 enum { READ_THREADS = 16, LINEARIZABLE_THREADS = 32, READ_QUEUE_MAX = 20000 };
@@ -16,7 +16,7 @@ struct read_pool;
 struct reader {
     struct read_pool *pool;
     struct worker worker;
-    struct ca *handle; /* NULL: not opened yet */
+    struct cluster_handle handle;
 };
 
 struct read_pool {
@@ -24,8 +24,7 @@ struct read_pool {
     pthread_cond_t has_work;
     struct http_request *first, **last;
     uint32_t waiting;
-    bool stops, linearizable;
-    const struct cluster_access *access;
+    bool stops;
     struct reader readers[LINEARIZABLE_THREADS];
     uint32_t count; /* of them */
 };
@@ -44,5 +43,9 @@ struct ca *reader_handle(struct reader *reader);
 
 /* Closes the handle. */
 void reader_reset(struct reader *reader);
+
+/* Identifies the credentials with which the last read was made, for a consumer of the ring. If they
+ * changed during the read, the result matches no ring. */
+uint64_t reader_permissions(const struct reader *reader);
 
 #endif

@@ -4,7 +4,7 @@ import signal
 import socket
 
 from gateway import Gateway
-from gateway_kit import EVENTS, gauge, ids_until_live, last_event_id, read_until, send, write
+from gateway_kit import EVENTS, gauge, ids_until_live, last_event_id, read_until, send, wait_consumers, write
 from harness import check, wait_for
 
 
@@ -43,7 +43,7 @@ def test_gateway_notices_clients_that_have_gone(sandbox):
         lines = [send(gateway, path, headers) for _ in range(8)]
         for line in lines if headers else ():
             read_until(line, "data: {}\n\n")
-        wait_for("eight waiting requests", 10, lambda: gauge(gateway, "streams") == 8)
+        wait_consumers(gateway, 8)
         for line in lines:
             line.close()
         wait_for("the connections of %s to be closed" % path, 5, lambda: gauge(gateway, "connections") == 1)

@@ -1,13 +1,23 @@
 """Helpers for the tests of delivery through the gateway."""
+import json
 import os
 import re
+import shutil
 import socket
 import subprocess
 
-from harness import check, put_map, status, tool, wait_for
+from harness import ROOT, check, put_map, status, tool, wait_for
+from restoring import launch, wait_history
 from retention import configure
 
 EVENTS = {"Accept": "text/event-stream"}
+READ_THREADS = 16  # of the gateway; each has a connection of its own
+
+
+def examples(language):
+    """The code blocks of docs/gateway.md."""
+    with open(os.path.join(ROOT, "docs", "gateway.md")) as file:
+        return re.findall(r"^```%s\n(.*?)^```" % language, file.read(), re.M | re.S)
 
 
 def write(node, *changes):
@@ -26,6 +36,18 @@ def trim(node, past):
     wait_for("a trim past %d" % past, 30, lambda: status(node)["first_id"] > past + 1)
     check(configure(api, {"retention.min_records": 0})["verb"] == "put_done", "the retention is removed")
     return status(node)["first_id"]
+
+
+def restore_in_place(sandbox, node, directory):
+    """Replaces the log of a single node by a backup. The node keeps its endpoints."""
+    node.kill()
+    shutil.rmtree(node.data)
+    with open(node.config) as file:
+        lines = [line for line in file if not re.match(r" +(expect|member) =", line)]
+    with open(node.config, "w") as file:
+        file.writelines(lines)
+    launch(sandbox, node, "--restore", directory)
+    wait_history(node)
 
 
 def send(gateway, path, headers=None):
@@ -59,13 +81,31 @@ def ids_until_live(gateway, path, headers=None):
     return [int(found) for found in re.findall(r'^data: {"_id":(\d+)', past, re.M)]
 
 
+def body_of(line):
+    """The JSON with which the request on this socket is answered."""
+    return json.loads(read_until(line, "}\n").partition("\r\n\r\n")[2])
+
+
 def ids_of(page):
     return [change["_id"] for change in page["changes"]]
 
 
-def gauge(gateway, name):
+def token_flags(sandbox, *lines):
+    path = os.path.join(sandbox.dir, "tokens")
+    with open(path, "w") as file:
+        file.write("\n".join(lines))
+    return "--tokens", path
+
+
+def wait_consumers(gateway, count, headers=None):
+    """Waits until the gateway has this many streams and long polls."""
+    wait_for("%d consumers" % count, 10, lambda: gauge(gateway, "streams", headers) == count)
+
+
+def gauge(gateway, name, headers=None):
     """A metric of the gateway; None while it rejects the request."""
-    found = re.search(r"^changeagent_gateway_%s (\d+)" % name, gateway.ask("GET", "/metrics")[2].decode(), re.M)
+    text = gateway.ask("GET", "/metrics", None, headers)[2].decode()
+    found = re.search(r"^changeagent_gateway_%s (\d+)" % name, text, re.M)
     return found and int(found.group(1))
 
 

@@ -1,10 +1,10 @@
 """Where pages, long polls and streams of the gateway start, and where they resume."""
-import json
 import signal
 import time
 
 from gateway import Gateway, Stream
-from gateway_kit import EVENTS, gauge, ids_of, ids_until_live, last_event_id, read_until, send, trim, write
+from gateway_kit import (EVENTS, body_of, ids_of, ids_until_live, last_event_id, read_until, send, trim,
+                         wait_consumers, write)
 from harness import check, wait_for
 
 
@@ -31,7 +31,7 @@ def test_gateway_keeps_to_a_time_in_the_future(sandbox):
     early.wait_event("live")
     every.wait_event("live")
     with send(gateway, path + "&block=1") as line:
-        wait_for("the long poll", 10, lambda: gauge(gateway, "streams") == 3)
+        wait_consumers(gateway, 3)
         write(node, {"data": "too early"})
         wait_for("the change", 10, lambda: every.ids)
         check('"changes":[]' in read_until(line, "firstId") and not early.ids, "a change before since-time")
@@ -59,9 +59,9 @@ def test_gateway_starts_at_the_oldest_change_as_a_410_advises(sandbox):
     for other in ("since=0", "cursor=" + cursor, "since-time=-1h"):
         check("oldest" in gateway.json("GET", "/changes?oldest=true&" + other, status=400)["error"], other)
     with send(gateway, "/changes?oldest=true&tag=later&block=20") as line:
-        wait_for("the long poll", 10, lambda: gauge(gateway, "streams") == 1)
+        wait_consumers(gateway, 1)
         later = write(node, {"tags": ["later"]})
-        page = json.loads(read_until(line, "firstId").partition("\r\n\r\n")[2])
+        page = body_of(line)
         check(ids_of(page) == [later], "a long poll that has to wait: %r" % page)
 
 
@@ -80,3 +80,15 @@ def test_gateway_lets_a_browser_resume_after_a_restart(sandbox):
     gateway.start()
     check(ids_until_live(gateway, "/changes", last_event_id(text.decode())) == [missed], "after %s" % text)
     check(ids_until_live(gateway, "/changes", start) == [missed], "a stream that was cut before `live`")
+
+
+def test_gateway_starts_a_stream_after_the_last_write(sandbox):
+    """The thread that follows the log for all streams may lag behind a write that was acknowledged."""
+    node = sandbox.cluster(1).nodes[0]
+    gateway = Gateway(sandbox, [node])
+    Stream([gateway], "/changes?tag=quiet").wait_event("live")
+    for _ in range(10):
+        last = write(node, *[{"data": "x" * 100}] * 1000)
+        with send(gateway, "/changes", EVENTS) as line:
+            start = last_event_id(read_until(line, "data: {}").partition("data: ")[0])["Last-Event-ID"]
+        check(int(start.split(".")[3]) == last, "the log ends at %d, and the stream starts at %s" % (last, start))

@@ -1,8 +1,9 @@
 """A gateway whose credentials permit it to read only a part of the log."""
-import json
+import os
 
 from gateway import Gateway, Stream
-from gateway_kit import EVENTS, Tenant, gauge, ids_of, ids_until_live, read_until, send, write
+from gateway_kit import (EVENTS, READ_THREADS, Tenant, body_of, ids_of, ids_until_live, read_until, send, trim,
+                         wait_consumers, write)
 from harness import check, wait_for
 
 OWN, OTHER = {"tags": ["shop/eu"]}, {"tags": ["bank"]}
@@ -16,9 +17,9 @@ def test_gateway_of_a_tenant_delivers_changes_whose_ids_have_gaps(sandbox):
     wanted = [write(tenant.node, OWN)]
     wait_for("the first change", 10, lambda: stream.ids == wanted)
     with send(gateway, "/changes?since=1&block=20") as line:
-        wait_for("the long poll", 10, lambda: gauge(gateway, "streams") == 2)
+        wait_consumers(gateway, 2)
         wanted.append(write(tenant.node, OTHER, OWN))
-        page = json.loads(read_until(line, "firstId").partition("\r\n\r\n")[2])
+        page = body_of(line)
     check(ids_of(page) == wanted[1:], "%r" % page)
     wait_for("the change after a gap", 10, lambda: stream.ids == wanted)
     after_gap = stream.last
@@ -35,3 +36,64 @@ def test_gateway_of_a_tenant_rejects_a_stream_that_it_may_not_read(sandbox):
     with send(gateway, "/changes?tag=bank", EVENTS) as line:
         reply = read_until(line, "\r\n\r\n")
     check(" 403 " in reply, "it would wait for ever: %s" % reply)
+
+
+def test_gateway_of_a_tenant_keeps_quiet_consumers_across_a_trim(sandbox):
+    tenant = Tenant(sandbox)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    stream = Stream([gateway], "/changes")
+    stream.wait_event("live")
+    with send(gateway, "/changes?block=60") as line:
+        wait_consumers(gateway, 2)
+        trim(tenant.node, write(tenant.node, OTHER))
+        wanted = [write(tenant.node, OWN)]
+        page = body_of(line)
+    check("changes" in page and ids_of(page) == wanted, "%r" % page)
+    wait_for("the change", 10, lambda: stream.ids or stream.events[1:])
+    check(stream.ids == wanted and stream.turn == 1, "%r %r" % (stream.ids, stream.events))
+
+
+def test_gateway_follows_the_permissions_of_a_renewed_certificate(sandbox):
+    tenant = Tenant(sandbox)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    shop = Stream([gateway], "/changes?tag=shop/eu")
+    shop.wait_event("live")
+    own = write(tenant.node, OWN)
+    wait_for("a change", 10, lambda: shop.ids == [own])
+    tenant.sign("shop/*", "bank")
+    bank = Stream([gateway], "/changes?tag=bank&since=%d" % own)
+    bank.wait_event("live")
+    last = write(tenant.node, OTHER, OWN)
+    wait_for("both changes", 5, lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]))
+    tenant.sign("bank")
+    check("E_DENIED" in shop.wait_event("end")[0], "%r" % shop.events)
+    later = write(tenant.node, OTHER)
+    wait_for("the stream that is still permitted", 10, lambda: bank.ids == [last - 1, later])
+    check(bank.turn == 1, "it was not interrupted")
+
+
+def test_gateway_ends_its_consumers_when_its_key_is_revoked(sandbox):
+    tenant = Tenant(sandbox)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    stream = Stream([gateway], "/changes")
+    stream.wait_event("live")
+    with send(gateway, "/changes?block=60") as line:
+        wait_consumers(gateway, 2)
+        tenant.run("authority", "revoke", "ca", "web", "--endpoints", tenant.api)
+        check("E_DENIED" in stream.wait_event("end")[0], "%r" % stream.events)
+        check(body_of(line)["code"] == "E_DENIED", "the long poll")
+
+
+def test_gateway_delivers_although_its_follower_cannot_start(sandbox):
+    tenant = Tenant(sandbox)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    for _ in range(2 * READ_THREADS):  # these threads connect; the follower does so only for the first consumer
+        gateway.json("GET", "/changes")
+    os.remove(tenant.flags[1])
+    stream = Stream([gateway], "/changes")
+    stream.wait_event("live")
+    with send(gateway, "/changes?block=60") as line:
+        wait_for("the failure of the follower", 10, lambda: "follower_restarts" in gateway.said())
+        wanted = [write(tenant.node, OWN)]
+        wait_for("the change", 5, lambda: stream.ids == wanted)
+        check(ids_of(body_of(line)) == wanted, "the long poll")

@@ -60,7 +60,7 @@ static int set_up(void **state)
     any = (struct texts){0};
     woken = 0;
     ring_open(&ring);
-    ring_begin(&ring, &base);
+    ring_begin(&ring, &base, 0);
     return 0;
 }
 
@@ -127,7 +127,7 @@ TEST(who_comes_from_another_log_reads_from_the_cluster)
     struct ring_position restored = at(LOG_B, 15);
     ring_join(&ring, &consumer);
     CHECK(ring_wait(&ring, &consumer, UINT64_MAX));
-    ring_begin(&ring, &restored);
+    ring_begin(&ring, &restored, 0);
     CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND);
     ring_leave(&ring, &consumer);
 }
@@ -136,6 +136,14 @@ TEST(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one)
 {
     struct ring_consumer consumer = consumer_at(10);
     consumer.position = at(LOG_B, 10);
+    add(11, "a", 10);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
+}
+
+TEST(a_consumer_with_other_permissions_reads_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    consumer.permissions = 1;
     add(11, "a", 10);
     CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
 }
@@ -169,7 +177,7 @@ TEST(consumers_of_a_stopped_ring_read_from_the_cluster)
     CHECK(!ring_pause(&ring, &consumer, 0) && ring_wait(&ring, &consumer, UINT64_MAX));
     ring_stop(&ring);
     CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND && ring_pause(&ring, &consumer, 0));
-    ring_begin(&ring, &base);
+    ring_begin(&ring, &base, 0);
     CHECK(woken == 2 && read_some(&consumer, 9) == RING_AT_END);
     ring_leave(&ring, &consumer);
 }
@@ -197,6 +205,7 @@ TEST_MAIN(T_FIXTURE(a_consumer_reads_on_from_its_position, set_up, tear_down),
           T_FIXTURE(more_changes_than_places_fit, set_up, tear_down),
           T_FIXTURE(who_comes_from_another_log_reads_from_the_cluster, set_up, tear_down),
           T_FIXTURE(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one, set_up, tear_down),
+          T_FIXTURE(a_consumer_with_other_permissions_reads_from_the_cluster, set_up, tear_down),
           T_FIXTURE(ids_may_have_gaps, set_up, tear_down),
           T_FIXTURE(consumers_pass_the_changes_that_the_gateway_may_not_read, set_up, tear_down),
           T_FIXTURE(consumers_of_a_stopped_ring_read_from_the_cluster, set_up, tear_down),
