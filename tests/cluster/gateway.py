@@ -171,14 +171,15 @@ def test_gateway_examples_of_the_manual(sandbox):
     first = json.loads(shell(sandbox, gateway, manual(
         """curl -s $url/changes -H "$json" -d '{"tags":["app"],"data":{"color":"blue"}}'""")))
     check(first["_id"] == 1 and first["lastId"] == 1 and first["_ts"] > 0, "%r" % first)
-    page = json.loads(shell(sandbox, gateway, manual('curl -s "$url/changes?since=0&block=60"')))
+    page = json.loads(shell(sandbox, gateway, manual('curl -s "$url/changes?oldest=true&block=60"')))
     check(page["atStart"] and page["atEnd"] and page["changes"][0]["data"] == {"color": "blue"}, "%r" % page)
     stream = Stream([gateway], "/changes?tag=app")
     stream.wait_event("live")
     with open(os.path.join(sandbox.dir, "app.json"), "w") as file:
         file.write('{\n  "price": 1.10,\n  "id": 12345678901234567890\n}\n')
     shell(sandbox, gateway, manual('curl -s -T app.json -H "$json" "$url/keys/app/config?tag=app"'))
-    shell(sandbox, gateway, manual("curl -s $url/keys/app/config >same.json") + " && cmp app.json same.json")
+    shell(sandbox, gateway,
+          manual('curl -fsS "$url/keys/app/config?linearizable=1" -o same.json') + " && cmp app.json same.json")
     wait_for("the event of the key", 10, lambda: stream.ids == [2])
     stream.stopped = True
     original = gateway.json("POST", "/changes", '{"data":{"This":"is","some":"JSON"}}')

@@ -1,0 +1,46 @@
+"""The examples of docs/gateway.md as they are printed, with deletions, bursts, restarts and a trimmed log."""
+import filecmp
+import os
+import shutil
+import signal
+import subprocess
+
+from gateway_kit import examples, trim, write
+from harness import HERE, Skipped, check, tool, wait_for
+
+
+def test_gateway_shell_example_runs_on_a_trimmed_log(sandbox):
+    node = sandbox.cluster(1).nodes[0]
+    first = trim(node, write(node, {"tags": ["app"], "data": "trimmed"}))
+    address = "127.0.0.1:%d" % tool.free_ports(1)[0]
+    script = examples("sh")[0].replace("127.0.0.1:7680", address)
+    script = script.replace("tcp://127.0.0.1:7600", "%s --listen %s" % (node.places()["api"], address))
+    output = os.path.join(sandbox.dir, "output.txt")
+
+    def printed():
+        with open(output) as file:
+            return file.read()
+    with open(output, "w") as file:
+        shell = subprocess.Popen(["bash", "-ec", script], cwd=sandbox.dir, stdout=file, stderr=subprocess.DEVNULL,
+                                 env=dict(os.environ, PATH=tool.BIN + ":" + os.environ["PATH"]), start_new_session=True)
+    try:
+        wait_for("the stream", 20, lambda: "event: live" in printed() or shell.poll() is not None)
+        check(shell.poll() is None and '"error"' not in printed(), "exit code %s: %s" % (shell.poll(), printed()))
+        check('{"changes":[{"_id":%d,' % first in printed(), "the long poll: %s" % printed())
+        check(filecmp.cmp(*[os.path.join(sandbox.dir, name) for name in ("app.json", "same.json")], False), "the file")
+        write(node, *[{"tags": ["app"], "data": "burst"}] * 1000)
+        write(node, {"key": "app/config", "tags": ["app"], "delete": True})
+        wait_for("the deletion", 10, lambda: '"delete":true' in printed())
+        check(printed().count("burst") == 1000, "the burst")
+    finally:
+        os.killpg(shell.pid, signal.SIGKILL)
+        shell.wait()
+
+
+def test_gateway_browser_examples_run_behind_nginx(sandbox):
+    programs = [shutil.which(name, path=os.environ["PATH"] + ":/usr/sbin") for name in ("chromium", "nginx")]
+    if None in programs or os.geteuid() != 0:
+        raise Skipped("this needs chromium, nginx and root")
+    done = subprocess.run(["unshare", "-n", "/usr/bin/python3", os.path.join(HERE, "gateway_browser.py"), *programs],
+                          capture_output=True, text=True, check=False, timeout=110)
+    check(done.returncode == 0, done.stdout + done.stderr)
