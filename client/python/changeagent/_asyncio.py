@@ -5,22 +5,20 @@ import asyncio
 import os
 import weakref
 from types import TracebackType
-from typing import Any, AsyncIterator, Mapping, Optional, Sequence, Type, TypeVar, Union
+from typing import Any, AsyncIterator, Mapping, Optional, Sequence, Set, Type, TypeVar, Union
 
+from ._async_session import AsyncSession
 from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
                      result_of)
-from ._dropped import Dropped
-from ._engine import NEVER, Engine
+from ._engine import Engine
 from ._follow import Follower as Core
 from ._log import Log
-from ._options import find_endpoints, find_keys, find_max_lag
-from ._request import Reply, Request
-from ._sockets import Sockets, Subscription, clock_ms
-from .errors import Refused, UsageError
+from ._options import find_access, find_endpoints, find_max_lag
+from ._sockets import Subscription, clock_ms
+from .errors import Refused
 from .types import Change, Count, Head, Page, Result, Status, Write
 
 T = TypeVar("T")
-END_MS = 1000  # for the place of a consumer
 YIELD_EVERY = 100  # changes of a follower, after which other tasks get their turn
 
 
@@ -32,16 +30,11 @@ class AsyncClient:
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
                  secret_key: Optional[str] = None, credentials: Union[str, "os.PathLike[str]", None] = None) -> None:
         self._engine = Engine(find_endpoints(endpoints), check_seconds("timeout", timeout, 86400), 1500, Log(clock_ms))
-        self._keys = find_keys(self._engine, server_key, public_key, secret_key, credentials)
-        self._credentials = credentials
+        access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
-        self._loop: Optional[asyncio.AbstractEventLoop] = None  # that of the first call
-        self._sockets: Optional[Sockets] = None
-        self._followers: weakref.WeakSet[AsyncFollower] = weakref.WeakSet()
-        self._dropped = Dropped()
-        self._scheduled: Optional[asyncio.Handle] = None
-        self._timer: Optional[asyncio.TimerHandle] = None
-        self._timer_ms, self._closed = NEVER, False
+        self._session = AsyncSession(self._engine, access)
+        self._ask = self._session.ask
+        weakref.finalize(self, self._session.release_soon).atexit = False
 
     async def __aenter__(self) -> "AsyncClient":
         return self
@@ -52,76 +45,7 @@ class AsyncClient:
 
     async def close(self) -> None:
         """Ends all calls and followers, and leaves no socket."""
-        if self._closed:
-            return
-        for follower in list(self._followers):
-            await follower.close()
-        if self._closed:
-            return
-        self._closed = True
-        self._engine.close()
-        for handle in (self._scheduled, self._timer):
-            if handle is not None:
-                handle.cancel()
-        if self._sockets is not None:
-            self._sockets.close()
-
-    # ---- waiting ----
-
-    def _open(self) -> Sockets:
-        if self._closed:
-            raise UsageError("the client is closed", "E_CLOSED")
-        loop = asyncio.get_running_loop()
-        if self._sockets is None:
-            self._loop = loop
-            self._sockets = Sockets(self._engine, self._keys, self._credentials, self._work, loop.add_reader,
-                                    loop.remove_reader)
-        if loop is not self._loop:
-            raise UsageError("the client belongs to another event loop; make one for each")
-        return self._sockets
-
-    def _schedule(self) -> None:
-        """What several tasks begin in one turn of the loop is sent together."""
-        if self._scheduled is None and self._loop is not None:
-            self._scheduled = self._loop.call_soon(self._work)
-
-    def _work(self) -> None:
-        self._scheduled = None
-        if self._closed or self._sockets is None or self._loop is None:
-            return
-        self._dropped.end()
-        self._sockets.work()
-        due = self._engine.next_ms()
-        if due < self._timer_ms:
-            if self._timer is not None:
-                self._timer.cancel()
-            self._timer_ms = due
-            self._timer = self._loop.call_later(max(0, due - clock_ms()) / 1000, self._on_timer)
-
-    def _on_timer(self) -> None:
-        self._timer, self._timer_ms = None, NEVER
-        self._work()
-
-    async def _ask(self, request: Request) -> Reply:
-        self._open()
-        future: asyncio.Future[Reply] = asyncio.get_running_loop().create_future()
-
-        def done(request: Request, reply: Optional[Reply]) -> None:
-            if future.done():
-                return
-            if request.error is not None:
-                future.set_exception(request.error)
-            else:
-                future.set_result(reply or {})
-
-        request.done = done
-        self._engine.start(request, clock_ms())
-        self._schedule()
-        try:
-            return await future
-        except asyncio.CancelledError:
-            self._engine.cancel(request)
-            raise
+        await self._session.close()
 
     async def _run(self, call: Call[T]) -> T:
         try:
@@ -157,7 +81,7 @@ class AsyncClient:
 
     async def new_write(self) -> Write:
         """See Client.new_write."""
-        return await self._run(self._calls.new_write())
+        return await self._run(self._calls.new_write(clock_ms()))
 
     async def outcome(self, write: Write, abort: bool = False) -> Result:
         """See Client.outcome."""
@@ -202,15 +126,17 @@ class AsyncClient:
 
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
-               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None) -> "AsyncFollower":
+               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
+               oldest: bool = False) -> "AsyncFollower":
         """See Client.follow; to be used with `async for`."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now)
-        stream = Subscription(self._open())
-        core = Core(self._engine, stream, start, clock_ms())
+                             now=now, oldest=oldest)
+        session = self._session
+        stream = Subscription(session.open())
+        core = Core(self._engine, stream, start, session.work, clock_ms())
         follower = AsyncFollower(self, core, stream)
-        self._followers.add(follower)
-        self._dropped.watch(follower, core)
+        session.followers.add(follower, core)
+        session.schedule()
         return follower
 
 
@@ -241,64 +167,58 @@ class AsyncFollower:
     """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
 
     def __init__(self, client: AsyncClient, core: Core, stream: Subscription) -> None:
-        self._client, self._core, self._closed, self._given = client, core, False, 0
-        self._wait: Optional[asyncio.Future[None]] = None
-        this = weakref.ref(self)  # else it could not be dropped
+        self._client, self._session, self._core, self._given = client, client._session, core, 0
+        waits: Set[asyncio.Future[None]] = set()
 
-        def wake() -> None:
-            follower = this()
-            if follower is not None:
-                follower._wake()
+        def wake() -> None:  # it must not refer to the follower, which could then not be dropped
+            for wait in waits:
+                if not wait.done():
+                    wait.set_result(None)
 
-        stream.wake = core.wake = wake
+        self._waits, stream.wake, core.wake = waits, wake, wake
 
     @property
     def cursor(self) -> str:
         """See Follower.cursor."""
-        return self._core.position.print(self._client._engine)
-
-    def _wake(self) -> None:
-        if self._wait is not None and not self._wait.done():
-            self._wait.set_result(None)
+        return self._core.cursor()
 
     def __aiter__(self) -> "AsyncFollower":
         return self
 
     async def __anext__(self) -> Change:
-        loop, core = asyncio.get_running_loop(), self._core
-        while not self._closed:
-            self._wait = loop.create_future()
+        core = self._core
+        self._given += 1
+        if self._given % YIELD_EVERY == 0:
+            await asyncio.sleep(0)
+        while not core.is_stopped:
+            self._session.open()
             now = clock_ms()
             change = core.next(now)
             if change is not None:
-                self._given += 1
-                if self._given % YIELD_EVERY == 0:
-                    await asyncio.sleep(0)
-                return change
+                return change  # without an await, where a cancellation would lose it
             if core.is_waiting():
-                self._client._schedule()
-                timer = loop.call_later((core.next_ms(now) - now) / 1000, self._wake)
-                try:
-                    await self._wait
-                finally:
-                    timer.cancel()
+                await self._wait(core.next_ms(now) - now)
         raise StopAsyncIteration
+
+    async def _wait(self, most_ms: int) -> None:
+        loop = asyncio.get_running_loop()
+        wait: asyncio.Future[None] = loop.create_future()
+        self._waits.add(wait)
+        self._session.schedule()
+        timer = loop.call_later(most_ms / 1000, self._core.wake)
+        try:
+            await wait
+        finally:
+            timer.cancel()
+            self._waits.discard(wait)
 
     def ack(self) -> None:
         """See Follower.ack."""
-        self._core.ack()
+        self._core.ack(clock_ms())
 
     async def close(self) -> None:
-        """Ends it, also while a task waits for its next change. The place of a consumer is sent first."""
-        if not self._closed:
-            self._closed = True
-            end = clock_ms() + END_MS
-            while not self._core.finish(clock_ms()) and clock_ms() < end:
-                self._client._schedule()
-                await asyncio.sleep(0.005)
-            self._core.cancel()
-            self._wake()
-            self._client._followers.discard(self)
+        """Ends it, also while a task waits for its next change. A consumer stores its position first."""
+        await self._session.close_follower(self._core)
 
     async def __aenter__(self) -> "AsyncFollower":
         return self

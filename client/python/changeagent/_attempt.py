@@ -105,6 +105,11 @@ class Attempt:
             self.due_ms = now_ms + (refusal.retry_after_ms if self.same_node
                                     else self._pause_ms(refusal.retry_after_ms, jitter))
 
+    def again(self) -> None:
+        """No send so far can take effect; the next one is due immediately."""
+        self.state, self.same_node = READY, True
+        self.unsettled.clear()
+
     def lost(self) -> None:
         """The connection of the last send is lost: tries another node at once."""
         if self.state == SENT:

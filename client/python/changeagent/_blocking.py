@@ -11,19 +11,17 @@ from typing import Any, Deque, Iterable, Iterator, Mapping, Optional, Sequence, 
 from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
                      result_of)
 from ._codec import check_number, encode_body
-from ._dropped import Dropped
 from ._engine import NEVER, Engine
 from ._follow import Follower as Core
 from ._log import Log
-from ._loop import Loop, Started, Waiter
-from ._options import find_endpoints, find_keys, find_max_lag
-from ._request import Reply, Request
-from ._sockets import Sockets, Subscription, clock_ms
+from ._loop import Started, Waiter
+from ._options import find_access, find_endpoints, find_max_lag
+from ._session import Session
+from ._sockets import Subscription, clock_ms
 from .errors import Refused, UsageError
 from .types import Change, Count, Head, Page, Result, Status, Write
 
 T = TypeVar("T")
-END_MS = 1000  # for the place of a consumer
 
 
 class Client:
@@ -37,13 +35,11 @@ class Client:
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
                  secret_key: Optional[str] = None, credentials: Union[str, "os.PathLike[str]", None] = None) -> None:
         self._engine = Engine(find_endpoints(endpoints), check_seconds("timeout", timeout, 86400), 1500, Log(clock_ms))
-        keys = find_keys(self._engine, server_key, public_key, secret_key, credentials)
+        access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
-        self._loop = Loop()
-        self._sockets = Sockets(self._engine, keys, credentials, lambda: None, self._loop.watch, self._loop.unwatch)
-        self._followers: weakref.WeakSet[Follower] = weakref.WeakSet()
-        self._dropped = Dropped()
-        self._pid, self._closed = os.getpid(), False
+        self._session = Session(self._engine, access)
+        self._ask = self._session.ask
+        weakref.finalize(self, self._session.release).atexit = False  # exit handlers may still use the client
 
     def __enter__(self) -> "Client":
         return self
@@ -54,49 +50,7 @@ class Client:
 
     def close(self) -> None:
         """Ends all calls and followers, and leaves no thread and no socket."""
-        with self._loop.lock:
-            if self._closed or self._pid != os.getpid():
-                return
-            for follower in list(self._followers):
-                follower.close()
-            self._closed = True
-            self._engine.close()
-            self._sockets.close()
-            self._loop.close()
-
-    # ---- waiting ----
-
-    def _work(self) -> int:
-        if self._closed:
-            return 0
-        self._dropped.end()
-        self._sockets.work()
-        return self._engine.next_ms()
-
-    def _check_open(self) -> None:
-        if self._closed:
-            raise UsageError("the client is closed", "E_CLOSED")
-        if self._pid != os.getpid():
-            raise UsageError("the client belongs to the process before fork(); make a new one", "E_CLOSED")
-
-    def _finish(self, started: Started) -> Reply:
-        if not started.ready:
-            with self._loop.lock:
-                try:
-                    self._loop.wait(started, NEVER, self._work)
-                finally:
-                    if not started.ready:  # an exception, such as KeyboardInterrupt
-                        self._engine.cancel(started.request)
-        if started.request.error is not None:
-            raise started.request.error
-        return started.reply or {}
-
-    def _ask(self, request: Request) -> Reply:
-        started = Started(request, self._loop)
-        with self._loop.lock:
-            self._check_open()
-            self._engine.start(request, clock_ms())
-        return self._finish(started)
+        self._session.close()
 
     def _run(self, call: Call[T]) -> T:
         try:
@@ -137,24 +91,23 @@ class Client:
             raise UsageError("under_way: it is at least 1")
         # An iterator may block, so what it has given is sent before it is asked again.
         together = (under_way + 1) // 2 if isinstance(changes, (list, tuple)) else 1
-        source, plain_put, loop = iter(changes), self._calls.plain_put, self._loop
+        source, plain_put, session = iter(changes), self._calls.plain_put, self._session
+        loop, finish = session.loop, session.finish
+        if loop.is_entered():
+            yield from (self.put_many([one]) for one in source)
+            return
         puts: Deque[Started] = deque()
         try:
             while group := [Started(plain_put(encode_body((one,))), loop) for one in islice(source, together)]:
                 while puts and (puts[0].ready or len(puts) + len(group) > under_way):
-                    yield result_of(puts[0].request, self._finish(puts.popleft()))
-                with loop.lock:
-                    self._check_open()
-                    self._sockets.start_puts([started.request for started in group])
-                    puts += group
-                    if loop.is_watched():
-                        self._work()
+                    yield result_of(puts[0].request, finish(puts.popleft()))
+                puts += group
+                session.start_puts(group)
             while puts:
-                yield result_of(puts[0].request, self._finish(puts.popleft()))
+                yield result_of(puts[0].request, finish(puts.popleft()))
         finally:
-            with self._loop.lock:
-                for started in puts:
-                    self._engine.cancel(started.request)
+            if puts:
+                session.abandon(puts)
 
     def delete(self, key: str, tags: Sequence[str] = (), expect: Expects = None) -> Result:
         """Writes a change that deletes the key."""
@@ -162,7 +115,7 @@ class Client:
 
     def new_write(self) -> Write:
         """The identity of a write. Store it before put(), and you can ask for the outcome after a crash."""
-        return self._run(self._calls.new_write())
+        return self._run(self._calls.new_write(clock_ms()))
 
     def outcome(self, write: Write, abort: bool = False) -> Result:
         """What became of a write: what its put() would return or raise now. OutcomeOpen: it is not in the log so far.
@@ -209,22 +162,26 @@ class Client:
 
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
-               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None) -> "Follower":
-        """Gives each matching change once and in order, for ever: all from the first one on, or those after `since`
-        or `cursor`, or with `now` only new ones.
+               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
+               oldest: bool = False) -> "Follower":
+        """Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since`
+        or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
-        With `consumer` the cluster keeps the place under this name, and the above is for the first time. A change is
-        done when the next one is asked for. `hold`: for so many seconds after the last sign of life, the log is kept
-        from the place on."""
+        With `consumer`, the cluster stores the position under this name, and the start applies only if there is no
+        stored position. A change is done when the next one is requested. With `hold`, the log is kept from the
+        position on for this many seconds after the consumer's last sign of life."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now)
-        with self._loop.lock:
-            self._check_open()
-            stream = Subscription(self._sockets)
-            core = Core(self._engine, stream, start, clock_ms())
+                             now=now, oldest=oldest)
+        session = self._session
+        session.check_usable()
+        with session.loop.lock:
+            session.check_open()
+            stream = Subscription(session.sockets)
+            core = Core(self._engine, stream, start, session.work, clock_ms())
             follower = Follower(self, core, stream)
-            self._followers.add(follower)
-            self._dropped.watch(follower, core)
+            session.followers.add(follower, core)
+            if now:
+                session.work()
             return follower
 
 
@@ -255,14 +212,15 @@ class Follower:
     it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
 
     def __init__(self, client: Client, core: Core, stream: Subscription) -> None:
-        self._client, self._core, self._stream, self._closed = client, core, stream, False
+        self._client, self._session, self._core, self._stream = client, client._session, core, stream
 
     @property
     def cursor(self) -> str:
         """The position after the last change. It also moves over changes that do not match: store it now and then.
         Empty: it is not known yet."""
-        with self._client._loop.lock:
-            return self._core.position.print(self._client._engine)
+        self._session.check_process()
+        with self._session.loop.lock:
+            return self._core.cursor()
 
     def __iter__(self) -> "Follower":
         return self
@@ -275,42 +233,52 @@ class Follower:
 
     def next(self, timeout: Optional[float] = None) -> Optional[Change]:
         """The next change; None: there was none in this time, or the follower is closed."""
-        client, core, waiter = self._client, self._core, Waiter()
-        end = NEVER if timeout is None else clock_ms() + round(timeout * 1000)
-        with client._loop.lock:
-            self._stream.wake = core.wake = lambda: client._loop.notify(waiter)
-            while not self._closed:
-                now = clock_ms()
-                change = core.next(now)
-                if change is not None:
-                    return change
-                if not core.is_waiting():
-                    continue
-                if now >= end:
+        session, core, has_begun = self._session, self._core, False
+        session.check_usable()
+        try:
+            with session.loop.lock:
+                core.undo, has_begun = None, True
+                if core.is_stopped:
                     return None
-                client._work()
-                if core.is_waiting():
-                    client._loop.wait(waiter, min(end, core.next_ms(now)), client._work)
-                waiter.ready = False
-        return None
+                now = clock_ms()
+                return core.next(now) or self._wait(NEVER if timeout is None else now + round(timeout * 1000))
+        except BaseException:
+            with session.loop.lock:
+                if has_begun:
+                    core.take_back()
+                session.recover()
+            raise
+
+    def _wait(self, end_ms: int) -> Optional[Change]:
+        """Looks at the sockets at least once, so that a timeout of 0 makes progress."""
+        session, core, waiter = self._session, self._core, Waiter()
+        self._stream.wake = core.wake = lambda: session.loop.notify(waiter)
+        while True:
+            session.work()
+            if core.is_waiting():
+                session.loop.wait(waiter, min(end_ms, core.next_ms(clock_ms())), session.work)
+            if core.is_stopped:
+                return None
+            waiter.ready, now = False, clock_ms()
+            change = core.next(now)
+            if change is not None or (now >= end_ms and core.is_waiting()):
+                return change
 
     def ack(self) -> None:
         """For a consumer: the last change is done, too."""
-        with self._client._loop.lock:
-            self._core.ack()
+        session = self._session
+        session.check_process()
+        if not session.loop.is_entered():  # else next() may be taking a change that the application has not seen
+            with session.loop.lock:
+                try:
+                    self._core.ack(clock_ms())
+                except BaseException:
+                    session.recover()
+                    raise
 
     def close(self) -> None:
-        """Ends it, also while another thread waits for its next change. The place of a consumer is sent first."""
-        client, waiter, end = self._client, Waiter(), clock_ms() + END_MS
-        with client._loop.lock:
-            if not self._closed:
-                self._closed = True
-                while not self._core.finish(clock_ms()) and clock_ms() < end:
-                    client._work()
-                    client._loop.wait(waiter, min(end, clock_ms() + 10), client._work)
-                self._core.cancel()
-                self._core.wake()
-                self._client._followers.discard(self)
+        """Ends it, also while another thread waits for its next change. A consumer stores its position first."""
+        self._session.close_follower(self._core)
 
     def __enter__(self) -> "Follower":
         return self

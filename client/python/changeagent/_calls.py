@@ -119,10 +119,11 @@ class Calls:
         put.is_plain = born != 0
         return put
 
-    def new_write(self) -> Call[Write]:
-        while self.engine.born == 0:
-            yield request("head", {})  # any reply has the log time
-        return Write(os.urandom(16), self.engine.born)
+    def new_write(self, now_ms: int) -> Call[Write]:
+        born = self.engine.born if self.engine.has_fresh_born(now_ms) else 0
+        while born == 0:
+            born = (yield request("head", {})).get("born") or 0  # any reply has the log time
+        return Write(os.urandom(16), max(born, self.engine.born))
 
     def outcome(self, write: Write, abort: bool) -> Call[Result]:
         if not isinstance(write, Write) or len(write.txid) != 16:
@@ -244,7 +245,7 @@ def check_query(given: Mapping[str, Any]) -> Dict[str, Any]:
         elif name in ("since", "until", "limit"):
             value = check_number(name, value)
         fields[name] = value
-    starts = [name for name in ("since", "cursor", "before", "now") if fields.get(name)]
+    starts = [name for name in ("since", "cursor", "before", "now", "oldest") if fields.get(name)]
     if len(starts) > 1:
         raise UsageError("%s: only one of them" % " and ".join(starts))
     return fields
@@ -274,4 +275,4 @@ def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
     hold_s = 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
     terms = [tuple(fields.get(name) or ()) for name in ("tags", "all_tags", "no_tags")]
     return Start(terms[0], terms[1], terms[2], fields.get("since") or 0, fields.get("cursor") or "",
-                 bool(fields.get("now")), consumer or "", hold_s)
+                 bool(fields.get("now")), consumer or "", hold_s, bool(fields.get("oldest")))

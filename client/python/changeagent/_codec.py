@@ -20,7 +20,10 @@ CHANGES = b"\xa7changes"
 ONE_CHANGE = b"\x81" + CHANGES + b"\x91"  # the beginning of a body that has nothing else
 DEADLINE_AT = 1 + 1 + 8 + 1  # behind the head of the map, the first key, and the type of a number with 8 bytes
 NO_HASH = bytes(32)
-pack: Callable[[Any], bytes] = msgpack.Packer().pack  # packb() has a new buffer of 1 MiB each time
+# The C packer runs under the GIL from start to end, so it can be shared, which saves a new buffer of 1 MiB for each
+# call. The one in pure Python can be interrupted by other threads and by signal handlers.
+pack: Callable[[Any], bytes] = (
+    msgpack.Packer().pack if msgpack.Packer.__module__ == "msgpack._cmsgpack" else msgpack.packb)
 
 
 class Cursor(NamedTuple):

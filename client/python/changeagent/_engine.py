@@ -9,13 +9,11 @@ from __future__ import annotations
 from collections import deque
 from typing import Callable, Deque, Dict, List, Optional, Sequence, Tuple
 
-import msgpack
-
-from ._attempt import FAILED, PAUSED, READY, SENT, Attempt, Refusal
-from ._codec import set_deadline
+from ._attempt import DONE, FAILED, PAUSED, READY, SENT, Attempt, Refusal
+from ._codec import pack, set_deadline
 from ._log import Log
-from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, add_nodes, resolve_stream
-from ._replies import decode, error_of
+from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, add_nodes, describe_unreachable, resolve_stream
+from ._replies import REPLIES, decode, error_of, highest_id, is_worth_retry, needs_newer_born
 from ._request import Reply, Request, ignore
 
 HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
@@ -29,9 +27,10 @@ class Engine:
         self.current = 0
         self.cluster = self.history = ""
         self.born = self.seen = 0  # highest log time, and highest id, of all replies
+        self._born_ms = -NEVER     # when the newest request whose reply had a `born` was sent
         self.now_ms = 0            # of the last call
         self.log_now, self.log_now_ms = 0, -TOO_OLD_MS - 1
-        self._needs_log_now, self._born_due_ms = False, 0
+        self._needs_log_now, self._needs_born, self._born_due_ms = False, False, 0
         self._queue: Deque[Request] = deque()
         self._sends: Dict[int, Tuple[Request, int]] = {}
         self._requests: Dict[Request, None] = {}
@@ -39,7 +38,6 @@ class Engine:
         self._untracked: Dict[int, Request] = {}  # those of them that were sent, by their number
         self._number = 0
         self._due_ms = NEVER  # no request has a timeout before this
-        self._pack = msgpack.Packer().pack
         self.certificate = ""                    # shown with each hello; empty: there is none
         self.renew: Callable[[], None] = lambda: None  # called when it was refused: there may be a new one
 
@@ -88,26 +86,37 @@ class Engine:
     def _finish(self, request: Request, reply: Optional[Reply]) -> None:
         if request not in self._requests:
             return
-        del self._requests[request]
-        for number in request.numbers:
-            del self._sends[number]
         if reply is None:
             write = request.write() if "txid" in request.fields else None
-            request.error = error_of(request.attempt, request.verb, request.refusal, write, self._unreachable(request))
-        done, request.done = request.done, ignore  # it knows the request: a circle, which is slow to free
-        done(request, reply)
+            unreachable = describe_unreachable([self.nodes[request.preferred]] if request.pinned else self.nodes)
+            request.error = error_of(request.attempt, request.verb, request.refusal, write, unreachable)
+        for number in request.numbers:
+            self._sends.pop(number, None)
+        request.done(request, reply)  # before the request is forgotten: see recover()
+        del self._requests[request]
+        request.done = ignore  # it knows the request: a circle, which is slow to free
 
-    def _finish_plain(self, put: Request, reply: Reply) -> None:
-        last = reply.get("last_id") or 0
+    def _finish_plain(self, number: int, reply: Reply) -> None:
+        put, last = self._untracked[number], reply.get("last_id") or 0
         if last > self.seen:
             self.seen = last
-        done, put.done = put.done, ignore
-        done(put, reply)
+        if put.sent_ms > self._born_ms:
+            self._born_ms = put.sent_ms
+        put.done(put, reply)
+        del self._untracked[number]
+        put.done = ignore
 
-    def _unreachable(self, request: Request) -> str:
-        return "".join("; %s: %s" % (node.endpoint, "another cluster" if node.state == FOREIGN else "no connection")
-                       for slot, node in enumerate(self.nodes)
-                       if (not node.up or node.state == FOREIGN) and (not request.pinned or slot == request.preferred))
+    def recover(self) -> None:
+        """Restores the invariants after an exception, such as KeyboardInterrupt, has ended another method halfway."""
+        self._track()
+        self._queue, self._due_ms = deque(), 0
+        for request in list(self._requests):
+            request.queued = False
+            if request.attempt.state == FAILED:
+                self._finish(request, None)
+            elif request.attempt.state in (READY, DONE):  # DONE: the reply was lost, so it is requested again
+                request.attempt.state = READY
+                self._enqueue(request)
 
     def cancel(self, request: Request) -> None:
         self._track()
@@ -142,7 +151,7 @@ class Engine:
         verb, number = reply["verb"], reply.get("req") or 0
         if number in self._untracked:
             if verb == "put_done":
-                self._finish_plain(self._untracked.pop(number), reply)
+                self._finish_plain(number, reply)
                 return reply
             self._track()
         if verb == "hello_is":
@@ -153,23 +162,19 @@ class Engine:
         if found is None:
             return None  # it has finished; this reply was late
         request, send = found
+        if born:
+            self._born_ms = max(self._born_ms, request.sent_ms)
         if verb == "failed":
             self._on_failed(request, send, reply, now_ms)
         elif verb == REPLIES[request.verb]:
-            self._note_seen(verb, reply)
+            self.seen = max(self.seen, highest_id(reply))
             request.attempt.done()
             self._finish(request, reply)
         return reply
 
-    def _note_seen(self, verb: str, reply: Reply) -> None:
-        if verb in ("put_done", "outcome_is"):
-            self.seen = max(self.seen, reply.get("last_id") or 0)
-        elif verb == "estimate_is":
-            self.seen = max(self.seen, reply.get("scanned_to") or 0)
-        elif verb == "head_is":
-            self.seen = max(self.seen, reply.get("id") or 0)
-        elif verb == "list_is" and reply.get("changes"):
-            self.seen = max(self.seen, reply["changes"][0]["id"], reply["changes"][-1]["id"])
+    def has_fresh_born(self, now_ms: int) -> bool:
+        """Its age counts from the request, because a reply may stay unread for as long as the program is idle."""
+        return self.born != 0 and now_ms - self._born_ms <= OLD_MS
 
     def _on_hello(self, slot: int, hello: Reply, now_ms: int) -> None:
         node, cluster = self.nodes[slot], hello.get("cluster") or ""
@@ -177,6 +182,8 @@ class Engine:
             node.state = FOREIGN
             self.log("endpoint belongs to another cluster, not used:", node.endpoint)
             return
+        if hello.get("born"):
+            self._born_ms = max(self._born_ms, node.hello_ms)
         self.cluster = cluster or self.cluster
         self.history = hello.get("history") or self.history
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
@@ -208,24 +215,18 @@ class Engine:
             self._silent(slot, self.now_ms)
         return True
 
-    def _is_worth_retry(self, request: Request, failed: Reply) -> bool:
-        error, verb, fields = failed.get("error"), request.verb, request.fields
-        each_once = request.attempt.count < len(self.nodes) and not request.pinned
-        if verb == "outcome" and error == "E_OPEN":
-            return bool(fields.get("abort"))
-        if verb == "outcome" and error == "E_UNKNOWN_VERB":
-            return each_once
-        if error == "E_AHEAD" and verb != "put":  # it only lags, unless the position is from elsewhere
-            from_elsewhere = fields.get("cursor") or (fields.get("since") or 0) > self.seen
-            return not from_elsewhere
-        if error in ("E_CORRUPT", "E_IO") and verb != "put":  # another node may be able to read it
-            return each_once
-        return bool(failed.get("retryable"))
-
     def _on_failed(self, request: Request, send: int, failed: Reply, now_ms: int) -> None:
         attempt = request.attempt
+        if needs_newer_born(request, failed):
+            del self._sends[request.numbers[0]]
+            request.fields["born"] = failed["born"]
+            attempt.again()
+            self._enqueue(request)
+            return
+        if failed.get("error") == "E_BEHIND":  # or the log was restored, which a hello reveals
+            self._needs_born = True
         request.refusal = failed
-        is_worth = self._is_worth_retry(request, failed) or self._can_renew(request, failed)
+        is_worth = is_worth_retry(request, failed, len(self.nodes), self.seen) or self._can_renew(request, failed)
         refusal = Refusal.of(failed)._replace(retryable=is_worth)
         attempt.refused(send, refusal, now_ms, request.numbers[0])
         if attempt.state == FAILED:
@@ -245,6 +246,7 @@ class Engine:
             self._tick(now_ms)
         out = self.send_plain_puts(now_ms) if self._unsent else []
         self._send_hellos(now_ms, out)
+        self._needs_born = False
         if self._queue:
             self._send_queue(now_ms, out)
         return out
@@ -290,21 +292,19 @@ class Engine:
 
     def _needs_hello(self) -> bool:
         """Puts need the log time before they are first sent."""
-        return self._needs_log_now or (self.born == 0 and bool(self._queue))
+        return self._needs_log_now or self._needs_born
 
     def _send_hellos(self, now_ms: int, out: List[Tuple[int, bytes]]) -> None:
         all_of_them = self._needs_hello() and now_ms >= self._born_due_ms
         for slot, node in enumerate(self.nodes):
             if node.up and (all_of_them or (node.state == UNKNOWN and now_ms >= node.hello_due_ms)):
-                out.append((slot, self._hello()))
-                node.hello_due_ms = now_ms + HELLO_MS
+                out.append((slot, pack({"verb": "hello", "req": 0, **self._shown_certificate()})))
+                node.hello_ms, node.hello_due_ms = now_ms, now_ms + HELLO_MS
         if all_of_them:
             self._born_due_ms = now_ms + BORN_MS
 
-    def _hello(self) -> bytes:
-        certificate = {"certificate": self.certificate} if self.certificate else {}
-        packed: bytes = msgpack.packb({"verb": "hello", "req": 0, **certificate})
-        return packed
+    def _shown_certificate(self) -> Reply:
+        return {"certificate": self.certificate} if self.certificate else {}
 
     def _choose(self, request: Request) -> int:
         """The slot of a node that answers; -1: there is none. The current one is kept while it does."""
@@ -326,8 +326,9 @@ class Engine:
         """Whether a put has the log times that it needs. They are the same in each retry."""
         if request.verb != "put":
             return True
-        if not request.fields["born"]:
-            if self.born == 0:
+        if not request.named and request.attempt.count == 0:
+            if not self.has_fresh_born(now_ms):
+                self._needs_born = True
                 return False
             request.fields["born"] = self.born
         if not request.deadline_ms or request.has_deadline:
@@ -366,23 +367,23 @@ class Engine:
     def send_plain_puts(self, now_ms: int) -> List[Tuple[int, bytes]]:
         """That part of step(). Nothing: something is in the way, and they wait for step()."""
         slot, puts = self.current, self._unsent
-        if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS
+        if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or now_ms - self._born_ms > OLD_MS
                 or len(self._sends) + len(self._untracked) + len(puts) > UNDER_WAY_MAX):
             self._track()
             return []
+        out = [(slot, self._encode(put, slot, now_ms, False)) for put in puts]
         self._unsent = []
-        return [(slot, self._encode(put, slot, now_ms, False)) for put in puts]
+        return out
 
     def _encode(self, request: Request, slot: int, now_ms: int, is_tracked: bool = True) -> bytes:
         self._number = self._number % 0xffffffff + 1
-        request.slot, fields = slot, request.fields
+        request.slot, request.sent_ms, fields = slot, now_ms, request.fields
         fields["req"] = self._number
         if is_tracked:
             self._note_send(request, self._number, now_ms)
         else:
-            request.sent_ms, self._untracked[self._number], fields["attempt"] = now_ms, request, 1
-        packed: bytes = self._pack(fields)
-        return packed
+            self._untracked[self._number], fields["attempt"], fields["born"] = request, 1, self.born
+        return pack(fields)
 
     def _note_send(self, request: Request, number: int, now_ms: int) -> None:
         attempt = request.attempt
@@ -392,8 +393,3 @@ class Engine:
         self._due_ms = min(self._due_ms, attempt.next_ms())
         if attempt.is_write:
             request.fields["attempt"] = attempt.count
-
-
-REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
-           "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
-           "consumers": "consumers_are"}

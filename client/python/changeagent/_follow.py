@@ -2,13 +2,14 @@
 silent. What is returned is decided in _rules.py. Pure, but for the stream that it is given."""
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, List, NamedTuple, Optional, Protocol, Sequence
+import copy
+from typing import Any, Callable, Dict, List, NamedTuple, Optional, Protocol, Sequence, Tuple
 
 from . import _rules as rules
 from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, decode_change, position_of
-from ._engine import Engine
+from ._engine import NEVER, Engine
 from ._nodes import ANSWERS
-from ._place import Place
+from ._place import Owner, Place
 from ._replies import SENTENCES, decode
 from ._request import Reply, Request
 from .errors import Error, NoLeader, Refused, TimedOut, Truncated
@@ -20,9 +21,10 @@ LAG_MS = 50                  # between two requests to a node that lags
 
 
 class Stream(Protocol):
-    """A SUB socket. `open` connects it to the stream of this node, and to no other any more."""
+    """A SUB socket. `open` connects it to the stream of this node, and to no other any more. It returns false
+    if that is impossible."""
 
-    def open(self, slot: int, topics: Sequence[bytes]) -> None: ...
+    def open(self, slot: int, topics: Sequence[bytes]) -> bool: ...
     def receive(self) -> Optional[Sequence[bytes]]: ...
     def close(self) -> None: ...
 
@@ -38,6 +40,7 @@ class Start(NamedTuple):
     now: bool = False
     consumer: str = ""  # the name under which the cluster keeps the place
     hold_s: int = 0
+    oldest: bool = False
 
 
 class Position:
@@ -46,17 +49,18 @@ class Position:
     def __init__(self, start: Start) -> None:
         cursor = cursor_parse(start.cursor) if start.cursor else None
         self.id = cursor.id if cursor else start.since
-        self.hash = cursor.hash if cursor else NO_HASH if self.id == 0 and not start.now else b""  # empty: not known
-        self.history = ""          # of the changes returned; empty: not known yet
+        is_first = self.id == 0 and not (start.now or start.oldest or start.consumer)
+        self.hash = cursor.hash if cursor else NO_HASH if is_first else b""  # empty: not known
+        self.history = cursor.history if cursor else ""  # of the changes returned; empty: not known yet
         self.start = start.cursor  # sent until the first page has arrived
 
     def move(self, id: int, hash: bytes) -> None:
         self.id, self.hash = id, hash
 
     def move_to(self, next_cursor: str) -> None:
-        """To the cursor of a page: beyond changes that do not match."""
+        """To the cursor of a page: beyond changes that do not match. A hash of zeros is valid; nodes skip its check."""
         cursor = cursor_parse(next_cursor)
-        if cursor and cursor.id > self.id and cursor.hash != NO_HASH:
+        if cursor and (cursor.id > self.id or (cursor.id == self.id and not self.hash)):
             self.move(cursor.id, cursor.hash)
 
     def accepts(self, history: str) -> bool:
@@ -66,6 +70,8 @@ class Position:
 
     def print(self, engine: Engine) -> str:
         """Empty: it is not known yet."""
+        if self.start:
+            return self.start
         history = self.history or engine.history
         if not self.hash or not engine.cluster or not history:
             return ""
@@ -73,7 +79,9 @@ class Position:
 
 
 class Follower:
-    def __init__(self, engine: Engine, stream: Stream, start: Start, now_ms: int) -> None:
+    """`work` sends and receives without waiting. A consumer needs it while changes are waiting to be delivered."""
+
+    def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object], now_ms: int) -> None:
         self._engine, self._stream, self._start = engine, stream, start
         terms = [*start.tags, *start.all_tags, *start.no_tags]
         self._by_pages = bool(start.all_tags or start.no_tags) or any(tag.endswith("/*") for tag in terms)
@@ -81,7 +89,7 @@ class Follower:
         self._slots = {topic: slot for slot, topic in enumerate(self._topics)}
         self.position = Position(start)
         self.rules = rules.Rules(0 if self._by_pages else len(self._topics), self.position.id, now_ms)
-        self._from_now = start.now
+        self._from_now, self._from_oldest = start.now, start.oldest
         self._slot, self._tried = -1, len(engine.nodes) - 1  # of the stream; tried last
         self._moved_ms, self._pause_ms, self._ahead_due_ms = -MOVE_MS, 0, 0
         self._request: Optional[Request] = None
@@ -92,31 +100,47 @@ class Follower:
         self._truncated: Optional[Error] = None  # ends it, if its topics have a change that was cut
         self.error: Optional[Error] = None       # that ended it
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
+        self._greeted = engine.history  # the history in the last hello that this follower has seen
+        self.is_stopped = False
+        self.undo: Optional[Tuple[int, bytes, int, int]] = None  # the state before the change that next() is taking
         self._place: Optional[Place] = None
+        self._is_held = False  # by the consumer's position
         if start.consumer:
-            self._place = Place(engine, start.consumer, start.hold_s, self._on_place, self._fail)
+            owner = Owner(self._on_place, self._fail, lambda: self.wake(),
+                          lambda: self.position.history or engine.history, work)
+            self._place = Place(engine, start.consumer, start.hold_s, owner)
+        elif start.now:  # ahead of the writes that the program makes next
+            self._request_head(now_ms)
 
-    # ---- the place of a consumer ----
+    # ---- the position of a consumer ----
 
     def _on_place(self, id: Optional[int]) -> None:
-        self.wake()
         if id is not None:
-            self._from_now, self.position.start = False, ""
+            self._from_now = self._from_oldest = False
+            self.position.start = self.position.history = ""
             self.position.move(id, b"")
             self.rules = rules.Rules(self.rules.topics, id, self._engine.now_ms)
+        elif not self._from_now:
+            self._begin_at(self.position.id, self.position.hash)
+
+    def _begin_at(self, id: int, hash: bytes) -> None:
+        self.rules.position = id
+        self.position.move(id, hash)
+        if self._place is not None:
+            self._place.begin(id)
 
     def _fail(self, error: Error) -> None:
         self.error = error
-        self.wake()
 
-    def ack(self) -> None:
+    def ack(self, now_ms: int) -> None:
         """All that was returned is done."""
-        if self._place is not None and self._place.is_known:
-            self._place.done = max(self._place.done, self.position.id)
-
-    def finish(self, now_ms: int) -> bool:
-        """Before cancel(): False while the place is not sent yet."""
-        return self._place is None or self._place.finish(self.position.history, now_ms)
+        place = self._place
+        if place is None or self.is_stopped:
+            return
+        if place.is_started and self.position.id > place.done:
+            place.done = self.position.id
+        if self.error is None:
+            self._is_held = not place.step(now_ms)
 
     # ---- what was received ----
 
@@ -180,8 +204,7 @@ class Follower:
     def _move_to(self, slot: int, now_ms: int) -> None:
         self._stream.close()
         self._slot, self._tried, self._moved_ms = -1, slot, now_ms
-        if self._engine.nodes[slot].stream:
-            self._stream.open(slot, [b"h", *self._topics])
+        if self._engine.nodes[slot].stream and self._stream.open(slot, [b"h", *self._topics]):
             self._slot = slot
             self.rules.moved(now_ms)
         elif self.rules.state == rules.TRUNCATED:
@@ -211,8 +234,23 @@ class Follower:
 
     # ---- pages ----
 
+    def _advise(self, error: Truncated) -> None:
+        """Replaces the advice of the node with one that fits this follower."""
+        last, name = error.first_id - 1, self._start.consumer
+        skip = "follow with oldest=True or since=%d" % last
+        if name:
+            skip = "stop the consumer and run `changeagent consumer set %s --position %d`" % (name, last)
+        error.detail = ("the changes up to %d were trimmed before this follower read them; rebuild your state from "
+                        "scan() or a checkpoint, or, to skip them, %s" % (last, skip))
+        error.args = ("%s: %s" % (error.name, error.detail),)
+
     def _list_failed(self, error: Error, now_ms: int) -> None:
         """A follower ends only with errors that a retry cannot change."""
+        if isinstance(error, Truncated):
+            if self._from_oldest and error.first_id - 1 > self.rules.position:
+                self._begin_at(error.first_id - 1, b"")
+                return
+            self._advise(error)
         self._pause_ms = now_ms + LAG_MS
         if isinstance(error, Truncated) and self._start.tags and not self._by_pages:
             # What was cut may all have been of other tags. A new subscription tells.
@@ -242,10 +280,11 @@ class Follower:
                 fields[name] = list(tags)
         if self._by_pages:  # the node waits for a match; it must have a leader, or it would wait for ever
             fields.update(consistency="bounded", max_lag_ms=rules.CONTACT_MS, block_ms=block_ms)
-        request = self._request = Request("list", fields, self._on_page)
+        request = Request("list", fields, self._on_page)
         request.patience_ms = self._engine.patience_ms + (block_ms if self._by_pages else 0)
         request.preferred = self._slot
         self._engine.start(request, now_ms)
+        self._request = request
 
     def _on_page(self, request: Request, page: Optional[Reply]) -> None:
         if self._request is not request:
@@ -261,11 +300,12 @@ class Follower:
             self.error = Refused("E_HISTORY", SENTENCES["E_HISTORY"])
             return
         self._page, self._rows, self._next_row = page, page.get("changes") or [], 0
-        self.position.start, self._ahead_due_ms = "", 0
+        self.position.start, self._ahead_due_ms, self._from_oldest = "", 0, False
 
     def _request_head(self, now_ms: int) -> None:
-        self._request = Request("head", {"verb": "head", "min_id": self._engine.seen}, self._on_head)
-        self._engine.start(self._request, now_ms)
+        request = Request("head", {"verb": "head", "min_id": self._engine.seen}, self._on_head)
+        self._engine.start(request, now_ms)
+        self._request = request
 
     def _on_head(self, request: Request, head: Optional[Reply]) -> None:
         if self._request is not request:
@@ -276,47 +316,89 @@ class Follower:
             assert request.error is not None
             self._list_failed(request.error, self._engine.now_ms)
             return
-        self._from_now = False
-        self.rules.position = self.rules.target = head.get("id") or 0
-        self.position.move(head.get("id") or 0, head.get("hash") or NO_HASH)
+        cursor = cursor_parse(head.get("cursor") or "")
+        self.position.history = cursor.history if cursor else ""
+        self._begin_at(head.get("id") or 0, head.get("hash") or NO_HASH)
+        self.rules.target, self._from_now = self.rules.position, False
 
     # ---- the next change ----
 
     def next(self, now_ms: int) -> Optional[Change]:
         """None: nothing there yet. What ended it is raised, each time."""
-        if self.error is not None:
-            raise self.error
         if self._place is not None:
-            self.ack()
-            self._place.step(self.position.history, now_ms)
-            if not self._place.is_known:
-                return None
-        change = self._from_page(now_ms) if self._page is not None else None
-        if change is None and self._page is None:
-            change = self._from_stream(now_ms)
-        if change is not None or self._page is not None or self.error is not None:
-            return change
-        if not self._by_pages:
-            self._find_node(now_ms)
-        if self._request is None and now_ms >= self._pause_ms:
-            if self._from_now:
-                self._request_head(now_ms)
-            elif self.rules.state == rules.CATCHING_UP or self._by_pages:
-                self._request_page(now_ms)
+            self.ack(now_ms)
+        if self.error is not None:
+            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+        if not self._is_held:
+            self.undo = self.position.id, self.position.hash, self.rules.position, self._next_row
+            change = self._from_page(now_ms) if self._page is not None else None
+            if change is None and self._page is None:
+                change = self._from_stream(now_ms)
+            if change is not None:
+                return change
+            self.undo = None
+        if self._page is None and self.error is None:
+            self._read_on(now_ms)
         return None
+
+    def cursor(self) -> str:
+        """Empty until the start is known. For a consumer, a stored position may still replace it."""
+        return self.position.print(self._engine) if self._place is None or self._place.is_known else ""
+
+    def _check_history(self) -> None:
+        """After a restore the log may end before the position, and then no page arrives that would show it."""
+        before, self._greeted = self._greeted, self._engine.history
+        if before != self._greeted and self.position.history not in ("", self._greeted) and not self.position.start:
+            self.error = Refused("E_HISTORY", SENTENCES["E_HISTORY"])
+
+    def _read_on(self, now_ms: int) -> None:
+        self._check_history()
+        may_ask = self._request is None and now_ms >= self._pause_ms
+        if self._from_now:
+            if may_ask and (self._place is None or self._place.is_known):
+                self._request_head(now_ms)
+        elif self._place is None or self._place.is_started:
+            if not self._by_pages:
+                self._find_node(now_ms)
+            if may_ask and (self.rules.state == rules.CATCHING_UP or self._by_pages):
+                self._request_page(now_ms)
+
+    def take_back(self) -> None:
+        """An exception kept the change that next() was taking from the application, so it is delivered again."""
+        if self.undo is not None:
+            self.position.id, self.position.hash, self.rules.position, self._next_row = self.undo
+            self.undo = None
+            if self._page is None and self.rules.state == rules.LIVE:
+                self.rules.state = rules.CATCHING_UP
 
     def is_waiting(self) -> bool:
         """Whether only a message or time leads on; else next() is worth another call at once."""
-        return self._page is None and self.error is None
+        return (self._page is None or self._is_held) and self.error is None
 
     def next_ms(self, now_ms: int) -> int:
         """When next() should be called again, if nothing arrives."""
-        return now_ms + (STEP_MS if self.rules.state != rules.LIVE or self._slot < 0 else 10 * STEP_MS)
+        due_ms = now_ms + (STEP_MS if self.rules.state != rules.LIVE or self._slot < 0 else 10 * STEP_MS)
+        return min(due_ms, self._place.next_ms(now_ms) if self._place is not None else NEVER)
+
+    # ---- the end ----
+
+    def stop(self, now_ms: int) -> None:
+        """Stops reading. A consumer sends its last position; see is_finished()."""
+        if not self.is_stopped:
+            self.cancel()
+            if self._place is not None:
+                self._place.finish(now_ms)
+
+    def is_finished(self) -> bool:
+        return self.is_stopped and (self._place is None or self._place.request is None)
 
     def cancel(self) -> None:
-        request, self._request = self._request, None
+        """Stops without sending anything."""
+        self.is_stopped = True
+        request, self._request, self._page, self._rows = self._request, None, None, []
         if request is not None:
             self._engine.cancel(request)
         if self._place is not None:
             self._place.cancel()
         self._stream.close()
+        self.wake()

@@ -18,7 +18,11 @@ class Waiter:
 
     def __init__(self) -> None:
         self.ready = False
-        self.lock: Optional[threading.Event] = None  # while another thread looks after the sockets
+        self.lock: Optional[threading.Lock] = None  # it sleeps on this while another thread looks after the sockets
+
+    def rouse(self) -> None:
+        if self.lock is not None and self.lock.locked():
+            self.lock.release()
 
 
 class Started(Waiter):
@@ -38,10 +42,13 @@ class Started(Waiter):
 
 class Loop:
     """Lets the threads of a program share the sockets. One of those that wait looks after them for all, and hands
-    over when it has what it waits for. So no thread of our own is needed, and a single one never changes."""
+    over when it has what it waits for. So no thread of our own is needed, and a single one never changes.
+
+    A signal handler may call wait() while its thread is already waiting. It then stands in for the outer call."""
 
     def __init__(self) -> None:
         self.lock = threading.RLock()
+        self.is_entered: Callable[[], bool] = getattr(self.lock, "_is_owned")  # this thread holds the lock
         self._selector = selectors.DefaultSelector()
         self._wake_here, self._wake_there = socket.socketpair()
         self._wake_here.setblocking(False)
@@ -49,7 +56,7 @@ class Loop:
         self._selector.register(self._wake_here, selectors.EVENT_READ, self._woken)
         self._waiting: List[Waiter] = []
         self._driver: Optional[Waiter] = None
-        self._driver_due_ms = 0
+        self._driver_due_ms = self._driver_thread = 0
         self._closed = False
 
     def is_watched(self) -> bool:
@@ -60,7 +67,8 @@ class Loop:
         self._selector.register(fd, selectors.EVENT_READ, ready)
 
     def unwatch(self, fd: int) -> None:
-        self._selector.unregister(fd)
+        if fd in self._selector.get_map():
+            self._selector.unregister(fd)
 
     def _woken(self) -> None:
         try:
@@ -81,18 +89,27 @@ class Loop:
         if waiter is self._driver:
             self._wake_driver()
         elif waiter.lock is not None:
-            waiter.lock.set()
+            waiter.rouse()
 
     def wait(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
         """Returns when it is ready, or at this time. The caller has the lock. `work` returns when it is due again."""
+        outer = self._driver if self._driver is not None and self._driver_thread == threading.get_ident() else None
         try:
             while not waiter.ready and not self._closed and clock_ms() < due_ms:
-                if self._driver is None:
+                if self._driver is outer:
                     self._drive(waiter, min(due_ms, work()), work)
                 else:
                     self._wait_for_driver(waiter, due_ms, work)
+        except BaseException:  # a signal handler can raise between any two steps
+            if not self.is_entered():
+                self.lock.acquire()
+            if self._driver is waiter:
+                self._driver = outer
+            if waiter in self._waiting:
+                self._waiting.remove(waiter)
+            raise
         finally:
-            self._hand_over()
+            self.hand_over(outer is not None)
 
     def _wait_for_driver(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
         """Sends first what it waits for."""
@@ -100,51 +117,49 @@ class Loop:
             self._wake_driver()
         if waiter.ready:
             return
-        waiter.lock = threading.Event()
+        sleep = waiter.lock = threading.Lock()
+        sleep.acquire()
         self._waiting.append(waiter)
         self.lock.release()
-        try:
-            waiter.lock.wait(max(0, due_ms - clock_ms()) / 1000 if due_ms < NEVER else None)
-        finally:
-            self.lock.acquire()
-            waiter.lock = None
-            self._waiting.remove(waiter)
+        sleep.acquire(timeout=max(0, due_ms - clock_ms()) / 1000 if due_ms < NEVER else -1)
+        self.lock.acquire()
+        waiter.lock = None
+        self._waiting.remove(waiter)
 
-    def _hand_over(self) -> None:
-        """To one that still waits. One that is ready does this again when it wakes up."""
-        if self._driver is None:
-            for other in self._waiting:
-                if not other.ready and other.lock is not None:
-                    other.lock.set()
+    def hand_over(self, wake_driver: bool) -> None:
+        """Makes sure that some thread looks after the sockets. A waiter that is ready does this again when it wakes up.
+        The newest waiter is chosen, because an older one may be suspended under a signal handler."""
+        if self._driver is not None:
+            if wake_driver:
+                self._wake_driver()
+        elif self._closed:
+            self._close_now()
+        else:
+            for other in reversed(self._waiting):
+                if not other.ready:
+                    other.rouse()
                     return
 
     def _drive(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
         if waiter.ready:
             return
-        self._driver, self._driver_due_ms = waiter, due_ms
+        self._driver_thread = threading.get_ident()
+        outer, self._driver, self._driver_due_ms = self._driver, waiter, due_ms
         self.lock.release()
-        try:
-            events = self._selector.select(max(0, due_ms - clock_ms()) / 1000)
-        finally:
-            self.lock.acquire()
-            self._driver = None
-        if self._closed:
-            self._close_now()
-            return
-        for key, _ in events:
-            key.data()
-        work()
+        events = self._selector.select(max(0, due_ms - clock_ms()) / 1000)
+        self.lock.acquire()
+        self._driver = outer
+        if not self._closed:
+            for key, _ in events:
+                key.data()
+            work()
 
     def close(self) -> None:
         """A thread that looks after the sockets does it when it has left them."""
         self._closed = True
         for waiter in self._waiting:
-            if waiter.lock is not None:
-                waiter.lock.set()
-        if self._driver is None:
-            self._close_now()
-        else:
-            self._wake_driver()
+            waiter.rouse()
+        self.hand_over(True)
 
     def _close_now(self) -> None:
         self._selector.close()

@@ -3,15 +3,22 @@ from __future__ import annotations
 
 import os
 import re
-from typing import Any, List, Optional, Sequence
+from typing import Any, List, NamedTuple, Optional, Sequence
 
 from ._calls import check_seconds
 from ._credentials import Keys, read_credentials
-from ._engine import Engine
 from ._nodes import NODES_MAX, is_endpoint
 from .errors import UsageError
 
 Z85 = re.compile(r"[0-9a-zA-Z.\-:+=^!/*?&<>()\[\]{}@%$#]{40}")
+
+
+class Access(NamedTuple):
+    """How a client authenticates."""
+
+    keys: Optional[Keys] = None
+    certificate: str = ""
+    path: Optional[str] = None  # of the credentials file, if there is one
 
 
 def find_endpoints(given: Sequence[Any]) -> List[str]:
@@ -28,25 +35,27 @@ def find_endpoints(given: Sequence[Any]) -> List[str]:
     return found or ["tcp://127.0.0.1:7600"]
 
 
-def find_keys(engine: Engine, server_key: Optional[str], public_key: Optional[str], secret_key: Optional[str],
-              credentials: Any) -> Optional[Keys]:
+def find_access(server_key: Optional[str], public_key: Optional[str], secret_key: Optional[str],
+                credentials: Any) -> Access:
+    """Without keys or credentials, uses the file in CHANGEAGENT_CREDENTIALS, as the command line does."""
     keys = {"server_key": server_key, "public_key": public_key, "secret_key": secret_key}
     missing = [name for name, key in keys.items() if key is None]
+    if credentials is None and len(missing) == 3:
+        credentials = os.environ.get("CHANGEAGENT_CREDENTIALS") or None
     if credentials is not None:
         if len(missing) < 3:
             raise UsageError("credentials: the keys are in the file; leave them out")
         found = read_credentials(credentials)
-        engine.certificate = found.certificate
-        return found.keys
+        return Access(found.keys, found.certificate, os.path.abspath(credentials))  # the program may call chdir()
     if len(missing) == 3:
-        return None
+        return Access()
     if missing:
         raise UsageError("%s: all three keys are needed, or none" % missing[0])
     for name, key in keys.items():
         if not isinstance(key, str) or not Z85.fullmatch(key.strip()):
             raise UsageError("%s: a key has 40 characters of Z85" % name)
     server, public, secret = ((key or "").strip().encode() for key in keys.values())
-    return Keys((server,), public, secret)
+    return Access(Keys((server,), public, secret))
 
 
 def find_max_lag(max_lag: Optional[float]) -> int:

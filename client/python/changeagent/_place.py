@@ -1,87 +1,175 @@
-"""The place of a named consumer, which the cluster keeps. Pure: time is an argument.
+"""The position of a named consumer, which the cluster stores. Time is an argument.
 
-It is read first, and sent at most once a second, and at the end. After a crash the changes since then come again."""
+The position is read first. A new consumer stores its start before it delivers anything. After that the position is
+written at most once a second, and when the follower is closed."""
 from __future__ import annotations
 
 import os
-from typing import Any, Callable, Dict, Optional
+from typing import Any, Callable, Dict, NamedTuple, Optional
 
-import msgpack
-
+from ._codec import pack
 from ._engine import NEVER, Engine
 from ._request import Reply, Request
-from .errors import Error, NoLeader, TimedOut
+from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut
 
 SEND_MS, RETRY_MS = 1000, 200
+HOLD_MS = 1000    # how long a change may be held back for a position write
+LOOK_MS = 10      # how often a busy follower looks for the reply to its request
+CHECK_MS = 10000  # between two checks for another user of the name
+CHECK_TIMEOUT_MS, END_TIMEOUT_MS = 500, 2500
+NONE = -1         # no position; 0 is the start of the log
 FOR_EVER = ("E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT")  # the program must know if it is never stored
+BAD_START = ("E_TRUNCATED", "E_AHEAD", "E_HISTORY")  # the first read reports these, if they apply to the follower
+
+
+class Owner(NamedTuple):
+    """What a Place needs from its follower."""
+
+    found: Callable[[Optional[int]], None]  # receives the stored position; None: the consumer is new, call begin()
+    failed: Callable[[Error], None]
+    wake: Callable[[], None]
+    history: Callable[[], str]              # of the log that the position refers to
+    work: Callable[[], object]              # sends and receives without waiting
 
 
 class Place:
-    """`found` is called once, with the place; None: the consumer is new, and begins where the options say."""
-
-    def __init__(self, engine: Engine, name: str, hold_s: int, found: Callable[[Optional[int]], None],
-                 failed: Callable[[Error], None]) -> None:
-        self._engine, self._name, self._hold_s, self._found, self._failed = engine, name, hold_s, found, failed
-        self.is_known = False
-        self.done = self._sent = 0  # all changes up to these ids
+    def __init__(self, engine: Engine, name: str, hold_s: int, owner: Owner) -> None:
+        self._engine, self._name, self._hold_s, self._owner = engine, name, hold_s, owner
+        self.is_known = False            # the stored position has been read
+        self.is_started = False          # changes may be delivered
+        self.done = self._stored = NONE  # all changes up to these ids
         self.request: Optional[Request] = None
         self._due_ms, self._renew_ms = 0, 0 if hold_s else NEVER
+        self._step_ms = self._look_ms = self._check_ms = 0
+        self._needed, self._hold_ms = NONE, 0  # changes wait for this position to be stored, until this time
+        self._acked = 0                        # log time of our last write; 0: none, or its outcome is unknown
+        self._timeout_ms = 0                   # of a write; 0: that of the client
 
-    def step(self, history: str, now_ms: int) -> None:
-        """Reads the place, or sends it if that is due. `history` is that of the changes returned."""
-        if self.request is not None or now_ms < self._due_ms:
-            return
-        if not self.is_known:
-            # A node that lags may not have the last place yet, and then some changes would come again.
-            self.request = Request("consumers", {"verb": "consumers", "consistency": "linearizable"}, self._on_read)
-            self._engine.start(self.request, now_ms)
-        elif self.done > self._sent or now_ms >= self._renew_ms:
-            self.send(history, now_ms)
+    def begin(self, position: int) -> None:
+        """Sets the start of a new consumer."""
+        self.done, self._due_ms, self.is_started = position, 0, False
 
-    def _on_read(self, request: Request, reply: Optional[Reply]) -> None:
-        self.request = None
-        if reply is None:
-            self._due_ms = self._engine.now_ms + RETRY_MS
-            if request.error is not None and not isinstance(request.error, (TimedOut, NoLeader)):
-                self._failed(request.error)
-            return
-        rows = [row for row in reply.get("consumers") or () if isinstance(row, dict) and row.get("name") == self._name]
-        self.is_known = True
-        if rows:
-            self.done = self._sent = rows[0].get("position") or 0
-        self._found(self.done if rows else None)
+    def step(self, now_ms: int) -> bool:
+        """Sends what is due. Returns whether the next change may be delivered."""
+        if now_ms - self._step_ms > SEND_MS and self.done > max(self._stored, self._needed):
+            # The application was away, so the connection may be gone: a write that was merely sent proves nothing.
+            self._needed, self._hold_ms, self._due_ms = self.done, now_ms + HOLD_MS, 0
+        self._step_ms = now_ms
+        if self.request is not None and now_ms >= self._look_ms:
+            self._look_ms = now_ms + LOOK_MS
+            self._owner.work()
+        if self.request is None and now_ms >= self._due_ms and self._is_wanted(now_ms):
+            self._hold_ms = self._hold_ms or now_ms + HOLD_MS
+            if self.is_known:
+                self._check_and_send(now_ms)
+            else:
+                self._read(self._on_read, 0, now_ms)
+            self._owner.work()
+        if self._hold_ms and (now_ms >= self._hold_ms or self._is_safe()):
+            self._hold_ms = 0
+        return self.is_started and not self._hold_ms
 
-    def finish(self, history: str, now_ms: int) -> bool:
-        """At the end: sends what is left. True: nothing is."""
-        if self.is_known and self.request is None and self.done > self._sent:
-            self.send(history, now_ms)
-        return not self.is_known or self.request is None
+    def _is_wanted(self, now_ms: int) -> bool:
+        return not self.is_known or self.done > self._stored or (self.done != NONE and now_ms >= self._renew_ms)
 
-    def send(self, history: str, now_ms: int) -> None:
-        self._due_ms = now_ms + SEND_MS
-        history = history or self._engine.history
-        if not history:
-            return
-        body: Dict[str, Any] = {"name": self._name, "position": self.done, "history": history}
-        if self._hold_s:
-            body["hold_s"] = self._hold_s
-            self._renew_ms = now_ms + self._hold_s * 1000 // 3
-        position, txid = self.done, os.urandom(16)
+    def _is_safe(self) -> bool:
+        """Whether the position that was due has been sent, and also acknowledged if that is required."""
+        request = self.request
+        return request is None or (request.verb == "put" and bool(request.numbers) and self._stored >= self._needed)
 
-        def sent(request: Request, reply: Optional[Reply]) -> None:
-            self.request = None
-            if reply is not None:
-                self._sent = max(self._sent, position)
-            elif request.error is not None and request.error.name in FOR_EVER:
-                self._failed(request.error)
-            elif request.error is not None:
-                self._engine.log("the place of a consumer is not stored:", request.error.detail)
+    def next_ms(self, now_ms: int) -> int:
+        """When step() has something to do, if nothing arrives."""
+        is_due = self.request is None and self._is_wanted(now_ms)
+        return min(self._hold_ms or NEVER, self._due_ms if is_due else NEVER)
 
-        self.request = Request("put", {"verb": "put", "txid": txid, "born": self._engine.born, "consumer": True,
-                                       "body": msgpack.packb(body)}, sent)
-        self._engine.start(self.request, now_ms)
+    def finish(self, now_ms: int) -> None:
+        """Sends the last position. `request` is None once that has succeeded or failed."""
+        self.cancel()
+        self._timeout_ms = END_TIMEOUT_MS
+        if self.done > self._stored:
+            self._check_and_send(now_ms)
 
     def cancel(self) -> None:
         request, self.request = self.request, None
         if request is not None:
             self._engine.cancel(request)
+
+    # ---- reading ----
+
+    def _start(self, fields: Reply, done: Callable[[Request, Optional[Reply]], None], timeout_ms: int,
+               now_ms: int) -> None:
+        def ended(request: Request, reply: Optional[Reply]) -> None:
+            if self.request is request:
+                self.request = None
+                done(request, reply)
+                self._owner.wake()
+
+        request = Request(fields["verb"], fields, ended)
+        request.timeout_ms = timeout_ms
+        self._engine.start(request, now_ms)
+        self.request = request
+
+    def _read(self, done: Callable[[Request, Optional[Reply]], None], timeout_ms: int, now_ms: int) -> None:
+        """A node that lags may not have the last position yet, so the read is linearizable."""
+        self._start({"verb": "consumers", "consistency": "linearizable", "name": self._name}, done, timeout_ms, now_ms)
+
+    def _row_of(self, reply: Reply) -> Optional[Reply]:
+        rows = reply.get("consumers") or ()
+        return next((row for row in rows if isinstance(row, dict) and row.get("name") == self._name), None)
+
+    def _on_read(self, request: Request, reply: Optional[Reply]) -> None:
+        if reply is None:
+            self._due_ms = self._engine.now_ms + RETRY_MS
+            if request.error is not None and not isinstance(request.error, (TimedOut, NoLeader)):
+                self._owner.failed(request.error)
+            return
+        row = self._row_of(reply)
+        if row is not None:
+            self.done = self._stored = row.get("position") or 0
+        self._owner.found(None if row is None else self.done)
+        self.is_known, self.is_started = True, row is not None
+
+    # ---- writing ----
+
+    def _check_and_send(self, now_ms: int) -> None:
+        if self._acked and now_ms >= self._check_ms:
+            self._check_ms = now_ms + CHECK_MS
+            self._read(self._on_check, CHECK_TIMEOUT_MS, now_ms)
+        else:
+            self._send(now_ms)
+
+    def _on_check(self, _: Request, reply: Optional[Reply]) -> None:
+        if reply is not None and (self._row_of(reply) or {}).get("acked") != self._acked:
+            self._engine.log("consumer %s:" % self._name, "another process uses this consumer name, or its position "
+                             "was changed; this process continues and overwrites the position")
+        self._send(self._engine.now_ms)
+
+    def _send(self, now_ms: int) -> None:
+        self._due_ms = now_ms + SEND_MS
+        position, history = self.done, self._owner.history()
+        if not history:
+            return
+        body: Dict[str, Any] = {"name": self._name, "position": position, "history": history}
+        if self._hold_s:
+            body["hold_s"] = self._hold_s
+            self._renew_ms = now_ms + self._hold_s * 1000 // 3
+        acked, self._acked = self._acked, 0
+
+        def sent(request: Request, reply: Optional[Reply]) -> None:
+            if reply is not None:
+                self._stored, self._acked, self.is_started = max(self._stored, position), reply.get("ts") or 0, True
+            elif request.error is not None:
+                self._acked = 0 if isinstance(request.error, OutcomeOpen) else acked
+                self._on_not_stored(request.error)
+
+        self._start({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True, "body": pack(body)}, sent,
+                    self._timeout_ms, now_ms)
+
+    def _on_not_stored(self, error: Error) -> None:
+        self._needed = NONE
+        if self._stored == NONE and error.name in BAD_START:
+            self.is_started = True
+        elif not self._timeout_ms and (error.name in FOR_EVER or (isinstance(error, Refused) and not self.is_started)):
+            self._owner.failed(error)
+        else:
+            self._engine.log("the position of consumer %s was not stored:" % self._name, error.detail)

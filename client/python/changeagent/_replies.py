@@ -8,6 +8,7 @@ import msgpack
 
 from . import errors
 from ._attempt import Attempt
+from ._request import Reply, Request
 from .types import Write
 
 # What the library reads from replies, and from changes in them. Other fields are left alone.
@@ -22,6 +23,10 @@ ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
 FIELDS_MAX = 1024  # of a reply
+REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
+           "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
+           "consumers": "consumers_are"}
+SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id"}
 
 SENTENCES = {
     "E_TIMEOUT": "no reply in time; try again",
@@ -70,6 +75,36 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
         return reply
     rows = reply.get("changes") or ([reply["change"]] if reply.get("change") else [])
     return reply if all(map(row_is_valid, rows)) else None
+
+
+def highest_id(reply: Reply) -> int:
+    """The highest id that this reply has shown to the client; 0 if there is none."""
+    if reply["verb"] == "list_is" and reply.get("changes"):
+        return int(max(reply["changes"][0]["id"], reply["changes"][-1]["id"]))
+    return (reply.get(SEEN[reply["verb"]]) or 0) if reply["verb"] in SEEN else 0
+
+
+def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) -> bool:
+    """`seen` is the highest id that any node has shown to the client."""
+    error, verb, fields = failed.get("error"), request.verb, request.fields
+    each_once = request.attempt.count < node_count and not request.pinned
+    if verb == "outcome" and error == "E_OPEN":
+        return bool(fields.get("abort"))
+    if verb == "outcome" and error == "E_UNKNOWN_VERB":
+        return each_once
+    if error == "E_AHEAD" and verb != "put":  # it only lags, unless the position is from elsewhere
+        from_elsewhere = fields.get("cursor") or (fields.get("since") or 0) > seen
+        return not from_elsewhere
+    if error in ("E_CORRUPT", "E_IO") and verb != "put":  # another node may be able to read it
+        return each_once
+    return bool(failed.get("retryable"))
+
+
+def needs_newer_born(request: Request, failed: Reply) -> bool:
+    """Whether a put was rejected only for its old `born`. It was certainly not done if this was its only attempt and
+    the caller does not know its identity."""
+    return (failed.get("error") == "E_OUTCOME_EXPIRED" and request.verb == "put" and not request.named
+            and request.attempt.count == 1 and (failed.get("born") or 0) > request.fields["born"])
 
 
 def _class_of(attempt: Attempt, asks_outcome: bool) -> Type[errors.Error]:

@@ -36,7 +36,7 @@ class Request:
         self.has_deadline = self.queued = False
         self.renewed = False                     # it was denied, and tried again with another certificate
         self.is_plain = False                    # a put with all its fields, and with none of the settings above
-        self.start_ms = self.sent_ms = 0         # of a plain one
+        self.start_ms = self.sent_ms = 0         # the start of a plain put, and the last send
 
     def write(self) -> Write:
         """Of a put, or the one whose outcome is asked for."""

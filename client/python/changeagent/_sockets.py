@@ -4,43 +4,35 @@ The descriptor of a ZeroMQ socket only says that something has changed: its even
 after each send, or the next message goes unnoticed."""
 from __future__ import annotations
 
-import operator
+import errno
+import functools
 import time
-from typing import Any, Callable, List, Optional, Sequence, Tuple
+import weakref
+from typing import Callable, Dict, List, Optional, Sequence, Tuple
 
 import zmq
-import zmq.backend
-from zmq.utils.monitor import parse_monitor_message
 
 from ._batches import in_batches
+from ._connection import POLLIN, POLLOUT, Connection, Events, Target, events_of, fd_of
+from ._context import Context, no_resources
 from ._credentials import Keys, read_credentials
-from ._engine import Engine
+from ._engine import NEVER, Engine
+from ._nodes import HOST_NAME
+from ._options import Access
 from ._request import Request
 from .errors import UsageError
 
-UNREAD_MS = 10  # so long replies may stay unread while puts are sent
+UNREAD_MS = 10   # so long replies may stay unread while puts are sent
+RIVAL_MS = 250   # without a connection to a host name, before its address of the other family is tried as well
 
-# As plain numbers: the operators of enums take longer than sending a message.
-NOBLOCK, POLLIN, POLLOUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
-
-# Attributes of a socket take more time, and have no type.
-events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
-fd_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.FD)
-
-# zmq.Socket.send first looks at arguments that we do not use, which takes as long as the rest.
-send_frame: Callable[[zmq.Socket[bytes], bytes, int], object] = zmq.backend.Socket.send
+# The age of a log time must include the time for which the machine was suspended.
+_clock_ns: Callable[[], int] = time.monotonic_ns
+if hasattr(time, "CLOCK_BOOTTIME"):
+    _clock_ns = functools.partial(time.clock_gettime_ns, time.CLOCK_BOOTTIME)
 
 
 def clock_ms() -> int:
-    return time.monotonic_ns() // 1000000
-
-
-def _set_up(socket: zmq.Socket[bytes], endpoint: str, keys: Optional[Keys], server: bytes) -> None:
-    socket.linger = 0
-    socket.reconnect_ivl, socket.reconnect_ivl_max = 50, 1000
-    socket.ipv6 = "[" in endpoint
-    if keys is not None:
-        socket.curve_serverkey, socket.curve_publickey, socket.curve_secretkey = server, keys.public, keys.secret
+    return _clock_ns() // 1000000
 
 
 class Subscription:
@@ -53,17 +45,22 @@ class Subscription:
         self.fd = -1
         self.wake: Callable[[], None] = lambda: None  # called when there may be something to receive
 
-    def open(self, slot: int, topics: Sequence[bytes]) -> None:
+    def open(self, slot: int, topics: Sequence[bytes]) -> bool:
         self.close()
-        socket = self._socket = self._sockets.context.socket(zmq.SUB)
-        endpoint = self._sockets.engine.nodes[slot].stream
-        _set_up(socket, endpoint, self._sockets.keys, self._sockets.connections[slot].server)
-        for topic in topics:
-            socket.subscribe(topic)
-        socket.connect(endpoint)
+        sockets = self._sockets
+        target = sockets.connections[slot].target._replace(endpoint=sockets.engine.nodes[slot].stream)
+        try:
+            socket = self._socket = sockets.context.open(zmq.SUB)
+            for topic in topics:
+                socket.subscribe(topic)
+            target.connect(socket, sockets.keys)
+        except zmq.ZMQError as error:
+            sockets.engine.log("follower polls because it cannot open the stream", "%s: %s" % (target.endpoint, error))
+            self.close()
+            return False
         self.fd = fd_of(socket)
-        self._sockets.subscriptions.append(self)
-        self._sockets.watch(self.fd, self.check)
+        sockets.events.watch(self.fd, self.check)
+        return True
 
     def receive(self) -> Optional[Sequence[bytes]]:
         if self._socket is None:
@@ -78,112 +75,78 @@ class Subscription:
             self.wake()
 
     def close(self) -> None:
-        if self._socket is not None:
-            self._sockets.unwatch(self.fd)
-            self._sockets.subscriptions.remove(self)
-            self._socket.close()
-            self._socket = None
-
-
-class Connection:
-    """The DEALER to one node. With keys, it counts the handshakes in a row that failed: the node does not know the key
-    of this client, or has another one than `server`."""
-
-    MOST = 7  # for each key of the cluster: no passing problem any more, such as a node that is stopping
-    FAILED = (zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
-              | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
-
-    def __init__(self, context: zmq.Context[zmq.Socket[bytes]], endpoint: str, keys: Optional[Keys], server: bytes,
-                 failures: int = 0) -> None:
-        self.server, self.failures = server, failures
-        self.awake = True  # its events must be read: a descriptor says so, or something was sent
-        dealer = self.dealer = context.socket(zmq.DEALER)
-        _set_up(dealer, endpoint, keys, server)
-        dealer.immediate = True  # it is writable while it has a connection, and only then
-        dealer.sndhwm = dealer.rcvhwm = 0
-        self.fds, self._monitor = [fd_of(dealer)], None  # type: List[int], Optional[zmq.Socket[bytes]]
-        if keys is not None:
-            self._monitor = dealer.get_monitor_socket(self.FAILED | zmq.EVENT_HANDSHAKE_SUCCEEDED)
-            self.fds.append(fd_of(self._monitor))
-        dealer.connect(endpoint)
-
-    def needs_other_key(self) -> bool:
-        """True after 4, 8, 16 … failures."""
-        found = False
-        while self.awake and self._monitor is not None and events_of(self._monitor) & POLLIN:
-            event = parse_monitor_message(self._monitor.recv_multipart(zmq.NOBLOCK))["event"]
-            count = self.failures = 0 if event == zmq.EVENT_HANDSHAKE_SUCCEEDED else self.failures + 1
-            found = count >= 4 and (found or count & (count - 1) == 0)
-        return found
-
-    def receive(self) -> List[bytes]:
-        """All replies that have arrived. Each is one frame, as the requests are."""
-        frames: List[bytes] = []
-        try:
-            while True:
-                frames.append(self.dealer.recv(NOBLOCK))
-        except zmq.Again:
-            return frames
-
-    def send(self, body: bytes) -> None:
-        self.awake = True
-        send_frame(self.dealer, body, NOBLOCK)
-
-    def close(self) -> None:
-        if self._monitor is not None:
-            self.dealer.disable_monitor()
-            self._monitor.close(0)
-        self.dealer.close()
+        socket, fd, self._socket, self.fd = self._socket, self.fd, None, -1
+        if fd >= 0:
+            self._sockets.events.unwatch(fd)
+        if socket is not None:
+            self._sockets.context.close_socket(socket)
 
 
 class Sockets:
-    """`watch` and `unwatch` add a descriptor to the event loop of the client, and remove it. `ready` is called when
-    there may be work. `credentials` is a file, which is read again when a node refuses its certificate, or has another
-    key than we expect."""
+    """For the callbacks, see Events. The credentials file is read again when a node rejects its certificate, or has
+    another key than we expect. Close all subscriptions before close()."""
 
-    def __init__(self, engine: Engine, keys: Optional[Keys], credentials: Any, ready: Callable[[], None],
+    def __init__(self, engine: Engine, access: Access, ready: Callable[[], None],
                  watch: Callable[[int, Callable[[], None]], None], unwatch: Callable[[int], object]) -> None:
-        self.engine, self.keys, self.watch, self.unwatch = engine, keys, watch, unwatch
-        self._credentials, self._ready, self._renews = credentials, ready, False
-        self._look_ms = 0
-        engine.renew = self._note_renewal
-        self.context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
-        self.subscriptions: List[Subscription] = []
+        self.engine, self.keys, self.events = engine, access.keys, Events(ready, watch, unwatch)
+        self._credentials, self._renews = access.path, False
+        self._look_ms, self._rival_ms = 0, NEVER
+        engine.certificate, engine.renew = access.certificate, self._note_renewal
+        self.context = Context()
+        weakref.finalize(self, self.context.close).atexit = False
         self.connections: List[Connection] = []  # to the nodes of the engine, in their order
-        self._connect_all()
+        self._rivals: Dict[int, Connection] = {}  # by slot: to the same host name, by the other address family
+        try:
+            self._connect_all()
+        except zmq.ZMQError as error:
+            endpoint = engine.nodes[len(self.connections)].endpoint
+            self.close()
+            if error.errno not in (errno.EMFILE, errno.ENFILE):
+                raise UsageError("%s: %s; check the endpoint and the keys" % (endpoint, error)) from None
+            raise no_resources(error) from None
 
     # ---- connections ----
 
-    def _connect(self, endpoint: str, server: bytes, failures: int = 0) -> Connection:
-        connection = Connection(self.context, endpoint, self.keys, server, failures)
-
-        def ready() -> None:
-            connection.awake = True
-            self._ready()
-
-        for fd in connection.fds:
-            self.watch(fd, ready)
-        return connection
-
-    def _disconnect(self, connection: Connection) -> None:
-        for fd in connection.fds:
-            self.unwatch(fd)
-        connection.close()
+    def _connect(self, target: Target, failures: int = 0) -> Connection:
+        return Connection(self.context, self.events, target, self.keys, failures)
 
     def _connect_all(self) -> None:
         """To the nodes that have no connection yet."""
         for node in self.engine.nodes[len(self.connections):]:
-            self.connections.append(self._connect(node.endpoint, self.keys.servers[0] if self.keys else b""))
+            self.connections.append(self._connect(Target(node.endpoint, self.keys.servers[0] if self.keys else b"")))
+
+    def _replace(self, slot: int, connection: Connection) -> None:
+        old, self.connections[slot] = self.connections[slot], connection
+        old.close()
+        self.engine.lost(slot, clock_ms())  # the node must see a certificate again, before anything else
 
     def _connect_again(self, slot: int, server: bytes, failures: int = 0) -> None:
-        self._disconnect(self.connections[slot])
-        self.connections[slot] = self._connect(self.engine.nodes[slot].endpoint, server, failures)
-        self.engine.lost(slot, clock_ms())  # the node must see a certificate again, before anything else
+        if slot in self._rivals:
+            self._rivals.pop(slot).close()
+        self._replace(slot, self._connect(self.connections[slot].target._replace(server=server), failures))
+
+    def _race(self, now: int) -> None:
+        """While a host name does not answer, tries its IPv4 and IPv6 addresses side by side and keeps the winner."""
+        self._rival_ms = NEVER
+        for slot, own in enumerate(self.connections):
+            rival = self._rivals.get(slot)
+            if not own.down_ms or own.failures:
+                if rival is not None:
+                    self._rivals.pop(slot).close()
+            elif rival is not None:
+                rival.needs_other_key()
+                if events_of(rival.dealer) & POLLOUT or rival.failures:
+                    rival.awake = True
+                    self._replace(slot, self._rivals.pop(slot))
+            elif HOST_NAME.match(own.target.endpoint):
+                if now >= own.down_ms + RIVAL_MS:
+                    self._rivals[slot] = self._connect(own.target._replace(ipv6=not own.target.ipv6))
+                self._rival_ms = min(self._rival_ms, own.down_ms + RIVAL_MS)
 
     def _use_other_key(self, slot: int, keys: Keys) -> None:
         """While the cluster replaces its key, the file has both, and each node shows one of them."""
         old = self.connections[slot]
-        others = [server for server in keys.servers if server != old.server]
+        others = [server for server in keys.servers if server != old.target.server]
         if others:
             self._connect_again(slot, others[0], old.failures)
 
@@ -228,15 +191,30 @@ class Sockets:
                 self.engine.receive(slot, body, now)
             events = events_of(connection.dealer)
         connection.awake = False
-        self.engine.nodes[slot].up = bool(events & POLLOUT)
+        up = self.engine.nodes[slot].up = bool(events & POLLOUT)
+        if up == bool(connection.down_ms):
+            connection.down_ms, self._rival_ms = 0 if up else now, now
 
-    def work(self) -> None:
-        """Receives all that has arrived, handles timeouts, and sends."""
-        now = clock_ms()
+    def work(self, now: int) -> int:
+        """Receives all that has arrived, handles timeouts, and sends. Returns when it is due again."""
+        try:
+            self._work(now)
+        except zmq.ZMQError as error:
+            if error.errno not in (errno.EMFILE, errno.ENFILE):
+                raise
+            self.engine.log("cannot open a connection:", no_resources(error).detail)
+            del self.engine.nodes[len(self.connections):]  # the next hello names them again
+            self._renews, self._rival_ms = False, now + RIVAL_MS
+            self._send(now)
+        return min(self.engine.next_ms(), self._rival_ms)
+
+    def _work(self, now: int) -> None:
         if now >= self._look_ms:  # perhaps nobody has watched the descriptors, and no reply may be taken for missing
             self._look_ms = now + UNREAD_MS
             for connection in self.connections:
                 connection.awake = True
+        if self._rivals or now >= self._rival_ms:
+            self._race(now)
         if self.keys is not None:
             self._check_handshakes(self.keys)
         while True:
@@ -255,13 +233,13 @@ class Sockets:
         anybody waits for a descriptor, since what arrives meanwhile wakes nobody."""
         now = clock_ms()
         if now >= self._look_ms:
-            self.work()
+            self.work(now)
         for put in puts:
             self.engine.start(put, now)
         out = self.engine.send_plain_puts(now)
         self._send_all(out, now)
         if not out:
-            self.work()
+            self.work(now)
 
     def _send(self, now: int) -> bool:
         out = self.engine.step(now)
@@ -276,8 +254,6 @@ class Sockets:
                 self.engine.lost(slot, now)  # just now: the next step tries another node
 
     def close(self) -> None:
-        for subscription in list(self.subscriptions):
-            subscription.close()
-        while self.connections:
-            self._disconnect(self.connections.pop())
-        self.context.term()
+        for connection in (*self.connections, *self._rivals.values()):
+            connection.close()
+        self.context.close()

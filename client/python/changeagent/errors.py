@@ -1,7 +1,7 @@
 """What a call can fail with. One class for each thing that a program can do about it."""
 from __future__ import annotations
 
-from typing import Any, Mapping, Optional
+from typing import Any, Mapping, Optional, Tuple, Type
 
 from .types import Write
 
@@ -31,6 +31,16 @@ class Error(Exception):
         self.history, self.parent = more.get("history") or "", more.get("parent") or ""
         self.fork_id, self.unmet = more.get("fork_id") or 0, more.get("unmet") or 0
         self.current = more.get("current") or 0
+
+    def __reduce__(self) -> Tuple[Any, ...]:
+        """For pickle and copy, which by default call the class with `args`."""
+        return _restore, (type(self), self.args), self.__dict__
+
+
+def _restore(kind: Type[Error], args: Tuple[Any, ...]) -> Error:
+    error = kind.__new__(kind)
+    error.args = args
+    return error
 
 
 class Refused(Error):

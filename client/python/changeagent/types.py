@@ -79,6 +79,10 @@ class Change:
         """The data, read as JSON. ValueError: it is none."""
         return json.loads(self.data)
 
+    def __reduce_ex__(self, protocol: Any) -> Any:
+        """By default, pickle protocols 0 and 1 reject a class with slots."""
+        return super().__reduce_ex__(2)
+
     def __repr__(self) -> str:
         shown = self.data if len(self.data) <= 40 else self.data[:40] + b"..."
         return "Change(id=%d, key=%r, tags=%r, data=%r)" % (self.id, self.key, list(self.tags), shown)

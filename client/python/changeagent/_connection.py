@@ -1,0 +1,148 @@
+"""The DEALER socket to one node, and what its failed handshakes mean."""
+from __future__ import annotations
+
+import operator
+import sys
+from typing import Callable, List, NamedTuple, Optional
+
+import zmq
+import zmq.backend
+
+from ._context import Context
+from ._credentials import Keys
+
+# As plain numbers: the operators of enums take longer than sending a message.
+NOBLOCK, POLLIN, POLLOUT = int(zmq.NOBLOCK), int(zmq.POLLIN), int(zmq.POLLOUT)
+SUCCEEDED = int(zmq.EVENT_HANDSHAKE_SUCCEEDED)
+FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_PROTOCOL
+             | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
+
+# Attributes of a socket take more time, and have no type.
+events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
+fd_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.FD)
+
+# zmq.Socket.send first looks at arguments that we do not use, which takes as long as the rest.
+send_frame: Callable[[zmq.Socket[bytes], bytes, int], object] = zmq.backend.Socket.send
+
+
+class Events(NamedTuple):
+    """The event loop of a client. `watch` adds a descriptor, and `unwatch` removes it if it is there. `ready` is
+    called when there may be work."""
+
+    ready: Callable[[], None]
+    watch: Callable[[int, Callable[[], None]], None]
+    unwatch: Callable[[int], object]
+
+
+class Target(NamedTuple):
+    """Where a socket connects."""
+
+    endpoint: str
+    server: bytes = b""  # the key that the node is expected to have
+    ipv6: bool = False   # a host name stands for its IPv6 address; libzmq tries only one address of a name
+
+    def connect(self, socket: zmq.Socket[bytes], keys: Optional[Keys]) -> None:
+        socket.reconnect_ivl, socket.reconnect_ivl_max = 50, 1000
+        socket.ipv6 = self.ipv6 or "[" in self.endpoint
+        if keys is not None:
+            socket.curve_serverkey = self.server
+            socket.curve_publickey, socket.curve_secretkey = keys.public, keys.secret
+        endpoint = self.endpoint
+        if endpoint.startswith("tcp://_"):  # libzmq accepts a leading underscore only within brackets
+            endpoint = "tcp://[%s]:%s" % tuple(endpoint[len("tcp://"):].rpartition(":")[::2])
+        socket.connect(endpoint)
+
+
+class Connection:
+    """With keys, it counts the handshakes in a row that the node rejected: the node does not know the key of this
+    client, or has another one than the target says.
+
+    A node rejects a handshake by closing the connection, which libzmq cannot tell from a TCP forwarder whose node is
+    down. So a failure counts only after a probe, a raw connection, has received the greeting of a node."""
+
+    MOST = 7  # for each key of the cluster: no passing problem any more, such as a node that is stopping
+
+    def __init__(self, context: Context, events: Events, target: Target, keys: Optional[Keys], failures: int) -> None:
+        self._context, self._events, self.target, self.failures = context, events, target, failures
+        self.awake = True  # its events must be read: a descriptor says so, or something was sent
+        self.down_ms = 0   # since when it is known to be down; 0 if it is not
+        self._monitor: Optional[zmq.Socket[bytes]] = None
+        self._probe: Optional[zmq.Socket[bytes]] = None
+        self._fds: List[int] = []
+        dealer = self.dealer = context.open(zmq.DEALER)
+        try:
+            dealer.immediate = True  # it is writable while it has a connection, and only then
+            dealer.sndhwm = dealer.rcvhwm = 0
+            if keys is not None:
+                self._monitor = context.monitor(dealer, FAILED | SUCCEEDED)
+            target.connect(dealer, keys)
+        except zmq.ZMQError:
+            context.close_socket(dealer)
+            raise
+        self._fds = [fd_of(socket) for socket in (dealer, self._monitor) if socket is not None]
+        for fd in self._fds:
+            events.watch(fd, self._ready)
+
+    def _ready(self) -> None:
+        self.awake = True
+        self._events.ready()
+
+    def needs_other_key(self) -> bool:
+        """Reads the results of handshakes. True after 4, 8, 16 … failures."""
+        if not self.awake or self._monitor is None:
+            return False
+        before, event = self.failures, 0
+        if self._probe is not None and self._is_greeted(self._probe):
+            self.failures += 1
+            self._close_probe()
+        while events_of(self._monitor) & POLLIN:
+            event = int.from_bytes(self._monitor.recv_multipart(NOBLOCK)[0][:2], sys.byteorder)
+            if event == SUCCEEDED:
+                self.failures = 0
+        if event:
+            self._close_probe()
+            if event != SUCCEEDED:
+                self._open_probe()
+        return self.failures > before and self.failures >= 4 and self.failures & (self.failures - 1) == 0
+
+    def _open_probe(self) -> None:
+        try:
+            probe = self._probe = self._context.open(zmq.STREAM)
+        except zmq.ZMQError:
+            return  # there is no descriptor left; the next failure tries again
+        probe.stream_notify = False
+        self.target.connect(probe, None)
+        self._events.watch(fd_of(probe), self._ready)
+        events_of(probe)  # arms its descriptor
+
+    @staticmethod
+    def _is_greeted(probe: zmq.Socket[bytes]) -> bool:
+        while events_of(probe) & POLLIN:
+            if probe.recv_multipart(NOBLOCK)[-1].startswith(b"\xff"):  # the first byte of ZMTP
+                return True
+        return False
+
+    def _close_probe(self) -> None:
+        probe, self._probe = self._probe, None
+        if probe is not None:
+            self._events.unwatch(fd_of(probe))
+            self._context.close_socket(probe)
+
+    def receive(self) -> List[bytes]:
+        """All replies that have arrived. Each is one frame, as the requests are."""
+        frames: List[bytes] = []
+        try:
+            while True:
+                frames.append(self.dealer.recv(NOBLOCK))
+        except zmq.Again:
+            return frames
+
+    def send(self, body: bytes) -> None:
+        self.awake = True
+        send_frame(self.dealer, body, NOBLOCK)
+
+    def close(self) -> None:
+        self._close_probe()
+        while self._fds:
+            self._events.unwatch(self._fds.pop())
+        self._context.close_socket(self.dealer)

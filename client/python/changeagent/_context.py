@@ -1,0 +1,66 @@
+"""The ZeroMQ context of one client, which owns its sockets and closes them in the order that libzmq requires."""
+from __future__ import annotations
+
+import os
+from typing import Dict, List, Optional
+
+import zmq
+
+from .errors import Error
+
+DESCRIPTORS, DESCRIPTORS_PER_NODE = 8, 4
+
+
+def no_resources(cause: Exception) -> Error:
+    return Error("E_SYSTEM", "cannot open a socket: %s; close the clients that are no longer needed, share one client, "
+                             "or raise the limit of open files (ulimit -n)" % cause)
+
+
+def check_descriptors(node_count: int) -> None:
+    """libzmq aborts the process if it runs out of descriptors while it starts a context."""
+    taken: List[int] = []
+    try:
+        for _ in range(DESCRIPTORS + DESCRIPTORS_PER_NODE * node_count):
+            taken.append(os.open(os.devnull, os.O_RDONLY))
+    except OSError as error:
+        raise no_resources(OSError(error.errno, error.strerror)) from None
+    finally:
+        for fd in taken:
+            os.close(fd)
+
+
+class Context:
+    """It refers to nothing else of the client, so a finalizer can close it. If the garbage collector finalized a
+    zmq.Context before its sockets, it would wait for them forever."""
+
+    def __init__(self) -> None:
+        self._context: zmq.Context[zmq.Socket[bytes]] = zmq.Context()
+        self._monitors: Dict[zmq.Socket[bytes], Optional[zmq.Socket[bytes]]] = {}  # of all open sockets
+        self._pid = os.getpid()
+
+    def open(self, kind: int) -> zmq.Socket[bytes]:
+        socket = self._context.socket(kind)
+        self._monitors[socket] = None
+        socket.linger = 0
+        return socket
+
+    def monitor(self, socket: zmq.Socket[bytes], events: int) -> zmq.Socket[bytes]:
+        """The monitor is closed together with its socket."""
+        monitor = self._monitors[socket] = socket.get_monitor_socket(events)
+        return monitor
+
+    def close_socket(self, socket: zmq.Socket[bytes]) -> None:
+        monitor = self._monitors.get(socket)
+        if monitor is not None and not monitor.closed:
+            while monitor.poll(0):  # libzmq's thread blocks while the monitor is full, and holds the monitor's lock
+                monitor.recv()
+            socket.disable_monitor()
+            monitor.close(0)
+        socket.close()
+        self._monitors.pop(socket, None)
+
+    def close(self) -> None:
+        if self._pid == os.getpid():
+            for socket in list(self._monitors):
+                self.close_socket(socket)
+            self._context.destroy(0)

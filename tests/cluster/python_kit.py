@@ -1,0 +1,76 @@
+"""What the tests of the Python library share. CHANGEAGENT_PYTHON names another copy of the library to test."""
+import logging
+import os
+import subprocess
+import sys
+import textwrap
+
+from checkpoint_records import wait_level
+from harness import ROOT, Failed, ask_until, check, load_module, put_map, tool, wait_for
+
+LIBRARY = os.environ.get("CHANGEAGENT_PYTHON", os.path.join(ROOT, "client", "python"))
+sys.path.insert(0, LIBRARY)
+import changeagent  # noqa: E402, F401
+
+proxy = load_module("conformance_proxy", os.path.join(ROOT, "tests", "conformance", "proxy.py"))
+
+
+class Server:
+    """A cluster of one node."""
+
+    def __init__(self, sandbox, extra=None):
+        self.cluster = sandbox.cluster(1, extra)
+        self.node = self.cluster.nodes[0]
+        self.api = self.node.places()["api"]
+        wait_level([self.node])
+
+    def write(self, count, tag="t"):
+        for begin in range(0, count, 50):
+            done = put_map(self.api, {"changes": [{"data": "x", "tags": [tag]}] * min(50, count - begin)})
+            check(done["verb"] == "put_done", "put: %r" % done)
+
+    def positions(self):
+        rows = ask_until(self.api, "consumers", "consumers_are").get("consumers", ())
+        return {row["name"]: row.get("position", 0) for row in rows}
+
+    def trim(self, keep):
+        """Returns the first id that is left."""
+        put_map(self.api, {"retention.min_records": keep}, settings=True)
+        wait_for("a trim", 20, lambda: self.first_id() > 1, every=0.05)
+        return self.first_id()
+
+    def first_id(self):
+        return ask_until(self.api, "status", "status_is")["first_id"]
+
+    def proxy(self, *faults):
+        """The faults are those of tests/conformance/proxy.py. The proxy ends with the process of the test."""
+        front = proxy.Proxy(1, self.api, self.node.places()["stream"], tool.free_ports(2))
+        front.faults = proxy.Faults(faults)
+        return front
+
+
+def collect_warnings():
+    """Returns a list that receives what the library logs."""
+    lines, handler = [], logging.Handler(logging.WARNING)
+    handler.emit = lambda record: lines.append(record.getMessage())
+    logging.getLogger("changeagent").addHandler(handler)
+    return lines
+
+
+def raised(kind, call, *arguments, **options):
+    """Returns the error that the call must raise."""
+    try:
+        result = call(*arguments, **options)
+    except kind as error:
+        return error
+    raise Failed("%r instead of %s" % (result, kind.__name__))
+
+
+def run_program(text, *arguments, seconds=30, before=(), **environment):
+    """Runs a program that has imported changeagent and has `api`, its first argument. It must exit with 0."""
+    head = "import changeagent, faulthandler, sys\nfaulthandler.dump_traceback_later(%d, exit=True)\n" % seconds
+    source = head + "api = sys.argv[1]\n" + textwrap.dedent(text)
+    done = subprocess.run([*before, sys.executable, "-B", "-c", source, *arguments], capture_output=True, text=True,
+                          check=False, timeout=seconds + 10, env=dict(os.environ, PYTHONPATH=LIBRARY, **environment))
+    check(done.returncode == 0, "the program exited with %d: %s" % (done.returncode, done.stderr[-1500:]))
+    return done
