@@ -21,16 +21,6 @@ static bool subscribe_all(struct ca_follow *follow)
     return true;
 }
 
-/* A new node may have another history, as after a restore. Given the cursor, it compares. */
-static void prove_position(struct ca_follow *follow)
-{
-    struct position *position = &follow->position;
-    if (position->history[0] == 0 || position->id != follow->core.position)
-        return;
-    client_copy_text(position->start, sizeof position->start,
-                     SPAN_TEXT(position_print(position, follow->ca->cluster, position->history)));
-}
-
 /* Frames that are still in the old socket are lost. The next page contains their changes. */
 static bool move_to(struct ca_follow *follow, uint32_t slot, uint64_t now)
 {
@@ -59,7 +49,6 @@ static bool move_to(struct ca_follow *follow, uint32_t slot, uint64_t now)
     zmtp_socket_watch(&ca->socket, follow->socket.fd);
     follow->slot = slot;
     follow_moved(&follow->core, now);
-    prove_position(follow);
     return true;
 }
 
@@ -320,6 +309,8 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
 
 const char *ca_follow_cursor(struct ca_follow *follow)
 {
+    if (!stream_place_is_known(follow))
+        return "";
     return position_print(&follow->position, follow->ca->cluster, follow->ca->history);
 }
 

@@ -109,6 +109,20 @@ static void wait_for_match(const struct ca_follow *follow, struct client_request
     request->patience_ms = options->patience_ms + list->block_ms;
 }
 
+/* The node may have another history, as after a restore. Given a cursor, it compares, and does not
+ * wait for ids that its log may never reach. */
+static void prove_position(struct ca_follow *follow)
+{
+    static const uint8_t not_compared[HASH_SIZE];
+    struct position at = follow->position;
+    if (at.history[0] == 0 || follow->ahead_due_ms != 0)
+        return;
+    if (!at.has_hash || at.id != follow->core.position)
+        position_move(&at, follow->core.position, SPAN(not_compared, HASH_SIZE));
+    client_copy_text(follow->position.start, sizeof follow->position.start,
+                     SPAN_TEXT(position_print(&at, follow->ca->cluster, at.history)));
+}
+
 void stream_request_page(struct ca_follow *follow)
 {
     struct ca *ca = follow->ca;
@@ -116,6 +130,7 @@ void stream_request_page(struct ca_follow *follow)
     if (request == NULL)
         return; /* too many requests: the next step tries again */
     struct message_list *list = &request->message.list;
+    prove_position(follow);
     list->since = follow->core.position;
     list->cursor = SPAN_TEXT(follow->position.start);
     list->limit = LIST_LIMIT;

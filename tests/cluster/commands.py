@@ -49,7 +49,8 @@ VALUES = {"ID": "1", "MS": "20", "N": "3", "S": "2", "BYTES": "9", "0|1": "1", "
 VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --file": "NEW", "import --tag": "more",
              "bench --rate": "4", "bench --pids": "1", "bench --warm": "1"}
 # These need more than a node. Their own tests show what they do.
-ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "checkpoint", "authority",
+ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
+             "checkpoint", "authority",
              "validator")
 
 

@@ -12,6 +12,8 @@ from checkpointing import Maker, cut_log, directory_in, wait_listed
 from checkpoints import Consumer
 from consumer_places import place, places
 from harness import ask, ask_until, check, dump, put_map, run_tool, status, tool, wait_for, wait_leader
+from joining import make_node
+from restoring import launch
 from retention import wait_first_id
 from upgrade import feature_level
 
@@ -190,6 +192,21 @@ def test_a_quiet_tenant_stores_its_position(sandbox):
     trust.follow(node, "coke", os.path.join(sandbox.dir, "out"), "--consumer", "coke")
     wait_for("the position to pass the changes of others", 10,
              lambda: [row["position"] for row in node.operator.ask("consumers")["consumers"]] == [last], every=0.05)
+
+
+def test_a_follower_of_a_path_notices_a_restore_to_an_earlier_change(sandbox):
+    node = one_node(sandbox)
+    write(node, 10, "a/1")
+    saved = os.path.join(sandbox.dir, "backup")
+    check(run_tool(node, "node", "backup", saved)[0] == 0, "a backup")
+    last = write(node, 10, "a/1")
+    other = make_node(sandbox.clusters[0], "r1")
+    consumer = Consumer(sandbox, [node, other], "--tag", "a/*")
+    wait_for("all changes", 20, lambda: last in ids_of(consumer.lines()), every=0.05)
+    node.kill()
+    launch(sandbox, other, "--restore", saved)
+    check(consumer.process.wait(timeout=20) == 1 and "E_HISTORY" in text_of(consumer.path + ".err"),
+          text_of(consumer.path + ".err"))
 
 
 # ---- one name, several users ----------------------------------------------------------------

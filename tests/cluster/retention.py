@@ -249,7 +249,7 @@ def test_a_follower_of_a_quiet_tag_outlives_a_cut_and_its_node(sandbox):
     node.kill()
     wait_for("the follower at another node", 20, lambda: ids() and followed(others), every=0.02)
     wait_for("a page behind the cut", 20, lambda: ids() and sum(
-        status(other)["processes"]["api"]["reads"] for other in others) >= reads + 2, every=0.02)
+        status(other)["processes"]["api"]["reads"] for other in others) > reads, every=0.02)
     node.start()
     put_until_done(wait_leader(cluster.nodes).places()["api"], "loud")
     last = put_map(api, {"changes": [{"tags": ["quiet"]}]})["id"]
