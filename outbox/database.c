@@ -1,5 +1,6 @@
 #include "outbox/database.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "outbox/statements.h"
 
@@ -8,6 +9,7 @@
 #include <stdlib.h>
 
 enum { ID_TEXT_MAX = 21, IDS_TEXT_MAX = BATCH_ROWS_MAX * ID_TEXT_MAX + 3 };
+enum { RECHECK_MS = 10000 };
 
 static const char *const names[] = {
 #define STATEMENT_NAME(name, sql) #name,
@@ -51,19 +53,35 @@ static enum err take_result(struct database *database, PGresult *result)
     return fail(database, *reason != '\0' ? reason : PQerrorMessage(database->connection));
 }
 
+static enum err run_text(struct database *database, const char *sql)
+{
+    return take_result(database, PQexec(database->connection, sql));
+}
+
 static enum err run(struct database *database, enum statement statement, int count,
                     const char *const *values)
 {
-    return take_result(database, PQexecPrepared(database->connection, names[statement], count,
-                                                values, NULL, NULL, 1));
+    PGconn *connection = database->connection;
+    if (database->is_pooled)
+        return take_result(database, PQexecParams(connection, texts[statement], count, NULL, values,
+                                                  NULL, NULL, 1));
+    return take_result(database,
+                       PQexecPrepared(connection, names[statement], count, values, NULL, NULL, 1));
 }
 
-uint64_t database_number(const struct database *database, int row, int column)
+static enum err run_with(struct database *database, enum statement statement, uint64_t number)
+{
+    char text[ID_TEXT_MAX];
+    snprintf(text, sizeof text, "%llu", (unsigned long long)number);
+    return run(database, statement, 1, (const char *const[]){text});
+}
+
+uint64_t database_number(const PGresult *result, int row, int column)
 {
     uint64_t number;
-    if (PQgetlength(database->result, row, column) != (int)sizeof number)
+    if (PQgetlength(result, row, column) != (int)sizeof number)
         return 0;
-    memcpy(&number, PQgetvalue(database->result, row, column), sizeof number);
+    memcpy(&number, PQgetvalue(result, row, column), sizeof number);
     return be64toh(number);
 }
 
@@ -95,16 +113,26 @@ static PGconn *connect_to(const char *postgres)
     return PQconnectdbParams(words, values, 1);
 }
 
+/* A pooler has no session to name when a client connects, so it makes up a process id. */
+static enum err detect_pooler(struct database *database)
+{
+    TRY(run_text(database, "SELECT pg_catalog.pg_backend_pid()"));
+    database->is_pooled =
+        strtol(PQgetvalue(database->result, 0, 0), NULL, 10) != PQbackendPID(database->connection);
+    return ERR_NONE;
+}
+
 enum err database_open(struct database *database, const char *postgres)
 {
-    database->from = database->newest = 0;
-    bytes_clear(&database->open);
-    bytes_append(&database->open, "{}", 3);
     database->connection = connect_to(postgres);
     if (PQstatus(database->connection) != CONNECTION_OK)
         return fail(database, PQerrorMessage(database->connection));
     PQsetNoticeProcessor(database->connection, ignore_notice, NULL);
-    TRY(take_result(database, PQexec(database->connection, SESSION_SETTINGS)));
+    database->filenode = 0;
+    TRY(detect_pooler(database));
+    if (database->is_pooled)
+        return ERR_NONE;
+    TRY(run_text(database, SESSION_SETTINGS));
     for (int i = 0; i < STATEMENT_COUNT; i++)
         TRY(take_result(database, PQprepare(database->connection, names[i], texts[i], 0, NULL)));
     return ERR_NONE;
@@ -113,8 +141,10 @@ enum err database_open(struct database *database, const char *postgres)
 void database_close(struct database *database)
 {
     PQclear(database->result);
+    PQclear(database->rows);
     PQfinish(database->connection);
-    bytes_close(&database->open);
+    bytes_close(&database->seen);
+    bytes_close(&database->snapshot);
     *database = (struct database){0};
 }
 
@@ -123,23 +153,90 @@ bool database_is_open(const struct database *database)
     return database->connection != NULL;
 }
 
-enum err database_try_lock(struct database *database, bool *locked)
+/* ---- where rows can be --------------------------------------------------------------------- */
+
+static enum err run_where(struct database *database, enum statement statement)
 {
-    TRY(run(database, STATEMENT_LOCK, 0, NULL));
-    *locked = result_flag(database);
+    char from[ID_TEXT_MAX];
+    const char *seen = database->seen.size > 0 ? (const char *)database->seen.data : NULL;
+    snprintf(from, sizeof from, "%llu", (unsigned long long)database->from);
+    return run(database, statement, 2, (const char *const[]){from, seen});
+}
+
+/* `rows` are the first ones that are visible. A row below them is not visible yet, so it was not
+ * visible in the earlier snapshot either. */
+static void advance(struct database *database, const struct batch_row *rows, uint32_t count)
+{
+    if (count > 0 && rows[count - 1].id > database->newest)
+        database->newest = rows[count - 1].id;
+    database->from = count > 0 ? rows[0].id : database->newest + 1;
+    bytes_clear(&database->seen);
+    bytes_append_span(&database->seen, bytes_span(&database->snapshot));
+}
+
+/* After TRUNCATE, a restore or a failover, ids and xids that were passed can occur again. */
+static void rewind_if_replaced(struct database *database, uint64_t filenode, uint64_t server_start)
+{
+    if (filenode == database->filenode && server_start == database->server_start)
+        return;
+    database->filenode = filenode;
+    database->server_start = server_start;
+    database->from = database->newest = 0;
+    bytes_clear(&database->seen);
+}
+
+/* Finds rows that were inserted with an id and an xid of their own, as from a dump of the data. */
+static enum err recheck_passed_rows(struct database *database)
+{
+    if (clock_now_ms() < database->recheck_at_ms)
+        return ERR_NONE;
+    TRY(run_where(database, STATEMENT_FIRST_PASSED_ROW));
+    database->recheck_at_ms = clock_now_ms() + RECHECK_MS;
+    if (PQntuples(database->result) == 0)
+        return ERR_NONE;
+    database->from = database_number(database->result, 0, 0);
+    log_warn("outbox_row_late", kv_u64("id", database->from),
+             kv_text("advice", "the row was inserted with an old id and xid, and newer rows may "
+                               "have overtaken it; stop the relays while you load a dump"));
     return ERR_NONE;
+}
+
+/* ---- transactions -------------------------------------------------------------------------- */
+
+/* The locks are requested in every transaction, because a restore changes the key of one. */
+static enum err begin(struct database *database)
+{
+    enum { LOCKED, RELAY_OID, FILENODE, SERVER_START, SNAPSHOT };
+    bool is_pooled = database->is_pooled;
+    TRY(run_text(database, is_pooled ? BEGIN_POOLED : BEGIN_DIRECT));
+    TRY(run_with(database, is_pooled ? STATEMENT_LOCK_FOR_TRANSACTION : STATEMENT_LOCK_FOR_SESSION,
+                 database->awaited_oid));
+    const PGresult *result = database->result;
+    if (!result_flag(database)) {
+        if (database->awaited_oid == 0)
+            database->awaited_oid = database_number(result, 0, RELAY_OID);
+        TRY(run_text(database, "ROLLBACK"));
+        return ERR_LOCKED;
+    }
+    database->awaited_oid = 0;
+    rewind_if_replaced(database, database_number(result, 0, FILENODE),
+                       database_number(result, 0, SERVER_START));
+    bytes_clear(&database->snapshot);
+    bytes_append_span(&database->snapshot, SPAN_TEXT(PQgetvalue(result, 0, SNAPSHOT)));
+    bytes_append(&database->snapshot, "", 1);
+    return recheck_passed_rows(database);
 }
 
 /* ---- the note ------------------------------------------------------------------------------ */
 
 /* An array of PostgreSQL: {1,2,3}. */
-static void print_ids(const struct batch *batch, char text[IDS_TEXT_MAX])
+static void print_array(const uint64_t *numbers, uint32_t count, char text[IDS_TEXT_MAX])
 {
     size_t size = 1;
     text[0] = '{';
-    for (uint32_t i = 0; i < batch->count; i++)
+    for (uint32_t i = 0; i < count; i++)
         size += (size_t)snprintf(text + size, IDS_TEXT_MAX - size, "%s%llu", i > 0 ? "," : "",
-                                 (unsigned long long)batch->ids[i]);
+                                 (unsigned long long)numbers[i]);
     snprintf(text + size, IDS_TEXT_MAX - size, "}");
 }
 
@@ -154,7 +251,7 @@ static void parse_ids(const char *text, struct batch *batch)
     }
 }
 
-enum err database_read_noted(struct database *database, struct noted_put *put)
+static enum err read_note(struct database *database, struct noted_put *put)
 {
     *put = (struct noted_put){0};
     TRY(run(database, STATEMENT_READ_NOTE, 0, NULL));
@@ -162,10 +259,10 @@ enum err database_read_noted(struct database *database, struct noted_put *put)
         PQgetlength(database->result, 0, 0) != (int)sizeof put->write.txid)
         return ERR_NONE;
     memcpy(put->write.txid, PQgetvalue(database->result, 0, 0), sizeof put->write.txid);
-    put->write.born = database_number(database, 0, 1);
+    put->write.born = database_number(database->result, 0, 1);
     parse_ids(PQgetvalue(database->result, 0, 2), &put->batch);
     put->batch.transactions = put->batch.count;
-    put->batch.unfinished = database_number(database, 0, 3);
+    put->batch.unfinished = database_number(database->result, 0, 3);
     return ERR_NONE;
 }
 
@@ -177,95 +274,105 @@ static enum err write_note(struct database *database, const struct noted_put *pu
         snprintf(txid + 2 + 2 * i, 3, "%02x", put->write.txid[i]);
     snprintf(born, sizeof born, "%llu", (unsigned long long)put->write.born);
     snprintf(unfinished, sizeof unfinished, "%llu", (unsigned long long)put->batch.unfinished);
-    print_ids(&put->batch, ids);
+    print_array(put->batch.ids, put->batch.count, ids);
     return run(database, STATEMENT_WRITE_NOTE, 4,
                (const char *const[]){txid, born, ids, unfinished});
 }
 
 /* ---- the rows ------------------------------------------------------------------------------ */
 
-static enum err run_where(struct database *database, enum statement statement)
-{
-    char from[ID_TEXT_MAX];
-    snprintf(from, sizeof from, "%llu", (unsigned long long)database->from);
-    return run(database, statement, 2,
-               (const char *const[]){from, (const char *)database->open.data});
-}
-
 enum err database_has_rows(struct database *database, bool *has)
 {
+    TRY(begin(database));
     TRY(run_where(database, STATEMENT_HAS_ROWS));
     *has = result_flag(database);
-    return ERR_NONE;
+    if (!*has) {
+        advance(database, NULL, 0);
+        database->failure[0] = '\0';
+    }
+    return run_text(database, "COMMIT");
 }
 
-static uint32_t copy_rows(const struct database *database, struct batch_row rows[BATCH_ROWS_MAX])
+static uint32_t copy_rows(const PGresult *result, struct batch_row rows[BATCH_ROWS_MAX])
 {
-    int count = PQntuples(database->result);
+    int count = PQntuples(result);
     for (int i = 0; i < count && i < BATCH_ROWS_MAX; i++)
-        rows[i] =
-            (struct batch_row){database_number(database, i, 0), database_number(database, i, 1),
-                               database_number(database, i, 2), database_number(database, i, 3)};
+        rows[i] = (struct batch_row){database_number(result, i, 0), database_number(result, i, 1),
+                                     database_number(result, i, 2), database_number(result, i, 3)};
     return (uint32_t)count;
 }
 
 static enum err choose_alone(struct database *database, uint64_t xid, struct batch *batch)
 {
     struct batch_row rows[BATCH_ROWS_MAX];
-    char text[ID_TEXT_MAX];
-    snprintf(text, sizeof text, "%llu", (unsigned long long)xid);
-    TRY(run(database, STATEMENT_ROWS_OF_ONE, 1, (const char *const[]){text}));
-    batch_take_alone(rows, copy_rows(database, rows), batch);
-    return ERR_NONE;
-}
-
-/* All rows below the first one that is seen now, and not seen yet, belong to transactions that are
- * open now: a transaction has its xid before it draws an id. */
-static enum err note_where(struct database *database, const struct batch_row *rows, uint32_t count)
-{
-    if (count > 0 && rows[count - 1].id > database->newest)
-        database->newest = rows[count - 1].id;
-    database->from = count > 0 ? rows[0].id : database->newest + 1;
-    TRY(run(database, STATEMENT_OPEN_TRANSACTIONS, 0, NULL));
-    bytes_clear(&database->open);
-    bytes_append_span(&database->open, SPAN_TEXT(PQgetvalue(database->result, 0, 0)));
-    bytes_append(&database->open, "", 1);
+    TRY(run_with(database, STATEMENT_ROWS_OF_ONE, xid));
+    batch_take_alone(rows, copy_rows(database->result, rows), batch);
     return ERR_NONE;
 }
 
 static enum err choose(struct database *database, bool only_one, struct batch *batch)
 {
     struct batch_row rows[BATCH_ROWS_MAX];
-    uint64_t alone = batch->unfinished;
-    TRY(run_where(database, STATEMENT_FIRST_ROWS));
-    uint32_t count = copy_rows(database, rows);
-    TRY(note_where(database, rows, count));
-    if (alone != 0) {
-        TRY(choose_alone(database, alone, batch));
+    if (batch->unfinished != 0) {
+        TRY(choose_alone(database, batch->unfinished, batch));
         if (batch->count > 0)
             return ERR_NONE;
     }
-    alone = batch_choose(rows, count, only_one, batch);
-    return alone != 0 ? choose_alone(database, alone, batch) : ERR_NONE;
+    TRY(run_where(database, STATEMENT_FIRST_ROWS));
+    uint32_t count = copy_rows(database->result, rows);
+    advance(database, rows, count);
+    /* A transaction that reaches beyond these rows may have waited for others that begin beyond
+     * them, so it goes only when none ends before it. */
+    for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
+        TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
+        count = copy_rows(database->result, rows);
+        if (count == 0)
+            return choose_alone(database, alone, batch);
+    }
+    return ERR_NONE;
 }
 
-enum err database_next(struct database *database, bool arrived, bool only_one,
+static enum err remove_rows(struct database *database, const struct noted_put *put)
+{
+    char ids[IDS_TEXT_MAX], xids[IDS_TEXT_MAX];
+    print_array(put->batch.ids, put->batch.count, ids);
+    print_array(put->xids, put->batch.count, xids);
+    return run(database, STATEMENT_REMOVE, 2, (const char *const[]){ids, xids});
+}
+
+static enum err read_rows(struct database *database, struct noted_put *put)
+{
+    char ids[IDS_TEXT_MAX];
+    print_array(put->batch.ids, put->batch.count, ids);
+    TRY(run(database, STATEMENT_READ_ROWS, 1, (const char *const[]){ids}));
+    PQclear(database->rows);
+    database->rows = database->result;
+    database->result = NULL;
+    int row = 0;
+    for (uint32_t i = 0; i < put->batch.count && row < PQntuples(database->rows); i++)
+        if (database_number(database->rows, row, 0) == put->batch.ids[i])
+            put->xids[i] = database_number(database->rows, row++, 1);
+    return ERR_NONE;
+}
+
+enum err database_next(struct database *database, const struct ca_write *write, bool only_one,
                        struct noted_put *put)
 {
-    char ids[IDS_TEXT_MAX];
-    TRY(run(database, STATEMENT_BEGIN, 0, NULL));
-    if (arrived) {
-        print_ids(&put->batch, ids);
-        TRY(run(database, STATEMENT_REMOVE, 1, (const char *const[]){ids}));
+    struct noted_put next;
+    TRY(begin(database));
+    if (put->arrived)
+        TRY(remove_rows(database, put));
+    TRY(read_note(database, &next));
+    if (next.batch.count == 0 ||
+        memcmp(next.write.txid, put->write.txid, sizeof write->txid) == 0) {
+        next.write = *write;
+        TRY(choose(database, only_one, &next.batch));
     }
-    TRY(choose(database, only_one, &put->batch));
-    TRY(write_note(database, put));
-    return run(database, STATEMENT_COMMIT, 0, NULL);
-}
-
-enum err database_read_rows(struct database *database, const struct batch *batch)
-{
-    char ids[IDS_TEXT_MAX];
-    print_ids(batch, ids);
-    return run(database, STATEMENT_READ_ROWS, 1, (const char *const[]){ids});
+    /* Also another relay's note, because its commit may not have reached the standby. */
+    TRY(write_note(database, &next));
+    TRY(read_rows(database, &next));
+    TRY(run_text(database, "COMMIT"));
+    database->failure[0] = '\0';
+    *put = next;
+    return ERR_NONE;
 }

@@ -3,7 +3,7 @@
 #include <arpa/inet.h>
 
 /* Columns of READ_ROWS. */
-enum { ID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS };
+enum { ID, XID, TYPE, KEY, DELETE, CTYPE, DATA, TAG_COUNT, TEXTS };
 
 /* The binary form of a text[]: number of dimensions, flags and type, then for the one dimension its
  * size and first index, then size and bytes of each text. */
@@ -68,15 +68,15 @@ static void reserve(const PGresult *result, struct outbox_changes *changes)
 
 void outbox_changes_read(const struct database *database, struct outbox_changes *changes)
 {
-    const PGresult *result = database->result;
+    const PGresult *result = database->rows;
     reserve(result, changes);
     const char **references = changes->references;
     for (int row = 0; row < PQntuples(result) && row < BATCH_ROWS_MAX; row++) {
         struct span data = value_of(result, row, DATA);
-        uint32_t tags = (uint32_t)database_number(database, row, TAG_COUNT);
+        uint32_t tags = (uint32_t)database_number(result, row, TAG_COUNT);
         uint32_t texts = add_texts(changes, value_of(result, row, TEXTS), references);
         changes->at[changes->count++] = (struct ca_change){
-            .type = database_number(database, row, TYPE),
+            .type = database_number(result, row, TYPE),
             .key = add_column(changes, result, row, KEY),
             .removes = *PQgetvalue(result, row, DELETE) != 0,
             .ctype = add_column(changes, result, row, CTYPE),

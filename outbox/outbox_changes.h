@@ -11,7 +11,7 @@ struct outbox_changes {
     const char **references; /* into `texts`: tags, then names and values of headers */
 };
 
-/* Reads what database_read_rows has found, and lends its data. Each change gets the header
+/* Reads what database_next has found, and lends its data. Each change gets the header
  * `outbox-id`. */
 void outbox_changes_read(const struct database *database, struct outbox_changes *changes);
 void outbox_changes_close(struct outbox_changes *changes);

@@ -40,9 +40,9 @@ static enum put_outcome search_log(struct ca *ca, const struct noted_put *put,
     struct ca_query query = {.since_time = put->write.born, .headers_only = true, .limit = 10000};
     struct ca_page_info info = {0};
     struct ca_page *page = NULL;
-    char cursor[192] = "", id[21];
+    char cursor[192] = "";
+    const char *id = first->headers.pairs[1]; /* outbox-id is the first header */
     enum put_outcome outcome = PUT_REFUSED;
-    snprintf(id, sizeof id, "%llu", (unsigned long long)put->batch.ids[0]);
     log_info("outbox_searches_log", kv_text("outbox_id", id));
     while (!info.at_end && outcome == PUT_REFUSED) {
         enum ca_code code = ca_list(ca, &query, &page);
@@ -71,9 +71,10 @@ static enum put_outcome settle(struct ca *ca, const struct noted_put *put,
         return PUT_ARRIVED;
     if (code != CA_OPEN)
         return PUT_REFUSED;
-    if (strcmp(ca_last_error(ca)->name, "E_OUTCOME_EXPIRED") == 0 && changes->count > 0)
-        return search_log(ca, put, &changes->at[0], error);
-    return PUT_OPEN;
+    if (strcmp(ca_last_error(ca)->name, "E_OUTCOME_EXPIRED") != 0)
+        return PUT_OPEN;
+    /* With no row left to remove or to send again, the outcome does not matter. */
+    return changes->count > 0 ? search_log(ca, put, &changes->at[0], error) : PUT_REFUSED;
 }
 
 enum put_outcome put_send(struct ca *ca, const struct noted_put *put,

@@ -18,7 +18,7 @@ struct relay {
     struct outbox_options options;
     struct database database;
     struct ca *ca;
-    struct noted_put put; /* empty: nothing is under way */
+    struct noted_put put; /* the last one; empty: there were no rows */
     struct outbox_changes changes;
     uint32_t one_by_one; /* rows of a refused put, whose transactions now go alone */
     char waits_for[64];  /* what was logged last */
@@ -40,26 +40,6 @@ static void note_wait(struct relay *relay, const char *event, const char *detail
         log_warn(event, kv_text("detail", detail));
     else
         log_info(event);
-}
-
-/* ---- the database -------------------------------------------------------------------------- */
-
-/* Connects, waits for the lock, and takes over what is noted. */
-static enum err take_over(struct relay *relay)
-{
-    bool locked = false;
-    TRY(database_open(&relay->database, relay->options.postgres));
-    while (!locked) {
-        TRY(database_try_lock(&relay->database, &locked));
-        if (!locked) {
-            note_wait(relay, "relay_waits", "another relay works for this database");
-            pause_ms(RETRY_MS);
-        }
-    }
-    TRY(database_read_noted(&relay->database, &relay->put));
-    relay->database.failure[0] = '\0';
-    note_wait(relay, WORKS, "");
-    return ERR_NONE;
 }
 
 /* ---- the log ------------------------------------------------------------------------------- */
@@ -138,36 +118,45 @@ static bool is_behind(const struct relay *relay)
     return batch->count >= BATCH_ROWS_MAX / 2 || batch->unfinished != 0 || relay->one_by_one > 0;
 }
 
-/* Brings one put into the log. ERR_CLOSED: the database is lost. ERR_NOT_FOUND: see PUT_LOST. */
+/* Brings one put into the log. ERR_CLOSED: the database is lost. ERR_LOCKED: another relay is
+ * active. ERR_NOT_FOUND: see PUT_LOST. */
 static enum err step(struct relay *relay)
 {
-    enum put_outcome outcome = PUT_REFUSED;
-    bool arrived = false, has_rows = true;
-    if (relay->put.batch.count > 0) {
-        TRY(database_read_rows(&relay->database, &relay->put.batch));
-        outbox_changes_read(&relay->database, &relay->changes);
-        arrived = send_noted(relay, &outcome);
-        if (outcome == PUT_LOST)
-            return ERR_NOT_FOUND;
-    } else {
+    struct noted_put *put = &relay->put;
+    struct ca_write write;
+    enum put_outcome outcome;
+    if (put->batch.count == 0) {
+        bool has_rows;
         TRY(database_has_rows(&relay->database, &has_rows));
+        note_wait(relay, WORKS, "");
+        if (!has_rows) {
+            pause_ms(relay->options.poll_ms);
+            return ERR_NONE;
+        }
     }
-    if (!has_rows) {
-        pause_ms(relay->options.poll_ms);
+    new_write(relay, &write);
+    TRY(database_next(&relay->database, &write, relay->one_by_one > 0, put));
+    note_wait(relay, WORKS, "");
+    if (put->batch.count == 0)
         return ERR_NONE;
-    }
-    if (arrived && !is_behind(relay))
+    outbox_changes_read(&relay->database, &relay->changes);
+    put->arrived = send_noted(relay, &outcome);
+    if (put->arrived && !is_behind(relay))
         pause_ms(relay->options.poll_ms);
-    new_write(relay, &relay->put.write);
-    return database_next(&relay->database, arrived, relay->one_by_one > 0, &relay->put);
+    return outcome == PUT_LOST ? ERR_NOT_FOUND : ERR_NONE;
 }
 
 static int run(struct relay *relay)
 {
+    struct database *database = &relay->database;
     for (;;) {
-        enum err err = database_is_open(&relay->database) ? step(relay) : take_over(relay);
+        enum err err = database_is_open(database)
+                           ? step(relay)
+                           : database_open(database, relay->options.postgres);
         if (err == ERR_NOT_FOUND)
             return EXIT_CONFIG;
+        if (err == ERR_LOCKED)
+            note_wait(relay, "relay_waits", "another relay works for this database");
         if (err != ERR_NONE)
             pause_ms(RETRY_MS);
     }
@@ -186,17 +175,13 @@ static void log_line(void *owner, const char *line)
 
 static int open_client(struct relay *relay)
 {
-    const struct outbox_options *options = &relay->options;
-    struct ca_options client = {.timeout_ms = PUT_MS, .log = log_line};
-    if (options->server_key != NULL) {
-        client.server_key = options->server_key;
-        client.public_key = options->public_key;
-        client.secret_key = options->secret_key;
-    }
-    if (ca_open(options->endpoints, options->endpoint_count, &client, &relay->ca) == CA_OK)
+    const struct ca_options options = {.timeout_ms = PUT_MS, .log = log_line};
+    enum ca_code code = client_config_open(&relay->options.client, &options, &relay->ca);
+    client_config_close(&relay->options.client);
+    if (code == CA_OK)
         return EXIT_DONE;
-    fprintf(stderr, "changeagent-outbox: outbox/endpoints: an endpoint is written as "
-                    "tcp://10.0.0.1:7600, and server_key has 40 characters of Z85\n");
+    fprintf(stderr, "changeagent-outbox: cannot create a client for the cluster; check "
+                    "outbox/endpoints, and the credentials or keys\n");
     return EXIT_CONFIG;
 }
 

@@ -1,45 +1,70 @@
 -- The outbox of changeagent. A row that a transaction inserts into changeagent.outbox reaches the log
--- when that transaction commits. Made by `changeagent-outbox --schema`; it may be run again.
+-- when that transaction commits. Printed by `changeagent-outbox --schema`. Running it again upgrades
+-- an existing outbox, and keeps its rows.
 SET client_min_messages = warning;
 BEGIN;
 CREATE SCHEMA IF NOT EXISTS changeagent;
 
+-- The limits of the log are in bytes of UTF-8, whatever the encoding of the database. convert_to also
+-- rejects text that has no UTF-8 form.
 CREATE OR REPLACE FUNCTION changeagent.tags_are_valid(tags text[]) RETURNS boolean
     LANGUAGE plpgsql IMMUTABLE PARALLEL SAFE AS $$
 DECLARE
     tag text;
+    utf8 bytea;
 BEGIN
     IF cardinality(tags) > 64 OR array_ndims(tags) > 1 THEN
         RETURN false;
     END IF;
     FOREACH tag IN ARRAY tags LOOP
-        IF tag IS NULL OR octet_length(tag) NOT BETWEEN 1 AND 256
-                OR tag ~ '[\u0001-\u001f\u007f-\u009f]' THEN
+        utf8 := convert_to(tag, 'UTF8');
+        -- The control characters are U+0001 to U+001F and U+007F to U+009F.
+        IF utf8 IS NULL OR octet_length(utf8) NOT BETWEEN 1 AND 256
+                OR encode(utf8, 'hex') ~ '^(?:..)*(?:[01]|7f|c2[89])' THEN
             RETURN false;
         END IF;
     END LOOP;
     RETURN true;
 END $$;
 
--- The relay depends on the order of the first two columns: a transaction has its xid before it draws
--- an id. It also depends on ids that are drawn one by one.
+-- The relay depends on ids that are drawn one by one. Older relays also depend on the order of the
+-- first two columns: a transaction has its xid before it draws an id.
 CREATE TABLE IF NOT EXISTS changeagent.outbox (
     xid        xid8 NOT NULL DEFAULT pg_current_xact_id(),
     id         bigint GENERATED ALWAYS AS IDENTITY (CACHE 1) PRIMARY KEY,
     type       bigint NOT NULL DEFAULT 0 CONSTRAINT type_is_not_negative CHECK (type >= 0),
-    key        text CONSTRAINT key_has_1_to_1024_bytes CHECK (octet_length(key) BETWEEN 1 AND 1024),
+    key        text,
     delete     boolean NOT NULL DEFAULT false,
     tags       text[] NOT NULL DEFAULT '{}'
         CONSTRAINT tags_are_64_of_256_bytes CHECK (tags = '{}' OR changeagent.tags_are_valid(tags)),
     headers    jsonb NOT NULL DEFAULT '{}'
-        CONSTRAINT headers_are_an_object CHECK (jsonb_typeof(headers) = 'object')
-        CONSTRAINT headers_have_16000_bytes CHECK (headers = '{}' OR octet_length(headers::text) <= 16000),
-    ctype      text CONSTRAINT ctype_has_128_bytes CHECK (octet_length(ctype) <= 128),
-    data       text CONSTRAINT data_has_1_mib CHECK (octet_length(data) <= 1048576),
+        CONSTRAINT headers_are_an_object CHECK (jsonb_typeof(headers) = 'object'),
+    ctype      text,
+    data       text,
     data_bytes bytea CONSTRAINT data_bytes_has_1_mib CHECK (octet_length(data_bytes) <= 1048576),
     CONSTRAINT delete_needs_a_key CHECK (NOT delete OR key IS NOT NULL),
     CONSTRAINT data_or_data_bytes CHECK (data IS NULL OR data_bytes IS NULL)
 );
+
+-- These constraints replace those of an older schema. They are NOT VALID so that rows that are already
+-- waiting can neither delay an upgrade nor make it fail. A change has at most 64 headers, and the relay
+-- adds outbox-id. It leaves out headers that are null.
+ALTER TABLE changeagent.outbox
+    DROP CONSTRAINT IF EXISTS key_has_1_to_1024_bytes,
+    ADD CONSTRAINT key_has_1_to_1024_bytes
+        CHECK (octet_length(convert_to(key, 'UTF8')) BETWEEN 1 AND 1024) NOT VALID,
+    DROP CONSTRAINT IF EXISTS headers_have_16000_bytes,
+    ADD CONSTRAINT headers_have_16000_bytes
+        CHECK (octet_length(convert_to(headers::text, 'UTF8')) <= 16000) NOT VALID,
+    DROP CONSTRAINT IF EXISTS headers_are_at_most_63,
+    ADD CONSTRAINT headers_are_at_most_63
+        CHECK (jsonb_path_query_array(headers, 'strict $.* ? (@ != null)', '{}', true) -> 63 IS NULL) NOT VALID,
+    DROP CONSTRAINT IF EXISTS header_outbox_id_is_reserved,
+    ADD CONSTRAINT header_outbox_id_is_reserved CHECK (headers ->> 'outbox-id' IS NULL) NOT VALID,
+    DROP CONSTRAINT IF EXISTS ctype_has_128_bytes,
+    ADD CONSTRAINT ctype_has_128_bytes CHECK (octet_length(convert_to(ctype, 'UTF8')) <= 128) NOT VALID,
+    DROP CONSTRAINT IF EXISTS data_has_1_mib,
+    ADD CONSTRAINT data_has_1_mib CHECK (octet_length(convert_to(data, 'UTF8')) <= 1048576) NOT VALID;
 CREATE INDEX IF NOT EXISTS outbox_transaction ON changeagent.outbox (xid, id);
 
 -- One row: the put that is under way. `unfinished` is a transaction of which some rows are sent.
@@ -51,4 +76,16 @@ CREATE TABLE IF NOT EXISTS changeagent.relay (
     unfinished xid8 NOT NULL DEFAULT '0'
 );
 INSERT INTO changeagent.relay DEFAULT VALUES ON CONFLICT DO NOTHING;
+
+-- After TRUNCATE ... RESTART IDENTITY the noted ids would name new rows, and a relay that starts then
+-- would remove them as already sent.
+CREATE OR REPLACE FUNCTION changeagent.forget_put() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER SET search_path = pg_catalog, pg_temp AS $$
+BEGIN
+    UPDATE changeagent.relay SET ids = '{}', unfinished = '0' WHERE only_row;
+    RETURN NULL;
+END $$;
+REVOKE ALL ON FUNCTION changeagent.forget_put() FROM PUBLIC;
+DROP TRIGGER IF EXISTS forget_put ON changeagent.outbox;
+CREATE TRIGGER forget_put AFTER TRUNCATE ON changeagent.outbox EXECUTE FUNCTION changeagent.forget_put();
 COMMIT;

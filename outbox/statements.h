@@ -2,65 +2,134 @@
 #ifndef OUTBOX_STATEMENTS_H
 #define OUTBOX_STATEMENTS_H
 
+// clang-format off
+
+/* The size of a text in UTF-8. Unlike a conversion, octet_length does not read a large value. */
+#define UTF8_BYTES(text)                                                                    \
+    "coalesce(CASE WHEN getdatabaseencoding() IN ('UTF8', 'SQL_ASCII') "                    \
+    "THEN octet_length(" text ") ELSE octet_length(convert_to(" text ", 'UTF8')) END, 0) "
+
 /* Text and data of a row; a tag counts for 2 bytes more than in the text of the array. */
-#define ROW_BYTES                                                                       \
-    "(octet_length(coalesce(key, '')) + octet_length(coalesce(ctype, '')) "             \
-    "+ octet_length(tags::text) + 2 * cardinality(tags) + octet_length(headers::text) " \
-    "+ coalesce(octet_length(data), 0) + coalesce(octet_length(data_bytes), 0))::bigint AS bytes "
+#define ROW_BYTES                                                                           \
+    "(" UTF8_BYTES("key") "+ " UTF8_BYTES("ctype") "+ " UTF8_BYTES("tags::text")            \
+    "+ 2 * cardinality(tags) + " UTF8_BYTES("headers::text") "+ " UTF8_BYTES("data")        \
+    "+ coalesce(octet_length(data_bytes), 0))::bigint AS bytes "
 
-#define LAST_ID_OF(xid) "(SELECT max(id) FROM changeagent.outbox WHERE xid = " xid ") AS last_id "
+#define LAST_ID_OF(xid) "(SELECT max(id) FROM changeagent.outbox WHERE xid = " xid ") "
 
-#define STATEMENT_TABLE(X)                                                                      \
-    X(LOCK, "SELECT pg_try_advisory_lock('changeagent.relay'::regclass::oid::int, 0)")          \
-    X(BEGIN, "BEGIN ISOLATION LEVEL REPEATABLE READ")                                           \
-    X(COMMIT, "COMMIT")                                                                         \
-    X(HAS_ROWS, "SELECT EXISTS (SELECT FROM changeagent.outbox WHERE id >= $1::bigint) "        \
-                "OR EXISTS (SELECT FROM changeagent.outbox WHERE xid = ANY ($2::xid8[]))")      \
-    X(OPEN_TRANSACTIONS, "SELECT coalesce(array_agg(xid), '{}')::text "                         \
-                         "FROM pg_snapshot_xip(pg_current_snapshot()) AS xid")                  \
-    X(FIRST_ROWS, "WITH near AS MATERIALIZED ("                                                 \
-                  "(SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox "                      \
-                  "WHERE id >= $1::bigint ORDER BY id LIMIT 1024) UNION ALL "                   \
-                  "(SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox "                      \
-                  "WHERE xid = ANY ($2::xid8[]) AND id < $1::bigint ORDER BY id LIMIT 1024)), " \
-                  "first AS MATERIALIZED (SELECT * FROM near ORDER BY id LIMIT 1024), "         \
-                  "ends AS MATERIALIZED (SELECT xid, " LAST_ID_OF(                              \
-                      "each.xid") "FROM (SELECT DISTINCT xid FROM first) AS each) "             \
-                                  "SELECT id, xid, last_id, bytes FROM first JOIN ends USING "  \
-                                  "(xid) ORDER BY id")                                          \
-    X(ROWS_OF_ONE,                                                                              \
-      "SELECT id, xid, " LAST_ID_OF(                                                            \
-          "$1::xid8") ", " ROW_BYTES                                                            \
-                      "FROM changeagent.outbox WHERE xid = $1::xid8 ORDER BY id LIMIT 1024")    \
-    X(REMOVE, "DELETE FROM changeagent.outbox WHERE id = ANY ($1::bigint[])")                   \
-    X(READ_NOTE, "SELECT txid, born, ids::text, unfinished FROM changeagent.relay")             \
-    X(WRITE_NOTE, "INSERT INTO changeagent.relay (txid, born, ids, unfinished) "                \
-                  "VALUES ($1::bytea, $2::bigint, $3::bigint[], $4::xid8) "                     \
-                  "ON CONFLICT (only_row) DO UPDATE SET txid = excluded.txid, "                 \
-                  "born = excluded.born, ids = excluded.ids, unfinished = excluded.unfinished") \
-    X(READ_ROWS,                                                                                \
-      "SELECT id, type, key, delete, ctype, "                                                   \
-      "coalesce(data_bytes, convert_to(data, 'UTF8')), cardinality(tags)::bigint, "             \
-      "tags || ARRAY['outbox-id', id::text] || ARRAY(SELECT unnest(ARRAY[h.key, h.value]) "     \
-      "FROM jsonb_each_text(headers) AS h WHERE h.value IS NOT NULL) "                          \
-      "FROM unnest($1::bigint[]) WITH ORDINALITY AS chosen (id, place) "                        \
+/* The first 1024 of the rows that a query selects, as struct batch_row. */
+#define BATCH_ROWS(query)                                                                   \
+    "WITH first AS MATERIALIZED (" query " ORDER BY id LIMIT 1024), "                       \
+    "ends AS MATERIALIZED (SELECT xid, " LAST_ID_OF("each.xid") "AS last_id "               \
+    "FROM (SELECT DISTINCT xid FROM first) AS each) "                                       \
+    "SELECT id, xid, last_id, bytes FROM first JOIN ends USING (xid) ORDER BY id"
+
+#define CURRENT_XMAX "(SELECT pg_snapshot_xmax(pg_current_snapshot())) "
+
+/* The rows below id $1 that were not visible in snapshot $2. A snapshot lists only the open
+ * transactions below its xmax; all transactions from xmax on are invisible too. Rows that were
+ * restored from another server can have an xid from the future, which the upper bound leaves out.
+ * `id + 0` keeps the planner from using the primary key. */
+#define LATE_ROWS(columns)                                                                  \
+    "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
+    "AND xid = ANY (ARRAY(SELECT pg_snapshot_xip($2::pg_snapshot))) UNION ALL "             \
+    "SELECT " columns "FROM changeagent.outbox WHERE id + 0 < $1::bigint "                  \
+    "AND xid >= pg_snapshot_xmax($2::pg_snapshot) AND xid < " CURRENT_XMAX
+
+/* The first key of the relay's advisory locks: "chag" in ASCII. */
+#define LOCK_CLASS "1667785063"
+
+/* Takes the relay's own lock, and then the one that older relays take. The key of that one is the
+ * oid of changeagent.relay, which a restore changes, so an older relay may still work under the
+ * previous oid, $1. Also returns what identifies the table's contents, and the snapshot. */
+#define TRY_LOCKS(try_lock)                                                                 \
+    "SELECT CASE WHEN NOT " try_lock "(" LOCK_CLASS ", 1) THEN false "                      \
+    "WHEN NOT " try_lock "(coalesce(nullif($1::oid, 0), relay)::int, 0) THEN false "        \
+    "ELSE " try_lock "(relay::int, 0) END, relay::bigint, "                                 \
+    "pg_relation_filenode('changeagent.outbox')::bigint, pg_postmaster_start_time(), "      \
+    "pg_current_snapshot()::text "                                                          \
+    "FROM (SELECT to_regclass('changeagent.relay')::oid) AS tables (relay)"
+
+#define STATEMENT_TABLE(X)                                                                  \
+    X(LOCK_FOR_SESSION, TRY_LOCKS("pg_try_advisory_lock"))                                  \
+    X(LOCK_FOR_TRANSACTION, TRY_LOCKS("pg_try_advisory_xact_lock_shared"))                  \
+    X(HAS_ROWS,                                                                             \
+      "SELECT EXISTS (SELECT FROM changeagent.outbox WHERE id >= $1::bigint) "              \
+      "OR EXISTS (" LATE_ROWS("") ")")                                                      \
+    X(FIRST_ROWS, BATCH_ROWS(                                                               \
+      "(SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox "                              \
+      "WHERE id >= $1::bigint ORDER BY id LIMIT 1024) UNION ALL "                           \
+      LATE_ROWS("id, xid, " ROW_BYTES)))                                                    \
+    X(FIRST_PASSED_ROW,                                                                     \
+      "SELECT id FROM changeagent.outbox WHERE id < $1::bigint "                            \
+      "AND (pg_visible_in_snapshot(xid, $2::pg_snapshot) OR xid >= " CURRENT_XMAX ") "      \
+      "ORDER BY id LIMIT 1")                                                                \
+    X(ROWS_ENDING_BEFORE, BATCH_ROWS(                                                       \
+      "SELECT id, xid, " ROW_BYTES "FROM changeagent.outbox AS other "                      \
+      "WHERE id < " LAST_ID_OF("$1::xid8") "AND xid <> $1::xid8 "                           \
+      "AND " LAST_ID_OF("other.xid") "< " LAST_ID_OF("$1::xid8")))                          \
+    X(ROWS_OF_ONE,                                                                          \
+      "SELECT id, xid, " LAST_ID_OF("$1::xid8") ", " ROW_BYTES                              \
+      "FROM changeagent.outbox WHERE xid = $1::xid8 ORDER BY id LIMIT 1024")                \
+    X(REMOVE,                                                                               \
+      "DELETE FROM changeagent.outbox WHERE id = ANY ($1::bigint[]) "                       \
+      "AND (xid = ($2::xid8[])[array_position($1::bigint[], id)]) IS TRUE")                 \
+    X(READ_NOTE, "SELECT txid, born, ids::text, unfinished FROM changeagent.relay")         \
+    X(WRITE_NOTE,                                                                           \
+      "INSERT INTO changeagent.relay (txid, born, ids, unfinished) "                        \
+      "VALUES ($1::bytea, $2::bigint, $3::bigint[], $4::xid8) "                             \
+      "ON CONFLICT (only_row) DO UPDATE SET txid = excluded.txid, "                         \
+      "born = excluded.born, ids = excluded.ids, unfinished = excluded.unfinished")         \
+    X(READ_ROWS,                                                                            \
+      "SELECT id, xid, type, key, delete, ctype, "                                          \
+      "coalesce(data_bytes, textsend(data)), cardinality(tags)::bigint, "                   \
+      "tags || ARRAY['outbox-id', id::text] || ARRAY(SELECT unnest(ARRAY[h.key, h.value]) " \
+      "FROM jsonb_each_text(headers) AS h WHERE h.value IS NOT NULL) "                      \
+      "FROM unnest($1::bigint[]) WITH ORDINALITY AS chosen (id, place) "                    \
       "JOIN changeagent.outbox USING (id) ORDER BY place")
 
 enum statement {
 #define STATEMENT_ENUM(name, sql) STATEMENT_##name,
     STATEMENT_TABLE(STATEMENT_ENUM)
 #undef STATEMENT_ENUM
-        STATEMENT_COUNT
+    STATEMENT_COUNT
 };
 
-/* Before all others. A queue is empty or full, so statistics of it mislead the planner: there is an
- * index for each statement. A put must not be sent before its note is on disk. */
-#define SESSION_SETTINGS                                                                        \
-    "SET search_path = pg_catalog; SET enable_seqscan = off; SET enable_bitmapscan = off; "     \
-    "SET jit = off; SET plan_cache_mode = force_generic_plan; "                                 \
-    "SELECT set_config('synchronous_commit', 'on', false) "                                     \
-    "WHERE current_setting('synchronous_commit') = 'off'; "                                     \
-    "SELECT set_config(name, '0', false) FROM pg_settings WHERE name IN ('statement_timeout', " \
-    "'lock_timeout', 'idle_in_transaction_session_timeout', 'idle_session_timeout')"
+/* Applies those of the settings that this version of PostgreSQL has. */
+#define SET_CONFIG(is_local, settings)                                                      \
+    "SELECT pg_catalog.set_config(name, value, " is_local ") FROM (VALUES " settings ") "   \
+    "AS settings (name, value) WHERE pg_catalog.current_setting(name, true) IS NOT NULL; "
+
+/* A queue is empty or full, so its statistics mislead the planner: there is an index for each
+ * statement. A put must not be sent before its note would survive a failover. Text of an SQL_ASCII
+ * database is read unchecked, so that invalid text is reported by the log, with the id of its row. */
+#define SETTINGS                                                                            \
+    "('search_path', 'pg_catalog'), ('enable_seqscan', 'off'), ('enable_bitmapscan', 'off'), " \
+    "('jit', 'off'), ('plan_cache_mode', 'force_generic_plan'), ('synchronous_commit', 'on'), " \
+    "('statement_timeout', '0'), ('lock_timeout', '0'), ('transaction_timeout', '0'), "     \
+    "('idle_in_transaction_session_timeout', '15s'), "                                      \
+    "('client_encoding', CASE WHEN pg_catalog.getdatabaseencoding() = 'SQL_ASCII' "         \
+    "THEN 'SQL_ASCII' ELSE 'UTF8' END)"
+
+/* The session holds the lock, so the server must end it when the relay has vanished or hangs. A
+ * healthy relay is idle for at most 10 s, the upper limit of poll_ms. */
+#define SESSION_SETTINGS                                                                    \
+    SET_CONFIG("false", SETTINGS ", ('tcp_keepalives_idle', '4'), "                         \
+    "('tcp_keepalives_interval', '2'), ('tcp_keepalives_count', '3'), "                     \
+    "('tcp_user_timeout', '10000'), ('idle_session_timeout', '15s')")
+
+/* Relays run their transactions one at a time, and TRUNCATE cannot happen during one. A restore
+ * locks the two tables in the other order; the short timeout makes the relay give way before
+ * PostgreSQL reports a deadlock to the restore. */
+#define BEGIN_WITH(settings)                                                                \
+    "BEGIN ISOLATION LEVEL READ COMMITTED; " settings                                       \
+    "SELECT pg_advisory_xact_lock(" LOCK_CLASS ", 2); "                                     \
+    "LOCK changeagent.outbox IN ACCESS SHARE MODE; SET LOCAL lock_timeout = '500ms'; "      \
+    "LOCK changeagent.relay IN ROW EXCLUSIVE MODE; SET LOCAL lock_timeout = 0"
+
+#define BEGIN_DIRECT BEGIN_WITH("")
+#define BEGIN_POOLED BEGIN_WITH(SET_CONFIG("true", SETTINGS))
+
+// clang-format on
 
 #endif

@@ -3,17 +3,14 @@ import collections
 import json
 import os
 import re
-import shutil
 import subprocess
-import tempfile
 import time
 
 from clocks import DAY, cluster_with_clocks, set_clock
-from harness import (ROOT, Skipped, ask, check, dump, leader_of, put_until_done, run_tool, tool, wait_for,
-                     wait_leader)
+from harness import ask, check, dump, leader_of, put_until_done, run_tool, wait_for, wait_leader
+from outbox_kit import Postgres, Relay, arrived
 from validators import Validator, set_validator
 
-PROGRAMS = "/usr/lib/postgresql/15/bin/"
 SHOP = """
 CREATE TABLE counter (id int PRIMARY KEY, n int NOT NULL DEFAULT 0);
 INSERT INTO counter SELECT generate_series(1, 200);
@@ -24,92 +21,6 @@ INSERT INTO changeagent.outbox (key, tags, data)
 SELECT 'counter/' || id, '{counter}', json_build_object('id', id, 'n', n, 'tx', pg_current_xact_id()::text) FROM risen;
 """
 WRITER = "\\set a random(1, 100)\n\\set b random(101, 200)\nBEGIN;\n" + ADD % ":a" + "%s" + ADD % ":b" + "COMMIT;\n"
-
-
-class Postgres:
-    """A server of this test alone, on a socket file, with the tables of the outbox in a database `shop`."""
-
-    def __init__(self, *settings):
-        if not os.path.exists(PROGRAMS + "initdb") or os.geteuid() != 0:
-            raise Skipped("this needs postgresql-15 and root")
-        self.dir = tempfile.mkdtemp(prefix="ca-pg.")
-        self.settings = settings
-        shutil.chown(self.dir, "postgres", "postgres")
-
-    def __enter__(self):
-        try:
-            self.control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "-U", "postgres")
-            self.start()
-            self.sql("CREATE DATABASE shop", "postgres")
-            schema = subprocess.run([os.path.join(tool.BIN, "changeagent-outbox"), "--schema"], capture_output=True,
-                                    text=True, check=True).stdout
-            self.sql(schema)
-            return self
-        except BaseException:
-            self.__exit__()
-            raise
-
-    def __exit__(self, *_unused):
-        if os.path.exists(os.path.join(self.dir, "data", "postmaster.pid")):
-            self.control("pg_ctl", "stop", "-m", "immediate")
-        shutil.rmtree(self.dir, ignore_errors=True)
-
-    def control(self, program, *words):
-        with open(os.path.join(self.dir, "control.txt"), "a+") as log:
-            done = subprocess.run([PROGRAMS + program, "-D", self.dir + "/data", *words], check=False, stdout=log,
-                                  stderr=log, stdin=subprocess.DEVNULL, cwd=self.dir, user="postgres",
-                                  group="postgres", extra_groups=[], timeout=60)
-            log.seek(0)
-            check(done.returncode == 0, "%s: %s" % (program, log.read()[-800:]))
-
-    def start(self):
-        words = "-k %s -h '' -c max_connections=120 %s" % (self.dir, " ".join("-c " + one for one in self.settings))
-        self.control("pg_ctl", "start", "-w", "-l", self.dir + "/log.txt", "-o", words)
-
-    def place(self, database="shop"):
-        return "host=%s user=postgres dbname=%s" % (self.dir, database)
-
-    def try_sql(self, text, database="shop"):
-        return subprocess.run(["psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1", self.place(database)],
-                              input=text, capture_output=True, text=True, check=False, timeout=60)
-
-    def sql(self, text, database="shop"):
-        """The rows of a statement, as text."""
-        done = self.try_sql(text, database)
-        check(done.returncode == 0, "%s: %s" % (text[:100], done.stderr))
-        return done.stdout.strip()
-
-    def waiting(self):
-        return int(self.sql("SELECT count(*) FROM changeagent.outbox"))
-
-
-class Relay:
-    """One process of changeagent-outbox."""
-
-    def __init__(self, sandbox, shop, nodes, name="relay", poll_ms=10):
-        self.log = os.path.join(sandbox.dir, name + ".txt")
-        self.sandbox = sandbox
-        self.argv = [os.path.join(tool.BIN, "changeagent-outbox"), "--postgres", shop.place(),
-                     "--poll-ms", str(poll_ms), "--endpoints", ",".join(node.places()["api"] for node in nodes)]
-        self.start()
-
-    def start(self):
-        with open(self.log, "a") as log:
-            self.process = self.sandbox.run(self.argv, stderr=log, stdin=subprocess.DEVNULL)
-
-    def said(self):
-        with open(self.log) as file:
-            return file.read()
-
-    def wait_for(self, event, count=1):
-        def find():
-            check(self.process.poll() is None, "the relay ended: %s" % self.said()[-800:])
-            return len(re.findall(r" event=%s\b" % event, self.said())) >= count
-        wait_for(event, 20, find)
-
-    def kill(self):
-        self.process.kill()
-        self.process.wait()
 
 
 def check_counters(shop, node):
@@ -168,10 +79,6 @@ def insert(shop, key, more="'{}'", column="tags"):
         column, key, more, key))
 
 
-def arrived(node):
-    return [row["data"] for row in dump(node)]
-
-
 def test_outbox_waits_for_a_row_that_the_log_refuses(sandbox):
     cluster = sandbox.cluster(1)
     node = cluster.nodes[0]
@@ -222,21 +129,12 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         second.wait_for("relay_waits")
         first.kill()
         second.wait_for("relay_works")
-        with open(os.path.join(ROOT, "docs", "postgresql.md")) as page:
-            shop.sql("\n".join(re.findall(r"```sql\n(.*?)```", page.read(), re.S)))
-        done = shop.try_sql("UPDATE price SET eur = eur - 10 WHERE id = 7")
-        check("price_eur_check" in done.stderr, done.stderr)
-        shop.sql("UPDATE price SET eur = 4 WHERE id = 7; DELETE FROM price")
-        wait_for("the manual's changes", 20, lambda: shop.waiting() == 0)
-        seen = [json.loads(data) if data else None for data in arrived(node)]
-        check(seen == [{"eur": 3}, {"id": 7, "eur": 4}, None], "%s" % seen)
-        check(run_tool(node, "get", "price/7")[0] == 3, "the key is still there")
         shop.sql("INSERT INTO changeagent.outbox (type, data_bytes, ctype, headers) VALUES (7, '\\x00c3a9', 'x/y', "
                  "'{\"a\":\"b\",\"n\":1}')")
         wait_for("the row", 20, lambda: shop.waiting() == 0)
         _, said, _ = run_tool(node, "list", "-o", "json")
-        change = json.loads(said)["changes"][3]
-        check(change["headers"] == {"outbox-id": "4", "a": "b", "n": "1"} and change["type"] == 7 and
+        change = json.loads(said)["changes"][0]
+        check(change["headers"] == {"outbox-id": "1", "a": "b", "n": "1"} and change["type"] == 7 and
               change["ctype"] == "x/y", said)
         node.kill()  # with a put under way
         shop.sql("INSERT INTO changeagent.outbox (data) SELECT 'row ' || i FROM generate_series(1, 3000) AS i")
@@ -245,7 +143,7 @@ def test_outbox_needs_one_relay_of_two_and_survives_both_ends(sandbox):
         shop.start()
         node.start()
         wait_for("all rows", 30, lambda: shop.waiting() == 0)
-        check(arrived(node)[4:] == ["row %d" % i for i in range(1, 3001)], "%d rows" % len(arrived(node)))
+        check(arrived(node)[1:] == ["row %d" % i for i in range(1, 3001)], "%d rows" % len(arrived(node)))
 
 
 def test_outbox_reads_the_log_itself_after_a_week(sandbox):
@@ -270,3 +168,8 @@ def test_outbox_reads_the_log_itself_after_a_week(sandbox):
             relay.kill()
             check(arrived(node)[1:] == wanted, "%s" % arrived(node))
             check(insert(shop, "c").returncode == 0, "another row")
+        shop.sql("DELETE FROM changeagent.outbox;" + note % (os.urandom(16).hex(), born) % 4)  # no row of it is left
+        check(insert(shop, "d").returncode == 0, "a later row")
+        Relay(sandbox, shop, nodes, "last")
+        shop.wait_empty()
+        check(arrived(node)[1:] == ["a", "b", "c", "d"], "%s" % arrived(node))

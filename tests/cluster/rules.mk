@@ -13,11 +13,18 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/clock.c
 cluster cluster-long: $(OUT)/libinternal.a
 cluster: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
+	@tests/cluster/build-older-relay
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run $(CLUSTER_TESTS)
 
 cluster-long: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
+	@tests/cluster/build-older-relay
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run --long $(CLUSTER_TESTS)
+
+# make outbox-long    100,000 random transactions in PostgreSQL beside one relay; SEED=n repeats their choices
+.PHONY: outbox-long
+outbox-long: all
+	@/usr/bin/python3 tests/cluster/run --long outbox_equals_the_table
 
 # make nemesis MINUTES=n    real clusters under pairs of faults, one seed after the other; SEED=n plays one plan
 .PHONY: nemesis
