@@ -163,7 +163,8 @@ static link_handler *const consensus_handlers[MESSAGE_TYPE_MAX] = {
     ON(READ_INDEX_IS, read_barrier_on_reply),  ON(MEMBERS_ARE, on_members)};
 static link_handler *const apply_handlers[MESSAGE_TYPE_MAX] = {
     ON(WATCHING, node_state_on_watching), ON(FEED, node_state_on_feed),
-    ON(OUTCOMES_ARE, outcomes_on_reply), ON(CONSUMERS_READ, consumers_on_read)};
+    ON(OUTCOMES_ARE, outcomes_on_reply), ON(CONSUMERS_READ, consumers_on_read),
+    ON(KEY_TAGS_ARE, deletions_on_tags)};
 static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(PAGE, on_page),
     ON(TALLIED, status_on_storage_counters),
@@ -190,6 +191,7 @@ static void on_flush(void *owner)
         read_barrier_flush(api);
     }
     interest_raise(api);
+    deletions_flush(api);
     writes_flush(api);
     admin_flush(api);
 }
@@ -199,6 +201,7 @@ static void on_expire(void *owner)
     struct api *api = owner;
     node_state_update(api);
     writes_expire(api);
+    write_queues_set_all_ready(&api->write_queues);
     reads_expire(api);
     admin_expire(api);
     admin_members_expire(api);
@@ -251,6 +254,7 @@ static enum err api_open(void *owner)
     base->loop.now_ms = api->contact_ms = clock_now_ms();
     random_fill(api->fingerprint_key, sizeof api->fingerprint_key);
     node_state_open(api);
+    api->write_queues.ticket = random_u64() / 2;
     pending_writes_open(&api->pending_writes);
     pending_writes_open(&api->pending_aborts);
     read_barrier_open(api);
@@ -271,6 +275,7 @@ static void api_close(void *owner)
     link_close(&api->apply_thread);
     link_close(&api->state_thread);
     listeners_close(api);
+    write_queues_close(&api->write_queues);
     pending_writes_close(&api->pending_writes);
     pending_writes_close(&api->pending_aborts);
     admin_members_close(api);

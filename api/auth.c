@@ -321,7 +321,8 @@ static struct refusal check_conditions(const struct certificate *certificate, st
 }
 
 static struct refusal check_change(const struct certificate *certificate,
-                                   const struct change *change, char detail[AUTH_DETAIL_MAX])
+                                   const struct change *change, uint64_t feature_level,
+                                   char detail[AUTH_DETAIL_MAX])
 {
     const struct terms *write = &certificate->write;
     for (uint32_t i = 0; i < change->tags.count; i++)
@@ -329,15 +330,21 @@ static struct refusal check_change(const struct certificate *certificate,
             return deny_text(certificate, "tag", change->tags.at[i], "write", write, detail);
     if (change->has_key && !terms_cover(write, change->key))
         return deny_text(certificate, "key", change->key, "write", write, detail);
-    if (terms_let_write(write, change))
+    bool is_tagged = change->tags.count > 0 || feature_level >= SETTINGS_LEVEL_INHERITANCE;
+    if (is_tagged && terms_let_write(write, change))
         return ALLOWED;
+    if (change->removes)
+        return deny(detail,
+                    "'%.*s' may delete a key without naming tags only if the deletion has no data "
+                    "and cluster.feature_level is at least 3; add the tags of the key",
+                    (int)certificate->name.size, (const char *)certificate->name.data);
     return deny(detail,
                 "a change without tags needs the right to write *, which '%.*s' does not have",
                 (int)certificate->name.size, (const char *)certificate->name.data);
 }
 
 struct refusal auth_check_changes(const struct certificate *certificate, struct span body,
-                                  char detail[AUTH_DETAIL_MAX])
+                                  uint64_t feature_level, char detail[AUTH_DETAIL_MAX])
 {
     struct change_walk walk;
     struct change change;
@@ -346,6 +353,6 @@ struct refusal auth_check_changes(const struct certificate *certificate, struct 
     struct refusal refusal = check_conditions(certificate, change_body_terms(body).expect, detail);
     change_walk_begin(&walk, body);
     while (refusal.err == ERR_NONE && change_walk_next(&walk, &change))
-        refusal = check_change(certificate, &change, detail);
+        refusal = check_change(certificate, &change, feature_level, detail);
     return refusal;
 }

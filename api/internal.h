@@ -15,6 +15,7 @@
 #include "api/member_list.h"
 #include "api/quota.h"
 #include "api/reply_filter.h"
+#include "api/write_queues.h"
 #include "common/service.h"
 #include "protocol/net/frontend.h"
 #include "protocol/net/link.h"
@@ -124,6 +125,7 @@ struct api {
     struct node_state state;
     struct pending_writes pending_writes;
     struct pending_writes pending_aborts; /* an abort does not join the put that it ends */
+    struct write_queues write_queues;
     struct quota quota;
     struct pending_reads pending_reads;
     struct admin admin;
@@ -270,6 +272,14 @@ void writes_answer_outcome(struct api *api, const struct frontend_route *route, 
                            const struct effect *effect);
 /* For a write that has certainly not been done: all who wait for it get this error. */
 void writes_refuse(struct api *api, struct pending_write *write, enum err err, const char *detail);
+void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint64_t wait_ms);
+/* The same, except that an earlier copy that is in the log decides the reply. */
+void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
+                               struct span detail);
+/* Replies with `err` if no copy of the write is in flight, and with E_OPEN otherwise. */
+void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
+bool writes_may_propose(const struct api *api);
+void writes_propose(struct api *api, struct pending_write *write);
 /* Replies to a put that is in the log already. */
 void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
                        const struct effect *effect);
@@ -282,6 +292,11 @@ void writes_request_outcomes(struct api *api);
 void writes_on_removed(struct api *api); /* this node, from the cluster */
 void writes_expire(struct api *api);
 void writes_flush(struct api *api); /* sends the proposals of this turn */
+
+/* ---- deletions.c ----------------------------------------------------------------------------- */
+
+void deletions_flush(struct api *api); /* once per turn */
+link_handler deletions_on_tags;
 
 /* ---- write_outcome.c ------------------------------------------------------------------------- */
 

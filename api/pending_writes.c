@@ -55,6 +55,7 @@ static enum err add_waiter(struct pending_write *write, const struct write_waite
     if (write->waiter_count == write->waiter_capacity)
         grow_waiters(write);
     write->waiters[write->waiter_count++] = *waiter;
+    write->connection = waiter->route.conn;
     write->until_sent = write->until_sent || waiter->until_sent;
     return ERR_NONE;
 }
@@ -109,6 +110,7 @@ void pending_writes_remove(struct pending_writes *writes, struct pending_write *
     else
         writes->newest = write->older;
     assert(writes->count > 0);
+    assert(write->queued == NULL);
     writes->count--;
     writes->bytes -= write->record.size;
     writes->deadlines -= write->deadline_ms != 0;

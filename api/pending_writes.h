@@ -36,7 +36,9 @@ struct pending_write {
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;
     uint32_t waiter_count, waiter_capacity;
-    bool until_sent; /* one of them waits for no more */
+    bool until_sent;             /* one of them waits for no more */
+    uint64_t connection;         /* of the newest waiter */
+    struct queued_write *queued; /* NULL: it is in no queue of write_queues.h */
     struct pending_write *older, *newer, *chain;
 };
 

@@ -31,6 +31,7 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
     if (pending == NULL)
         return;
     pending->refused = err;
+    pending->outcome.body_hash = waiter->body_hash;
     bytes_append_span(&pending->texts, detail);
     bytes_append(&pending->texts, "", 1);
 }
@@ -41,11 +42,13 @@ static void answer_refused_put(struct api *api, const struct pending_read *pendi
 {
     struct span rest = are->effects;
     struct effect effect;
-    if (effect_next(&rest, &effect))
-        writes_answer_put(api, &pending->route, pending->request, &effect);
-    else
+    if (!effect_next(&rest, &effect))
         reply_error(api, &pending->route, pending->request, pending->refused,
                     (const char *)pending->texts.data);
+    else if (effect.err != ERR_ABORTED && effect.body_hash != pending->outcome.body_hash)
+        reply_error(api, &pending->route, pending->request, ERR_TXID_REUSED, NULL);
+    else
+        writes_answer_put(api, &pending->route, pending->request, &effect);
 }
 
 void outcomes_request(struct api *api, const struct frontend_route *route,

@@ -5,6 +5,7 @@
 #include "api/internal.h"
 
 #include "common/log.h"
+#include "protocol/inheritance.h"
 #include "protocol/limit_text.h"
 
 enum { PROPOSE_BYTES_MAX = 1 << 20 };
@@ -23,6 +24,7 @@ static void refuse_all(struct api *api, struct pending_write *write, enum err er
         detail = "the write was not done by its deadline";
     for (uint32_t i = 0; i < write->waiter_count; i++)
         reply_error(api, &write->waiters[i].route, write->waiters[i].request, err, detail);
+    write_queues_finish(&api->write_queues, write, err);
     pending_writes_remove(table_of(api, write), write);
 }
 
@@ -55,17 +57,19 @@ static void answer_sent(struct api *api, struct pending_write *write)
     write->until_sent = false;
 }
 
-static void propose(struct api *api, struct pending_write *write)
+void writes_propose(struct api *api, struct pending_write *write)
 {
-    if (api->proposals.size > 0 && api->proposals.size + write->record.size > PROPOSE_BYTES_MAX)
+    bool is_rewritten = write->queued != NULL && write->queued->proposal.size > 0;
+    struct span record = bytes_span(is_rewritten ? &write->queued->proposal : &write->record);
+    if (api->proposals.size > 0 && api->proposals.size + record.size > PROPOSE_BYTES_MAX)
         send_proposals(api);
-    bytes_append_span(&api->proposals, bytes_span(&write->record));
+    bytes_append_span(&api->proposals, record);
     write->copies++;
     if (write->until_sent)
         answer_sent(api, write);
 }
 
-static bool may_propose(const struct api *api)
+bool writes_may_propose(const struct api *api)
 {
     return api->state.consensus_up && api->state.leader != 0;
 }
@@ -120,6 +124,8 @@ static void refund_write(struct api *api, const struct pending_write *write)
     struct entry entry;
     if (write->counted && entry_decode(bytes_span(&write->record), &entry) == ERR_NONE)
         refund(api, &entry);
+    if (write->queued != NULL && write->queued->inherited.size > 0)
+        quota_refund(&api->quota, &(struct entry){.body = bytes_span(&write->queued->inherited)});
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */
@@ -164,11 +170,42 @@ static void set_deadline(struct api *api, struct pending_write *write, uint64_t 
 }
 
 /* The same write waits already, and may be on its way. */
-static void answer_joined(struct api *api, const uint8_t *txid)
+static void join(struct api *api, const uint8_t *txid, const struct write_waiter *waiter)
 {
     struct pending_write *write = pending_writes_find(&api->pending_writes, txid);
-    if (write != NULL && write->copies > 0)
+    if (write->queued != NULL)
+        write_queues_share(&api->write_queues, write->queued->queue, waiter->route.conn);
+    if (waiter->until_sent && write->copies > 0)
         answer_sent(api, write);
+}
+
+/* Queues a new write for deletions.c if it deletes a key without tags, or if its connection has
+ * such a write pending. A node that is catching up may not have applied the feature level yet. */
+static bool enqueue(struct api *api, uint64_t connection, struct pending_write *write,
+                    const struct entry *entry, bool is_retry)
+{
+    struct write_queues *queues = &api->write_queues;
+    struct write_queue *queue = queues->count > 0 ? write_queues_find(queues, connection) : NULL;
+    bool may_inherit =
+        api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE || !api->state.synced;
+    bool inherits = entry->kind == ENTRY_DATA && may_inherit && inheritance_is_needed(entry->body);
+    if (queue == NULL && !inherits)
+        return false;
+    if (queue == NULL)
+        queue = write_queues_add(queues, connection, &api->pending_writes, write);
+    write_queues_append(queues, queue, write, inherits);
+    write->queued->is_retry = is_retry;
+    return true;
+}
+
+static struct refusal check_changes(struct api *api, const struct frontend_route *route,
+                                    const struct entry *entry)
+{
+    const struct certificate *limits = requesters_limits(api, route);
+    if (limits == NULL || entry->kind != ENTRY_DATA)
+        return (struct refusal){ERR_NONE, NULL};
+    return auth_check_changes(limits, entry->body, api->state.settings.feature_level,
+                              api->auth_detail);
 }
 
 void writes_put(struct api *api, const struct frontend_route *route, const struct message *message)
@@ -185,9 +222,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     bool counted;
     uint64_t wait_ms;
     const uint8_t *key = frontend_peer_key(&api->frontend, route);
-    const struct certificate *limits = requesters_limits(api, route);
-    if (refusal.err == ERR_NONE && limits != NULL && entry.kind == ENTRY_DATA)
-        refusal = auth_check_changes(limits, entry.body, api->auth_detail);
+    if (refusal.err == ERR_NONE)
+        refusal = check_changes(api, route, &entry);
     if (refusal.err == ERR_NONE && entry.deadline != 0)
         refusal = check_deadline(api, &entry);
     if (refusal.err == ERR_NONE) {
@@ -209,10 +245,11 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     }
     if (write != NULL && entry.deadline != 0)
         set_deadline(api, write, entry.deadline);
-    if (write != NULL && may_propose(api))
-        propose(api, write);
-    else if (write == NULL && waiter.until_sent)
-        answer_joined(api, entry.txid);
+    if (write == NULL)
+        join(api, entry.txid, &waiter);
+    else if (!enqueue(api, route->conn, write, &entry, message->put.attempt > 1) &&
+             writes_may_propose(api))
+        writes_propose(api, write);
 }
 
 void writes_abort(struct api *api, const struct frontend_route *route, uint64_t request,
@@ -224,8 +261,8 @@ void writes_abort(struct api *api, const struct frontend_route *route, uint64_t 
         pending_writes_add(&api->pending_aborts, entry, &waiter, api->base.loop.now_ms, &write);
     if (err != ERR_NONE)
         reply_error(api, route, request, err, NULL);
-    else if (write != NULL && may_propose(api))
-        propose(api, write);
+    else if (write != NULL && writes_may_propose(api))
+        writes_propose(api, write);
 }
 
 static void propose_all(struct api *api, const struct pending_writes *writes)
@@ -233,17 +270,20 @@ static void propose_all(struct api *api, const struct pending_writes *writes)
     for (struct pending_write *at = writes->oldest; at != NULL; at = at->newer) {
         if (at->deadline_ms != 0 && api->base.loop.now_ms >= at->deadline_ms)
             continue;
+        if (at->queued != NULL && !at->queued->in_flight)
+            continue;
         api->counters.proposed_again += at->copies > 0;
-        propose(api, at);
+        writes_propose(api, at);
     }
 }
 
 void writes_propose_again(struct api *api)
 {
-    if (!may_propose(api))
+    if (!writes_may_propose(api))
         return;
     propose_all(api, &api->pending_writes);
     propose_all(api, &api->pending_aborts);
+    write_queues_set_all_ready(&api->write_queues);
 }
 
 void writes_refuse(struct api *api, struct pending_write *write, enum err err, const char *detail)
@@ -253,9 +293,18 @@ void writes_refuse(struct api *api, struct pending_write *write, enum err err, c
     refuse_all(api, write, err, detail);
 }
 
+void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint64_t wait_ms)
+{
+    api->counters.puts_over_quota += write->waiter_count;
+    for (uint32_t i = 0; i < write->waiter_count; i++)
+        reply_over_quota(api, &write->waiters[i].route, write->waiters[i].request, wait_ms);
+    write->waiter_count = 0;
+    writes_refuse(api, write, ERR_QUOTA, NULL);
+}
+
 /* A write that was proposed may still be done: its outcome is open (G7). `err` is for one that was
  * not. */
-static void give_up(struct api *api, struct pending_write *write, enum err err, const char *detail)
+void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail)
 {
     bool open = write->copies > 0;
     api->counters.puts_open += open;
@@ -270,8 +319,14 @@ void writes_expire(struct api *api)
     struct pending_write *write;
     enum err err = api->state.disk_full ? ERR_NOSPACE : ERR_NO_LEADER;
     while ((write = pending_writes_expired(&api->pending_writes, api->base.loop.now_ms)) != NULL ||
-           (write = pending_writes_expired(&api->pending_aborts, api->base.loop.now_ms)) != NULL)
-        give_up(api, write, write->deadline_ms != 0 ? ERR_ABORTED : err, NULL);
+           (write = pending_writes_expired(&api->pending_aborts, api->base.loop.now_ms)) != NULL) {
+        bool was_held = write->queued != NULL && writes_may_propose(api);
+        writes_give_up(api, write,
+                       write->deadline_ms != 0 ? ERR_ABORTED
+                       : was_held              ? ERR_BUSY
+                                               : err,
+                       NULL);
+    }
 }
 
 /* The entries with their outcomes will not reach this node any more. Another node knows them: a
@@ -279,7 +334,7 @@ void writes_expire(struct api *api)
 void writes_on_removed(struct api *api)
 {
     while (api->pending_writes.oldest != NULL)
-        give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+        writes_give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
     while (api->pending_aborts.oldest != NULL)
-        give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+        writes_give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
 }

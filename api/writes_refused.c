@@ -17,16 +17,16 @@ static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid
     return puts == 1 ? put : abort;
 }
 
-/* This copy was refused by a validator, but an earlier one may be in the log. */
-static void look_up_all(struct api *api, struct pending_write *write, struct span detail)
+void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
+                               struct span detail)
 {
     struct entry entry;
     api->counters.puts_refused += write->waiter_count;
     if (entry_decode(bytes_span(&write->record), &entry) == ERR_NONE)
         for (uint32_t i = 0; i < write->waiter_count; i++)
-            outcomes_look_up_refused(api, &write->waiters[i], &entry, ERR_REJECTED, detail);
+            outcomes_look_up_refused(api, &write->waiters[i], &entry, err, detail);
     write->waiter_count = 0;
-    writes_refuse(api, write, ERR_REJECTED, NULL);
+    writes_refuse(api, write, err, NULL);
 }
 
 /* Consensus refused one copy before it reached a log. If it was the only one, the write was not
@@ -42,7 +42,7 @@ static void refuse_copy(struct api *api, const uint8_t *txid, enum err err, stru
         return;
     }
     if (err == ERR_REJECTED) {
-        look_up_all(api, write, detail);
+        writes_refuse_unless_done(api, write, err, detail);
         return;
     }
     snprintf(text, sizeof text, "%.*s", (int)detail.size, (const char *)detail.data);

@@ -22,6 +22,7 @@ void writes_request_outcomes(struct api *api)
 {
     request_outcomes(api, &api->pending_writes);
     request_outcomes(api, &api->pending_aborts);
+    write_queues_restart(&api->write_queues, &api->pending_writes);
 }
 
 /* Hash of the last change. NULL: the write was applied earlier, and outcomes are kept without. */
@@ -151,6 +152,12 @@ static void answer_abort(struct api *api, const struct effect *effect)
 
 void writes_on_effect(struct api *api, const struct effect *effect)
 {
+    if (effect->err == EFFECT_STALE) {
+        struct pending_write *stale = pending_writes_find(&api->pending_writes, effect->txid);
+        if (stale != NULL)
+            write_queues_set_stale(&api->write_queues, stale, effect->first_id);
+        return;
+    }
     if (api->pending_aborts.count > 0)
         answer_abort(api, effect);
     struct pending_write *write = pending_writes_find(&api->pending_writes, effect->txid);
@@ -164,8 +171,10 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             write->waiters[kept++] = write->waiters[i];
     }
     write->waiter_count = kept;
-    if (kept == 0)
-        pending_writes_remove(&api->pending_writes, write);
+    if (kept > 0)
+        return;
+    write_queues_finish(&api->write_queues, write, ERR_NONE);
+    pending_writes_remove(&api->pending_writes, write);
 }
 
 enum err writes_on_outcomes(void *owner, uint32_t neighbour, const struct message *message)

@@ -41,7 +41,7 @@ enum err change_encode_for(const struct change *change, const struct rights *rig
     if (rights != NULL && !terms_let_write(&rights->write, change)) {
         snprintf(wrong, ENCODE_WRONG_MAX,
                  "the token %s may not write this: each tag, and the key, must lie within its "
-                 "terms, and there must be a tag",
+                 "terms, and there must be a tag, except in a deletion without data",
                  rights->name);
         return ERR_DENIED;
     }

@@ -4,6 +4,7 @@
 #include "gateway/change_query.h"
 #include "gateway/read_job.h"
 #include "protocol/conditions.h"
+#include "protocol/inheritance.h"
 
 #include <ctype.h>
 #include <stdio.h>
@@ -74,6 +75,9 @@ static struct put *open_put(struct http_request *request)
 static bool check_put(struct http_request *request, struct put *put, enum err err,
                       const char *wrong)
 {
+    bool is_limited = request->rights != NULL && !request->rights->write.all;
+    put->needs_inheritance =
+        err == ERR_NONE && is_limited && inheritance_is_needed(bytes_span(&put->body));
     if (err == ERR_NONE && set_txid(request, put))
         return true;
     if (err != ERR_NONE)

@@ -1,6 +1,8 @@
 #include "gateway/put_thread.h"
 
 #include "gateway/cluster_handle.h"
+#include "client/operate.h"
+#include "protocol/settings.h"
 
 #include <poll.h>
 #include <stdio.h>
@@ -25,11 +27,37 @@ static enum ca_code start(struct ca *ca, struct put *put)
     return code == CA_OK ? ca_put_body(ca, &write, body, put, NULL) : code;
 }
 
+/* Returns NULL if the cluster lets deletions inherit tags. The feature level never falls, so it is
+ * read only until it is high enough. */
+static const struct ca_error *check_inheritance(struct put_thread *thread, struct ca *ca)
+{
+    static const struct ca_error denied = {
+        .code = CA_REFUSED,
+        .name = "E_DENIED",
+        .detail = "this token may delete a key without naming tags only when cluster.feature_level "
+                  "is at least 3; add the tags of the key, or upgrade all servers"};
+    struct ca_settings settings;
+    if (thread->inherits)
+        return NULL;
+    if (ca_settings(ca, &settings) != CA_OK)
+        return ca_last_error(ca);
+    for (size_t i = 0; i < settings.count; i++)
+        if (strcmp(settings.at[i].name, "cluster.feature_level") == 0)
+            thread->inherits = settings.at[i].value >= SETTINGS_LEVEL_INHERITANCE;
+    return thread->inherits ? NULL : &denied;
+}
+
 static void take_puts(struct put_thread *thread, struct ca *ca)
 {
     static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};
     struct put *put;
     while ((put = queue_pop(&thread->queue)) != NULL) {
+        const struct ca_error *error =
+            put->needs_inheritance ? check_inheritance(thread, ca) : NULL;
+        if (error != NULL) {
+            fail(put, error);
+            continue;
+        }
         enum ca_code code = start(ca, put);
         if (code != CA_OK)
             fail(put, code == CA_AGAIN ? &busy : ca_last_error(ca));

@@ -7,8 +7,9 @@
 
 /* A put, from put_thread_submit until `done` is called, in the thread of the puts. */
 struct put {
-    struct bytes body; /* the encoded changes */
-    bool is_named;     /* has a txid */
+    struct bytes body;      /* the encoded changes */
+    bool is_named;          /* has a txid */
+    bool needs_inheritance; /* its token may write it only if deletions inherit tags */
     uint8_t txid[16];
     struct ca_result result;
     void (*done)(struct put *put);
@@ -19,7 +20,8 @@ struct put_thread {
     struct worker worker;
     struct queue queue;
     const struct cluster_access *access;
-    bool stops; /* atomic */
+    bool stops;    /* atomic */
+    bool inherits; /* the cluster has the feature level at which deletions inherit tags */
 };
 
 MUST_USE enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access);

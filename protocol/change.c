@@ -231,6 +231,8 @@ static struct result check_body(struct span body, enum change_form form,
         result.err = change_parts_check(&parts, form == CHANGE_PUT, &result.detail);
     if (result.err != ERR_NONE)
         return result;
+    if (parts.terms.inherit.size > 0 && !limits->inherited)
+        return INVALID(ERR_UNSUPPORTED, "body: a field that this version does not know");
     if (parts.count == 0)
         return INVALID(ERR_BAD_REQUEST, "body: changes, an array of at least one");
     if (parts.count > limits->changes_max)

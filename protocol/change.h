@@ -37,6 +37,7 @@ struct change_limits {
     /* From feature level 2 on: a body may have a deadline and conditions, and change_bytes_max
      * counts the data alone, not the whole change. */
     bool conditional, data_apart;
+    bool inherited; /* the body may have the mark of inheritance.h; never set for a client's body */
 };
 
 extern const struct change_limits change_limits_default; /* 1 MiB, 4 MiB, 64, 256, 1024 */

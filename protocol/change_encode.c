@@ -10,7 +10,8 @@ void change_body_begin(struct bytes *out, uint32_t count)
 void change_body_begin_on(struct bytes *out, const struct change_terms *terms, uint32_t count)
 {
     bool has_deadline = terms->deadline != 0, has_expect = terms->expect.size > 0;
-    wire_pack_map(out, 1u + has_deadline + has_expect);
+    bool has_inherit = terms->inherit.size > 0;
+    wire_pack_map(out, 1u + has_deadline + has_expect + has_inherit);
     if (has_deadline) {
         wire_pack_text(out, SPAN("deadline", 8)); /* the first key */
         wire_pack_u64(out, terms->deadline);
@@ -18,6 +19,10 @@ void change_body_begin_on(struct bytes *out, const struct change_terms *terms, u
     if (has_expect) {
         wire_pack_text(out, SPAN("expect", 6));
         bytes_append_span(out, terms->expect);
+    }
+    if (has_inherit) {
+        wire_pack_text(out, SPAN("inherit", 7));
+        bytes_append_span(out, terms->inherit);
     }
     wire_pack_text(out, SPAN("changes", 7));
     wire_pack_array(out, count);

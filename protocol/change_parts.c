@@ -32,6 +32,8 @@ static enum err read_part(struct span key, bool is_last, struct span *rest,
         return fail(ERR_BAD_REQUEST, detail, "body: a map with text keys");
     if (span_is(key, "changes"))
         parts->changes = value;
+    else if (span_is(key, "inherit"))
+        parts->terms.inherit = value;
     else
         parts->terms.expect = value;
     return ERR_NONE;
@@ -51,7 +53,8 @@ enum err change_parts_find(struct span body, bool conditional, struct change_par
         if ((is_deadline || is_expect) && !conditional)
             return fail(ERR_UNSUPPORTED, detail,
                         "deadline, expect: not before cluster.feature_level is 2 on all servers");
-        if (!is_deadline && !is_expect && !span_is(key.bytes, "changes"))
+        bool is_inherit = conditional && span_is(key.bytes, "inherit");
+        if (!is_deadline && !is_expect && !is_inherit && !span_is(key.bytes, "changes"))
             return fail(ERR_UNSUPPORTED, detail, "body: a field that this version does not know");
         if (is_deadline)
             TRY(read_deadline(&body, i == 0, &parts->terms.deadline, detail));

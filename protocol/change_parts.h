@@ -10,8 +10,9 @@
 
 /* What a body says beside its changes. */
 struct change_terms {
-    uint64_t deadline;  /* log time after which it must not take effect; 0: none */
-    struct span expect; /* lent: its conditions (conditions.h); empty: none */
+    uint64_t deadline;   /* log time after which it must not take effect; 0: none */
+    struct span expect;  /* lent: its conditions (conditions.h); empty: none */
+    struct span inherit; /* borrowed: the mark that the api adds (inheritance.h); empty: none */
 };
 
 struct change_parts {

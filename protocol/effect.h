@@ -20,6 +20,10 @@
 
 enum { EFFECT_HEADER_SIZE = 80 };
 
+/* The error of a put whose inherited tags are out of date, or that came before the write that it
+ * must follow (inheritance.h). It is not an outcome, and first_id is the ticket of the put. */
+#define EFFECT_STALE ERR_BEHIND
+
 struct effect {
     enum err err;   /* ERR_NONE: committed */
     bool unchecked; /* a validator failed that lets puts pass then */

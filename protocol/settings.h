@@ -14,8 +14,11 @@
 #define SETTINGS_VALUE_MAX     (UINT64_C(1) << 60)
 
 /* The highest feature level that this version can apply. It stops at a log with a higher one.
- * Level 2: puts may have a deadline and conditions (change.h). */
-#define SETTINGS_FEATURE_LEVEL 2
+ * Level 2: puts may have a deadline and conditions (change.h).
+ * Level 3: a deletion without tags inherits the tags of its key (inheritance.h). */
+#define SETTINGS_FEATURE_LEVEL 3
+
+enum { SETTINGS_LEVEL_INHERITANCE = 3 };
 
 /* Columns: field, name, default, minimum, maximum, 1 if 0 is allowed although it is below the
  * minimum, rule for error messages, description. New rows go to the end, because state.db stores
@@ -42,7 +45,7 @@
     X(tags, "limits.tags", 64, 0, 64, 0, "limits.tags: at most 64",                            \
       "maximum number of tags of a change")                                                    \
     X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                 \
-      "cluster.feature_level: cannot be lowered, and at most what this version supports (2)",  \
+      "cluster.feature_level: cannot be lowered, and at most what this version supports (3)",  \
       "feature level that every server must support; it can only be raised")
 
 struct settings {

@@ -48,7 +48,8 @@ bool terms_let_read(const struct terms *terms, const struct texts *tags)
 
 bool terms_let_write(const struct terms *terms, const struct change *change)
 {
-    bool fits = terms->all || change->tags.count > 0;
+    bool is_plain_deletion = change->removes && change->data.size == 0;
+    bool fits = terms->all || change->tags.count > 0 || is_plain_deletion;
     for (uint32_t i = 0; i < change->tags.count && fits; i++)
         fits = terms_cover(terms, change->tags.at[i]);
     return fits && (!change->has_key || terms_cover(terms, change->key));

@@ -27,7 +27,9 @@ bool terms_cover_prefix(const struct terms *terms, struct span prefix);
 /* True if a change with these tags can be read: one of them fits. */
 bool terms_let_read(const struct terms *terms, const struct texts *tags);
 
-/* True if this change can be written: its key and all of its tags fit, and it has a tag. */
+/* True if this change can be written: its key and all of its tags fit, and it has a tag. A deletion
+ * needs no tag, because it inherits some (inheritance.h); the caller checks the feature level for
+ * that. Such a deletion must have no data, since those tags may lie outside the terms. */
 bool terms_let_write(const struct terms *terms, const struct change *change);
 
 #endif

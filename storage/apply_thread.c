@@ -7,6 +7,7 @@
 #include "storage/applied_item.h"
 #include "storage/apply/apply.h"
 #include "storage/apply/apply_queue.h"
+#include "storage/apply_replies.h"
 #include "storage/context.h"
 #include "storage/state/log_replay.h"
 #include "storage/state/state_source.h"
@@ -285,24 +286,18 @@ static enum err on_attend(void *owner, uint32_t neighbour, const struct message 
     return ERR_NONE;
 }
 
-static enum err on_outcomes(void *owner, uint32_t neighbour, const struct message *message)
+static enum err on_question(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct apply_thread *thread = owner;
-    struct message reply = {.type = MESSAGE_OUTCOMES_ARE};
-    const struct apply_source source = state_source_for_apply(&thread->source);
-    struct bytes effects = {0};
     enum err err = ERR_NONE;
     if (thread->ready)
-        err = apply_list_outcomes(&thread->apply, message->outcomes.txids, &source, &effects);
-    if (err == ERR_NONE)
-        err = state_source_end(&thread->source);
-    reply.outcomes_are.effects = bytes_span(&effects);
-    reply.outcomes_are.ticket = message->outcomes.ticket;
-    if (err == ERR_NONE)
-        link_notify(&thread->link, neighbour, &reply);
+        err =
+            apply_replies_send(&thread->apply, &thread->source, message, &thread->link, neighbour);
     else
-        stop(thread, "outcome_unreadable", err);
-    bytes_close(&effects);
+        apply_replies_send_empty(message, &thread->link, neighbour);
+    if (err != ERR_NONE)
+        stop(thread, message->type == MESSAGE_OUTCOMES ? "outcome_unreadable" : "key_unreadable",
+             err);
     return err;
 }
 
@@ -335,11 +330,8 @@ static void on_report_timer(void *owner)
 /* ---- the thread ----------------------------------------------------------------------------- */
 
 static link_handler *const handlers[MESSAGE_TYPE_MAX] = {
-    ON(COMMIT, on_commit),
-    ON(WATCH, on_watch),
-    ON(ATTEND, on_attend),
-    ON(OUTCOMES, on_outcomes),
-    ON(READ_CONSUMERS, on_read_consumers),
+    ON(COMMIT, on_commit),     ON(WATCH, on_watch),       ON(ATTEND, on_attend),
+    ON(OUTCOMES, on_question), ON(KEY_TAGS, on_question), ON(READ_CONSUMERS, on_read_consumers),
 };
 
 static enum err apply_thread_open(struct apply_thread *thread, struct link_options *options)

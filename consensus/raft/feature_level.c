@@ -4,11 +4,11 @@
 #include "protocol/settings.h"
 #include "protocol/wire.h"
 
-static void propose(struct raft *raft)
+static void propose(struct raft *raft, uint64_t level)
 {
     struct bytes body = {0};
     wire_pack_map(&body, 1);
-    wire_pack_counter(&body, "cluster.feature_level", SETTINGS_FEATURE_LEVEL);
+    wire_pack_counter(&body, "cluster.feature_level", level);
     struct entry entry = {
         .kind = ENTRY_SETTINGS, .born = raft->log.last_ts, .body = bytes_span(&body)};
     save_u64(entry.txid, core_random(raft, UINT64_MAX));
@@ -23,11 +23,12 @@ void feature_level_flush(struct raft *raft)
 {
     if (raft->log.last != 1)
         return;
+    uint64_t level = SETTINGS_FEATURE_LEVEL;
     for (uint32_t i = 0; i < raft->peers.count; i++)
-        if (raft->peers.at[i].member >= 0 &&
-            raft->peers.at[i].met_feature_level < SETTINGS_FEATURE_LEVEL)
-            return;
-    propose(raft);
+        if (raft->peers.at[i].member >= 0 && raft->peers.at[i].met_feature_level < level)
+            level = raft->peers.at[i].met_feature_level;
+    if (level > 1)
+        propose(raft, level);
 }
 
 /* The level that is applied here includes everything up to the start of this term, and what this
@@ -46,16 +47,25 @@ static const struct peer *find_missing(const struct raft *raft)
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         const struct peer *peer = &raft->peers.at[i];
         if (peer->member >= 0 && (!peers_is_responsive(peer, raft->now_ms, RAFT_FEATURES_MS) ||
-                                  peer->feature_level < SETTINGS_FEATURE_LEVEL))
+                                  peer->feature_level <= raft->feature_level))
             return peer;
     }
     return NULL;
 }
 
+static uint64_t lowest_known(const struct raft *raft)
+{
+    uint64_t level = SETTINGS_FEATURE_LEVEL;
+    for (uint32_t i = 0; i < raft->peers.count; i++)
+        if (raft->peers.at[i].member >= 0 && raft->peers.at[i].feature_level < level)
+            level = raft->peers.at[i].feature_level;
+    return level;
+}
+
 void feature_level_tick(struct raft *raft)
 {
     if (is_lower(raft) && !core_is_transferring(raft) && find_missing(raft) == NULL)
-        propose(raft);
+        propose(raft, lowest_known(raft));
 }
 
 const char *raft_feature_level_waits_for(const struct raft *raft)

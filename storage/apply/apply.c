@@ -1,6 +1,7 @@
 #include "storage/apply/apply.h"
 
 #include "storage/apply/apply_cut.h"
+#include "storage/apply/apply_inheritance.h"
 #include "storage/apply/apply_terms.h"
 
 #include <assert.h>
@@ -25,17 +26,19 @@ static void apply_change(struct apply *apply, const struct change *change, uint6
                          struct bytes *links)
 {
     uint64_t id = ++apply->at.last_id;
-    if (change->has_key) /* at any feature level: it may rise before state.db has the key */
-        recent_keys_add(&apply->keys, change->key, change->removes ? 0 : id, apply->at.index + 1);
     uint64_t previous[CHANGE_TAGS_MAX];
+    uint32_t numbers[CHANGE_TAGS_MAX];
     assert(change->tags.count <= CHANGE_TAGS_MAX);
     apply->at.change_ts = change_ts(change, ts);
     change_hash(apply->at.hash, id, apply->at.change_ts, change, apply->at.hash);
     for (uint32_t i = 0; i < change->tags.count; i++) {
-        uint32_t number = tag_number(apply, change->tags.at[i]);
+        uint32_t number = numbers[i] = tag_number(apply, change->tags.at[i]);
         previous[i] = apply->heads[number];
         apply->heads[number] = id;
     }
+    if (change->has_key) /* at any feature level: it may rise before state.db has the key */
+        recent_keys_add(&apply->keys, change->key, change->removes ? 0 : id,
+                        (struct recent_tags){numbers, change->tags.count}, apply->at.index + 1);
     effect_link_append(links, apply->at.hash, previous, (uint16_t)change->tags.count);
 }
 
@@ -94,51 +97,38 @@ static bool has_unknown_fields(const struct apply *apply, const struct entry *en
     return (entry->flags & ~known) != 0 || entry->only_in_term != 0 || has_deadline;
 }
 
-static enum err check_write(const struct apply *apply, const struct entry *entry, uint32_t *count,
-                            struct change *last)
+static enum err check_write(const struct apply *apply, const struct entry *entry, bool inherits,
+                            uint32_t *count, struct change *last)
 {
+    struct change_limits limits = inherits ? apply_inheritance_limits(apply) : apply->limits;
     if (has_unknown_fields(apply, entry))
         return ERR_UNSUPPORTED;
     enum change_form form = entry->kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT;
-    enum err err = change_body_read(entry->body, form, &apply->limits, count, last);
+    enum err err = change_body_read(entry->body, form, &limits, count, last);
     if (err == ERR_NONE && *count == 0)
         return ERR_BAD_REQUEST;
     return err == ERR_NONE && form == CHANGE_IMPORT ? check_import(apply, entry) : err;
 }
 
-/* Takes the fingerprint that apply_prefetch() computed, if there is one. */
-static uint64_t fingerprint_of(const struct apply *apply, const uint8_t txid[TXID_SIZE])
-{
-    for (size_t i = 0; i < COUNT_OF(apply->prefetched); i++) {
-        const struct apply_prefetched *prefetched = &apply->prefetched[i];
-        if (prefetched->set && memcmp(prefetched->txid, txid, TXID_SIZE) == 0)
-            return prefetched->fingerprint;
-    }
-    return outcomes_fingerprint(&apply->outcomes, txid);
-}
-
-static void add_outcome(struct apply *apply, const struct entry *entry)
-{
-    uint64_t fingerprint = fingerprint_of(apply, entry->txid);
-    outcomes_add(&apply->outcomes, fingerprint, entry->index, entry->ts);
-    apply->at.outcome_floor = outcomes_expire(&apply->outcomes, apply->at.outcome_floor, entry->ts);
-}
-
-/* The first request with its txid: whatever comes out of it now is its outcome for ever. */
+/* The first request with its txid. Unless it is stale, its result is its outcome for ever. */
 static enum err apply_write(struct apply *apply, const struct entry *entry,
+                            const struct inheritance *inheritance,
                             const struct apply_source *source, struct effect *effect,
                             struct bytes *effects)
 {
     uint32_t count = 0;
     struct change last;
-    effect->err = check_write(apply, entry, &count, &last);
+    effect->err = check_write(apply, entry, inheritance != NULL, &count, &last);
+    if (effect->err == ERR_NONE && inheritance != NULL)
+        TRY(apply_inheritance_check(apply, entry, inheritance, source, effect));
     if (effect->err == ERR_NONE && apply->limits.conditional && entry->kind == ENTRY_DATA)
         TRY(apply_terms(apply, entry, source, effect));
     if (effect->err == ERR_NONE)
         apply_changes(apply, entry, count, &last, effect, effects);
     else
         effect_encode(effect, effects);
-    add_outcome(apply, entry);
+    if (effect->err != EFFECT_STALE)
+        apply_add_outcome(apply, entry);
     return ERR_NONE;
 }
 
@@ -190,7 +180,7 @@ static void apply_settings(struct apply *apply, const struct entry *entry, struc
         apply_update_limits(apply);
     }
     effect_encode(effect, effects);
-    add_outcome(apply, entry);
+    apply_add_outcome(apply, entry);
 }
 
 /* The node that accepted the request checked it against the client list it had then. That list may
@@ -218,11 +208,11 @@ static enum err refuse_request(const struct apply *apply, const struct entry *en
 static enum err apply_request(struct apply *apply, const struct entry *entry,
                               const struct apply_source *source, struct bytes *effects)
 {
-    struct effect effect = {
-        .index = entry->index,
-        .ts = entry->ts,
-        .body_hash = change_body_hash(entry->body, apply->limits.conditional),
-    };
+    struct inheritance mark;
+    bool inherits = apply_inheritance_find(apply, entry, &mark);
+    struct effect effect = {.index = entry->index, .ts = entry->ts};
+    effect.body_hash =
+        inherits ? mark.body_hash : change_body_hash(entry->body, apply->limits.conditional);
     struct outcome first;
     memcpy(effect.txid, entry->txid, sizeof effect.txid);
     memcpy(effect.writer, entry->writer, sizeof effect.writer);
@@ -240,11 +230,11 @@ static enum err apply_request(struct apply *apply, const struct entry *entry,
         effect_encode(&effect, effects);
     } else if ((effect.err = refuse_request(apply, entry)) != ERR_NONE) {
         effect_encode(&effect, effects);
-        add_outcome(apply, entry);
+        apply_add_outcome(apply, entry);
     } else if (!entry_is_write(entry->kind)) {
         apply_settings(apply, entry, &effect, effects);
     } else {
-        return apply_write(apply, entry, source, &effect, effects);
+        return apply_write(apply, entry, inherits ? &mark : NULL, source, &effect, effects);
     }
     return ERR_NONE;
 }
@@ -345,43 +335,5 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
     apply->at.index = entry->index;
     apply->at.term = entry->term;
     apply->at.ts = entry->ts;
-    return ERR_NONE;
-}
-
-void apply_prefetch(struct apply *apply, struct span record)
-{
-    struct apply_prefetched *prefetched =
-        &apply->prefetched[entry_index_of(record) % COUNT_OF(apply->prefetched)];
-    memcpy(prefetched->txid, entry_txid_of(record), TXID_SIZE);
-    prefetched->fingerprint = outcomes_fingerprint(&apply->outcomes, prefetched->txid);
-    prefetched->set = true;
-    outcomes_prefetch(&apply->outcomes, prefetched->fingerprint);
-}
-
-enum err apply_find_outcome(const struct apply *apply, const uint8_t txid[TXID_SIZE],
-                            const struct apply_source *source, struct outcome *out)
-{
-    uint64_t fingerprint = fingerprint_of(apply, txid), index;
-    uint32_t cursor = 0;
-    while (outcomes_next(&apply->outcomes, fingerprint, &cursor, &index)) {
-        TRY(source->outcome(source->owner, index, out));
-        if (memcmp(out->txid, txid, sizeof out->txid) == 0)
-            return ERR_NONE;
-    }
-    return ERR_NOT_FOUND;
-}
-
-enum err apply_list_outcomes(const struct apply *apply, struct span txids,
-                             const struct apply_source *source, struct bytes *effects)
-{
-    struct outcome outcome;
-    for (size_t at = 0; at + TXID_SIZE <= txids.size; at += TXID_SIZE) {
-        enum err err = apply_find_outcome(apply, txids.data + at, source, &outcome);
-        if (err == ERR_NOT_FOUND)
-            continue;
-        TRY(err);
-        struct effect effect = outcome_to_effect(&outcome);
-        effect_encode(&effect, effects);
-    }
     return ERR_NONE;
 }

@@ -70,9 +70,9 @@ struct apply {
 struct apply_source {
     enum err (*outcome)(void *owner, uint64_t index, struct outcome *out);
     void *owner;
-    /* Reads the newest change of a key that is not in apply->keys; 0: there is none. NULL: all keys
-     * ever used are in apply->keys. */
-    enum err (*key)(void *owner, struct span key, uint64_t *id);
+    /* Reads the newest change of a key that is not in apply->keys, as state_load_key() does. NULL:
+     * all keys ever used are in apply->keys. */
+    enum err (*key)(void *owner, struct span key, uint64_t *id, struct texts *tags);
 };
 
 /* `key` is a random number of this process. It decides only where hash tables put their rows. */
@@ -97,6 +97,9 @@ void apply_set_head(struct apply *apply, struct span tag, uint64_t id);
  * Others:      from the source. */
 MUST_USE enum err apply_entry(struct apply *apply, const struct entry *entry,
                               const struct apply_source *source, struct bytes *effects);
+
+/* Notes that this entry decided its request. Only apply_entry() calls it. */
+void apply_add_outcome(struct apply *apply, const struct entry *entry);
 
 /* Loads into the processor's cache what apply_entry() needs for this record, which comes next. */
 void apply_prefetch(struct apply *apply, struct span record);

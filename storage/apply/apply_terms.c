@@ -14,7 +14,7 @@ static enum err find_newest(const struct apply *apply, const struct apply_source
     }
     if (recent_keys_find(&apply->keys, condition->name, id) || source->key == NULL)
         return ERR_NONE;
-    return source->key(source->owner, condition->name, id);
+    return source->key(source->owner, condition->name, id, NULL);
 }
 
 enum err apply_terms(const struct apply *apply, const struct entry *entry,

@@ -33,7 +33,7 @@ void pending_outcomes_add(struct pending_outcomes *pending, const struct outcome
 static inline bool effect_is_outcome(const struct effect *effect, uint64_t index)
 {
     return effect->index == index && effect->err != ERR_TXID_REUSED &&
-           effect->err != ERR_OUTCOME_EXPIRED;
+           effect->err != ERR_OUTCOME_EXPIRED && effect->err != EFFECT_STALE;
 }
 
 /* Adds the outcomes among the effects of the entry at `index`. ERR_CORRUPT: the effects are

@@ -1,5 +1,35 @@
 #include "storage/apply/recent_keys.h"
 
+/* Reuses the room of the key's previous tags, so that rewriting a key takes no more memory. */
+static void set_tags(struct recent_generation *generation, struct recent_key *key,
+                     struct recent_tags tags)
+{
+    if (tags.count > key->tag_capacity) {
+        key->tags_at = generation->tag_count;
+        key->tag_capacity = tags.count;
+        generation->tag_count += tags.count;
+    }
+    if (generation->tag_count > generation->tag_capacity) {
+        generation->tag_capacity = 2 * generation->tag_count;
+        generation->tags =
+            bytes_resize(generation->tags, generation->tag_capacity, sizeof *generation->tags);
+    }
+    for (key->tag_count = 0; key->tag_count < tags.count; key->tag_count++)
+        generation->tags[key->tags_at + key->tag_count] = tags.numbers[key->tag_count];
+}
+
+/* Returns the youngest generation that has the key, or NULL. */
+static const struct recent_generation *find(const struct recent_keys *recent, struct span key,
+                                            uint32_t *number)
+{
+    for (size_t i = 0; i < COUNT_OF(recent->generations); i++) {
+        *number = string_table_find(&recent->generations[i].names, key);
+        if (*number != STRING_TABLE_NONE)
+            return &recent->generations[i];
+    }
+    return NULL;
+}
+
 void recent_keys_open(struct recent_keys *recent, const uint8_t key[16])
 {
     *recent = (struct recent_keys){0};
@@ -11,12 +41,14 @@ void recent_keys_close(struct recent_keys *recent)
 {
     for (size_t i = 0; i < COUNT_OF(recent->generations); i++) {
         string_table_close(&recent->generations[i].names);
-        bytes_free(recent->generations[i].ids);
+        bytes_free(recent->generations[i].keys);
+        bytes_free(recent->generations[i].tags);
     }
     *recent = (struct recent_keys){0};
 }
 
-void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id, uint64_t index)
+void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id,
+                     struct recent_tags tags, uint64_t index)
 {
     struct recent_generation *young = &recent->generations[0];
     uint32_t known = young->names.count, number = string_table_add(&young->names, key);
@@ -25,22 +57,35 @@ void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id, u
             string_table_find(&recent->generations[1].names, key) == STRING_TABLE_NONE;
     if (number >= young->capacity) {
         young->capacity = young->capacity ? young->capacity * 2 : 256;
-        young->ids = bytes_resize(young->ids, young->capacity, sizeof *young->ids);
+        young->keys = bytes_resize(young->keys, young->capacity, sizeof *young->keys);
     }
-    young->ids[number] = id;
+    if (number == known)
+        young->keys[number] = (struct recent_key){0};
+    young->keys[number].id = id;
+    set_tags(young, &young->keys[number], tags);
     young->last_index = index;
 }
 
 bool recent_keys_find(const struct recent_keys *recent, struct span key, uint64_t *id)
 {
-    for (size_t i = 0; i < COUNT_OF(recent->generations); i++) {
-        uint32_t number = string_table_find(&recent->generations[i].names, key);
-        if (number != STRING_TABLE_NONE) {
-            *id = recent->generations[i].ids[number];
-            return true;
-        }
-    }
-    return false;
+    uint32_t number;
+    const struct recent_generation *generation = find(recent, key, &number);
+    if (generation != NULL)
+        *id = generation->keys[number].id;
+    return generation != NULL;
+}
+
+bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
+                           struct recent_tags *tags)
+{
+    uint32_t number;
+    const struct recent_generation *generation = find(recent, key, &number);
+    if (generation == NULL)
+        return false;
+    const struct recent_key *found = &generation->keys[number];
+    tags->count = found->tag_count;
+    tags->numbers = tags->count > 0 ? generation->tags + found->tags_at : NULL;
+    return true;
 }
 
 void recent_keys_written(struct recent_keys *recent, uint64_t index)
@@ -50,7 +95,7 @@ void recent_keys_written(struct recent_keys *recent, uint64_t index)
         return;
     struct recent_generation emptied = generations[1];
     string_table_clear(&emptied.names);
-    emptied.last_index = 0;
+    emptied.last_index = emptied.tag_count = 0;
     generations[1] = generations[0];
     generations[0] = emptied;
 }

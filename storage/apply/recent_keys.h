@@ -1,17 +1,31 @@
 /* recent_keys.h - PURE: the newest change of each key that is applied and not yet in state.db.
  *
- * Conditions on keys (protocol/conditions.h) are decided by this and, for all other keys, by
- * state.db. There are two generations: when all of the older one is written, it is emptied and
- * takes the next keys. */
+ * Conditions on keys and the tags that deletions inherit are decided by this and, for all other
+ * keys, by state.db. There are two generations: when all of the older one is written, it is emptied
+ * and takes the next keys. */
 #ifndef STORAGE_APPLY_RECENT_KEYS_H
 #define STORAGE_APPLY_RECENT_KEYS_H
 
 #include "common/string_table.h"
 
+/* The tags of a change, by their numbers in apply->tags. */
+struct recent_tags {
+    const uint32_t *numbers;
+    uint32_t count;
+};
+
+struct recent_key {
+    uint64_t id;    /* of its newest change; 0: deleted */
+    size_t tags_at; /* in `tags` of the generation */
+    uint32_t tag_count, tag_capacity;
+};
+
 struct recent_generation {
     struct string_table names;
-    uint64_t *ids; /* newest change of each key, by the number of its name; 0: deleted */
+    struct recent_key *keys; /* by the number of the name */
     uint32_t capacity;
+    uint32_t *tags;
+    size_t tag_count, tag_capacity;
     uint64_t last_index; /* of the newest entry with a key in it */
 };
 
@@ -26,10 +40,15 @@ void recent_keys_open(struct recent_keys *recent, const uint8_t key[16]);
 void recent_keys_close(struct recent_keys *recent);
 
 /* `id` is the newest change of the key, made by the entry at `index`; 0: it was deleted. */
-void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id, uint64_t index);
+void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id,
+                     struct recent_tags tags, uint64_t index);
 
 /* False: it is not here, so state.db has it, or nobody ever used it. */
 bool recent_keys_find(const struct recent_keys *recent, struct span key, uint64_t *id);
+
+/* The same for the tags of that change, which are borrowed until a key is added. */
+bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
+                           struct recent_tags *tags);
 
 /* state.db has all keys up to the entry at `index`. */
 void recent_keys_written(struct recent_keys *recent, uint64_t index);

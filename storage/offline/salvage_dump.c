@@ -122,10 +122,10 @@ static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
     return ERR_NONE;
 }
 
-static enum err find_key(void *owner, struct span key, uint64_t *id)
+static enum err find_key(void *owner, struct span key, uint64_t *id, struct texts *tags)
 {
     struct salvage_dump *dump = owner;
-    return state_load_key(&dump->ids->state, key, id);
+    return state_load_key(&dump->ids->state, key, id, tags);
 }
 
 static void write_effect(struct salvage_dump *dump, const struct effect *effect)
@@ -223,6 +223,7 @@ static void write_entry(struct salvage_dump *dump, const struct entry *entry)
         .tag_bytes_max = UINT32_MAX,
         .changes_max = CHANGES_MAX,
         .conditional = true,
+        .inherited = true,
     };
     struct change_walk walk;
     struct change change;

@@ -54,6 +54,20 @@ static enum err load(struct state *state, struct apply *apply)
     return state_walk_tags(state, SPAN(NULL, 0), load_tag, apply);
 }
 
+static enum err read_tags(const struct state_key *row, struct texts *tags)
+{
+    struct change change;
+    struct span hash;
+    uint64_t id, ts;
+    tags->count = 0;
+    if (row->id == 0)
+        return ERR_NONE;
+    if (change_row_decode(row->row, &id, &ts, &hash, &change) != ERR_NONE)
+        return ERR_CORRUPT;
+    *tags = change.tags;
+    return ERR_NONE;
+}
+
 enum err state_load_from(const char *home, struct state *state, struct apply *apply)
 {
     char path[PATH_MAX];
@@ -78,10 +92,12 @@ enum err state_load_outcome(struct state *state, uint64_t index, struct outcome 
     return state_damage_on_corrupt(state->store.path, err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
 }
 
-enum err state_load_key(struct state *state, struct span key, uint64_t *id)
+enum err state_load_key(struct state *state, struct span key, uint64_t *id, struct texts *tags)
 {
     struct state_key row = {0};
     enum err err = state_keys_read(&state->keys, key, &row);
     *id = row.removed ? 0 : row.id;
+    if (err == ERR_NONE && tags != NULL)
+        err = read_tags(&row, tags);
     return state_damage_on_corrupt(state->store.path, err);
 }

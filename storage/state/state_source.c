@@ -1,5 +1,6 @@
 #include "storage/state/state_source.h"
 
+#include "common/worker.h"
 #include "storage/state/state_load.h"
 
 static enum err begin(struct state_source *source)
@@ -23,11 +24,13 @@ static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
     return state_load_outcome(&source->state, index, out);
 }
 
-static enum err find_key(void *owner, struct span key, uint64_t *id)
+static enum err find_key(void *owner, struct span key, uint64_t *id, struct texts *tags)
 {
     struct state_source *source = owner;
     TRY(begin(source));
-    return state_load_key(&source->state, key, id);
+    if (++source->key_reads % YIELD_ROWS == 0)
+        worker_yield(); /* one put can name a thousand keys with large rows */
+    return state_load_key(&source->state, key, id, tags);
 }
 
 /* ---- public, in header order ---------------------------------------------------------------- */

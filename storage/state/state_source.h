@@ -15,6 +15,7 @@ struct state_source {
     struct state state; /* read only */
     sqlite3_stmt *begin, *commit;
     bool is_reading;
+    uint64_t key_reads;
 };
 
 /* Opens HOME/state.db and fills `apply` from it. Errors: state_load(). */

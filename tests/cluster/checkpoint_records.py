@@ -44,7 +44,7 @@ def wait_table(nodes, good, what):
 
 
 def wait_level(nodes):
-    wait_for("feature level 2", 20, lambda: all(feature_level(node) == 2 for node in nodes), every=0.05)
+    wait_for("feature level 2", 20, lambda: all(feature_level(node) >= 2 for node in nodes), every=0.05)
 
 
 def put_changes(node, puts=8):

@@ -51,7 +51,7 @@ def begin(sandbox, count):
     """A cluster that knows checkpoints. Gives it and a node."""
     cluster = sandbox.cluster(count)
     wait_leader(cluster.nodes)
-    wait_for("feature level 2", 20, lambda: all(feature_level(node) == 2 for node in cluster.nodes), every=0.05)
+    wait_for("feature level 2", 20, lambda: all(feature_level(node) >= 2 for node in cluster.nodes), every=0.05)
     return cluster, cluster.nodes[0]
 
 

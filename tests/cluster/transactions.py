@@ -14,7 +14,7 @@ def level_2(nodes):
     """Every node knows that the feature level is 2."""
     for node in nodes:
         wait_for("feature level 2", 10, lambda node=node: ask_until(
-            node.places()["api"], "settings", "settings_are")["settings"]["cluster.feature_level"] == 2)
+            node.places()["api"], "settings", "settings_are")["settings"]["cluster.feature_level"] >= 2)
 
 
 class Write:

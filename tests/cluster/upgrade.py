@@ -72,7 +72,7 @@ def test_a_cluster_is_upgraded_node_by_node(sandbox):
         node.stop()
         node.start()
         wait_leader(cluster.nodes)
-    wait_for("feature level 2", 5, lambda: feature_level(cluster.nodes[1]) == 2)
+    wait_for("feature level 2", 5, lambda: feature_level(cluster.nodes[1]) >= 2)
     check(run_tool(cluster.nodes[1], *validator)[0] == 0, "a validator when all are upgraded")
 
 

@@ -52,7 +52,7 @@ static void make_body(struct world *world, const struct node *node, struct write
 {
     SCOPED(bytes) expect = {0};
     choose_condition(world, node, write, &expect);
-    const struct change_terms terms = {write->deadline, bytes_span(&expect)};
+    const struct change_terms terms = {.deadline = write->deadline, .expect = bytes_span(&expect)};
     static const char *const tags[] = {"red", "green", "blue"};
     uint32_t count = 1 + (uint32_t)world_chance(world, CHANGES_MOST);
     size_t size = clients_body_size(world);

@@ -227,7 +227,7 @@ static enum err put(const char *key, const char *tag, const char *other_tag, con
     }
     change_body_begin_on(&body, &terms, 1);
     change_body_add(&body, &change);
-    return auth_check_changes(&writer, bytes_span(&body), detail).err;
+    return auth_check_changes(&writer, bytes_span(&body), SETTINGS_FEATURE_LEVEL, detail).err;
 }
 
 TEST(every_tag_and_key_of_a_write_must_fit)

@@ -16,7 +16,7 @@ static uint64_t read_key(struct state_source *reader)
 {
     uint64_t id = 0;
     struct apply_source source = state_source_for_apply(reader);
-    CHECK(source.key(source.owner, SPAN_TEXT("k"), &id) == ERR_NONE);
+    CHECK(source.key(source.owner, SPAN_TEXT("k"), &id, NULL) == ERR_NONE);
     return id;
 }
 

@@ -1,0 +1,179 @@
+/* deletions.c - proposes the writes of a connection that deletes keys without naming tags.
+ *
+ * The queue of such a connection (write_queues.h) is proposed in rounds. A round begins when none
+ * of its writes is in flight. It looks up the tags of the keys that its writes delete, puts them
+ * into the bodies, and proposes the writes together. Each names the one before it, so that when
+ * apply finds one of them stale, all later ones are stale too and go into the next round. */
+#include "api/inherited_body.h"
+#include "api/internal.h"
+
+#include <assert.h>
+
+enum { ROUND_KEYS = 1024, ROUND_BYTES = 1 << 20, LOOKUP_RETRY_MS = 1000 };
+
+static struct entry entry_of(const struct queued_write *queued)
+{
+    struct entry entry;
+    enum err err = entry_decode(bytes_span(&queued->write->record), &entry);
+    assert(err == ERR_NONE);
+    return entry;
+}
+
+/* ---- the second half of a round -------------------------------------------------------------- */
+
+/* The rates of tag rules apply to inherited tags too. Returns false if the write was refused. */
+static bool charge_tags(struct api *api, struct queued_write *queued, struct span body,
+                        const struct inheritance *mark)
+{
+    struct pending_write *write = queued->write;
+    uint64_t wait_ms;
+    if (!queued->inherits || !write->counted || write->copies > 0 || queued->inherited.size > 0)
+        return true;
+    inherited_body_encode_heirs(body, mark, &queued->inherited);
+    const struct entry heirs = {.kind = ENTRY_DATA, .body = bytes_span(&queued->inherited)};
+    if (quota_admit(&api->quota, &heirs, queued->is_retry, api->base.loop.now_ms, &wait_ms))
+        return true;
+    bytes_close(&queued->inherited);
+    writes_refuse_over_quota(api, write, wait_ms);
+    return false;
+}
+
+static void send_write(struct api *api, struct queued_write *queued)
+{
+    write_queues_set_sent(&api->write_queues, queued);
+    writes_propose(api, queued->write);
+}
+
+/* Handles the first write of a round if its body cannot be rewritten. */
+static void send_unchanged(struct api *api, struct queued_write *queued)
+{
+    if (queued->inherits)
+        writes_refuse_unless_done(api, queued->write, ERR_LIMIT,
+                                  SPAN_TEXT("body: larger than 4 MiB with the tags that its "
+                                            "deletions inherit; delete fewer keys in one put"));
+    else
+        send_write(api, queued);
+}
+
+/* Proposes one write of a round. Returns false if the round ends with or before it. */
+static bool send_next(struct api *api, struct queued_write *queued, struct key_tags *known)
+{
+    SCOPED(bytes) body = {0};
+    struct entry entry = entry_of(queued);
+    struct inheritance mark = {.ticket = queued->ticket, .has_after = queued->previous != NULL};
+    if (mark.has_after)
+        memcpy(mark.after, queued->previous->write->txid, TXID_SIZE);
+    if (entry.kind != ENTRY_DATA || !inherited_body_encode(entry.body, &mark, known, &body)) {
+        if (!mark.has_after)
+            send_unchanged(api, queued);
+        return false;
+    }
+    entry.body = bytes_span(&body);
+    if (!charge_tags(api, queued, entry.body, &mark))
+        return false;
+    entry_encode(&entry, &queued->proposal);
+    send_write(api, queued);
+    return true;
+}
+
+/* The round stays unsent if proposals take too much memory; a timer begins it again. */
+static void send_round(struct api *api, struct write_queue *queue, struct key_tags *known)
+{
+    struct queued_write *queued = queue->first;
+    for (uint32_t i = 0; i < queue->round; i++, queued = queued->next)
+        if (api->write_queues.proposal_bytes > PENDING_WRITES_BYTES_MAX ||
+            !send_next(api, queued, known))
+            break;
+    queue->window =
+        queue->window < WRITE_QUEUE_WINDOW_MAX / 2 ? queue->window * 2 : WRITE_QUEUE_WINDOW_MAX;
+}
+
+/* ---- the first half of a round --------------------------------------------------------------- */
+
+static void look_up(struct api *api, struct write_queue *queue)
+{
+    SCOPED(bytes) keys = {0};
+    struct message message = {.type = MESSAGE_KEY_TAGS};
+    size_t bytes = 0, key_count = 0;
+    queue->round = 0;
+    for (struct queued_write *at = queue->first; at != NULL; at = at->next) {
+        if (at->inherits)
+            key_count += inherited_body_list_keys(entry_of(at).body, &keys);
+        bytes += at->write->record.size;
+        if (++queue->round == queue->window || key_count >= ROUND_KEYS || bytes >= ROUND_BYTES)
+            break;
+    }
+    queue->lookup = ++api->write_queues.ticket;
+    queue->lookup_ms = api->base.loop.now_ms;
+    message.key_tags = (struct message_key_tags){.connection = queue->names[0].connection,
+                                                 .ticket = queue->lookup,
+                                                 .keys = bytes_span(&keys)};
+    link_notify(&api->apply_thread, 0, &message);
+}
+
+/* Writes must not overtake one that their client is about to send again. A write without a waiter
+ * stays, because nobody would send it again. */
+static void refuse_later_writes(struct api *api, struct write_queue *queue)
+{
+    for (struct queued_write *at = queue->first, *next; at != NULL; at = next) {
+        next = at->next;
+        if (at->ticket > queue->refused && at->write->waiter_count > 0)
+            writes_give_up(api, at->write, ERR_BUSY,
+                           "an earlier write of this connection has to be sent again first");
+    }
+    queue->refused = 0;
+}
+
+static void send_all_unchanged(struct api *api, struct write_queue *queue)
+{
+    while (queue->first != NULL) {
+        struct pending_write *write = queue->first->write;
+        write_queues_release(&api->write_queues, queue->first);
+        writes_propose(api, write);
+    }
+}
+
+static void advance(struct api *api, struct write_queue *queue)
+{
+    bool is_looking_up =
+        queue->lookup != 0 && api->base.loop.now_ms - queue->lookup_ms < LOOKUP_RETRY_MS;
+    if (queue->in_flight > 0 || is_looking_up)
+        return;
+    if (queue->refused != 0)
+        refuse_later_writes(api, queue);
+    if (!api->state.synced || !writes_may_propose(api))
+        return;
+    if (queue->inheriting > 0 && api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE)
+        look_up(api, queue);
+    else
+        send_all_unchanged(api, queue);
+}
+
+/* ---- public, in header order ----------------------------------------------------------------- */
+
+void deletions_flush(struct api *api)
+{
+    struct write_queue *queue;
+    while ((queue = write_queues_take_ready(&api->write_queues)) != NULL) {
+        if (queue->first == NULL)
+            write_queues_remove(&api->write_queues, queue);
+        else
+            advance(api, queue);
+    }
+}
+
+enum err deletions_on_tags(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct api *api = owner;
+    const struct message_key_tags_are *are = &message->key_tags_are;
+    struct write_queue *queue = write_queues_find(&api->write_queues, are->connection);
+    SCOPED(key_tags) known = {0};
+    if (queue == NULL || queue->lookup != are->ticket)
+        return ERR_NONE;
+    queue->lookup = 0;
+    key_tags_open(&known, api->fingerprint_key);
+    TRY(key_tags_load(&known, are->list));
+    if (writes_may_propose(api))
+        send_round(api, queue, &known);
+    return ERR_NONE;
+}

@@ -1,0 +1,38 @@
+/* apply_inheritance.h - PURE: verifies the tags that deletions have inherited, and lists the tags
+ * of keys for the api.
+ *
+ * The api looks the tags up before it proposes the put (protocol/inheritance.h), so they can be out
+ * of date when the entry is applied. Such an entry is stale: it has no effect and no outcome, and
+ * the api proposes the put again. */
+#ifndef STORAGE_APPLY_APPLY_INHERITANCE_H
+#define STORAGE_APPLY_APPLY_INHERITANCE_H
+
+#include "protocol/inheritance.h"
+#include "storage/apply/apply.h"
+
+/* Reads the mark of a put. Returns false if it has none, or the feature level does not know it. */
+static inline bool apply_inheritance_find(const struct apply *apply, const struct entry *entry,
+                                          struct inheritance *inheritance)
+{
+    return entry->kind == ENTRY_DATA && change_may_have_terms(entry->body) &&
+           apply->at.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE &&
+           inheritance_find(entry->body, inheritance);
+}
+
+/* Returns the limits for a body with the mark. The settings limit only what the client sent. */
+struct change_limits apply_inheritance_limits(const struct apply *apply);
+
+/* Checks a valid put that has this mark, and sets effect->err if it must not take effect: to
+ * EFFECT_STALE, or to ERR_LIMIT if what the client sent is over a limit. Errors are those of the
+ * source. */
+MUST_USE enum err apply_inheritance_check(const struct apply *apply, const struct entry *entry,
+                                          const struct inheritance *inheritance,
+                                          const struct apply_source *source, struct effect *effect);
+
+/* Appends keys and the tags of their newest changes to a list (protocol/key_tags.h). `keys` is a
+ * series of msgpack strings. The list ends early when it is larger than the body of an entry can
+ * be. Errors are those of the source. */
+MUST_USE enum err apply_inheritance_list(const struct apply *apply, struct span keys,
+                                         const struct apply_source *source, struct bytes *list);
+
+#endif

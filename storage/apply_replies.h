@@ -1,0 +1,16 @@
+/* apply_replies.h - the replies of the apply thread to questions of the api. */
+#ifndef STORAGE_APPLY_REPLIES_H
+#define STORAGE_APPLY_REPLIES_H
+
+#include "protocol/net/link.h"
+#include "storage/state/state_source.h"
+
+/* Replies to OUTCOMES or KEY_TAGS. Errors are those of the source; no reply is sent then. */
+MUST_USE enum err apply_replies_send(const struct apply *apply, struct state_source *source,
+                                     const struct message *request, struct link *link,
+                                     uint32_t neighbour);
+
+/* Replies before the state is loaded: no outcome is known, and KEY_TAGS gets no reply. */
+void apply_replies_send_empty(const struct message *request, struct link *link, uint32_t neighbour);
+
+#endif

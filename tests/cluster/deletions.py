@@ -1,0 +1,305 @@
+"""A deletion without tags inherits the tags of its key, and so reaches everyone who saw the key."""
+import concurrent.futures
+import http.server
+import json
+import os
+import random
+import signal
+import subprocess
+import threading
+
+import msgpack
+import trust
+import zmq
+from gateway import Gateway, new_token
+from harness import ask, ask_until, check, context, put_map, run_tool, status, tool, wait_for, wait_leader
+from transactions import level_2, now_at
+from validators import set_validator
+
+
+def put(key, *tags):
+    return {"key": key, "tags": list(tags), "data": b"1"}
+
+
+def delete(key, **more):
+    return {"key": key, "delete": True, **more}
+
+
+class Connection:
+    """Sends puts on one connection without waiting for their replies."""
+
+    def __init__(self, node):
+        self.born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
+        self.socket, self.sent, self.replies = context.socket(zmq.DEALER), 0, {}
+        self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, 20000, 0, 0
+        self.socket.connect(node.places()["api"])
+
+    def send(self, *changes, txid=None, ack="", **terms):
+        """Returns the number of the request."""
+        self.sent += 1
+        self.socket.send_multipart([b"", msgpack.packb({
+            "verb": "put", "req": self.sent, "txid": txid or os.urandom(16), "born": self.born, "ack": ack,
+            "body": msgpack.packb({**terms, "changes": changes})})])
+        return self.sent
+
+    def reply(self, number):
+        while number not in self.replies:
+            reply = msgpack.unpackb(self.socket.recv_multipart()[-1])
+            self.replies[reply["req"]] = reply
+        return self.replies.pop(number)
+
+    def ask(self, *changes, **more):
+        return self.reply(self.send(*changes, **more))
+
+    def done(self, number):
+        """Returns the id of a put that must succeed."""
+        reply = self.reply(number)
+        check(reply["verb"] == "put_done", "put %d failed: %r" % (number, reply))
+        return reply["id"]
+
+    def write(self, *changes, **more):
+        return self.done(self.send(*changes, **more))
+
+
+def start(sandbox, count):
+    cluster = sandbox.cluster(count)
+    leader = wait_leader(cluster.nodes)
+    level_2(cluster.nodes)
+    return leader, [node for node in cluster.nodes if node is not leader]
+
+
+def changes_of(node, **query):
+    rows = []
+    while True:
+        page = ask_until(node.places()["api"], "list", "list_is", since=rows[-1]["id"] if rows else 0, limit=10000,
+                         consistency="linearizable", **query)
+        rows += page["changes"]
+        if page["at_end"]:
+            return rows
+
+
+def tags_of(node, change_id):
+    return ask_until(node.places()["api"], "get", "get_is", id=change_id, min_id=change_id)["change"]["tags"]
+
+
+def check_deletions_cover(rows):
+    """Checks that every deletion has all tags of the previous change of its key."""
+    newest = {}
+    for row in rows:
+        missing = set(newest.get(row["key"], ())) - set(row["tags"])
+        check(not (row.get("delete") and missing), "deletion %d of %s lacks %r" % (row["id"], row["key"], missing))
+        newest[row["key"]] = row["tags"]
+
+
+def command(*words):
+    done = subprocess.run([os.path.join(tool.BIN, "changeagent"), *words], capture_output=True, text=True,
+                          check=False, timeout=40)
+    check(done.returncode == 0, "%s: %s%s" % (" ".join(words), done.stdout, done.stderr))
+    return done.stdout
+
+
+def test_a_plain_deletion_reaches_the_followers_of_its_key(sandbox):
+    node, _ = start(sandbox, 1)
+    writer = Connection(node)
+    writer.write(put("lamp/7", "lamps", "floor/1"), put("lamp/8", "lamps"), put("old", "lamps"), put("bare"))
+    follower = sandbox.run([os.path.join(tool.BIN, "changeagent"), "follow", "--tag", "floor/1", "--since", "0", "-n",
+                            "2", "-o", "ndjson", "--endpoints", node.places()["api"]], stdout=subprocess.PIPE)
+    check(json.loads(follower.stdout.readline())["key"] == "lamp/7", "the follower does not start")
+    check(run_tool(node, "delete", "lamp/7", "bare", "absent")[0] == 0, "delete failed")
+    tags = [tags_of(node, number) for number in (5, 6, 7)]
+    check(tags == [["lamps", "floor/1"], [], []], "the deletions have the tags %r" % tags)
+    check(json.loads(follower.communicate(timeout=10)[0]).get("delete"), "the follower missed the deletion")
+
+    writer.write(delete("lamp/7"))
+    latest = [(row["key"], row.get("delete")) for row in changes_of(node, tags=["floor/1"], latest=True)]
+    check(latest == [("lamp/7", True)], "a second deletion hides the first: %r" % latest)
+    check(tags_of(node, writer.write(delete("lamp/8", tags=["other"]))) == ["other"], "explicit tags were changed")
+    first = writer.write(put("k", "a"), delete("k"), put("k", "b"), delete("k", headers={"why": "old"}))
+    check([tags_of(node, first + i) for i in (1, 3)] == [["a"], ["b"]], "earlier changes of the put do not count")
+
+    node.restart()  # the key is in state.db only
+    wait_leader([node])
+    check(tags_of(node, Connection(node).write(delete("old"))) == ["lamps"], "after a restart")
+    rows, dump = changes_of(node), run_tool(node, "dump")[1]
+    node.stop()
+    command("verify", node.data)
+    check(command("salvage", node.data) == dump, "salvage differs from dump")
+    os.remove(os.path.join(node.data, "state.db"))
+    node.start()
+    wait_leader([node])
+    check(changes_of(node) == rows, "replaying the log gives other changes")
+    other, _ = start(sandbox, 1)
+    path = os.path.join(sandbox.dir, "dump.ndjson")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(dump)
+    command("load", path, "--endpoints", other.places()["api"])
+    check(status(other)["chain"] == status(node)["chain"], "a loaded dump gives another log")
+
+
+def test_a_plain_deletion_is_a_write_like_any_other(sandbox):
+    leader, followers = start(sandbox, 3)
+    writer, txid = Connection(followers[0]), os.urandom(16)
+    writer.write(put("k", "a"))
+    first = writer.write(delete("k"), txid=txid, ack="all")
+    newest = writer.write(put("k", "b"))
+    for node in [leader] + followers:
+        check(Connection(node).write(delete("k"), txid=txid) == first, "a retry at %s" % node.name)
+        check(Connection(node).ask(delete("k", tags=["a"]), txid=txid).get("error") == "E_TXID_REUSED", "another body")
+    outcome = ask(leader.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+    check(outcome.get("id") == first, "%r" % outcome)
+    txid = os.urandom(16)
+    ask(leader.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+    for error, more in (("E_ABORTED", {"txid": txid}), ("E_ABORTED", {"deadline": now_at(leader) - 10**9}),
+                        ("E_PRECONDITION", {"expect": [{"key": "k", "id": 1}]}),
+                        ("E_UNSUPPORTED", {"inherit": bytes(38)})):
+        check(writer.ask(delete("k"), **more).get("error") == error, "%r does not give %s" % (more, error))
+    done = writer.write(delete("k"), deadline=now_at(leader) + 10**10, expect=[{"key": "k", "id": newest}])
+    check([tags_of(leader, first), tags_of(leader, done)] == [["a"], ["b"]], "the tags are wrong")
+    done = writer.write(put("k", "c"))
+    check(writer.ask(delete("k"), ack="sent").get("ack") == "sent", "ack sent")
+    check(tags_of(leader, done + 1) == ["c"], "the tags are wrong with ack sent")
+
+    writer.write(put("k", "old"))
+    storage = followers[0].processes()["storage"]["pid"]
+    number = writer.send(delete("k"))
+    os.kill(storage, signal.SIGKILL)  # the lookup or the result is lost
+    check(writer.reply(number).get("retryable", True), "a restart of storage fails the deletion for good")
+    check_deletions_cover(changes_of(leader))
+
+
+def test_limits_apply_to_a_deletion_as_it_was_sent(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, long_tags = Connection(node), ["%0256d" % number for number in range(64)]
+    keys = ["k%d" % number for number in range(1024)]
+    for at in range(0, 300, 100):
+        writer.write(*[put(key, *long_tags) for key in keys[at:at + 100]])
+    reply = writer.ask(*map(delete, keys))
+    check(reply.get("error") == "E_LIMIT" and "fewer keys" in reply["detail"], "%r" % reply)
+    writer.write(*[put(key, "t", key) for key in keys])
+    first = writer.write(*map(delete, keys))
+    check(tags_of(node, first + 1023) == ["t", "k1023"], "the last of 1024 deletions")
+
+    check(put_map(node.places()["api"], {"tag": "t", "changes_s": 1}, rule=True)["verb"] == "put_done", "no rule")
+    writer.write(*map(delete, keys[:100]))
+    reply = writer.ask(delete("k0"))
+    check(reply.get("error") == "E_QUOTA", "the rate of a tag does not limit deletions: %r" % reply)
+
+    writer.write(put("k", *long_tags))
+    limits = {"limits.tags": 1, "limits.put_bytes": 1024}
+    check(put_map(node.places()["api"], limits, settings=True)["verb"] == "put_done", "no limits")
+    check(tags_of(node, writer.write(delete("k"))) == long_tags, "lower limits keep a key from being deleted")
+
+
+def write_at_random(node, seed, count):
+    """Pipelines puts and deletions of a few keys, and checks that they take effect in their order."""
+    writer, chance = Connection(node), random.Random(seed)
+    numbers, ids = [], []
+    for _ in range(count):
+        key = "k%d" % chance.randrange(20)
+        numbers.append(writer.send(delete(key) if chance.random() < 0.4 else put(key, "t%d" % chance.randrange(3))))
+        if len(numbers) == 50:
+            ids.append(writer.done(numbers.pop(0)))
+    ids += [writer.done(number) for number in numbers]
+    check(ids == sorted(ids), "the puts of one connection were reordered")
+
+
+def test_deletions_keep_their_order_while_others_write_the_same_keys(sandbox):
+    leader, followers = start(sandbox, 3)
+    count = sandbox.times(500, 20000)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for result in [pool.submit(write_at_random, node, seed, count)
+                       for seed, node in enumerate([leader] + followers)]:
+            result.result()
+    rows = changes_of(leader)
+    check(len(rows) == 3 * count, "%d changes for %d puts" % (len(rows), 3 * count))
+    check_deletions_cover(rows)
+    check(status(leader)["applied_index"] > len(rows) + 10, "no deletion was ever stale")
+    check(all(changes_of(node) == rows for node in followers), "the nodes differ")
+
+
+class Guard:
+    """A validator that rejects the deletion of the key `kept`. It replies while its gate is open."""
+
+    def __init__(self):
+        self.seen, self.gate = [], threading.Event()
+        outer = self
+
+        class Check(http.server.BaseHTTPRequestHandler):
+            def do_POST(self):
+                changes = json.loads(self.rfile.read(int(self.headers["Content-Length"])))["changes"]
+                outer.seen += changes
+                outer.gate.wait(10)
+                self.send_response(422 if any(c.get("delete") and c["key"] == "kept" for c in changes) else 204)
+                self.end_headers()
+
+            def log_message(self, *_unused):
+                pass
+        self.gate.set()
+        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Check)
+        self.url = "http://127.0.0.1:%d/" % self.server.server_port
+        threading.Thread(target=self.server.serve_forever, daemon=True).start()
+
+
+def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, other, guard = Connection(node), Connection(node), Guard()
+    set_validator(node, url=guard.url, tag="guarded", timeout_ms=3000)
+    writer.write(put("kept", "guarded"), put("k", "guarded"))
+    check(writer.ask(delete("kept")).get("error") == "E_REJECTED", "the validator was not asked")
+
+    # While the validator holds the deletion, another client gives the key other tags.
+    guard.gate.clear()
+    numbers = [writer.send(delete("k")), writer.send(put("k", "free"))]
+    wait_for("the request to the validator", 5, lambda: guard.seen[-1]["key"] == "k" and guard.seen[-1].get("delete"))
+    between = other.write(put("k", "moved"))
+    guard.gate.set()
+    ids = [writer.done(number) for number in numbers]
+    check(ids == [between + 1, between + 2], "the order is %r after %d" % (ids, between))
+    check(tags_of(node, ids[0]) == ["moved"], "the deletion has the tags that the key had earlier")
+
+    # A deletion must not pass the put of its key, which waits for the validator.
+    guard.gate.clear()
+    numbers = [writer.send(put("kept2", "guarded")), writer.send(delete("kept2"))]
+    wait_for("the request to the validator", 5, lambda: guard.seen[-1]["key"] == "kept2")
+    other.write(put("unrelated"))
+    guard.gate.set()
+    ids = [writer.done(number) for number in numbers]
+    check(ids[0] < ids[1] and tags_of(node, ids[1]) == ["guarded"], "the deletion passed the put")
+
+
+def test_a_tenant_deletes_its_keys_without_naming_tags(sandbox):
+    node = trust.Node(sandbox)
+    node.authority.client("meter", write=["coke/*"])
+    node.authority.client("reader", read=["coke/*"])
+    meter, reader = trust.Client(node, "meter"), trust.Client(node, "reader")
+    for key in "coke/k", "pepsi/k":
+        check(node.operator.put(**put(key, "coke/a", "audit"))["verb"] == "put_done", "the operator cannot write")
+    node.run("meter", "delete", "coke/k", "coke/absent")
+    row = reader.ask("list")["changes"][-1]
+    check(row["key"] == "coke/k" and row.get("delete"), "the tenant's reader missed the deletion: %r" % row)
+    for change in delete("pepsi/k"), delete("coke/k", data=b"for audit"), delete("coke/k", tags=["audit"]):
+        check(meter.put(**change).get("error") == "E_DENIED", "a tenant may write %r" % change)
+
+
+def start_gateway(sandbox, nodes):
+    """Returns a gateway, and the headers of a token that may only write coke/*."""
+    token, line = new_token("coke", "--write", "coke/*")
+    path = os.path.join(sandbox.dir, "tokens")
+    with open(path, "w", encoding="utf-8") as file:
+        file.write(line + "\n")
+    return Gateway(sandbox, nodes, "--tokens", path), token
+
+
+def test_a_token_deletes_its_keys_without_naming_tags(sandbox):
+    node, _ = start(sandbox, 1)
+    gateway, token = start_gateway(sandbox, [node])
+    writer, named = Connection(node), dict(token, **{"Idempotency-Key": "once"})
+    writer.write(put("coke/k", "coke/a"))
+    first = gateway.json("DELETE", "/keys/coke/k", None, named)["_id"]
+    writer.write(put("coke/k", "coke/b"))
+    check(gateway.json("DELETE", "/keys/coke/k", None, named)["_id"] == first, "the request was done twice")
+    second = gateway.json("POST", "/changes", '{"key":"coke/k","delete":true}', token)["_id"]
+    check([tags_of(node, first), tags_of(node, second)] == [["coke/a"], ["coke/b"]], "the tags are wrong")
+    gateway.json("DELETE", "/keys/coke/absent", None, token)
+    gateway.json("DELETE", "/keys/pepsi/k", None, token, status=403)
+    gateway.json("POST", "/changes", '{"key":"coke/k","delete":true,"data":1}', token, status=403)
