@@ -3,6 +3,7 @@
 #include "common/base64url.h"
 #include "common/clock.h"
 #include "common/config_text.h"
+#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -174,37 +175,17 @@ static enum err parse(struct place *place, struct span text, struct credentials 
 
 /* ---- the file -------------------------------------------------------------------------------- */
 
-/* So Kubernetes mounts a secret: as files of root that their group can read. */
-static enum err check_private(const struct place *place, const struct stat *info)
+static enum err read_file(struct place *place, struct bytes *text, struct credentials *to)
 {
-    char remedy[240];
-    mode_t allowed = info->st_uid == 0 ? S_IRWXU | S_IRGRP : S_IRWXU;
-    snprintf(remedy, sizeof remedy, "run: chmod 600 %.200s", place->path);
-    if (info->st_uid != geteuid() && info->st_uid != 0)
-        return fail(place, ERR_DENIED, "it belongs to another user",
-                    "use a copy of your own, with mode 0600");
-    if ((info->st_mode & ACCESSPERMS & ~allowed) != 0)
-        return fail(place, ERR_DENIED, "other users can read the secret key in it", remedy);
-    return ERR_NONE;
-}
-
-static enum err read_fd(struct place *place, int fd, struct credentials *to)
-{
-    char text[FILE_BYTES_MAX + 1];
-    struct stat info;
-    size_t size = 0;
-    ssize_t got = 1;
-    if (fstat(fd, &info) != 0)
-        return fail(place, ERR_CONFIG, strerror(errno), "check the path");
-    TRY(check_private(place, &info));
-    while (size < sizeof text && (got = read(fd, text + size, sizeof text - size)) > 0)
-        size += (size_t)got;
-    enum err err = got < 0 ? fail(place, ERR_CONFIG, strerror(errno), "check the path")
-                   : size > FILE_BYTES_MAX
-                       ? fail(place, ERR_CONFIG, "it has more than 16 KiB", "is it the right file?")
-                       : parse(place, SPAN(text, size), to);
-    sodium_memzero(text, sizeof text);
-    return err;
+    const char *reason;
+    enum err err =
+        file_read(place->path, FILE_BYTES_MAX, FILE_SECRET | FILE_NO_WAIT, text, &reason);
+    if (err == ERR_NONE)
+        return parse(place, bytes_span(text), to);
+    if (err == ERR_NOT_FOUND)
+        return fail(place, err, reason, "`changeagent authority sign` writes such a file");
+    snprintf(place->wrong, CREDENTIALS_WRONG_MAX, "%.200s: %s", place->path, reason);
+    return err == ERR_DENIED || err == ERR_NOMEM ? err : ERR_CONFIG;
 }
 
 /* `path` gets HOSTNAME.cred behind it if it is a directory. */
@@ -226,12 +207,9 @@ enum err credentials_read(struct credentials *credentials, const char *path,
     *credentials = (struct credentials){0};
     snprintf(file, sizeof file, "%s", path);
     find_file(file);
-    int fd = open(file, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return fail(&place, errno == ENOENT ? ERR_NOT_FOUND : ERR_CONFIG, strerror(errno),
-                    "`changeagent authority sign` writes such a file");
-    enum err err = read_fd(&place, fd, credentials);
-    close(fd);
+    struct bytes text = {.soft = true};
+    enum err err = read_file(&place, &text, credentials);
+    file_wipe(&text);
     if (err != ERR_NONE)
         credentials_close(credentials);
     return err;

@@ -1,6 +1,7 @@
 #include "common/keys.h"
 
 #include "common/clock.h"
+#include "common/file.h"
 #include "common/hash.h"
 #include "common/log.h"
 
@@ -68,30 +69,29 @@ static enum err read_node_id(const char *path, uint64_t *id)
     return ERR_NONE;
 }
 
-/* Kubernetes gives the group of a volume rights at each mount (fsGroup). */
-static bool remove_group_rights(const char *path, mode_t mode)
+/* Reads the start of a file with a secret key into a string. Logs all errors but ERR_NOT_FOUND. */
+static enum err read_secret(const char *path, char text[KEY_TEXT_SIZE + 1])
 {
-    if ((mode & S_IRWXO) != 0 || chmod(path, mode & S_IRWXU) != 0)
-        return false;
-    log_warn("group_rights_removed", kv_text("path", path),
-             kv_text("advice", "until now its group could read this secret key"));
-    return true;
+    struct bytes start = {0};
+    const char *reason;
+    enum err err =
+        file_read(path, KEY_TEXT_SIZE - 1, FILE_SECRET | FILE_REPAIR_MODE, &start, &reason);
+    if (start.size > 0)
+        memcpy(text, start.data, start.size);
+    text[start.size] = '\0';
+    file_wipe(&start);
+    if (err == ERR_NONE || err == ERR_LIMIT)
+        return ERR_NONE;
+    return err == ERR_NOT_FOUND ? err : refuse(err, path, reason);
 }
 
-/* A file of root may be readable by its group: so Kubernetes mounts a secret. */
+/* For a file that CZMQ reads. */
 static enum err check_private(const char *path)
 {
-    struct stat info;
-    if (stat(path, &info) != 0)
-        return errno == ENOENT ? ERR_NOT_FOUND : refuse(ERR_IO, path, strerror(errno));
-    if (info.st_uid != geteuid() && info.st_uid != 0)
-        return refuse(ERR_DENIED, path, "belongs to another user");
-    mode_t allowed = info.st_uid == 0 ? S_IRWXU | S_IRGRP : S_IRWXU;
-    if ((info.st_mode & ACCESSPERMS & ~allowed) == 0 || remove_group_rights(path, info.st_mode))
-        return ERR_NONE;
-    return refuse(
-        ERR_DENIED, path,
-        "others may read the secret key; run chmod 600 on it, or mount it with mode 0440");
+    char text[KEY_TEXT_SIZE + 1];
+    enum err err = read_secret(path, text);
+    sodium_memzero(text, sizeof text);
+    return err;
 }
 
 /* A full disk is no error to zcert_save: it counts what can be read back. */
@@ -168,15 +168,9 @@ enum err keys_create(struct keys *keys, const char *data_dir, const uint8_t secr
 enum err keys_read_file(struct keys *keys, const char *path)
 {
     char text[KEY_TEXT_SIZE + 1] = {0}, *end;
-    enum err err = check_private(path);
+    enum err err = read_secret(path, text);
     if (err != ERR_NONE)
         return err == ERR_NOT_FOUND ? refuse(err, path, "does not exist") : err;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, text, KEY_TEXT_SIZE) : -1;
-    if (fd >= 0)
-        close(fd);
-    if (size < 0)
-        return refuse(ERR_IO, path, "cannot be read");
     end = text + strcspn(text, "\r\n");
     err = keys_parse(SPAN(text, (size_t)(end - text)), keys->secret_key);
     sodium_memzero(text, sizeof text);

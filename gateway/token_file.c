@@ -1,24 +1,14 @@
 #include "gateway/token_file.h"
 
+#include "common/file.h"
 #include "common/log.h"
 
-#include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
-#include <unistd.h>
 
+/* The mode is not checked: a TLS key is commonly shared with a group of services. */
 static enum err read_text(const char *path, struct bytes *text, const char **reason)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd < 0 ? -1 : 1;
-    while (got > 0 && text->size <= TEXT_FILE_MAX) {
-        got = read(fd, bytes_reserve(text, 65536), 65536);
-        text->size += got > 0 ? (size_t)got : 0;
-    }
-    *reason = got < 0 ? strerror(errno) : "has more than 4 MiB; is it the right file?";
-    if (fd >= 0)
-        close(fd);
-    return got < 0 || text->size > TEXT_FILE_MAX ? ERR_CONFIG : ERR_NONE;
+    return file_read(path, TEXT_FILE_MAX, 0, text, reason) == ERR_NONE ? ERR_NONE : ERR_CONFIG;
 }
 
 enum err token_file_read_text(const char *option, const char *path, struct bytes *text)

@@ -1,10 +1,8 @@
 #include "validator/secrets.h"
 
-#include <errno.h>
-#include <fcntl.h>
+#include "common/file.h"
+
 #include <stdio.h>
-#include <sys/stat.h>
-#include <unistd.h>
 
 static enum err refuse(const char *line, enum err err, const char *advice)
 {
@@ -27,18 +25,19 @@ static bool cut_line(char *value)
 
 static enum err read_file(const char *line, const char *path, char value[SECRET_BYTES_MAX + 1])
 {
-    struct stat is;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return refuse(line, ERR_CONFIG, strerror(errno));
-    bool is_private = fstat(fd, &is) == 0 && S_ISREG(is.st_mode) && (is.st_mode & 077) == 0;
-    ssize_t got = is_private ? read(fd, value, SECRET_BYTES_MAX + 1) : 0;
-    close(fd);
-    if (!is_private)
-        return refuse(line, ERR_DENIED, "others can read the file: chmod 600 it");
-    if (got <= 0 || got > SECRET_BYTES_MAX)
+    struct bytes text = {0};
+    const char *reason;
+    enum err err = file_read(path, SECRET_BYTES_MAX, FILE_SECRET | FILE_ANY_OWNER | FILE_NO_WAIT,
+                             &text, &reason);
+    size_t size = err == ERR_NONE ? text.size : 0;
+    if (size > 0)
+        memcpy(value, text.data, size);
+    value[size] = '\0';
+    file_wipe(&text);
+    if (err != ERR_NONE && err != ERR_LIMIT)
+        return refuse(line, err == ERR_DENIED ? err : ERR_CONFIG, reason);
+    if (size == 0)
         return refuse(line, ERR_CONFIG, "the file has no secret, or more than 1000 bytes");
-    value[got] = '\0';
     return cut_line(value) ? ERR_NONE
                            : refuse(line, ERR_CONFIG, "the secret is not plain ASCII in one line");
 }

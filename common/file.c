@@ -1,0 +1,90 @@
+#include "common/file.h"
+
+#include "common/log.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+static enum err fail(enum err err, const char *text, const char **reason)
+{
+    *reason = text;
+    return err;
+}
+
+static enum err fail_with_errno(const char **reason)
+{
+    int cause = errno;
+    enum err err = cause == ENOENT ? ERR_NOT_FOUND : cause == EACCES ? ERR_DENIED : ERR_IO;
+    return fail(err, strerror(cause), reason);
+}
+
+static bool repair_mode(int fd, const char *path, mode_t mode)
+{
+    if ((mode & S_IRWXO) != 0 || fchmod(fd, mode & S_IRWXU) != 0)
+        return false;
+    log_warn("group_rights_removed", kv_text("path", path),
+             kv_text("advice", "until now its group could read this secret key"));
+    return true;
+}
+
+static enum err check_secret(int fd, const char *path, unsigned flags, const char **reason)
+{
+    struct stat info;
+    if (fstat(fd, &info) != 0)
+        return fail_with_errno(reason);
+    if (S_ISDIR(info.st_mode))
+        return fail(ERR_IO, strerror(EISDIR), reason);
+    if (info.st_uid != geteuid() && info.st_uid != 0 && (flags & FILE_ANY_OWNER) == 0)
+        return fail(ERR_DENIED,
+                    "it belongs to another user; use a copy of your own, with mode 0600", reason);
+    mode_t allowed = info.st_uid == 0 ? S_IRWXU | S_IRGRP : S_IRWXU;
+    if ((info.st_mode & ACCESSPERMS & ~allowed) == 0)
+        return ERR_NONE;
+    if ((flags & FILE_REPAIR_MODE) != 0 && repair_mode(fd, path, info.st_mode))
+        return ERR_NONE;
+    return fail(ERR_DENIED,
+                "other users have access to the secret in it; run chmod 600 on it, or give it to "
+                "root with mode 0440",
+                reason);
+}
+
+static enum err read_all(int fd, size_t max, struct bytes *out, const char **reason)
+{
+    uint8_t *to = bytes_reserve(out, max + 1);
+    if (to == NULL)
+        return fail(ERR_NOMEM, "out of memory", reason);
+    for (size_t size = 0; size <= max;) {
+        ssize_t got = read(fd, to + size, max + 1 - size);
+        if (got == 0)
+            return ERR_NONE;
+        if (got < 0 && errno == EINTR)
+            continue;
+        if (got < 0)
+            return fail_with_errno(reason);
+        size += (size_t)got;
+        out->size += (size_t)got;
+    }
+    return fail(ERR_LIMIT, "it is too large; is it the right file?", reason);
+}
+
+enum err file_read(const char *path, size_t max, unsigned flags, struct bytes *out,
+                   const char **reason)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC | ((flags & FILE_NO_WAIT) != 0 ? O_NONBLOCK : 0));
+    if (fd < 0)
+        return fail_with_errno(reason);
+    enum err err = (flags & FILE_SECRET) != 0 ? check_secret(fd, path, flags, reason) : ERR_NONE;
+    if (err == ERR_NONE)
+        err = read_all(fd, max, out, reason);
+    close(fd);
+    return err;
+}
+
+void file_wipe(struct bytes *content)
+{
+    if (content->size > 0)
+        explicit_bzero(content->data, content->size);
+    bytes_close(content);
+}
