@@ -28,6 +28,7 @@ struct checkpointer {
     uint32_t next;                        /* the scope that is looked at first */
     uint64_t verify_ms;                   /* when the listed files are read again */
     bool is_cut_off;                      /* no node replies, and that was logged */
+    bool is_denied;                       /* the nodes deny access, and that was logged */
     bool once;
     bool failed;           /* once: something that was due is not done */
     bool level_is_too_low; /* was logged */
@@ -171,19 +172,34 @@ static enum err look_failed(struct checkpointer *self)
     enum err err = checkpointer_context_error(&self->context);
     if (err == ERR_UNKNOWN_VERB)
         note_level(self);
-    else if (!self->is_cut_off)
+    else if (err == ERR_DENIED && !self->is_denied)
+        log_error("access_denied", kv_err(err),
+                  kv_text("reason", ca_last_error(self->context.ca)->detail),
+                  kv_text("advice",
+                          "a checkpointer must be an operator; create or renew its credentials "
+                          "with `changeagent authority sign DIR operator NAME`"));
+    else if (err != ERR_DENIED && !self->is_cut_off)
         log_warn("cluster_unreachable", kv_err(err),
                  kv_text("reason", ca_last_error(self->context.ca)->detail));
-    self->is_cut_off = err != ERR_UNKNOWN_VERB;
+    self->is_denied = err == ERR_DENIED;
+    self->is_cut_off = err != ERR_UNKNOWN_VERB && err != ERR_DENIED;
     return err;
+}
+
+/* Only operators may list the clients. Others may be shown only some of the checkpoints, and the
+ * files of the rest would be deleted as no longer listed. */
+static bool is_operator(struct ca *ca)
+{
+    static struct ca_clients clients;
+    return ca_clients(ca, &clients) == CA_OK;
 }
 
 static enum err look(struct checkpointer *self, struct ca_checkpoints *listed, struct ca_head *head)
 {
     struct ca *ca = self->context.ca;
-    if (ca_checkpoints(ca, listed) != CA_OK || ca_head(ca, head) != CA_OK)
+    if (!is_operator(ca) || ca_checkpoints(ca, listed) != CA_OK || ca_head(ca, head) != CA_OK)
         return look_failed(self);
-    self->is_cut_off = false;
+    self->is_cut_off = self->is_denied = false;
     return checkpointer_context_set_cluster(&self->context, head->cursor);
 }
 

@@ -107,7 +107,8 @@ static bool check_config(const struct args *args, struct client_config *config)
     if (client_config_check(config, errmsg) == ERR_NONE)
         return true;
     for (char *at = errmsg; *at != ':'; at++)
-        *at = *at == '_' ? '-' : *at;
+        if (*at == '_')
+            *at = '-';
     if (strncmp(errmsg, "credentials: ", strlen("credentials: ")) == 0)
         print_stderr("%s", errmsg + strlen("credentials: ")); /* it names the file */
     else

@@ -77,7 +77,7 @@ def test_a_member_set_that_took_effect_is_not_repeated(sandbox):
         old, new = "old%d" % turn, "new%d" % turn
         first.send("members", ops=set_name(old), wait_ms=10000)
         wait_for("the first name", 10, lambda: name_now() == old, every=0.005)
-        wait_for("the second name", 10, lambda: ask(api, "members", ops=set_name(new)) and name_now() == new, every=0.005)
+        wait_for("the second name", 10, lambda: ask(api, "members", ops=set_name(new)) and name_now() == new, 0.005)
         reply = first.receive()
         check(name_now() == new, "the first request was carried out twice")
         check(reply.get("done") or reply["error"] == "E_ABORTED", "%r" % reply)
