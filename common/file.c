@@ -45,7 +45,7 @@ static enum err check_secret(int fd, const char *path, unsigned flags, const cha
     if ((flags & FILE_REPAIR_MODE) != 0 && repair_mode(fd, path, info.st_mode))
         return ERR_NONE;
     return fail(ERR_DENIED,
-                "other users have access to the secret in it; run chmod 600 on it, or give it to "
+                "others may read or change the secret in it; run chmod 600 on it, or give it to "
                 "root with mode 0440",
                 reason);
 }
