@@ -7,11 +7,13 @@ import subprocess
 
 from gateway_kit import examples, trim, write
 from harness import HERE, Skipped, check, tool, wait_for
+from upgrade import feature_level
 
 
 def test_gateway_shell_example_runs_on_a_trimmed_log(sandbox):
     node = sandbox.cluster(1).nodes[0]
     first = trim(node, write(node, {"tags": ["app"], "data": "trimmed"}))
+    wait_for("the level at which deletions inherit tags", 20, lambda: feature_level(node) >= 3)
     address = "127.0.0.1:%d" % tool.free_ports(1)[0]
     script = examples("sh")[0].replace("127.0.0.1:7680", address)
     script = script.replace("tcp://127.0.0.1:7600", "%s --listen %s" % (node.places()["api"], address))
@@ -29,7 +31,8 @@ def test_gateway_shell_example_runs_on_a_trimmed_log(sandbox):
         check('{"changes":[{"_id":%d,' % first in printed(), "the long poll: %s" % printed())
         check(filecmp.cmp(*[os.path.join(sandbox.dir, name) for name in ("app.json", "same.json")], False), "the file")
         write(node, *[{"tags": ["app"], "data": "burst"}] * 1000)
-        write(node, {"key": "app/config", "tags": ["app"], "delete": True})
+        subprocess.run(["curl", "-fsS", "-X", "DELETE", "http://%s/keys/app/config" % address], check=True,
+                       stdout=subprocess.DEVNULL, timeout=20)
         wait_for("the deletion", 10, lambda: '"delete":true' in printed())
         check(printed().count("burst") == 1000, "the burst")
     finally:
