@@ -133,6 +133,15 @@ async function startsAtTheOldest() {
   assert.throws(() => client.follow({ oldest: true, now: true }), UsageError);
 }
 
+async function readsBackToATrim() {
+  await write(client, "back", 1);
+  const firstId = await trim(client), written = await write(client, "back", 2), read = [];
+  await assert.rejects(async () => {
+    for await (const { id } of client.list({ tags: ["back"], reverse: true, signal: AbortSignal.timeout(5000) })) read.unshift(id);
+  }, { name: "Truncated", firstId });
+  assert.deepEqual(read, written);
+}
+
 async function quietTenantAdvances() {
   const tenant = new Client(settings.api, { credentials: settings.tenant, timeout: 2000 }); // long polls of 1 s
   const options = { tags: ["shop/*"], consumer: "shop" }, [own] = await write(client, "shop/a", 1);
@@ -154,5 +163,5 @@ async function quietTenantAdvances() {
 await main({ startsAtPositionZero, storesItsStartFirst, doesNotStoreABadStart, losesNothingInARace,
   doesNotCountAChangeThatLostARace, givesConcurrentCallsDifferentChanges, crashingConsumer, storesWhileChangesWait,
   storesWhileAHandlerRuns, stopsAtASignalDuringABurst, storesTheChangeInHandAfterAnAbort, warnsOfASharedName,
-  startsAtTheOldest, quietTenantAdvances });
+  startsAtTheOldest, readsBackToATrim, quietTenantAdvances });
 await client.close();

@@ -14,6 +14,10 @@ def test_node_followers_start_at_the_oldest_change(sandbox):
     run_functions(sandbox, PROGRAM, "startsAtTheOldest", api=plain_node(sandbox).places()["api"])
 
 
+def test_node_list_in_reverse_ends_at_a_trim(sandbox):
+    run_functions(sandbox, PROGRAM, "readsBackToATrim", api=plain_node(sandbox).places()["api"])
+
+
 def test_node_followers_lose_no_change_in_a_race(sandbox):
     run_functions(sandbox, PROGRAM, "losesNothingInARace", "doesNotCountAChangeThatLostARace",
                   "givesConcurrentCallsDifferentChanges", api=plain_node(sandbox).places()["api"])

@@ -2,10 +2,14 @@
 import { randomBytes } from "node:crypto";
 import { BODY_BYTES_MAX, KEY_BYTES_MAX, checkNames, checkNumber, checkTags, checkText, encodeBody, parseCursor, positionOf } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
-import { UsageError } from "./errors.js";
+import { Truncated, UsageError } from "./errors.js";
 import type { Start } from "./follow.js";
+import { forJson, withJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
-import { Change, type Count, type Expect, type Head, type NewChange, type Page, type Result, type Status, type Write } from "./types.js";
+import {
+  Change, WriteId, type Count, type Expect, type Head, type NewChange, type Page, type Result, type Status, type StoredWrite,
+  type Write,
+} from "./types.js";
 
 const PAGE_LIMIT_MAX = 10000, DEADLINE_MAX = 60000, REPLY_MS = 500, ALL_MS = 2000;
 const ACKS = ["quorum", "sent", "all"];
@@ -23,7 +27,7 @@ export interface WriteOptions extends CallOptions {
   /** What the reply waits for: a majority has stored it, a leader gets it, or all voters have stored it. */
   ack?: "quorum" | "sent" | "all";
   /** From newWrite(): a write that may have been sent before takes effect only once. */
-  write?: Write;
+  write?: Write | StoredWrite;
 }
 
 /** Which changes: those with any of `tags`, all of `allTags` and none of `noTags`. "coke/*" means all tags below coke. */
@@ -159,9 +163,9 @@ function newTxid(): Buffer {
 
 export function putRequest(engine: Engine, changes: readonly NewChange[], options: WriteOptions): Request {
   checkNames("put", options, WRITE_NAMES);
-  const { expect = [], deadline, ack = "quorum", write } = options;
+  const { expect = [], deadline, ack = "quorum" } = options;
   if (!ACKS.includes(ack)) throw new UsageError(`ack: ${String(ack)} is none of ${ACKS.join(", ")}`);
-  if (write !== undefined && !isWrite(write)) throw new UsageError("write: one from newWrite() is expected");
+  const write = options.write === undefined ? undefined : checkWrite(options.write);
   const conditions = Array.isArray(expect) ? expect : [expect as Expect];
   const fields: Fields = { txid: write?.txid ?? newTxid(), born: write?.born ?? 0n,
     body: encodeBody(changes, conditions, deadline !== undefined) };
@@ -177,9 +181,13 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   return put;
 }
 
-export function isWrite(write: unknown): write is Write {
-  const { txid, born } = (write ?? {}) as Partial<Write>;
-  return txid instanceof Uint8Array && txid.length === 16 && typeof born === "bigint" && born > 0n;
+/** Accepts a write also after structuredClone(), or after JSON.stringify() and JSON.parse(). */
+export function checkWrite(write: unknown): Write {
+  const given = (write ?? {}) as Fields;
+  const txid = Array.isArray(given.txid?.data) ? Buffer.from(given.txid.data) : given.txid;
+  const born = typeof given.born === "string" && /^[0-9]{1,19}$/.test(given.born) ? BigInt(given.born) : given.born;
+  if (txid instanceof Uint8Array && txid.length === 16 && typeof born === "bigint" && born > 0n) return new WriteId(txid, born);
+  throw new UsageError("write: not the identity of a write; pass one from newWrite(), a result or an error");
 }
 
 /** `limit` is that of all pages together; 0: there is none. */
@@ -187,9 +195,16 @@ export function firstPage(fields: Fields, most: number): Fields {
   return { ...fields, limit: Math.min(most || 1000, PAGE_LIMIT_MAX) };
 }
 
+/** If the earlier matches were trimmed, a node returns the same empty page each time. */
+function pageBefore(fields: Fields, page: Page): Fields {
+  if (page.changes.length > 0 || page.prev !== fields.before) return { ...fields, before: page.prev };
+  throw new Truncated("E_TRUNCATED", `earlier changes were trimmed; the log begins at change ${page.firstId}`, undefined,
+    { first_id: page.firstId });
+}
+
 /** Undefined: that was all. An end such as `last` or `before` is one page, but for `reverse`, which reads back. */
 export function nextPage(fields: Fields, page: Page): Fields | undefined {
-  if (fields.reverse) return page.atStart ? undefined : { ...fields, before: page.prev };
+  if (fields.reverse) return page.atStart ? undefined : pageBefore(fields, page);
   if (page.atEnd || fields.before || fields.last || fields.at_time) return undefined;
   const { since, now, ...more } = fields;
   return { ...more, ["prefix" in fields ? "after" : "cursor"]: page.next };
@@ -199,9 +214,18 @@ export function nextPage(fields: Fields, page: Page): Fields | undefined {
 
 const none = Buffer.alloc(0);
 
+class PutResult implements Result {
+  constructor(readonly id: number, readonly lastId: number, readonly ts: bigint, readonly hash: Buffer, readonly history: string,
+    readonly cursor: string, readonly ack: string, readonly write: Write) {}
+
+  toJSON(): unknown {
+    return forJson(this);
+  }
+}
+
 export function toResult(done: Fields, write: Write): Result {
-  return { id: done.id ?? 0, lastId: done.last_id ?? 0, ts: BigInt(done.ts ?? 0), hash: done.hash ?? none,
-    history: done.history ?? "", cursor: done.cursor ?? "", ack: done.ack ?? "quorum", write };
+  return new PutResult(done.id ?? 0, done.last_id ?? 0, BigInt(done.ts ?? 0), done.hash ?? none, done.history ?? "",
+    done.cursor ?? "", done.ack ?? "quorum", write);
 }
 
 export function toChanges(engine: Engine, rows: readonly Fields[] | undefined): Change[] {
@@ -216,14 +240,15 @@ export function toPage(engine: Engine, page: Fields): Page {
 }
 
 export function toHead(head: Fields): Head {
-  return { id: head.id ?? 0, ts: BigInt(head.ts ?? 0), hash: head.hash ?? Buffer.alloc(32), cursor: head.cursor ?? "", stale: head.stale ?? false };
+  return withJson({ id: head.id ?? 0, ts: BigInt(head.ts ?? 0), hash: head.hash ?? Buffer.alloc(32), cursor: head.cursor ?? "",
+    stale: head.stale ?? false });
 }
 
 export function toStatus(status: Fields): Status {
   const text = (name: string): string => String(status[name] ?? "");
   return { node: text("node"), name: text("name"), role: text("role"), leader: text("leader"), ready: Boolean(status.ready),
     firstId: status.first_id ?? 0, lastId: status.last_id ?? 0, cluster: text("cluster"), history: text("history"),
-    waitsFor: text("waits_for"), fields: status };
+    waitsFor: text("waits_for"), fields: withJson(status) };
 }
 
 /** The sum of the parts that each request counts. */

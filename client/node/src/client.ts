@@ -1,6 +1,6 @@
 import { randomBytes } from "node:crypto";
 import {
-  addCount, checkCount, checkFollow, checkList, checkMs, checkScan, firstPage, isWrite, nextPage, putRequest, toChanges,
+  addCount, checkCount, checkFollow, checkList, checkMs, checkScan, checkWrite, firstPage, nextPage, putRequest, toChanges,
   toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions, type FollowOptions, type ListOptions, type Range,
   type WriteOptions,
 } from "./calls.js";
@@ -12,7 +12,9 @@ import { Follower } from "./follower.js";
 import type { Fields } from "./msgpack.js";
 import { NODES_MAX, isEndpoint } from "./nodes.js";
 import { Sockets, nowMs } from "./sockets.js";
-import type { Change, Count, Head, NewChange, Page, Result, Status, Write } from "./types.js";
+import {
+  WriteId, type Change, type Count, type Head, type NewChange, type Page, type Result, type Status, type StoredWrite, type Write,
+} from "./types.js";
 
 const PATIENCE_MS = 1500, COUNT_EXACT_MAX = 99999;
 /** Requests that are sent at once, though more may begin in the same turn: the nodes work while this program encodes. */
@@ -31,7 +33,8 @@ export interface ClientOptions {
   linearizable?: boolean;
   /** The same, except those of the last so many milliseconds. */
   maxLag?: number;
-  /** The path of a file that `changeagent authority sign` wrote, instead of the keys. It is read again when it was renewed. */
+  /** The path of a file that `changeagent authority sign` wrote, instead of the keys; the default is
+   * CHANGEAGENT_CREDENTIALS. It is read again when it was renewed. */
   credentials?: string;
   /** Gets lines for the log of your program, such as "connection lost to tcp://…". */
   log?: (line: string) => void;
@@ -90,12 +93,13 @@ export class Client {
       : linearizable ? { consistency: "linearizable" } : {};
     const found = findEndpoints(typeof endpoints === "string" ? [endpoints] : endpoints), own = findKeys(options);
     if (own && options.credentials !== undefined) throw new UsageError("credentials: the keys are in the file; leave them out");
-    const file = options.credentials === undefined ? undefined : readCredentials(options.credentials);
+    const path = own ? undefined : (options.credentials ?? (process.env.CHANGEAGENT_CREDENTIALS || undefined));
+    const file = path === undefined ? undefined : readCredentials(path);
     this.engine = new Engine(found, checkMs("timeout", timeout, 86400000), PATIENCE_MS, logOnce(log, nowMs));
     this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);
     this.engine.wallMs = () => Date.now();
     this.engine.certificate = file?.certificate ?? "";
-    this.sockets = new Sockets(this.engine, own ?? file?.keys, options.credentials, () => this.work());
+    this.sockets = new Sockets(this.engine, own ?? file?.keys, path, () => this.work());
   }
 
   /** Ends all calls and followers, and leaves no socket. */
@@ -184,14 +188,14 @@ export class Client {
   /** The identity of a write. Store it before put(), and you can ask for the outcome after a crash. */
   async newWrite(options: CallOptions = {}): Promise<Write> {
     while (!this.engine.hasRecentBorn(nowMs())) await this.#ask(new Request("head", {}), options.signal); // any reply has the log time
-    return { txid: randomBytes(16), born: this.engine.born };
+    return new WriteId(randomBytes(16), this.engine.born);
   }
 
   /** What became of a write: what its put() would return or throw now. OutcomeOpen: it is not in the log so far. With
    * `abort`, it then never will be: TimedOut, with E_ABORTED. */
-  async outcome(write: Write, options: CallOptions & { abort?: boolean } = {}): Promise<Result> {
+  async outcome(identity: Write | StoredWrite, options: CallOptions & { abort?: boolean } = {}): Promise<Result> {
     checkNames("outcome", options, ["abort", "signal"]);
-    if (!isWrite(write)) throw new UsageError("write: one from newWrite(), or of an error, is expected");
+    const write = checkWrite(identity);
     const request = new Request("outcome", { txid: write.txid, born: write.born, abort: Boolean(options.abort) });
     request.write = write;
     return toResult(await this.#ask(request, options.signal), write);

@@ -5,9 +5,9 @@ import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
 import type { ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
-import { Node, addNodes, resolveStream } from "./nodes.js";
+import { Node, addNodes } from "./nodes.js";
 import { decode, errorOf } from "./replies.js";
-import type { Write } from "./types.js";
+import { WriteId, type Write } from "./types.js";
 
 const HELLO_MS = 500, BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
 const REPLIES: { [verb: string]: string } = {
@@ -112,7 +112,7 @@ export class Engine {
     if (!this.#requests.delete(request)) return;
     for (const number of request.numbers) this.#sends.delete(number);
     if (reply === undefined) {
-      if (request.verb === "put") request.write ??= { txid: request.fields.txid, born: this.born };
+      if (request.verb === "put") request.write ??= new WriteId(request.fields.txid, this.born);
       request.error = errorOf(request.attempt, request.verb, request.refusal, request.write, this.#unreachable(request));
     }
     request.done(request, reply);
@@ -121,7 +121,8 @@ export class Engine {
   #unreachable(request: Request): string {
     return this.nodes
       .filter((node, slot) => (!node.up || node.state === "foreign") && (!request.pinned || slot === request.preferred))
-      .map((node) => `; ${node.endpoint}: ${node.state === "foreign" ? "another cluster" : "no connection"}`).join("");
+      .map((node) => `; ${node.endpoint}: ${node.state === "foreign" ? "another cluster" : node.isResolved ? "no connection" : "unknown host"}`)
+      .join("");
   }
 
   cancel(request: Request): void {
@@ -195,7 +196,7 @@ export class Engine {
     }
     this.cluster ||= cluster;
     this.history = hello.history || this.history;
-    node.stream = resolveStream(hello.stream ?? "", node.endpoint);
+    node.stream = hello.stream ?? "";
     node.denials = 0;
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;
     addNodes(this.nodes, hello.endpoints ?? []);
@@ -358,7 +359,7 @@ export class Engine {
       this.#needsBorn = !this.hasRecentBorn(nowMs);
       if (this.#needsBorn) return false;
       fields.born = this.born;
-      request.write = { txid: fields.txid, born: this.born };
+      request.write = new WriteId(fields.txid, this.born);
     }
     if (!request.deadlineMs || request.hasDeadline) return true;
     const ageMs = nowMs - this.#logNowMs;

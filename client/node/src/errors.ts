@@ -1,4 +1,5 @@
 /** What a call can fail with. One class for each thing that a program can do about it. */
+import { forJson, withJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
 import type { Write } from "./types.js";
 
@@ -29,12 +30,19 @@ export class ChangeagentError extends Error {
     this.detail = detail;
     this.write = write;
     this.firstId = reply.first_id ?? 0;
-    this.checkpoint = reply.checkpoint ?? undefined;
+    this.checkpoint = reply.checkpoint ? withJson(reply.checkpoint) : undefined;
     this.history = reply.history ?? "";
     this.parent = reply.parent ?? "";
     this.forkId = reply.fork_id ?? 0;
     this.unmet = reply.unmet ?? 0;
     this.current = reply.current ?? 0;
+    // structuredClone() and postMessage() keep only the message, the stack and the cause of an error.
+    const fields = Object.fromEntries(Object.entries(this).filter(([name, value]) => value && name !== "detail"));
+    Object.defineProperty(this, "cause", { value: withJson(fields), writable: true, configurable: true });
+  }
+
+  toJSON(): unknown {
+    return forJson({ ...this, message: this.message });
   }
 }
 

@@ -4,4 +4,4 @@ export type { CallOptions, Filter, FollowOptions, ListOptions, Range, WriteOptio
 export { ChangeagentError, Conflict, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated, UsageError } from "./errors.js";
 export { Follower } from "./follower.js";
 export { Change } from "./types.js";
-export type { Count, Expect, Head, NewChange, Page, Result, Status, Write } from "./types.js";
+export type { Count, Expect, Head, NewChange, Page, Result, Status, StoredWrite, Write } from "./types.js";

@@ -9,6 +9,8 @@ export class Node {
   helloDueMs = 0;
   /** Whether it has a connection now. */
   up = false;
+  /** False while its host name has no address. */
+  isResolved = true;
   stream = "";
   /** Of its hellos in a row. */
   denials = 0;
@@ -30,10 +32,13 @@ export function addNodes(nodes: Node[], endpoints: readonly unknown[]): void {
   }
 }
 
-/** A stream on all addresses of its host is at the one that we are connected to. */
-export function resolveStream(stream: string, endpoint: string): string {
-  const at = stream.lastIndexOf(":"), host = stream.slice(0, at);
-  if (!["tcp://*", "tcp://0.0.0.0", "tcp://[::]"].includes(host)) return stream;
-  const own = endpoint.startsWith("tcp://") ? endpoint.slice(0, endpoint.lastIndexOf(":")) : "tcp://127.0.0.1";
-  return own + stream.slice(at);
+function hostOf(endpoint: string): string {
+  return endpoint.slice(0, endpoint.lastIndexOf(":"));
+}
+
+/** A stream on all addresses of its host, or on the host of `endpoint`, is at the `address` that we are connected to. */
+export function resolveStream(stream: string, endpoint: string, address: string): string {
+  const host = hostOf(stream), isTcp = address.startsWith("tcp://");
+  if (!["tcp://*", "tcp://0.0.0.0", "tcp://[::]"].includes(host) && !(isTcp && host === hostOf(endpoint))) return stream;
+  return (isTcp ? hostOf(address) : "tcp://127.0.0.1") + stream.slice(host.length);
 }

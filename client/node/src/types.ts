@@ -1,4 +1,5 @@
 /** What programs give and get. */
+import { forJson } from "./json.js";
 import type { Fields } from "./msgpack.js";
 
 /** The identity of a write. Sent again under it, even by another process, a write takes effect only once. */
@@ -6,6 +7,21 @@ export interface Write {
   /** 16 bytes. */
   readonly txid: Uint8Array;
   readonly born: bigint;
+}
+
+/** A Write after JSON.stringify() and JSON.parse(). */
+export interface StoredWrite {
+  readonly txid: { readonly type: "Buffer"; readonly data: readonly number[] };
+  readonly born: string;
+}
+
+/** @internal */
+export class WriteId implements Write {
+  constructor(readonly txid: Uint8Array, readonly born: bigint) {}
+
+  toJSON(): unknown {
+    return forJson(this);
+  }
 }
 
 /** A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none. */
@@ -32,6 +48,8 @@ function toDate(ts: bigint): Date {
   return new Date(Number(ts / 1000000n));
 }
 
+const NO_BYTES = Buffer.alloc(0);
+
 /** One change of the log. */
 export class Change {
   /** 1, 2, 3 … without gaps, the same on every node. */
@@ -53,7 +71,8 @@ export class Change {
   readonly hash: Buffer;
   /** First half of the writer's public key; empty: it had none. */
   readonly writer: Buffer;
-  readonly #position: string;
+  /** The position after this change: a follower that starts there continues at any node, in any language. */
+  readonly cursor: string;
 
   /** For the library: a row of a reply, and the first half of its cursor. */
   constructor(row: Fields, position: string) {
@@ -67,14 +86,9 @@ export class Change {
     this.delete = row.delete ?? false;
     this.data = typeof row.data === "string" ? Buffer.from(row.data) : (row.data ?? Buffer.alloc(0));
     this.size = row.size ?? this.data.length;
-    this.hash = row.hash ?? Buffer.alloc(0);
-    this.writer = row.writer ?? Buffer.alloc(0);
-    this.#position = position;
-  }
-
-  /** The position after this change: a follower that starts there continues at any node, in any language. */
-  get cursor(): string {
-    return this.#position && `${this.#position}.${this.id}.${this.hash.toString("hex")}`;
+    this.hash = row.hash ?? NO_BYTES;
+    this.writer = row.writer ?? NO_BYTES;
+    this.cursor = position && `${position}.${this.id}.${this.hash.toString("hex")}`;
   }
 
   get time(): Date {
@@ -88,6 +102,10 @@ export class Change {
   /** The data, read as JSON. SyntaxError: it is none. */
   json(): unknown {
     return JSON.parse(this.text());
+  }
+
+  toJSON(): unknown {
+    return forJson(this);
   }
 }
 

@@ -1,0 +1,40 @@
+/** Host names and their addresses. libzmq tries only one address of a name, of one family, and rejects some valid names,
+ * so it is given numeric addresses only. */
+import { lookup } from "node:dns/promises";
+import { connect, isIP } from "node:net";
+
+const GREETING_MS = 3000;
+/** A ZMTP greeting begins with ten bytes, of which the first and the last are fixed. */
+const SIGNATURE_SIZE = 10;
+
+function split(endpoint: string): { host: string; port: number } {
+  const at = endpoint.lastIndexOf(":");
+  return { host: endpoint.slice("tcp://".length, at).replace(/^\[|\]$/g, ""), port: Number(endpoint.slice(at + 1)) };
+}
+
+export function hasName(endpoint: string): boolean {
+  return endpoint.startsWith("tcp://") && isIP(split(endpoint).host) === 0;
+}
+
+/** The endpoint with each address of its host, IPv4 first. The list is empty if the name cannot be resolved. */
+export async function resolve(endpoint: string): Promise<string[]> {
+  if (!hasName(endpoint)) return [endpoint];
+  const { host, port } = split(endpoint), found = await lookup(host, { all: true }).catch(() => []);
+  return found.sort((a, b) => a.family - b.family)
+    .map(({ address, family }) => `tcp://${family === 6 ? `[${address}]` : address}:${port}`);
+}
+
+/** Whether a ZeroMQ server greets at this endpoint. A forwarder whose node is down accepts the connection, but does not. */
+export function isGreeted(endpoint: string): Promise<boolean> {
+  return new Promise((resolve) => {
+    const socket = connect(endpoint.startsWith("ipc://") ? { path: endpoint.slice("ipc://".length) } : split(endpoint));
+    let received = Buffer.alloc(0);
+    socket.unref().setTimeout(GREETING_MS, () => socket.destroy());
+    socket.on("error", () => socket.destroy());
+    socket.on("close", () => resolve(received[0] === 0xff && received[SIGNATURE_SIZE - 1] === 0x7f));
+    socket.on("data", (bytes) => {
+      received = Buffer.concat([received, bytes]);
+      if (received.length >= SIGNATURE_SIZE) socket.destroy();
+    });
+  });
+}

@@ -1,0 +1,175 @@
+/** The connection to one node, for requests.
+ *
+ * libzmq reconnects by itself, but does not tell why a handshake fails, and gives up after a protocol error. So while the
+ * connection is down, a plain TCP connection checks whether a server greets at any address of the endpoint. */
+import { Dealer, context } from "zeromq";
+import { hasName, isGreeted, resolve } from "./addresses.js";
+import type { Keys } from "./credentials.js";
+import { IS_POLLED, Reader } from "./reader.js";
+
+const PROBE_MS = 250, PROBE_MAX_MS = 1000;
+
+// The default of 1023 sockets is enough for only 341 connections, since each has two more for its events.
+context.maxSockets = context.maxSocketsLimit;
+
+export function socketOptions(keys: Keys | undefined, serverKey: string | undefined) {
+  const curve = keys && { curveServerKey: serverKey, curvePublicKey: keys.publicKey, curveSecretKey: keys.secretKey };
+  return { linger: 0, reconnectInterval: 50, reconnectMaxInterval: 1000, ...curve };
+}
+
+export interface ConnectionOwner {
+  receive(body: Buffer): void;
+  /** `up` has changed. */
+  changed(): void;
+  /** A server greets, but the handshake has not succeeded; `failures` has grown. */
+  failed(): void;
+  log(event: string, about: string): void;
+}
+
+export class Connection {
+  up = false;
+  /** Checks in a row that found a server while the connection was down. */
+  failures = 0;
+  /** The endpoint with a numeric address; empty while there is none. */
+  address = "";
+  serverKey: string | undefined;
+  #keys: Keys | undefined;
+  #dealer: Dealer | undefined;
+  #reader: Reader | undefined;
+  #timer: NodeJS.Timeout | undefined;
+  #closed = false;
+
+  /** Throws if no socket can be created. */
+  constructor(private readonly endpoint: string, keys: Keys | undefined, private readonly owner: ConnectionOwner) {
+    this.#keys = keys;
+    this.serverKey = keys?.serverKeys[0];
+    if (!hasName(endpoint)) this.address = endpoint;
+    this.#open();
+    if (this.address) this.#probeLater(PROBE_MS);
+    else void this.#resolve();
+  }
+
+  // ---- the socket ----
+
+  #open(): void {
+    // It takes a message while it has a connection, and only then. Without a time-out, each send ends immediately.
+    const dealer = new Dealer({ ...socketOptions(this.#keys, this.serverKey), immediate: true, sendTimeout: 0,
+      sendHighWaterMark: 0, receiveHighWaterMark: 0 });
+    try {
+      if (!IS_POLLED) void this.#watch(dealer, dealer.events);
+      if (this.address) this.#connect(dealer);
+    } catch (error) {
+      dealer.close();
+      throw error;
+    }
+    this.#dealer = dealer;
+    this.#reader = new Reader(dealer, () => this.#setUp(dealer.writable));
+    void this.#read(dealer, this.#reader);
+  }
+
+  #connect(dealer: Dealer): void {
+    dealer.ipv6 = this.address.includes("[");
+    dealer.connect(this.address);
+  }
+
+  /** Replaces the socket. If that fails, a later check leads to another attempt. */
+  reopen(keys: Keys | undefined, serverKey: string | undefined): void {
+    this.#keys = keys;
+    this.serverKey = serverKey;
+    this.#dealer?.close();
+    this.#dealer = undefined;
+    this.#setUp(false);
+    try {
+      this.#open();
+    } catch (error) {
+      this.owner.log("cannot create a socket for", `${this.endpoint}: ${(error as Error).message}`);
+    }
+  }
+
+  #setUp(up: boolean): void {
+    if (up === this.up || this.#closed) return;
+    this.up = up;
+    if (up) this.failures = 0;
+    else this.#probeLater(PROBE_MS);
+    this.owner.changed();
+  }
+
+  /** While a receive() is pending, reading `dealer.writable` would take the signal of a reply, so `up` comes from events.
+   * They are read until the event `end`: if we closed them before the dealer, libzmq could wait for ever. */
+  async #watch(dealer: Dealer, events: Dealer["events"]): Promise<void> {
+    try {
+      for await (const { type } of events)
+        if (!dealer.closed && (type === "handshake" || type === "disconnect")) this.#setUp(type === "handshake");
+    } catch {
+      // It was closed.
+    }
+  }
+
+  async #read(dealer: Dealer, reader: Reader): Promise<void> {
+    for (;;) {
+      let frames: Buffer[];
+      try {
+        frames = await reader.receive();
+      } catch {
+        return; // it was closed
+      }
+      if (dealer.closed) return;
+      this.owner.receive(frames[frames.length - 1]!);
+    }
+  }
+
+  /** Without the empty frame that REQ sends: a node needs none, and each frame costs as much as encoding the put. */
+  send(body: Buffer): void {
+    const dealer = this.#dealer;
+    dealer?.send(body).catch(() => dealer === this.#dealer && this.#setUp(false));
+    this.#reader?.hurry();
+  }
+
+  close(): void {
+    this.#closed = true;
+    clearTimeout(this.#timer);
+    this.#dealer?.close();
+  }
+
+  // ---- while it is down ----
+
+  async #resolve(): Promise<void> {
+    const [address = ""] = await resolve(this.endpoint);
+    if (this.#closed) return;
+    if (address) this.#moveTo(address);
+    else this.owner.log("cannot resolve the host of", this.endpoint);
+    this.#probeLater(PROBE_MS);
+  }
+
+  #moveTo(address: string): void {
+    this.address = address;
+    this.reopen(this.#keys, this.serverKey);
+  }
+
+  #probeLater(ms: number): void {
+    clearTimeout(this.#timer);
+    const timer: NodeJS.Timeout = (this.#timer = setTimeout(() => void this.#probe(timer, ms), ms));
+  }
+
+  /** The address in use is tried first, as long as the name still has it. */
+  async #findServer(): Promise<string | undefined> {
+    const addresses = (await resolve(this.endpoint)).sort((a, b) => Number(b === this.address) - Number(a === this.address));
+    for (const address of addresses) if (!this.#closed && (await isGreeted(address))) return address;
+    return undefined;
+  }
+
+  async #probe(timer: NodeJS.Timeout, pauseMs: number): Promise<void> {
+    if (this.up) return;
+    const address = await this.#findServer();
+    if (this.up || this.#closed || timer !== this.#timer) return;
+    this.#probeLater(address ? PROBE_MS : Math.min(2 * pauseMs, PROBE_MAX_MS));
+    if (address === undefined) {
+      this.failures = 0;
+    } else if (address !== this.address) {
+      this.#moveTo(address);
+    } else {
+      this.failures++;
+      this.owner.failed();
+    }
+  }
+}

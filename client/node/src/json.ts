@@ -1,0 +1,15 @@
+/** JSON.stringify() throws on a bigint, so the values of this library give theirs as decimal strings. Pure. */
+
+/** A copy for JSON.stringify(). Bytes take the form that a Buffer has in JSON. */
+export function forJson(value: unknown): unknown {
+  if (typeof value === "bigint") return String(value);
+  if (typeof value !== "object" || value === null) return value;
+  if (value instanceof Uint8Array) return Buffer.from(value);
+  if (Array.isArray(value)) return value.map(forJson);
+  return Object.fromEntries(Object.entries(value).map(([name, field]) => [name, forJson(field)]));
+}
+
+/** Adds toJSON() to a plain object. Objects that are created for each change or put have it in their class instead. */
+export function withJson<T extends object>(value: T): T {
+  return Object.defineProperty(value, "toJSON", { value: () => forJson(value), configurable: true });
+}

@@ -1,0 +1,93 @@
+"""The examples of docs/node.md with deletions, bursts and a trimmed log. Only their addresses are replaced."""
+import os
+import re
+import subprocess
+
+from harness import ROOT, check, put_map, read_json, status, wait_for
+from node_programs import plain_node
+
+
+class Examples:
+    """The examples as files in a directory in which the library is installed."""
+
+    def __init__(self, sandbox):
+        self.sandbox, self.node = sandbox, plain_node(sandbox)
+        self.api, self.lamps = self.node.places()["api"], {}
+        os.mkdir(os.path.join(sandbox.dir, "node_modules"))
+        os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
+        with open(os.path.join(ROOT, "docs", "node.md"), encoding="utf-8") as file:
+            texts = re.findall(r"^```js\n(.*?)^```$", file.read(), re.M | re.S)
+        for name, text in zip(("read", "follow", "outcome"), texts, strict=True):
+            with open(os.path.join(sandbox.dir, name + ".mjs"), "w", encoding="utf-8") as file:
+                file.write(re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text))
+
+    def start(self, name):
+        return self.sandbox.run(["node", name + ".mjs"], cwd=self.sandbox.dir, stdout=subprocess.PIPE, text=True)
+
+    def run(self, name):
+        process = self.start(name)
+        output = process.communicate()[0]
+        check(process.returncode == 0, "%s exited with %d" % (name, process.returncode))
+        return output
+
+    def put(self, changes):
+        done = put_map(self.api, {"changes": changes})
+        check(done["verb"] == "put_done", "%r" % done)
+        return done["id"]
+
+    def set_lamps(self, states):
+        """A state of None deletes the lamp."""
+        self.put([{"key": key, "tags": ["lamps"], **({"delete": True} if state is None else {"data": state})}
+                  for key, state in states.items()])
+        self.lamps = {key: state for key, state in {**self.lamps, **states}.items() if state is not None}
+
+    def trim(self):
+        first_id = self.put([{"key": "door", "tags": ["doors"], "data": "open"}] * 10)
+        put_map(self.api, {"retention.min_records": 10}, settings=True)
+        wait_for("a trim", 20, lambda: status(self.node)["first_id"] == first_id)
+        put_map(self.api, {"retention.min_records": 0}, settings=True)
+
+    def wait_for_copy(self, follower):
+        path = os.path.join(self.sandbox.dir, "lamps.json")
+
+        def is_copied():
+            check(follower.poll() is None, "the follower exited with %s" % follower.returncode)
+            return os.path.exists(path) and read_json(path).get("lamps") == self.lamps
+        wait_for("the lamps in lamps.json", 20, is_copied, every=0.1)
+
+
+def stop(follower):
+    follower.terminate()
+    check(follower.wait(10) == 0, "the follower exited with %s" % follower.returncode)
+
+
+def test_node_example_follows_deletions_bursts_and_trims(sandbox):
+    examples = Examples(sandbox)
+    examples.set_lamps({"lamp/1": "on", "lamp/2": "on", "cursor": "on", "__proto__": "on"})
+    examples.trim()
+    follower = examples.start("follow")  # for the first time, on a trimmed log
+    examples.wait_for_copy(follower)
+    examples.put([{"tags": ["lamps"], "data": "a change without a key"}])
+    for burst in range(20):
+        examples.set_lamps({"lamp/%d" % (100 + burst * 500 + n): "state %d" % burst for n in range(1000)})
+    examples.set_lamps({"lamp/1": None})
+    examples.wait_for_copy(follower)
+    stop(follower)
+    examples.set_lamps({"lamp/2": None, "lamp/3": "on"})
+    examples.trim()
+    follower = examples.start("follow")  # it has missed a deletion
+    examples.wait_for_copy(follower)
+    examples.set_lamps({"lamp/3": "off"})
+    examples.wait_for_copy(follower)
+    stop(follower)
+
+
+def test_node_examples_read_and_write_on_a_trimmed_log(sandbox):
+    examples = Examples(sandbox)
+    examples.set_lamps({"lamp/1": "on", "lamp/2": "on"})
+    examples.trim()
+    examples.set_lamps({"lamp/1": None})
+    lines = examples.run("read").splitlines()
+    check(len(lines) == 3 and lines[0] == "on" and lines[2].endswith("lamp/1 (deleted)"), "%r" % lines)
+    examples.run("outcome")
+    check(int(read_json(os.path.join(sandbox.dir, "write.json"))["born"]) > 0, "the write was not stored")
