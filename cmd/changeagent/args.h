@@ -60,6 +60,7 @@ struct args {
     bool awaits_hosts; /* an endpoint has its scheme: an unknown host may become known */
     uint64_t retries, position;
     const char *consumer, *url, *tag, *secret, *on_failure;
+    const char *import_state;
     uint64_t check_timeout_ms;
     enum output output;
     const char

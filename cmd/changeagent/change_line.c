@@ -1,6 +1,7 @@
 #include "cmd/changeagent/change_line.h"
 
 #include "protocol/tag.h"
+#include "protocol/wire.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -8,6 +9,19 @@
 static bool has_nul(struct ca_bytes text)
 {
     return text.size > 0 && memchr(text.data, '\0', text.size) != NULL;
+}
+
+/* Only headers_base64 can hold something else. */
+static bool is_map_of_texts(struct ca_bytes headers)
+{
+    struct span rest = SPAN(headers.data, headers.size);
+    struct wire_value value;
+    if (wire_check_request(rest) != ERR_NONE || !wire_next(&rest, &value) || value.kind != WIRE_MAP)
+        return false;
+    while (wire_next(&rest, &value))
+        if (value.kind != WIRE_TEXT)
+            return false;
+    return true;
 }
 
 /* False: a text has a NUL, which the library takes for its end. */
@@ -101,8 +115,13 @@ bool change_line_open(struct change_line *line, struct ca *ca, struct span text,
 {
     if (!dump_parse_open_new(&line->record, text, wrong))
         return false;
+    if (line->record.row.headers.size > 0 && !is_map_of_texts(line->record.row.headers)) {
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "the headers must be a map of at most 64 strings");
+        return false;
+    }
     if (!fill_change(line, change)) {
-        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "a text has a NUL, which cannot be written this way");
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX,
+                 "the key, ctype, a tag or a header contains a NUL character; remove or escape it");
         return false;
     }
     if (!add_tags(line, more, change)) {

@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/time_parse.h"
 #include "protocol/dump_json.h"
+#include "protocol/json_scan.h"
 #include "protocol/wire.h"
 
 #include <ctype.h>
@@ -149,13 +150,13 @@ static const char *take_all(struct dump_record *record, json_t *root)
     return take_texts(record, root) ? NULL : "key and ctype must be texts";
 }
 
-/* The names in a dump, and the cursor that follow adds. */
+/* The names in a dump, and those that list, follow and the gateway add. */
 static const char *find_unknown(json_t *root)
 {
     static const char *const known[] = {
-        "id",   "ts",     "time",   "hash",           "type",
-        "key",  "delete", "tags",   "headers",        "ctype",
-        "data", "writer", "cursor", "headers_base64", "data_base64"};
+        "id",          "ts",        "time",  "hash", "type",     "key",    "delete",
+        "tags",        "headers",   "ctype", "data", "writer",   "cursor", "headers_base64",
+        "data_base64", "unchecked", "_id",   "_ts",  "data_text"};
     const char *name;
     json_t *value;
     json_object_foreach(root, name, value)
@@ -169,22 +170,88 @@ static const char *find_unknown(json_t *root)
     return NULL;
 }
 
-static const char *take_new(struct dump_record *record, json_t *root)
+static void drop_nulls(json_t *root)
 {
-    struct ca_row *row = &record->row;
+    static const char *const names[] = {"type",    "key",   "delete",    "tags",
+                                        "headers", "ctype", "data_text", "data_base64"};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (json_is_null(json_object_get(root, names[i])))
+            json_object_del(root, names[i]);
+}
+
+/* `json_data` is the text of `data` if that is a JSON value, or empty. */
+static const char *take_new_data(struct dump_record *record, const json_t *root,
+                                 struct span json_data)
+{
+    bool has_text = json_object_get(root, "data_text") != NULL;
+    int count = has_text + (json_object_get(root, "data") != NULL) +
+                (json_object_get(root, "data_base64") != NULL);
+    if (count > 1)
+        return "give only one of data_text, data or data_base64";
+    if (json_data.size > 0) {
+        bytes_append_span(&record->data, json_data);
+        record->row.data = (struct ca_bytes){record->data.data, record->data.size};
+    } else if (count > 0 && !take_bytes(root, has_text ? "data_text" : "data", "data_base64",
+                                        &record->data, &record->row.data)) {
+        return has_text ? "data_text must be a string"
+               : json_object_get(root, "data") != NULL
+                   ? "data is nested too deeply"
+                   : "data_base64 must be a string in base64, with padding";
+    }
+    return NULL;
+}
+
+static const char *take_new(struct dump_record *record, json_t *root, struct span json_data)
+{
+    drop_nulls(root);
     const json_t *removes = json_object_get(root, "delete");
-    bool has_data = json_object_get(root, "data") || json_object_get(root, "data_base64");
-    if (json_object_get(root, "type") != NULL && !take_number(root, "type", &row->type))
+    if (json_object_get(root, "type") != NULL && !take_number(root, "type", &record->row.type))
         return "type must be a number";
     if (json_object_get(root, "tags") != NULL && !take_tags(record, root))
         return "tags must be a list of at most 64 texts";
-    if (has_data && !take_bytes(root, "data", "data_base64", &record->data, &row->data))
-        return "data or data_base64 must be a text";
+    if (json_object_get(root, "headers") != NULL && json_object_get(root, "headers_base64") != NULL)
+        return "give only one of headers or headers_base64";
     if (!take_headers(record, root))
         return "headers must be an object of texts, or be given as headers_base64";
     if (removes != NULL && !json_is_boolean(removes))
         return "delete must be true or false";
-    return take_texts(record, root) ? NULL : "key and ctype must be texts";
+    if (!take_texts(record, root))
+        return "key and ctype must be texts";
+    return take_new_data(record, root, json_data);
+}
+
+/* Returns the text of `data` if it is to be taken as a JSON value, or an empty span. */
+static struct span find_json_data(struct span line)
+{
+    struct json_fault fault;
+    struct span name, value, data = {0};
+    bool is_from_gateway = false;
+    if (line.size == 0 || line.data[0] != '{' || !json_check(line, &fault))
+        return data;
+    while (json_next_member(&line, &name, &value)) {
+        is_from_gateway = is_from_gateway || span_is(name, "\"_id\"");
+        data = span_is(name, "\"data\"") ? value : data;
+    }
+    return data.size > 0 && (data.data[0] != '"' || is_from_gateway) ? data : (struct span){0};
+}
+
+/* Recognizes a file that does not have one JSON object per line. Returns NULL if there is no sign.
+ */
+static const char *explain_layout(struct span line)
+{
+    if (line.size >= 2 &&
+        (memcmp(line.data, "\x1f\x8b", 2) == 0 || memcmp(line.data, "PK", 2) == 0))
+        return "it is compressed; decompress the file first";
+    if (line.size >= 4 && memchr(line.data, '\0', 4) != NULL)
+        return "it is not UTF-8; convert the file with `iconv -f ENCODING -t UTF-8`";
+    if (line.size > 0 && line.data[0] == '[')
+        return "it is not a JSON object but an array; write one object per line, as `jq -c '.[]'` "
+               "does";
+    if (span_is(line, "{"))
+        return "it is not JSON by itself; write one object per line, as `jq -c .` does";
+    if (line.size > 0 && memmem(line.data, line.size, "}\r{", 3) != NULL)
+        return "its lines end with CR alone; convert them with `tr '\\r' '\\n'`";
+    return NULL;
 }
 
 struct span dump_parse_trim(struct span line)
@@ -246,17 +313,46 @@ bool dump_parse_open(struct dump_record *record, struct span line, char wrong[DU
     return reason == NULL;
 }
 
+/* Loads the line with a placeholder for `json_data`, in which jansson would reject large numbers
+ * and repeated names. The columns in error messages stay right. */
+static bool load_without(struct dump_record *record, struct span line, struct span json_data,
+                         char wrong[DUMP_PARSE_WRONG_MAX])
+{
+    if (json_data.size == 0)
+        return load(record, line, wrong);
+    SCOPED(bytes) copy = {0};
+    bytes_append_span(&copy, line);
+    uint8_t *value = copy.data + (json_data.data - line.data);
+    memset(value, ' ', json_data.size);
+    *value = '0';
+    return load(record, bytes_span(&copy), wrong);
+}
+
 bool dump_parse_open_new(struct dump_record *record, struct span line,
                          char wrong[DUMP_PARSE_WRONG_MAX])
 {
-    if (!load(record, line, wrong))
+    struct span json_data = find_json_data(line);
+    if (!load_without(record, line, json_data, wrong)) {
+        if (explain_layout(line) != NULL)
+            snprintf(wrong, DUMP_PARSE_WRONG_MAX, "%s", explain_layout(line));
+        else if (!wire_is_text(line))
+            snprintf(wrong + strlen(wrong), DUMP_PARSE_WRONG_MAX - strlen(wrong),
+                     "; convert the file with `iconv -f ENCODING -t UTF-8`, or use data_base64");
         return false;
+    }
     const char *unknown = find_unknown(record->json);
-    const char *reason = unknown != NULL ? "" : take_new(record, record->json);
-    if (unknown != NULL)
-        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "a change has no '%.64s'", unknown);
-    else
+    const char *reason = unknown != NULL ? "" : take_new(record, record->json, json_data);
+    if (unknown == NULL)
         snprintf(wrong, DUMP_PARSE_WRONG_MAX, "%s", reason != NULL ? reason : "");
+    else if (strcmp(unknown, "size") == 0 && json_object_get(record->json, "id") != NULL)
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX,
+                 "it has the size of its data instead of the data; list the changes without "
+                 "--headers-only");
+    else
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX,
+                 "a change has no '%.64s'; put your own members into \"data\", or use "
+                 "changeagent-convert for the export of another system",
+                 unknown);
     return reason == NULL;
 }
 

@@ -25,8 +25,10 @@ enum { DUMP_PARSE_WRONG_MAX = 256 };
 bool dump_parse_open(struct dump_record *record, struct span line,
                      char wrong[DUMP_PARSE_WRONG_MAX]);
 
-/* The same for a change that is still to be written: id, time and hash are ignored, and everything
- * else may be missing. An unknown name is refused: what it says would be lost. */
+/* The same for a change that is still to be written. What the log assigns is ignored, and
+ * everything else may be missing or null. If `data` is not a string, its JSON text is the data; in
+ * a line with `_id`, which is the form of protocol/change_json.h, that also holds for a string. An
+ * unknown name is rejected, because its value would be lost. */
 bool dump_parse_open_new(struct dump_record *record, struct span line,
                          char wrong[DUMP_PARSE_WRONG_MAX]);
 void dump_parse_close(struct dump_record *record);

@@ -1,6 +1,7 @@
 /* import.c - the verb import: writes each line of a file as a new change, in order and once. */
 #include "cmd/changeagent/change_line.h"
-#include "cmd/changeagent/import_state.h"
+#include "cmd/changeagent/import_input.h"
+#include "cmd/changeagent/import_resume.h"
 #include "cmd/changeagent/line_reader.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
@@ -9,7 +10,6 @@
 #include "protocol/cursor.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
@@ -21,7 +21,8 @@ enum { BODY_BYTES = (4 << 20) - 4096 };
 
 struct import {
     const struct args *args;
-    const char *path;
+    const char *path; /* as messages name the input */
+    struct import_input input;
     struct ca *ca;
     struct line_reader reader;
     struct span held; /* a line that did not fit into the put before; empty: none */
@@ -31,7 +32,7 @@ struct import {
     struct change_line lines[CHANGES_MAX];
     uint32_t count;
     size_t bytes;
-    uint64_t line_count; /* of the file */
+    uint64_t line_count; /* up to the last line that is not empty */
 };
 
 typedef unsigned long long number;
@@ -50,10 +51,11 @@ static int next_line(struct import *import, struct span *line)
             *line = dump_parse_trim(*line);
             break;
         case LINE_READER_TOO_LONG:
-            return args_usage(import->args,
-                              "%s line %llu has %llu bytes; a change needs at most %d",
-                              import->path, (number)import->reader.number,
-                              (number)import->reader.size, CHANGE_LINE_MAX_BYTES);
+            return args_usage(
+                import->args,
+                "%s line %llu has %llu bytes, and the limit is %d; write one change per line",
+                import->path, (number)import->reader.number, (number)import->reader.size,
+                CHANGE_LINE_MAX_BYTES);
         case LINE_READER_WAIT:
             if (!line_reader_fill(&import->reader))
                 return args_usage(import->args, "%s: %s", import->path, strerror(errno));
@@ -157,21 +159,28 @@ static int save(const struct import *import)
     return EXIT_SYSTEM;
 }
 
-/* The lines of the put that failed, and how to go on. */
+/* Reports the lines of the put that failed, and how to continue. */
 static int explain(const struct import *import, const struct ca_error *error)
 {
     const struct import_state *state = &import->state;
+    number first = state->line + 1, last = state->to;
     int code = args_fail(error);
-    if (strcmp(error->name, err_name(ERR_OUTCOME_EXPIRED)) == 0)
-        print_stderr(
-            "import: it is too long ago that lines %llu to %llu of %s were sent: look whether "
-            "they are in the log, then import the lines behind them, or these too, as a file of "
-            "their own",
-            (number)state->line + 1, (number)state->to, import->path);
+    print_stderr("import: %llu changes of %s are written, up to line %llu", (number)state->changes,
+                 import->path, (number)state->line);
+    bool can_resume = state->fd > 0 && strcmp(error->name, err_name(ERR_OUTCOME_EXPIRED)) != 0;
+    if (code == EXIT_OPEN && !can_resume)
+        print_stderr("import: it is unknown whether lines %llu to %llu were written; look for them "
+                     "in the log, then import the missing lines as a file of their own",
+                     first, last);
+    else if (code == EXIT_REFUSED && last > 0)
+        print_stderr("import: lines %llu to %llu were rejected together; remove the cause and run "
+                     "the same command, or correct the lines from %llu on and import them as a "
+                     "file of their own",
+                     first, last, first);
+    else if (can_resume)
+        print_stderr("import: the same command continues");
     else
-        print_stderr(
-            "import: %llu changes are written, up to line %llu; the same command continues",
-            (number)state->changes, (number)state->line);
+        print_stderr("import: to continue, import the lines from %llu on", first);
     return code;
 }
 
@@ -218,51 +227,52 @@ static int write_all(struct import *import)
 
 /* ---- the verb -------------------------------------------------------------------------------- */
 
-static int refuse_state(const struct import *import, enum err err)
+static int dry_run(struct import *import)
 {
-    const char *path = import->state.path;
-    if (err == ERR_LOCKED)
-        print_stderr("import: another import of %s is under way", import->path);
-    else if (err == ERR_CORRUPT)
-        print_stderr("import: %s does not say how far an import is; move it away", path);
-    else
-        print_stderr("import: %s: %s", path, strerror(errno));
-    return err == ERR_IO ? EXIT_SYSTEM : EXIT_REFUSED;
+    char digest[2 * DIGEST_SIZE + 1];
+    int code = check_file(import, true, digest);
+    if (code == EXIT_OK)
+        print_stderr("import: %s can be imported; nothing is written", import->path);
+    return code;
 }
 
-static int begin(struct import *import, const char *digest)
+/* Empty: the progress is not recorded. */
+static void state_path(const struct import *import, char path[PATH_MAX + 8])
 {
-    snprintf(import->state.digest, sizeof import->state.digest, "%s", digest);
-    enum err err = import_state_create(&import->state);
-    return err == ERR_NONE ? EXIT_OK : refuse_state(import, err);
+    *path = '\0';
+    if (import->args->import_state != NULL)
+        snprintf(path, PATH_MAX + 8, "%s", import->args->import_state);
+    else if (!import->input.is_stream)
+        snprintf(path, PATH_MAX + 8, "%s.import", import->path);
 }
 
 static int run(struct import *import)
 {
-    char digest[2 * DIGEST_SIZE + 1];
-    enum err err = import_state_open(&import->state, import->path);
-    bool goes_on = err == ERR_NONE;
-    if (!goes_on && err != ERR_NOT_FOUND)
-        return refuse_state(import, err);
-    int code = check_file(import, !goes_on, digest);
+    char digest[2 * DIGEST_SIZE + 1], path[PATH_MAX + 8];
+    state_path(import, path);
+    struct stat info;
+    bool was_checked = stat(path, &info) == 0 && info.st_size > 0;
+    int code = check_file(import, !was_checked, digest);
     if (code != EXIT_OK)
         return code;
-    if (goes_on && strcmp(digest, import->state.digest) != 0) {
-        print_stderr(
-            "import: %s, or --tag, is not what it was when its import began; to begin anew, "
-            "remove %s",
-            import->path, import->state.path);
-        return EXIT_REFUSED;
+    if (import->line_count == 0 && import->input.is_stream) {
+        print_stderr("import: %s is empty; check the command that writes it", import->path);
+        return EXIT_REFUSED; /* so that a pipeline fails if that command did */
     }
-    if (import->args->dry_run || import->state.done) {
-        print_stderr("import: %s %s", import->path,
-                     import->state.done ? "is imported; to write all again, remove its .import file"
-                                        : "can be imported; nothing is written");
+    if (import->line_count == 0 && !was_checked) {
+        print_stderr("import: warning: %s is empty; 0 changes imported", import->path);
         return EXIT_OK;
     }
-    if (!rewind_file(import))
+    struct import_resume resume = {.input = import->path, .path = path, .digest = digest};
+    code = import_resume_open(&resume, import->ca, &import->state);
+    if (code != EXIT_OK || import->state.done)
+        return code;
+    if (resume.is_new && was_checked) /* but perhaps with other contents, for another cluster */
+        code = rewind_file(import) ? check_file(import, true, digest) : EXIT_SYSTEM;
+    if (code == EXIT_OK && !rewind_file(import))
         return args_usage(import->args, "%s: %s", import->path, strerror(errno));
-    code = goes_on ? EXIT_OK : begin(import, digest);
+    if (code == EXIT_OK && resume.is_new)
+        code = import_resume_begin(&resume, &import->state);
     if (code == EXIT_OK)
         code = write_all(import);
     if (code == EXIT_OK)
@@ -274,8 +284,7 @@ static void import_close(struct import *import)
 {
     close_batch(import);
     line_reader_close(&import->reader);
-    if (import->reader.fd > 0)
-        close(import->reader.fd);
+    import_input_close(&import->input);
     import_state_close(&import->state);
     ca_close(import->ca);
     bytes_free(import);
@@ -283,21 +292,17 @@ static void import_close(struct import *import)
 
 int verb_import(const struct args *args)
 {
-    const char *path = args->words[0];
-    struct stat info;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fstat(fd, &info) != 0)
-        return args_usage(args, "%s: %s", path, strerror(errno));
-    if (!S_ISREG(info.st_mode)) {
-        close(fd);
-        return args_usage(args, "%s is no regular file, which is read twice", path);
-    }
     struct import *import = bytes_zeroed(1, sizeof *import);
     import->args = args;
-    import->path = path;
+    import->path = strcmp(args->words[0], "-") == 0 ? "stdin" : args->words[0];
     import->tags = (struct change_line_tags){args->tags.at, args->tags.count};
-    import->reader = (struct line_reader){.fd = fd, .size_max = CHANGE_LINE_MAX_BYTES};
-    int code = args_open(args, NULL, &import->ca) == CA_OK ? run(import) : EXIT_USAGE;
+    int code = import_input_open(&import->input, args, args->words[0]);
+    import->reader =
+        (struct line_reader){.fd = import->input.fd, .size_max = CHANGE_LINE_MAX_BYTES};
+    if (code == EXIT_OK && args_open(args, NULL, &import->ca) != CA_OK)
+        code = EXIT_USAGE;
+    if (code == EXIT_OK)
+        code = args->dry_run ? dry_run(import) : run(import);
     import_close(import);
     return code;
 }

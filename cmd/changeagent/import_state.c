@@ -57,17 +57,40 @@ static bool parse(struct import_state *state, const char *text)
                 (write_name_parse(name, &state->write) || state->to == 0) && /* 0: not used yet */
                 take(&text, "done", done, sizeof done);
     state->done = fine && strcmp(done, "yes") == 0;
+    if (fine && take(&text, "cluster", state->cluster, sizeof state->cluster))
+        return take(&text, "history", state->history, sizeof state->history);
     return fine;
 }
 
-enum err import_state_open(struct import_state *state, const char *imported)
+/* Reads without the lock, which an import into that other cluster may hold. */
+static bool is_of_other_cluster(const char *path, const char *cluster)
 {
     char text[RECORD_SIZE + 1] = "";
-    int size = snprintf(state->path, sizeof state->path, "%s.import", imported);
+    struct import_state other = {0};
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool is_read = pread(fd, text, RECORD_SIZE, 0) > 0 && parse(&other, text);
+    close(fd);
+    return is_read && *other.cluster != '\0' && strcmp(other.cluster, cluster) != 0;
+}
+
+static enum err choose_path(struct import_state *state, const char *path, const char *cluster)
+{
+    int size = snprintf(state->path, sizeof state->path, "%s.%s", path, cluster);
     if (size >= (int)sizeof state->path) {
         errno = ENAMETOOLONG;
         return ERR_IO;
     }
+    if (access(state->path, F_OK) != 0 && !is_of_other_cluster(path, cluster))
+        state->path[strlen(path)] = '\0';
+    return ERR_NONE;
+}
+
+enum err import_state_open(struct import_state *state, const char *path, const char *cluster)
+{
+    char text[RECORD_SIZE + 1] = "";
+    TRY(choose_path(state, path, cluster));
     state->fd = open(state->path, O_RDWR | O_CLOEXEC);
     if (state->fd < 0)
         return errno == ENOENT ? ERR_NOT_FOUND : ERR_IO;
@@ -92,12 +115,17 @@ enum err import_state_create(struct import_state *state)
 enum err import_state_save(const struct import_state *state)
 {
     char text[RECORD_SIZE + 1], name[WRITE_NAME_MAX];
+    if (state->fd <= 0)
+        return ERR_NONE;
     write_name_print(&state->write, name);
     int size =
         snprintf(text, sizeof text,
                  FORM "digest %s\nchanges %llu\nline %llu\nunder-way-to %llu\nwrite %s\ndone %s\n",
                  state->digest, (unsigned long long)state->changes, (unsigned long long)state->line,
                  (unsigned long long)state->to, name, state->done ? "yes" : "no");
+    if (*state->cluster != '\0') /* at the end, where older versions ignore it */
+        size += snprintf(text + size, sizeof text - (size_t)size, "cluster %s\nhistory %s\n",
+                         state->cluster, state->history);
     memset(text + size, '\n', RECORD_SIZE - (size_t)size);
     bool fine = pwrite(state->fd, text, RECORD_SIZE, 0) == RECORD_SIZE && fdatasync(state->fd) == 0;
     return fine ? ERR_NONE : ERR_IO;

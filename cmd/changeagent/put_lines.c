@@ -77,12 +77,23 @@ static void put_line(struct put_lines *put, struct ca_change *change, uint64_t l
     serve(put, 0);
 }
 
+/* Lines are bytes, so this is no error; but splitting UTF-16 at each byte 10 garbles it. */
+static void warn_of_utf16(struct span line)
+{
+    if (line.size >= 2 &&
+        (memcmp(line.data, "\xff\xfe", 2) == 0 || memcmp(line.data, "\xfe\xff", 2) == 0))
+        print_stderr("put: warning: the input looks like UTF-16, but is split and written as "
+                     "bytes; convert it with `iconv -f UTF-16 -t UTF-8`");
+}
+
 static void put_all(struct put_lines *put, struct line_reader *reader, struct ca_change *change)
 {
     for (;;) {
         struct span line;
         switch (line_reader_next(reader, &line)) {
         case LINE_READER_LINE:
+            if (reader->number == 1)
+                warn_of_utf16(line);
             put_line(put, change, reader->number, line);
             break;
         case LINE_READER_TOO_LONG:

@@ -96,7 +96,7 @@ TEST(a_new_change_needs_no_place_in_a_log_and_loses_nothing)
         {"{\"type\":-1}", "type"},
         {"{\"key\":1}", "key"},
         {"{\"delete\":\"yes\"}", "delete"},
-        {"{\"data\":7}", "data"},
+        {"{\"data_text\":7}", "data_text"},
         {"{\"data\":\"x\",\"data_base64\":\"eA==\"}", "data"},
         {"{\"headers\":{\"a\":1}}", "headers"},
     };
