@@ -51,6 +51,7 @@ objects  = $(patsubst %.c,$(OUT)/%.o,$(wildcard $(1)/*.c) $(filter-out client/co
 .PHONY: all programs test unit clean tidy analyze format docs docs-check
 all: programs
 	@mkdir -p build/bin && cp -u --remove-destination $(PROGRAMS:%=$(OUT)/bin/%) build/bin/
+	@ln -sf ../../cmd/changeagent-convert build/bin/
 
 programs: $(PROGRAMS:%=$(OUT)/bin/%)
 

@@ -95,7 +95,10 @@ FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/m
 
 install: all library generated
 	$(INSTALL) -d $(PLACES:%=$(DESTDIR)%)
-	$(INSTALL) -m 755 $(USER_PROGRAMS:%=build/bin/%) cmd/changeagent-convert $(DESTDIR)$(bindir)
+	$(INSTALL) -m 755 $(USER_PROGRAMS:%=build/bin/%) $(DESTDIR)$(bindir)
+	sed "s,\.\./share/,$$(realpath -ms --relative-to=$(bindir) $(datadir))/," cmd/changeagent-convert \
+		> $(DESTDIR)$(bindir)/changeagent-convert && chmod 755 $(DESTDIR)$(bindir)/changeagent-convert
+	$(INSTALL) -D -m 644 -t $(DESTDIR)$(datadir)/changeagent/changeagent_convert cmd/changeagent_convert/*.py
 	$(INSTALL) -m 755 $(NODE_PROGRAMS:%=build/bin/%) $(DESTDIR)$(libexecdir)/changeagent
 	$(INSTALL) -m 644 build/library/libchangeagent.so.1 build/library/libchangeagent.a $(DESTDIR)$(libdir)
 	ln -sf libchangeagent.so.1 $(DESTDIR)$(libdir)/libchangeagent.so
@@ -118,7 +121,7 @@ install: all library generated
 
 uninstall:
 	rm -f $(FILES:%=$(DESTDIR)%)
-	rm -rf $(DESTDIR)$(libexecdir)/changeagent $(DESTDIR)$(includedir)/changeagent
+	rm -rf $(DESTDIR)$(libexecdir)/changeagent $(DESTDIR)$(includedir)/changeagent $(DESTDIR)$(datadir)/changeagent
 
 .PHONY: packages
 # make packages     Debian packages into build/packages/

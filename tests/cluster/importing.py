@@ -10,7 +10,7 @@ from harness import check, run_tool, tool, wait_for, wait_leader
 
 PROGRAM = os.path.join(tool.BIN, "changeagent")
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
-CONVERT = os.path.join(ROOT, "cmd", "changeagent-convert")
+CONVERT = os.path.join(tool.BIN, "changeagent-convert")
 
 
 def start(node, *words):
@@ -120,7 +120,7 @@ def test_exports_of_six_systems_bring_the_expected_changes(sandbox):
     count = 0
     for name in sorted(os.listdir(exports)):
         kind, ending = os.path.splitext(name)
-        if ending == ".expected":
+        if ending in (".expected", ""):
             continue
         path, lines = os.path.join(exports, name), os.path.join(sandbox.dir, kind)
         with open(lines, "wb") as file:

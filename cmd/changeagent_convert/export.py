@@ -1,0 +1,59 @@
+"""Reads an export from a file, standard input or a URL, and decodes its text."""
+import codecs
+import json
+import os
+
+from .scanner import Invalid, Scanner, Unusable
+
+EXPORT_BYTES_MAX = 2 << 30
+
+
+def check_size(size: int) -> None:
+    if size > EXPORT_BYTES_MAX:
+        raise Unusable("the export has more than 2 GiB; export and convert it in parts")
+
+
+def read_url(url: str) -> bytearray:
+    """Fetches all changes of the earlier Go program, page by page."""
+    import http.client  # these take longer to load than a small file takes to convert
+    import urllib.request
+    since, data = 0, bytearray()
+    while True:
+        request = "%s/changes?since=%d&limit=1000" % (url.rstrip("/"), since)
+        try:
+            with urllib.request.urlopen(request, timeout=60) as reply:
+                page = reply.read()
+        except (OSError, ValueError, http.client.HTTPException) as error:
+            raise Unusable("GET %s failed (%s); check the URL, and try again" % (request, error)) from error
+        data += page + b"\n"
+        check_size(len(data))
+        try:
+            last = max((row.get("_id", int) for row in Scanner(page.decode()).rows("changes") if row.number), default=0)
+        except (Unusable, Invalid, UnicodeDecodeError):
+            return data  # the conversion reports the cause, with its line
+        if last <= since:
+            return data
+        since = last
+
+
+def read_file(path: str) -> bytearray:
+    data = bytearray()
+    with open(0 if path == "-" else path, "rb") as file:
+        check_size(os.fstat(file.fileno()).st_size)
+        while block := file.read(1 << 20):
+            data += block
+            check_size(len(data))
+    return data
+
+
+def decode(data: bytearray, has_raw_bytes: bool) -> tuple[str, str]:
+    """Returns the text and its encoding. kcat writes the bytes of keys and values into JSON strings as they are."""
+    if data.startswith((b"\x1f\x8b", b"PK\3\4", b"\x28\xb5\x2f\xfd", b"\xfd7zXZ", b"BZh")):
+        raise Unusable("the export is compressed; decompress it first")
+    encoding = json.detect_encoding(bytes(data[:4])).removesuffix("-sig")
+    try:
+        return codecs.decode(data, encoding, "surrogateescape" if has_raw_bytes else "strict"), encoding
+    except UnicodeDecodeError as error:
+        line = codecs.decode(data[:error.start], encoding, "replace").count("\n") + 1
+        raise Unusable("line %d is not valid %s; export again, or convert the file with `iconv -f ENCODING -t UTF-8`"
+                       % (line, encoding.upper())) from error
