@@ -8,7 +8,7 @@ import re
 import subprocess
 import time
 
-from harness import check, wait_for, wait_leader
+from harness import check, status, wait_for, wait_leader
 from outbox_kit import (PROGRAMS, ROW, ROWS, Postgres, Relay, Session, arrived, changes, check_arrived, numbered,
                         one_node)
 
@@ -28,7 +28,7 @@ CREATE TRIGGER publish AFTER UPDATE ON item FOR EACH ROW EXECUTE FUNCTION publis
 # A script for pgbench. Each step takes its item from a higher range than the step before, which rules out deadlocks.
 PAUSE = r"""
 \set draw random(1, 1000)
-\if :draw <= 300
+\if :draw <= 500
   \set pause case when :draw <= 3 then 20 * :pause_us else random(0, :pause_us) end
   \sleep :pause us
 \endif
@@ -50,7 +50,7 @@ STEP = r"""
 """
 TRANSACTION = r"""
 BEGIN;
-\if random(1, 3) = 1
+\if random(1, 2) = 1
   SELECT pg_current_xact_id();
 \endif
 \if random(1, :bulk_every) = 1
@@ -66,8 +66,36 @@ BEGIN;
 """
 CLIENTS = 20
 # Transactions a second, and how many.
-QUICK = ((20, 40), (200, 300), (2000, 1000))
+QUICK = ((20, 20), (200, 200), (2000, 600))
 LONG = ((20, 600), (100, 2400), (500, 15000), (1000, 30000), (2000, 52000))
+
+
+def interleave(sessions, node, rng, rounds):
+    """Runs one transaction in each session, statement by statement in a random order. Unlike with pgbench, the seed
+    decides the order, and the relay often runs between two commits."""
+    committed = 0
+    for _ in range(rounds):
+        plans, held = {}, {}
+        for session in rng.sample(sessions, len(sessions)):
+            session.sql("BEGIN; SELECT pg_current_xact_id()" if rng.random() < 0.8 else "BEGIN")
+            plans[session] = rng.choices(["keep", "release", "undo"], [4, 1, 1], k=rng.randint(1, 2))
+            held[session] = []
+        while plans:
+            session = rng.choice(list(plans))
+            if plans[session]:
+                kind = plans[session].pop()
+                item = rng.choice([one for one in range(1, 9) if not any(one in items for items in held.values())])
+                update = "UPDATE item SET version = version + 1 WHERE id = %d" % item
+                session.sql({"keep": "%s", "release": "SAVEPOINT s; %s; RELEASE s",
+                             "undo": "SAVEPOINT s; %s; ROLLBACK TO s"}[kind] % update)
+                held[session] += [item] if kind != "undo" else []
+                continue
+            commits, items = rng.random() < 0.9, held.pop(session)
+            del plans[session]
+            session.sql("COMMIT" if commits else "ROLLBACK")
+            committed += len(items) if commits else 0
+            if not plans or (len(plans) == len(sessions) - 1 and rng.random() < 0.8):
+                wait_for("change %d" % committed, 20, lambda: (status(node) or {}).get("last_id") == committed)
 
 
 def run_transactions(sandbox, shop, seed, rate, count):
@@ -75,7 +103,7 @@ def run_transactions(sandbox, shop, seed, rate, count):
     path = os.path.join(sandbox.dir, "transaction.sql")
     with open(path, "w") as file:
         file.write(TRANSACTION)
-    variables = {"pause_us": 3000000 // rate, "items": 10 if rate <= 200 else 100, "bulk_every": max(count // 4, 150)}
+    variables = {"pause_us": 2000000 // rate, "items": 30 if rate <= 200 else 100, "bulk_every": count // 2}
     done = subprocess.run(
         [PROGRAMS + "pgbench", "-n", "-M", "prepared", "-f", path, "--random-seed", str(seed), "-R", str(rate),
          "-c", str(CLIENTS), "-t", str(count // CLIENTS), *("-D%s=%d" % pair for pair in variables.items()),
@@ -110,6 +138,8 @@ def test_outbox_equals_the_table_after_random_transactions(sandbox):
     with Postgres() as shop:
         shop.sql(SHOP)
         relay = Relay(sandbox, shop, nodes, poll_ms=50).wait_for("relay_works")
+        sessions = [Session(sandbox, shop.place()) for _ in range(3)]
+        interleave(sessions, nodes[0], random.Random(seed), sandbox.times(25, 200))
         for rate, count in sandbox.times(QUICK, LONG):
             reached = run_transactions(sandbox, shop, seed + rate, rate, count)
             begin = time.monotonic()
