@@ -167,8 +167,6 @@ static enum err run_where(struct database *database, enum statement statement)
  * visible in the earlier snapshot either. */
 static void advance(struct database *database, const struct batch_row *rows, uint32_t count)
 {
-    if (count > 0 && rows[count - 1].id > database->newest)
-        database->newest = rows[count - 1].id;
     database->from = count > 0 ? rows[0].id : database->newest + 1;
     bytes_clear(&database->seen);
     bytes_append_span(&database->seen, bytes_span(&database->snapshot));
@@ -293,12 +291,15 @@ enum err database_has_rows(struct database *database, bool *has)
     return run_text(database, "COMMIT");
 }
 
-static uint32_t copy_rows(const PGresult *result, struct batch_row rows[BATCH_ROWS_MAX])
+static uint32_t copy_rows(struct database *database, struct batch_row rows[BATCH_ROWS_MAX])
 {
+    const PGresult *result = database->result;
     int count = PQntuples(result);
     for (int i = 0; i < count && i < BATCH_ROWS_MAX; i++)
         rows[i] = (struct batch_row){database_number(result, i, 0), database_number(result, i, 1),
                                      database_number(result, i, 2), database_number(result, i, 3)};
+    if (count > 0 && rows[count - 1].id > database->newest)
+        database->newest = rows[count - 1].id;
     return (uint32_t)count;
 }
 
@@ -306,7 +307,7 @@ static enum err choose_alone(struct database *database, uint64_t xid, struct bat
 {
     struct batch_row rows[BATCH_ROWS_MAX];
     TRY(run_with(database, STATEMENT_ROWS_OF_ONE, xid));
-    batch_take_alone(rows, copy_rows(database->result, rows), batch);
+    batch_take_alone(rows, copy_rows(database, rows), batch);
     return ERR_NONE;
 }
 
@@ -319,13 +320,13 @@ static enum err choose(struct database *database, bool only_one, struct batch *b
             return ERR_NONE;
     }
     TRY(run_where(database, STATEMENT_FIRST_ROWS));
-    uint32_t count = copy_rows(database->result, rows);
+    uint32_t count = copy_rows(database, rows);
     advance(database, rows, count);
     /* A transaction that reaches beyond these rows may have waited for others that begin beyond
      * them, so it goes only when none ends before it. */
     for (uint64_t alone; (alone = batch_choose(rows, count, only_one, batch)) != 0;) {
         TRY(run_with(database, STATEMENT_ROWS_ENDING_BEFORE, alone));
-        count = copy_rows(database->result, rows);
+        count = copy_rows(database, rows);
         if (count == 0)
             return choose_alone(database, alone, batch);
     }

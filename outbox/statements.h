@@ -50,6 +50,7 @@
     "pg_current_snapshot()::text "                                                          \
     "FROM (SELECT to_regclass('changeagent.relay')::oid) AS tables (relay)"
 
+/* The subqueries and IS TRUE in REMOVE leave the planner no choice but the primary key. */
 #define STATEMENT_TABLE(X)                                                                  \
     X(LOCK_FOR_SESSION, TRY_LOCKS("pg_try_advisory_lock"))                                  \
     X(LOCK_FOR_TRANSACTION, TRY_LOCKS("pg_try_advisory_xact_lock_shared"))                  \
@@ -72,8 +73,9 @@
       "SELECT id, xid, " LAST_ID_OF("$1::xid8") ", " ROW_BYTES                              \
       "FROM changeagent.outbox WHERE xid = $1::xid8 ORDER BY id LIMIT 1024")                \
     X(REMOVE,                                                                               \
-      "DELETE FROM changeagent.outbox WHERE id = ANY ($1::bigint[]) "                       \
-      "AND (xid = ($2::xid8[])[array_position($1::bigint[], id)]) IS TRUE")                 \
+      "DELETE FROM changeagent.outbox WHERE id = ANY (ARRAY(SELECT (SELECT id "             \
+      "FROM changeagent.outbox WHERE id = sent.id AND (xid = sent.xid) IS TRUE) "           \
+      "FROM unnest($1::bigint[], $2::xid8[]) AS sent (id, xid)))")                          \
     X(READ_NOTE, "SELECT txid, born, ids::text, unfinished FROM changeagent.relay")         \
     X(WRITE_NOTE,                                                                           \
       "INSERT INTO changeagent.relay (txid, born, ids, unfinished) "                        \
