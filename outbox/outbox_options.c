@@ -4,7 +4,6 @@
 
 #include <postgresql/libpq-fe.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 #define OPTION(name, field, kind, preset, min, max, sentence)                                    \
     {                                                                                            \
@@ -54,9 +53,6 @@ static enum err check_postgres(const char *postgres)
 static enum err check_client(struct client_config *client)
 {
     char errmsg[ERRMSG_MAX];
-    const char *environment = getenv("CHANGEAGENT_CREDENTIALS");
-    if (client->credentials == NULL && environment != NULL && *environment != '\0')
-        client->credentials = environment;
     if (client_config_check(client, errmsg) == ERR_NONE)
         return ERR_NONE;
     fprintf(stderr, "changeagent-outbox: outbox/%s\n", errmsg);

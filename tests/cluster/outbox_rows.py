@@ -139,12 +139,12 @@ def test_outbox_needs_only_credentials_and_the_documented_permissions(sandbox):
             GRANT USAGE ON SCHEMA changeagent TO application, relay;
             GRANT INSERT ON changeagent.outbox TO application; GRANT SELECT, DELETE ON changeagent.outbox TO relay;
             GRANT SELECT, INSERT, UPDATE ON changeagent.relay TO relay""")
-        for name, flags, variable in (("flag", ["--credentials", credentials], "/missing"),
-                                      ("variable", [], credentials)):
+        for name, nodes, flags in (("credentials", [], ["--endpoints", host, "--credentials", credentials]),
+                                   ("plain", [node], [])):
             shop.sql("SET ROLE application;" + INSERT % ("tags, data", "'{shop/a}', '%s'" % name))
-            relay = Relay(sandbox, shop, [], name, place=shop.place() + " user=relay",
-                          argv=[RELAY, "--endpoints", host, *flags], env={"CHANGEAGENT_CREDENTIALS": variable})
+            relay = Relay(sandbox, shop, nodes, name, place=shop.place() + " user=relay", argv=[RELAY, *flags],
+                          env={"CHANGEAGENT_CREDENTIALS": "/ignored"})
             relay.wait_for("relay_works")
             shop.wait_empty()
             relay.kill()
-        check_arrived(node, ["flag", "variable"])
+        check_arrived(node, ["credentials", "plain"])
