@@ -90,7 +90,7 @@ def test_python_client_reaches_names_of_either_address_family(sandbox):
         with open(os.path.join(sandbox.dir, name), "w") as file:
             file.write(text)
     inside = 'ip link set lo up && mount --bind "$0/hosts" /etc/hosts && exec "$@"'
-    done = run_program("""
+    _, log = run_program("""
         import asyncio, subprocess
         node = subprocess.Popen(sys.argv[2:], stderr=subprocess.DEVNULL)
         try:
@@ -106,8 +106,8 @@ def test_python_client_reaches_names_of_either_address_family(sandbox):
             node.terminate()
             node.wait()
         """, "tcp://[::1]:7600", trust.SERVER, "--config", os.path.join(sandbox.dir, "node.zpl"),
-                       before=["unshare", "--net", "--mount", "--pid", "--fork", "sh", "-c", inside, sandbox.dir])
-    check("silent" not in done.stderr, done.stderr)
+                         before=["unshare", "--net", "--mount", "--pid", "--fork", "sh", "-c", inside, sandbox.dir])
+    check("polls" not in log, log)
     for endpoint in ("tcp://*:7600", "tcp://-db:7600", "tcp://größe:7600", "ipc://" + "ü" * 100):
         raised(changeagent.UsageError, changeagent.Client, endpoint)
 

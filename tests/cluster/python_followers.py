@@ -100,6 +100,22 @@ def test_python_follower_starts_at_the_oldest_change_and_gives_advice_that_works
         check(client.follow(consumer="old").next(5).id == first, "the advice for a consumer")
 
 
+def test_python_list_in_reverse_ends_at_a_trim(sandbox):
+    server = Server(sandbox)
+    server.write(50)
+    server.write(148, "other")
+    server.write(2)
+    run_program("""
+        ids = []
+        try:
+            for change in changeagent.Client(api).list(["t"], reverse=True):
+                ids.append(change.id)
+        except changeagent.Truncated as error:
+            sys.exit(ids != [200, 199] or error.first_id != int(sys.argv[2]))
+        sys.exit("no error")
+        """, server.api, str(server.trim(20)), seconds=10)
+
+
 def test_python_follower_of_a_path_notices_a_restore_to_a_shorter_log(sandbox):
     server = Server(sandbox)
     server.write(1, "a/b")

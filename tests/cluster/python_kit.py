@@ -1,6 +1,8 @@
 """What the tests of the Python library share. CHANGEAGENT_PYTHON names another copy of the library to test."""
+import contextlib
 import logging
 import os
+import signal
 import subprocess
 import sys
 import textwrap
@@ -67,10 +69,17 @@ def raised(kind, call, *arguments, **options):
 
 
 def run_program(text, *arguments, seconds=30, before=(), **environment):
-    """Runs a program that has imported changeagent and has `api`, its first argument. It must exit with 0."""
+    """Runs a program that has imported changeagent and has `api`, its first argument. It must exit with 0.
+    Returns its standard output and error."""
     head = "import changeagent, faulthandler, sys\nfaulthandler.dump_traceback_later(%d, exit=True)\n" % seconds
     source = head + "api = sys.argv[1]\n" + textwrap.dedent(text)
-    done = subprocess.run([*before, sys.executable, "-B", "-c", source, *arguments], capture_output=True, text=True,
-                          check=False, timeout=seconds + 10, env=dict(os.environ, PYTHONPATH=LIBRARY, **environment))
-    check(done.returncode == 0, "the program exited with %d: %s" % (done.returncode, done.stderr[-1500:]))
-    return done
+    with subprocess.Popen([*before, sys.executable, "-B", "-c", source, *arguments], stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE, text=True, start_new_session=True,
+                          env=dict(os.environ, PYTHONPATH=LIBRARY, **environment)) as process:
+        try:
+            out, err = process.communicate(timeout=seconds + 10)
+        finally:
+            with contextlib.suppress(ProcessLookupError):
+                os.killpg(process.pid, signal.SIGKILL)  # its children, too
+    check(process.returncode == 0, "the program exited with %d: %s" % (process.returncode, err[-1500:]))
+    return out, err

@@ -156,7 +156,7 @@ def test_python_child_process_leaves_the_client_of_its_parent_alone(sandbox):
 
 
 def test_python_program_exits_without_close(sandbox):
-    done = run_program("""
+    output = run_program("""
         import asyncio, atexit, threading
         atexit.register(lambda: print(client.put("exit").id))
         client, other = changeagent.Client(api), changeagent.AsyncClient(api)
@@ -165,7 +165,7 @@ def test_python_program_exits_without_close(sandbox):
         worker.start()
         worker.join()
         """, Server(sandbox).api, seconds=10)
-    check((done.stdout, done.stderr) == ("2\n", ""), "%r" % done)
+    check(output == ("2\n", ""), "%r, %r" % output)
 
 
 def test_python_values_and_errors_can_be_pickled(sandbox):

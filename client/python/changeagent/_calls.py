@@ -17,7 +17,7 @@ from ._codec import (BODY_BYTES_MAX, KEY_BYTES_MAX, NO_HASH, check_number, check
 from ._engine import Engine
 from ._follow import Start
 from ._request import Reply, Request
-from .errors import Refused, UsageError
+from .errors import Refused, Truncated, UsageError
 from .types import EPOCH, Change, Count, Expect, Head, Page, Result, Status, Write
 
 T = TypeVar("T")
@@ -259,6 +259,9 @@ def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
 def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]:
     """None: that was all. An end such as `last` or `before` is one page, but for `reverse`, which reads back."""
     if fields.get("reverse"):
+        if not (page.at_start or page.changes) and page.prev == fields.get("before"):  # it would come again forever
+            raise Truncated("E_TRUNCATED", "earlier changes were trimmed; the log begins at change %d" % page.first_id,
+                            reply={"first_id": page.first_id})
         return None if page.at_start else {**fields, "before": page.prev}
     if page.at_end or fields.get("before") or fields.get("last") or fields.get("at_time"):
         return None

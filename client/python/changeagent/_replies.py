@@ -2,7 +2,7 @@
 from __future__ import annotations
 
 import functools
-from typing import Any, Dict, Mapping, Optional, Tuple, Type
+from typing import Any, Callable, Dict, Mapping, Optional, Tuple, Type
 
 import msgpack
 
@@ -22,7 +22,7 @@ REPLY_TYPES: Dict[str, Any] = {
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
-FIELDS_MAX = 1024  # of a reply
+FIELDS_MAX = 1024  # of a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
            "consumers": "consumers_are"}
@@ -41,22 +41,20 @@ SENTENCES = {
 }
 
 
-def _fits(fields: Mapping[Any, Any], types: Mapping[str, Any]) -> bool:
-    for name, value in fields.items():
-        wanted = types.get(name)
-        if wanted is not None and value is not None and not isinstance(value, wanted):
-            return False
-    return True
+def _checker(types: Mapping[str, Any]) -> Callable[[Tuple[Any, ...], Tuple[type, ...]], bool]:
+    """Checks the names and types of the fields of a map. Most maps have the same ones as an earlier map."""
+    @functools.lru_cache(maxsize=256)
+    def fits(names: Tuple[Any, ...], kinds: Tuple[type, ...]) -> bool:
+        return all(issubclass(kind, (type(None), types.get(name, object))) for name, kind in zip(names, kinds))
+    return fits
 
 
-@functools.lru_cache(maxsize=256)
-def _reply_fits(names: Tuple[Any, ...], kinds: Tuple[type, ...]) -> bool:
-    """As _fits. Most replies have the fields of an earlier one."""
-    return all(issubclass(kind, (type(None), REPLY_TYPES.get(name, object))) for name, kind in zip(names, kinds))
+_reply_fits, _row_fits = _checker(REPLY_TYPES), _checker(ROW_TYPES)
 
 
 def row_is_valid(row: Any) -> bool:
-    return isinstance(row, dict) and isinstance(row.get("id"), int) and _fits(row, ROW_TYPES)
+    return (isinstance(row, dict) and isinstance(row.get("id"), int) and len(row) <= FIELDS_MAX
+            and _row_fits(tuple(row), tuple(map(type, row.values()))))
 
 
 def decode(body: bytes) -> Optional[Dict[str, Any]]:
