@@ -102,6 +102,9 @@ def restore(play):
         play.write(1, matching=True)
     if play.random.random() < 0.6 and play.reader.process:
         play.reader.catch_up()
+        if play.random.random() < 0.4:
+            play.note("it is killed")
+            play.reader.end(signal.SIGKILL)
     play.note("the backup is restored")
     play.world.restore(fork_id)
     play.oracle.newest_log = play.world.log

@@ -37,7 +37,7 @@ class Oracle:
         self.state = {}  # what the application has made of the changes
         self.missing_rows = {}  # of the state that a reset has announced
         self.may_reset = self.must_reset = self.is_oldest = self.follows_reset = False
-        self.trims_at_start = 0
+        self.log_at_start, self.trims_at_start = log, 0
 
     # ---- what the test does ----
 
@@ -50,7 +50,7 @@ class Oracle:
         self.low, self.high, self.log = low, high, log
         self.may_reset, self.is_oldest, self.follows_reset = may_reset, is_oldest, False
         self.must_reset, self.missing_rows = self.must_reset or bool(self.missing_rows), {}
-        self.trims_at_start = len(log.trims)
+        self.log_at_start, self.trims_at_start = log, len(log.trims)
 
     def trimmed(self):
         if self.is_oldest:
@@ -117,7 +117,7 @@ class Oracle:
         """Returns if the error is justified."""
         if self.missing_rows:
             self.check_state_is_complete(name)
-        if name == "E_HISTORY" and self.is_replaced() and self.scopes is None:
+        if name == "E_HISTORY" and self.log_at_start is not self.newest_log and self.scopes is None:
             return
         if name == "E_DENIED" and self.scopes == [] and not self.follows_reset:
             return
