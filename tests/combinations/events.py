@@ -169,14 +169,13 @@ def slow_consumer(play):
     reader.is_slow = True
     third = play.world.log.head + 3
     play.write(28, matching=True, size=LARGE)
-
-    def take_one_change():
+    time.sleep(1.1)
+    while reader.name and reader.process and reader.unstored(third, ""):
         if play.oracle.low >= third + 20:
-            raise Fault("slow consumer stores no position", "it has received change %d" % play.oracle.low)
-        reader.read(0, LARGE)
-    if reader.name:
-        reader.wait_stored(third, "slow consumer stores no position", every=1.1, meanwhile=take_one_change)
-    else:
+            raise Fault("slow consumer stores no position", "it has received change %d, but stored is %s" % (
+                play.oracle.low, play.world.stored_position(reader.name)))
+        if not reader.read(play.world.patience_s, LARGE):
+            raise Fault("missed change", "nothing came after change %d" % play.oracle.low)
         time.sleep(1.1)
 
 

@@ -111,23 +111,22 @@ class Reader:
         elif self.play.consumer.prints_positions:
             self.read_until(lambda: None if self.has_position else ("no start", "its first position"))
         else:
-            deadline = time.monotonic() + self.world.patience_s
-            while self.process and not self.received:
-                if time.monotonic() > deadline:
-                    raise Fault("no start", "none of the changes written after the start came")
-                self.oracle.high = self.world.log.head
-                self.play.write(1, matching=True)
-                self.read(0.3)
+            self.read_until(lambda: None if self.received else ("no start", "any change written after the start"),
+                            meanwhile=self.probe, every=0.3)
 
-    def wait_stored(self, position, kind, every=0.1, meanwhile=None):
-        def is_stored():
-            (meanwhile or self.drain)()
-            stored = self.world.stored_position(self.name)
-            return self.error or stored is not None and stored >= position
-        try:
-            wait_for("position %d to be stored" % position, self.world.patience_s, is_stored, every)
-        except Failed as failed:
-            raise Fault(kind, "%s; stored is %s" % (failed, self.world.stored_position(self.name))) from failed
+    def probe(self):
+        self.oracle.high = self.world.log.head
+        self.play.write(1, matching=True)
+
+    def unstored(self, position, kind):
+        """For read_until(): None when the stored position has reached this one."""
+        stored = self.world.stored_position(self.name)
+        if stored is None or stored < position:
+            return kind, "position %d to be stored; stored is %s" % (position, stored)
+        return None
+
+    def wait_stored(self, position, kind):
+        self.read_until(lambda: self.unstored(position, kind), every=0.15)
 
     # ---- output ----
 
@@ -180,18 +179,26 @@ class Reader:
         while not self.is_slow and self.read(0):
             pass
 
-    def read_until(self, awaited, is_ending=False):
-        """Reads until awaited() returns None or the process exits."""
-        deadline = time.monotonic() + self.world.patience_s
-        while self.process and awaited():
-            position = self.oracle.last_id
-            if not self.read(max(0, deadline - time.monotonic()), is_ending=is_ending) or time.monotonic() > deadline:
-                kind, what = awaited() or (None, None)
-                if kind:
-                    raise Fault(kind, "waited %g s at position %d for %s" % (
-                        self.world.patience_s, self.oracle.low, what))
-            if self.oracle.last_id > position:
-                deadline = time.monotonic() + self.world.patience_s
+    def clock(self):
+        """Seconds, without those in which the consumer waited for a processor: a busy machine is not its fault."""
+        try:
+            with open("/proc/%d/schedstat" % self.process.pid) as file:
+                return time.monotonic() - int(file.read().split()[1]) / 1e9
+        except OSError:
+            return time.monotonic()
+
+    def read_until(self, awaited, is_ending=False, meanwhile=None, every=1):
+        """Reads until awaited() returns None or the process exits. Each new change restarts the deadline."""
+        last_id = deadline = None
+        while self.process and (missing := awaited()):
+            if self.oracle.last_id != last_id:
+                last_id, deadline = self.oracle.last_id, self.clock() + self.world.patience_s
+            if self.clock() > deadline:
+                raise Fault(missing[0], "waited %g s at position %d for %s" % (
+                    self.world.patience_s, self.oracle.low, missing[1]))
+            if meanwhile:
+                meanwhile()
+            self.read(every, is_ending=is_ending)
 
     # ---- what events do ----
 
@@ -228,4 +235,8 @@ class Reader:
         had_time = time.monotonic() - begin < CLOSE_S * 0.9
         is_trimmed = len(self.received) > 1 and self.received[-2] + 1 < self.world.log.first_id
         if self.name and had_time and len(self.received) > 1 and not is_trimmed and not self.oracle.is_replaced():
-            self.wait_stored(self.received[-2], "position not stored at the end")
+            try:
+                wait_for("position %d to be stored" % self.received[-2], self.world.patience_s,
+                         lambda: not self.unstored(self.received[-2], ""), every=0.1)
+            except Failed as failed:
+                raise Fault("position not stored at the end", str(failed)) from failed
