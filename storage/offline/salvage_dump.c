@@ -232,7 +232,12 @@ static void write_entry(struct salvage_dump *dump, const struct entry *entry)
     enum salvage_id_result result = salvage_ids_find(dump->ids, entry->index, &id);
     bool is_body = change_body_check(entry->body, format, &any, &count, NULL) == ERR_NONE;
     bool is_late = entry->deadline != 0 && entry->ts > entry->deadline;
-    if (!is_body || is_late || result == SALVAGE_ID_NO_EFFECT || is_duplicate(dump, entry)) {
+    bool is_stale = result == SALVAGE_ID_UNKNOWN &&
+                    change_body_terms(entry->body).inherit.size > 0 &&
+                    salvage_ids_lacks_outcome(dump->ids, entry);
+    /* An entry with ids took effect even if its txid was seen: the earlier copy was stale. */
+    if (!is_body || is_late || is_stale || result == SALVAGE_ID_NO_EFFECT ||
+        (is_duplicate(dump, entry) && result != SALVAGE_ID_FOUND)) {
         dump->no_effect++;
         return;
     }

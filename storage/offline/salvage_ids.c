@@ -117,6 +117,14 @@ enum salvage_id_result salvage_ids_find(struct salvage_ids *ids, uint64_t log_in
     return outcome.err == ERR_NONE ? SALVAGE_ID_FOUND : SALVAGE_ID_NO_EFFECT;
 }
 
+bool salvage_ids_lacks_outcome(struct salvage_ids *ids, const struct entry *entry)
+{
+    struct outcome outcome;
+    return ids->home != NULL && entry->index <= ids->mark.index &&
+           entry->ts >= ids->mark.outcome_floor &&
+           state_find_outcome(&ids->state, entry->index, &outcome) == ERR_NOT_FOUND;
+}
+
 bool salvage_ids_hash(struct salvage_ids *ids, uint64_t id, uint8_t hash[HASH_SIZE])
 {
     if (id == 0) {

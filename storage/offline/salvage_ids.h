@@ -39,6 +39,9 @@ void salvage_ids_add_state(struct salvage_ids *ids, const char *home);
 
 enum salvage_id_result salvage_ids_find(struct salvage_ids *ids, uint64_t log_index, uint64_t *id);
 
+/* Returns true if state.db would have the outcome of this entry, and has none. */
+bool salvage_ids_lacks_outcome(struct salvage_ids *ids, const struct entry *entry);
+
 /* Copies the change hash at an id; false: unknown. */
 bool salvage_ids_hash(struct salvage_ids *ids, uint64_t id, uint8_t hash[HASH_SIZE]);
 

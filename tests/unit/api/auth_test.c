@@ -242,6 +242,25 @@ TEST(every_tag_and_key_of_a_write_must_fit)
     CHECK(put("coke/a", NULL, NULL, NULL) == ERR_DENIED);
 }
 
+static enum err delete_key(const char *key, const char *data, uint64_t feature_level)
+{
+    SCOPED(bytes) body = {0};
+    struct certificate writer = certificate_of(CERTIFICATE_CLIENT, NULL, "coke/*");
+    const struct change change = {
+        .has_key = true, .removes = true, .key = SPAN_TEXT(key), .data = SPAN_TEXT(data)};
+    change_body_begin(&body, 1);
+    change_body_add(&body, &change);
+    return auth_check_changes(&writer, bytes_span(&body), feature_level, detail).err;
+}
+
+TEST(a_deletion_needs_no_tags_where_it_inherits_them)
+{
+    CHECK(delete_key("coke/a", "", 3) == ERR_NONE);
+    CHECK(delete_key("pepsi/a", "", 3) == ERR_DENIED);
+    CHECK(delete_key("coke/a", "data", 3) == ERR_DENIED);
+    CHECK(delete_key("coke/a", "", 2) == ERR_DENIED && strstr(detail, "feature_level") != NULL);
+}
+
 TEST(a_condition_is_on_what_one_may_read_or_write)
 {
     CHECK(put(NULL, "coke/a", NULL, "coke/x") == ERR_NONE);
@@ -315,7 +334,8 @@ TEST(a_change_of_others_looks_like_one_that_does_not_exist)
     CHECK(span_equal(hidden.failed.outcome, absent.failed.outcome));
 }
 
-TEST_MAIN(T(each_verb_is_for_those_whom_its_row_names),
+TEST_MAIN(T(a_deletion_needs_no_tags_where_it_inherits_them),
+          T(each_verb_is_for_those_whom_its_row_names),
           T(a_client_has_the_consumers_below_its_own_name), T(each_verb_of_clients_is_in_the_table),
           T(without_a_certificate_there_are_no_rights), T(a_revoked_key_may_nothing),
           T(a_certificate_that_has_ended_counts_for_nothing), T(a_server_adds_nobody_but_itself),

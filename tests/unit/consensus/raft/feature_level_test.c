@@ -25,7 +25,7 @@ static void lead(struct kit *kit)
     applied(kit, 1);
 }
 
-static bool is_raised(struct kit *kit)
+static bool is_raised_to(struct kit *kit, uint64_t level)
 {
     uint64_t before = kit->raft->log.last;
     kit_tick(kit, kit->raft->heartbeat_ms);
@@ -34,8 +34,30 @@ static bool is_raised(struct kit *kit)
     struct entry entry;
     CHECK(entry_decode(raft_log_record(&kit->raft->log, before + 1), &entry) == ERR_NONE);
     CHECK(entry.kind == ENTRY_SETTINGS && entry.born > 0);
-    CHECK(settings_feature_level(entry.body) == SETTINGS_FEATURE_LEVEL);
+    CHECK(settings_feature_level(entry.body) == level);
     return true;
+}
+
+static bool is_raised(struct kit *kit)
+{
+    return is_raised_to(kit, SETTINGS_FEATURE_LEVEL);
+}
+
+TEST(the_level_rises_as_far_as_the_oldest_member_knows)
+{
+    struct kit kit;
+    lead(&kit);
+    report(&kit, SLOT_2, SETTINGS_FEATURE_LEVEL + 1);
+    report(&kit, SLOT_3, 2);
+    CHECK(is_raised_to(&kit, 2));
+    kit_store_together(&kit);
+    applied(&kit, 2);
+    report(&kit, SLOT_2, SETTINGS_FEATURE_LEVEL + 1);
+    report(&kit, SLOT_3, 2);
+    CHECK(!is_raised(&kit) && raft_feature_level_waits_for(kit.raft) != NULL);
+    report(&kit, SLOT_3, SETTINGS_FEATURE_LEVEL + 1);
+    CHECK(is_raised(&kit));
+    kit_close(&kit);
 }
 
 TEST(the_level_rises_when_every_member_knows_it)
@@ -82,6 +104,7 @@ TEST(before_the_own_term_is_applied_the_level_is_not_known)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(the_level_rises_when_every_member_knows_it),
+TEST_MAIN(T(the_level_rises_as_far_as_the_oldest_member_knows),
+          T(the_level_rises_when_every_member_knows_it),
           T(a_member_that_is_silent_holds_the_level_back),
           T(before_the_own_term_is_applied_the_level_is_not_known))

@@ -1,6 +1,8 @@
 /* salvage_state_test.c - what salvage takes from state.db, where the log was cut. */
+#include "api/inherited_body.h"
 #include "common/log.h"
 #include "common/service.h"
+#include "protocol/wire.h"
 #include "tests/kit/node_kit.h"
 #include "tests/kit/test.h"
 #include "storage/offline/salvage.h"
@@ -119,6 +121,49 @@ TEST(what_only_the_collection_has_is_given_back)
     node_close(&node);
 }
 
+/* Logs a copy of one deletion, as the api proposes it after it found these tags. */
+static void take_deletion(struct node *node, const struct texts *found)
+{
+    SCOPED(bytes) sent = {0}, body = {0};
+    SCOPED(key_tags) known = {0};
+    const struct change change = {.has_key = true, .removes = true, .key = SPAN_TEXT("lamp")};
+    change_body_begin(&sent, 1);
+    change_body_add(&sent, &change);
+    key_tags_set(&known, change.key, found);
+    CHECK(inherited_body_encode(bytes_span(&sent), &(struct inheritance){0}, &known, &body));
+    take(node, kit_raw(&node->kit, 90003, node->kit.ts, bytes_span(&body)), 1);
+}
+
+TEST(of_a_deletion_the_copy_that_took_effect_is_given_back)
+{
+    struct node node;
+    SCOPED(bytes) level = {0}, body = {0};
+    const struct change change = {
+        .has_key = true, .key = SPAN_TEXT("lamp"), .tags = {.count = 1, .at = {SPAN_TEXT("t")}}};
+    int code;
+    write_keys(&node);
+    wire_pack_map(&level, 1);
+    wire_pack_counter(&level, "cluster.feature_level", SETTINGS_LEVEL_INHERITANCE);
+    struct entry entry = {.kind = ENTRY_SETTINGS, .born = node.kit.ts, .body = bytes_span(&level)};
+    kit_txid(90001, entry.txid);
+    take(&node, kit_append(&node.kit, &entry), 1);
+    change_body_begin(&body, 1);
+    change_body_add(&body, &change);
+    take(&node, kit_raw(&node.kit, 90002, node.kit.ts, bytes_span(&body)), 1);
+    take_deletion(&node, &(struct texts){0});
+    take_deletion(&node, &change.tags);
+    write_state(&node);
+    cut_part(&node, 0);
+    char *text = salvage_of(node.directory, &code);
+    const char *lines[LINES_MAX];
+    uint32_t count = lines_of(text, lines);
+    CHECK(count == KEYS + 2);
+    CHECK(strstr(lines[count - 1], "\"delete\":true") != NULL);
+    CHECK(strstr(lines[count - 1], "\"tags\":[\"t\"]") != NULL);
+    free(text);
+    node_close(&node);
+}
+
 /* Nothing says which ids the log has: what it gives without one is not given again with it. */
 TEST(what_has_no_place_is_given_once)
 {
@@ -174,6 +219,7 @@ int main(void)
         T(a_damaged_state_is_left_as_it_is),
         T(what_only_the_collection_has_is_given_back),
         T(what_has_no_place_is_given_once),
+        T(of_a_deletion_the_copy_that_took_effect_is_given_back),
         T(a_state_cut_off_gives_what_is_whole),
     };
     log_open("salvage-test", LOG_ERROR);
