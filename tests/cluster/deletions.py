@@ -14,6 +14,7 @@ import zmq
 from gateway import Gateway, new_token
 from harness import ask, ask_until, check, context, put_map, run_tool, status, tool, wait_for, wait_leader
 from transactions import level_2, now_at
+from upgrade import PREVIOUS, feature_level, older_programs, start_with
 from validators import set_validator
 
 
@@ -303,3 +304,17 @@ def test_a_token_deletes_its_keys_without_naming_tags(sandbox):
     gateway.json("DELETE", "/keys/coke/absent", None, token)
     gateway.json("DELETE", "/keys/pepsi/k", None, token, status=403)
     gateway.json("POST", "/changes", '{"key":"coke/k","delete":true,"data":1}', token, status=403)
+
+
+def test_a_token_names_tags_in_a_deletion_until_the_servers_are_upgraded(sandbox):
+    node = sandbox.cluster(1, start=False).nodes[0]
+    start_with(older_programs(PREVIOUS), [node])
+    wait_leader([node])
+    gateway, token = start_gateway(sandbox, [node])
+    Connection(node).write(put("coke/k", "coke/a"))
+    reply = gateway.json("DELETE", "/keys/coke/k", None, token, status=403)
+    check("feature_level" in reply["error"], "%r" % reply)
+    node.stop()
+    node.start()
+    wait_for("feature level 3", 10, lambda: feature_level(node) == 3)
+    check(tags_of(node, gateway.json("DELETE", "/keys/coke/k", None, token)["_id"]) == ["coke/a"], "after the upgrade")

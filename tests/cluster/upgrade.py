@@ -1,18 +1,22 @@
-"""Programs of feature level 1 beside those of today: nodes of both in one cluster, old clients, old sources."""
+"""Programs of the earlier releases beside those of today: nodes of both in one cluster, old clients, old sources."""
+import functools
 import os
 import re
 import subprocess
 
 import harness
+import msgpack
 from harness import ROOT, Skipped, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 
-OLDER = os.path.join(ROOT, "build", "older")
+OLDER = os.path.join(ROOT, "build", "older")  # see build-older
+PREVIOUS = os.path.join(ROOT, "build", "previous")
+LEVELS = {OLDER: 1, PREVIOUS: 2}
 
 
-def older_programs():
-    if not os.path.exists(os.path.join(OLDER, "done")):
-        raise Skipped("the commit of feature level 1 is not in this clone")
-    return os.path.join(OLDER, "build", "bin")
+def older_programs(release=OLDER):
+    if not os.path.exists(os.path.join(release, "done")):
+        raise Skipped("the commit of feature level %d is not in this clone" % LEVELS[release])
+    return os.path.join(release, "build", "bin")
 
 
 def start_with(programs, nodes):
@@ -29,15 +33,23 @@ def feature_level(node):
     return ask_until(node.places()["api"], "settings", "settings_are")["settings"]["cluster.feature_level"]
 
 
-def older(*words, **more):
-    done = subprocess.run([os.path.join(older_programs(), "changeagent"), *words], capture_output=True, text=True,
-                          check=False, timeout=40, **more)
+def run_older(release, *words, **more):
+    done = subprocess.run([os.path.join(older_programs(release), "changeagent"), *words], capture_output=True,
+                          text=True, check=False, timeout=40, **more)
     check(done.returncode == 0, "the older %s: %d %s" % (" ".join(words), done.returncode, done.stderr))
     return done.stdout
 
 
-def test_a_cluster_is_upgraded_node_by_node(sandbox):
-    programs = older_programs()
+def delete(node, key, txid=None):
+    """Deletes a key without naming tags. Returns the id and the tags of the deletion."""
+    api = node.places()["api"]
+    done = ask_until(api, "put", "put_done", txid=txid or os.urandom(16), born=ask_until(api, "hello", "hello_is")["born"],
+                     body=msgpack.packb({"changes": [{"key": key, "delete": True}]}))
+    return done["id"], ask_until(api, "get", "get_is", id=done["id"], min_id=done["id"])["change"]["tags"]
+
+
+def upgrade_node_by_node(sandbox, release):
+    programs = older_programs(release)
     cluster = sandbox.cluster(start=False)
     start_with(programs, cluster.nodes)
     wait_leader(cluster.nodes)
@@ -64,19 +76,54 @@ def test_a_cluster_is_upgraded_node_by_node(sandbox):
     start_with(programs, [start_again])
     wait_leader(cluster.nodes)
     check(dump(start_again) == dump(cluster.nodes[2]), "the older programs read something else")
-    check(feature_level(cluster.nodes[1]) == 1, "the feature level rose beside older programs")
+    check(feature_level(cluster.nodes[1]) == LEVELS[release], "the feature level rose beside older programs")
+    for key in "first", "second", "kept":
+        run_older(release, "put", "on", "--key", key, "--tag", "lamps", "--endpoints", start_again.places()["api"])
+    names = {"first": os.urandom(16), "second": os.urandom(16)}
+    deleted = {key: delete(node, key, names[key]) for key, node in zip(names, cluster.nodes)}
+    check(all(tags == [] for _, tags in deleted.values()), "deletions inherit beside older programs: %r" % deleted)
     validator = "validator", "set", "prices", "--url", "http://127.0.0.1:1/", "--tag", "none"
     code, _, error = run_tool(cluster.nodes[1], *validator)
-    check(code == 1 and "cluster.feature_level is 2" in error, "a validator beside older programs: %s" % error)
+    check(code == 0 if LEVELS[release] >= 2 else code == 1 and "cluster.feature_level is 2" in error,
+          "a validator beside older programs: %s" % error)
     for node in start_again, cluster.nodes[2]:
         node.stop()
         node.start()
         wait_leader(cluster.nodes)
-    wait_for("feature level 2", 5, lambda: feature_level(cluster.nodes[1]) >= 2)
+    wait_for("feature level 3", 5, lambda: all(feature_level(node) == 3 for node in cluster.nodes))
+    for key, txid in names.items():
+        check(delete(cluster.nodes[2], key, txid) == deleted[key], "a retry after the upgrade gets another result")
+    check(delete(start_again, "kept")[1] == ["lamps"], "a key from before the upgrade passes on no tags")
     check(run_tool(cluster.nodes[1], *validator)[0] == 0, "a validator when all are upgraded")
 
 
-def test_older_clients_work_with_nodes_of_today(sandbox):
+def test_a_cluster_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, OLDER)
+
+
+def test_a_cluster_of_the_previous_release_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, PREVIOUS)
+
+
+def test_the_feature_level_rises_under_load_when_the_previous_release_is_gone(sandbox):
+    """The cluster begins with both releases, at the highest level that both know."""
+    cluster = sandbox.cluster(start=False)
+    old, new = cluster.nodes[0], cluster.nodes[1]
+    start_with(older_programs(PREVIOUS), [old])
+    start_with(tool.BIN, cluster.nodes[1:])
+    wait_leader(cluster.nodes)
+    wait_for("feature level 2", 5, lambda: feature_level(new) == 2)
+    load = sandbox.load(cluster.nodes)
+    load.wait_progress()
+    old.stop()
+    old.start()
+    wait_for("feature level 3", 10, lambda: feature_level(new) == 3)
+    load.wait_progress()
+    sandbox.judge(cluster, load.stop())
+
+
+def use_older_clients(sandbox, release):
+    older = functools.partial(run_older, release)
     cluster = sandbox.cluster(count=1)
     node = cluster.nodes[0]
     wait_leader([node])
@@ -92,21 +139,28 @@ def test_older_clients_work_with_nodes_of_today(sandbox):
         shown = older(*words, "-o", "json", *endpoint)
         code, today, said = run_tool(node, *words, "-o", "json")
         check(code == 0 and bool(shown) == bool(today), "%r: %r and %r %s" % (words, shown, today, said))
+    check(delete(node, "first")[1] == ["greetings"], "the deletion has no tags")
     path, today = os.path.join(sandbox.dir, "dump.ndjson"), run_tool(node, "dump")[1]
-    check(older("dump", *endpoint) == re.sub('"time":"[^"]*",', "", today), "the dumps differ")
+    untimed = functools.partial(re.sub, '"time":"[^"]*",', "")
+    check(untimed(older("dump", *endpoint)) == untimed(today), "the dumps differ")
     with open(path, "w", encoding="utf-8") as file:
         file.write(today)
-    check("sound: 3 changes" in older("verify", path), "a dump of today is not read")
+    check("sound: 4 changes" in older("verify", path), "a dump of today is not read")
 
 
-def test_a_program_written_for_the_older_library_builds_and_runs(sandbox):
-    older_programs()
+def test_older_clients_work_with_nodes_of_today(sandbox):
+    for release in LEVELS:
+        use_older_clients(sandbox, release)
+
+
+def build_older_program(sandbox, release):
+    older_programs(release)
     cluster = sandbox.cluster(count=1)
     wait_leader(cluster.nodes)
     program = os.path.join(sandbox.dir, "load")
     libraries = ["-lczmq", "-lzmq", "-lmsgpackc", "-lsodium", "-lsqlite3", "-lm"]
     subprocess.run(["gcc", "-std=gnu17", "-D_GNU_SOURCE", "-I", ROOT, "-pthread", "-o", program,
-                    os.path.join(OLDER, "tests", "cluster", "load.c"),
+                    os.path.join(release, "tests", "cluster", "load.c"),
                     os.path.join(ROOT, "build", "plain", "libinternal.a"), *libraries], check=True)
     today, harness.LOAD = harness.LOAD, program
     try:
@@ -114,3 +168,8 @@ def test_a_program_written_for_the_older_library_builds_and_runs(sandbox):
     finally:
         harness.LOAD = today
     sandbox.judge(cluster, load.wait(), least=800)
+
+
+def test_a_program_written_for_the_older_library_builds_and_runs(sandbox):
+    for release in LEVELS:
+        build_older_program(sandbox, release)
