@@ -6,16 +6,18 @@ import os
 import random
 import signal
 import subprocess
+import sys
 import threading
 
 import msgpack
 import trust
 import zmq
+from checkpointing import Maker, content, directory_in, listed, state_in
 from gateway import Gateway, new_token
 from harness import ask, ask_until, check, context, put_map, run_tool, status, tool, wait_for, wait_leader
 from transactions import level_2, now_at
 from upgrade import PREVIOUS, feature_level, older_programs, start_with
-from validators import set_validator
+from validators import manual, set_validator
 
 
 def put(key, *tags):
@@ -137,6 +139,17 @@ def test_a_plain_deletion_reaches_the_followers_of_its_key(sandbox):
     check(status(other)["chain"] == status(node)["chain"], "a loaded dump gives another log")
 
 
+def test_a_plain_deletion_removes_its_key_from_the_checkpoint_of_its_tag(sandbox):
+    node, _ = start(sandbox, 1)
+    writer = Connection(node)
+    maker = Maker(sandbox, [node], "maker", directory_in(sandbox, "store"), scope=["lamps"])
+    writer.write(put("lamp/7", "lamps"), put("lamp/8", "lamps"))
+    writer.write(delete("lamp/7"))
+    maker.must()
+    state = state_in(content(listed(node, "lamps")[0]), sandbox)
+    check(list(state) == ["lamp/8"], "the checkpoint has %r" % state)
+
+
 def test_a_plain_deletion_is_a_write_like_any_other(sandbox):
     leader, followers = start(sandbox, 3)
     writer, txid = Connection(followers[0]), os.urandom(16)
@@ -218,6 +231,36 @@ def test_deletions_keep_their_order_while_others_write_the_same_keys(sandbox):
     check(all(changes_of(node) == rows for node in followers), "the nodes differ")
 
 
+def test_deletions_keep_their_order_when_the_leader_dies(sandbox):
+    leader, followers = start(sandbox, 3)
+    count = sandbox.times(1000, 10000)
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        results = [pool.submit(write_at_random, node, seed, count) for seed, node in enumerate(followers)]
+        wait_for("some changes", 10, lambda: status(leader)["last_id"] > 50, every=0.005)
+        leader.kill()
+        for result in results:
+            result.result()
+    rows = changes_of(followers[0])
+    check(len(rows) == 2 * count, "%d changes for %d puts" % (len(rows), 2 * count))
+    check_deletions_cover(rows)
+
+
+def test_a_key_that_is_rewritten_all_the_time_is_deleted_at_the_first_attempt(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, deleter = Connection(node), Connection(node)
+    writer.write(put("hot", "t"))
+    before = status(node)
+    for _ in range(20):
+        numbers = [writer.send(put("hot", "t")) for _ in range(100)]
+        deletion = deleter.send(delete("hot"))
+        numbers += [writer.send(put("hot", "t")) for _ in range(100)]
+        check(tags_of(node, deleter.done(deletion)) == ["t"], "the deletion has no tags")
+        writer.done(numbers[-1])
+    after = status(node)
+    entries, changes = (after[name] - before[name] for name in ("applied_index", "last_id"))
+    check(entries < changes + 3, "%d entries for %d changes" % (entries, changes))
+
+
 class Guard:
     """A validator that rejects the deletion of the key `kept`. It replies while its gate is open."""
 
@@ -266,6 +309,15 @@ def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
     guard.gate.set()
     ids = [writer.done(number) for number in numbers]
     check(ids[0] < ids[1] and tags_of(node, ids[1]) == ["guarded"], "the deletion passed the put")
+
+
+def test_the_validator_of_the_manual_accepts_a_deletion(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, port = Connection(node), str(tool.free_ports(1)[0])
+    writer.write(put("price/7", "prices"))
+    sandbox.run([sys.executable, "-c", manual()[0].replace("9000", port)], stderr=subprocess.DEVNULL)
+    set_validator(node, url="http://127.0.0.1:%s/" % port, tag="prices")
+    wait_for("the deletion", 10, lambda: writer.ask(delete("price/7"))["verb"] == "put_done", every=0.05)
 
 
 def test_a_tenant_deletes_its_keys_without_naming_tags(sandbox):
