@@ -16,8 +16,9 @@ def test_python_consumer_stores_its_start_before_it_delivers(sandbox):
     with changeagent.Client(server.api) as client:
         check(client.follow(consumer="empty", now=True).next(5).id == 1, "the stored position did not win")
         check(client.follow(consumer="empty", cursor=client.head().cursor).cursor == "", "a cursor that may not apply")
-        check(raised(changeagent.Refused, client.follow(consumer="lost", cursor="ca1.%s.%s.1.%s" % (
-            client.status().cluster, "1" * 16, "0" * 64)).next, 5).name == "E_HISTORY", "a cursor of another log")
+        old = "ca1.%s.%s.1.%s" % (client.status().cluster, "1" * 16, "0" * 64)
+        error = raised(changeagent.Refused, client.follow(consumer="lost", cursor=old).next, 5)
+        check(error.name == "E_HISTORY" and client.follow(cursor=old).cursor == old, "a cursor of another history")
     front = server.proxy({"on": "put", "do": "delay", "ms": 300})
     with changeagent.Client(front.api) as client:
         check(client.follow(consumer="late", since=1).next(5).id == 2, "the start")

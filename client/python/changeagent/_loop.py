@@ -109,7 +109,7 @@ class Loop:
                 self._waiting.remove(waiter)
             raise
         finally:
-            self.hand_over(outer is not None)
+            self._hand_over(outer is not None)
 
     def _wait_for_driver(self, waiter: Waiter, due_ms: int, work: Callable[[], int]) -> None:
         """Sends first what it waits for."""
@@ -126,7 +126,7 @@ class Loop:
         waiter.lock = None
         self._waiting.remove(waiter)
 
-    def hand_over(self, wake_driver: bool) -> None:
+    def _hand_over(self, wake_driver: bool) -> None:
         """Makes sure that some thread looks after the sockets. A waiter that is ready does this again when it wakes up.
         The newest waiter is chosen, because an older one may be suspended under a signal handler."""
         if self._driver is not None:
@@ -154,12 +154,16 @@ class Loop:
                 key.data()
             work()
 
+    def rouse_all(self) -> None:
+        """Makes every thread check again what it waits for."""
+        for waiter in self._waiting:
+            waiter.rouse()
+        self._hand_over(True)
+
     def close(self) -> None:
         """A thread that looks after the sockets does it when it has left them."""
         self._closed = True
-        for waiter in self._waiting:
-            waiter.rouse()
-        self.hand_over(True)
+        self.rouse_all()
 
     def _close_now(self) -> None:
         self._selector.close()

@@ -23,6 +23,17 @@ from .errors import UsageError
 
 POLL_MS = 2  # while a consumer stores its last position
 
+_pid = os.getpid()  # a system call for each change would slow a follower down
+
+
+def _note_fork() -> None:
+    global _pid
+    _pid = os.getpid()
+
+
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(after_in_child=_note_fork)
+
 
 class Session:
     def __init__(self, engine: Engine, access: Access) -> None:
@@ -41,9 +52,10 @@ class Session:
             raise UsageError("the client belongs to the process before fork(); make a new one", "E_CLOSED")
 
     def check_usable(self) -> None:
-        if self._pid != os.getpid() or self.loop.is_entered():
+        if self._pid != _pid:
             self.check_process()
-            raise UsageError("a signal or logging handler cannot follow with the client whose call it has "
+        if self.loop.is_entered():
+            raise UsageError("a signal or logging handler cannot iterate with the client whose call it has "
                              "interrupted; use another client")
 
     def check_open(self) -> None:
@@ -62,7 +74,7 @@ class Session:
         """After an exception that may have come from a signal handler. The caller holds the lock."""
         if not self._closed:
             self.engine.recover()
-            self.loop.hand_over(True)
+            self.loop.rouse_all()
 
     # ---- requests ----
 
@@ -107,7 +119,7 @@ class Session:
 
     def finish(self, started: Started) -> Reply:
         if not started.ready:
-            self.check_process()
+            self.check_usable()
             try:
                 with self.loop.lock:
                     self.loop.wait(started, NEVER, self.work)
