@@ -243,6 +243,8 @@ static enum err api_check(void *owner)
     if (err == ERR_NONE && api->base.check_addresses)
         err = listeners_check_addresses(api);
     keys_close(&api->keys);
+    bytes_free(api->certificate);
+    api->certificate = NULL;
     return err;
 }
 
