@@ -4,7 +4,7 @@ import { fork } from "node:child_process";
 import { once } from "node:events";
 import { connect, createServer } from "node:net";
 import { Worker, isMainThread, parentPort } from "node:worker_threads";
-import { Dealer, Router } from "zeromq";
+import { Dealer, Router, curveKeyPair } from "zeromq";
 import { inChild, library, main, settings, sleep, write } from "./node_programs.mjs";
 
 const { Client, ChangeagentError, OutcomeOpen } = library;
@@ -151,6 +151,11 @@ async function waitsForTheNode(reply, ms) {
 const waitsBehindAForwarder = () => waitsForTheNode("", 4500);
 const waitsBehindAnErrorPage = () => waitsForTheNode("HTTP/1.0 503 Service Unavailable\r\n\r\n".padEnd(200), 1000);
 
+async function isDeniedWithAWrongServerKey() {
+  const keys = { ...curveKeyPair(), serverKey: curveKeyPair().publicKey };
+  await withClient((client) => assert.rejects(client.head(), { name: "Refused", code: "E_DENIED" }), settings.api, keys);
+}
+
 // ---- the age of born ----
 
 /** Rejects a put whose born is below `floor`, as a node does that has forgotten the outcomes up to there. */
@@ -203,4 +208,4 @@ const repeatsAWriteThatExpired = () => withFloor(async (client, proxy, forget) =
 
 await main({ endsWithAnOpenClient, workerExits, workerIsTerminated, processExits, opensManyClients, runsOutOfFiles, asksForAnOutcome,
   valuesLeaveTheProcess: () => withClient(valuesLeaveTheProcess), reachesNames, readsCredentialsFromTheEnvironment,
-  waitsBehindAForwarder, waitsBehindAnErrorPage, refreshesBornAfterASuspend, repeatsAWriteThatExpired });
+  waitsBehindAForwarder, waitsBehindAnErrorPage, isDeniedWithAWrongServerKey, refreshesBornAfterASuspend, repeatsAWriteThatExpired });

@@ -32,7 +32,7 @@ def test_node_writes_after_a_long_pause(sandbox):
 
 def test_node_connects_with_keys(sandbox):
     run_functions(sandbox, PROGRAM, "readsCredentialsFromTheEnvironment", "waitsBehindAForwarder",
-                  "waitsBehindAnErrorPage", **keyed_node(sandbox)[1])
+                  "waitsBehindAnErrorPage", "isDeniedWithAWrongServerKey", **keyed_node(sandbox)[1])
 
 
 def own_names(sandbox):

@@ -31,6 +31,8 @@ vectors.transcripts.forEach(({ topics, position, steps }, number) => {
 const values = { a: [0, 127, 128, 255, 256, 65536, 2 ** 32, 2 ** 53 - 1, 2n ** 63n], b: "ä".repeat(300), c: Buffer.alloc(70000), d: [true, false],
   ["__proto__"]: "text", e: Object.fromEntries(Array.from({ length: 20 }, (_, i) => [`k${i}`, i])) };
 assert.deepEqual(decodeMap(encode(values)), values);
+const similarKeys = { aba: 1, aca: 2, "aäa": 3, "aÃ¤a": 4, "": 5 };
+for (let turn = 0; turn < 2; turn++) assert.deepEqual(decodeMap(encode(similarKeys)), similarKeys);
 const bytes = encode({ a: ["text", { b: 1 }], c: Buffer.from("data") });
 for (let size = 0; size < bytes.length; size++) assert.equal(decodeMap(bytes.subarray(0, size)), undefined);
 for (const hex of ["c0", "01", "8101", "810101", "81a161c1", "dfffffffff", "ddffffffff", "c6ffffffff", "80".repeat(2), "91".repeat(5000)])

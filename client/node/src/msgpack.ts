@@ -88,6 +88,9 @@ export function encode(value: unknown): Buffer {
   return writer.take();
 }
 
+/** Short keys of maps, by a hash of their bytes. Each change has the same few, and creating a string again is slow. */
+const KEYS: string[] = Array(256).fill("");
+
 /** Reads one value. It throws at the first byte that does not fit, and reserves nothing for sizes merely claimed. */
 class Reader {
   #at = 0;
@@ -123,6 +126,17 @@ class Reader {
     return this.bytes.toString("utf8", at, this.#at);
   }
 
+  #key(depth: number): unknown {
+    const { bytes } = this, at = this.#at + 1, size = bytes[this.#at]! - 0xa0;
+    if (!(size > 0 && size < 16 && at + size <= bytes.length)) return this.value(depth);
+    const slot = (size * 31 + bytes[at]! * 7 + bytes[at + size - 1]!) & 255, known = KEYS[slot]!;
+    let same = 0;
+    while (same < size && bytes[at + same]! < 128 && known.charCodeAt(same) === bytes[at + same]) same++;
+    if (same < size || known.length !== size) return (KEYS[slot] = this.value(depth) as string);
+    this.#at = at + size;
+    return known;
+  }
+
   #array(count: number, depth: number): unknown[] {
     const array: unknown[] = [];
     for (let i = 0; i < count; i++) array.push(this.value(depth + 1));
@@ -132,7 +146,7 @@ class Reader {
   #map(count: number, depth: number): Fields {
     const map: Fields = {};
     for (let i = 0; i < count; i++) {
-      const name = this.value(depth + 1);
+      const name = this.#key(depth + 1);
       if (typeof name !== "string") throw new TypeError("the keys of a map are texts");
       const value = this.value(depth + 1);
       if (name === "__proto__") Object.defineProperty(map, name, { value, enumerable: true, configurable: true });
