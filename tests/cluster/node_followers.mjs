@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { block, command, inChild, library, main, settings, sleep, storedPosition, trim, waitFor, write } from "./node_programs.mjs";
 
-const { Client, Truncated, UsageError } = library;
+const { Client, UsageError } = library;
 const client = new Client(settings.api, settings.operator && { credentials: settings.operator });
 const idOf = (cursor) => Number(cursor.split(".")[3]);
 const nextId = async (follower) => (await follower.next()).value.id;
@@ -20,6 +20,13 @@ async function storesItsStartFirst() {
   const ids = await write(client, "start", 3);
   assert.equal(await nextId(client.follow({ consumer: "start", tags: ["start"], since: ids[0] })), ids[1]);
   assert.equal(storedPosition("start"), ids[0]);
+  assert.equal(client.follow({ consumer: "start", cursor: (await client.head()).cursor }).cursor, "");
+}
+
+async function startsNowBeforeItsOwnWrites() {
+  const follower = client.follow({ tags: ["own"], now: true }), [first] = await write(client, "own", 1), next = nextId(follower);
+  await sleep(200).then(() => write(client, "own", 1));
+  assert.equal(await next, first);
 }
 
 async function doesNotStoreABadStart() {
@@ -27,6 +34,7 @@ async function doesNotStoreABadStart() {
   const foreign = cursor.split(".").map((part, at) => (at === 2 ? "0123456789abcdef" : part)).join(".");
   const follower = client.follow({ consumer: "foreign", cursor: foreign });
   await assert.rejects(follower.next(), { code: "E_HISTORY" });
+  assert.equal(follower.cursor, foreign);
   await follower.close();
   assert.equal(storedPosition("foreign"), undefined);
 }
@@ -125,7 +133,7 @@ async function warnsOfASharedName() {
 async function startsAtTheOldest() {
   await write(client, "filler", 200);
   const firstId = await trim(client);
-  await assert.rejects(client.follow().next(), (error) => error instanceof Truncated && error.firstId === firstId);
+  await assert.rejects(client.follow().next(), { name: "Truncated", firstId, message: new RegExp(`since: ${firstId - 1}$`) });
   for (const start of [{ oldest: true }, { since: firstId - 1 }, { oldest: true, consumer: "oldest" }])
     assert.equal(await nextId(client.follow(start)), firstId);
   assert.equal(storedPosition("oldest"), firstId - 1);
@@ -160,7 +168,7 @@ async function quietTenantAdvances() {
   await tenant.close();
 }
 
-await main({ startsAtPositionZero, storesItsStartFirst, doesNotStoreABadStart, losesNothingInARace,
+await main({ startsAtPositionZero, storesItsStartFirst, startsNowBeforeItsOwnWrites, doesNotStoreABadStart, losesNothingInARace,
   doesNotCountAChangeThatLostARace, givesConcurrentCallsDifferentChanges, crashingConsumer, storesWhileChangesWait,
   storesWhileAHandlerRuns, stopsAtASignalDuringABurst, storesTheChangeInHandAfterAnAbort, warnsOfASharedName,
   startsAtTheOldest, readsBackToATrim, quietTenantAdvances });

@@ -7,7 +7,8 @@ PROGRAM = "node_followers.mjs"
 def test_node_followers_start_where_they_should(sandbox):
     api = plain_node(sandbox).places()["api"]
     run_functions(sandbox, PROGRAM, "startsAtPositionZero", api=api)
-    run_functions(sandbox, PROGRAM, "storesItsStartFirst", "doesNotStoreABadStart", api=api)
+    run_functions(sandbox, PROGRAM, "storesItsStartFirst", "startsNowBeforeItsOwnWrites", "doesNotStoreABadStart",
+                  api=api)
 
 
 def test_node_followers_start_at_the_oldest_change(sandbox):

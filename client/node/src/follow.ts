@@ -82,8 +82,16 @@ class Position {
 
   /** Empty: it is not known yet. */
   print({ cluster, history }: Engine, beforeLast: boolean): string {
+    if (this.start) return this.start;
     const own = this.history || history, hash = beforeLast ? this.#hashBefore : this.#hash;
     return hash.length > 0 && cluster && own ? printCursor({ cluster, history: own, id: this.id(beforeLast), hash }) : "";
+  }
+
+  /** A cursor for reading after `id`; empty while the history is not known. A node compares its history first, so after a
+   * restore it does not wait for an id that its log may never reach. */
+  request(cluster: string, id: number): string {
+    const hash = id === this.#id && this.#hash.length > 0 ? this.#hash : NO_HASH;
+    return this.history && cluster ? printCursor({ cluster, history: this.history, id, hash }) : "";
   }
 }
 
@@ -126,6 +134,8 @@ export class FollowerCore {
     if (start.consumer) {
       this.place = new Place(engine, start.consumer, start.holdS,
         { found: (id) => this.#onPlace(id), failed: (error) => (this.error = error), wake: () => this.wake() });
+    } else if (start.now) {
+      this.#requestHead(nowMs); // ahead of the writes that the application makes next
     }
   }
 
@@ -234,12 +244,22 @@ export class FollowerCore {
 
   // ---- pages ----
 
+  /** Replaces the advice of the node with one that fits this follower. */
+  #advise({ code, firstId, checkpoint }: Truncated): Truncated {
+    const { consumer } = this.start, last = firstId - 1;
+    const skip = consumer ? `stop the consumer and run \`changeagent consumer set ${consumer} --position ${last}\``
+      : `follow with oldest: true or since: ${last}`;
+    return new Truncated(code, `the changes up to ${last} were trimmed before this follower read them; rebuild your state ` +
+      `from scan() or a checkpoint, or, to skip them, ${skip}`, undefined, { first_id: firstId, checkpoint });
+  }
+
   /** A follower ends only with errors that a retry cannot change. */
   #listFailed(error: ChangeagentError, nowMs: number): void {
     if (error instanceof Truncated && this.#fromOldest && error.firstId - 1 > this.rules.position) {
       this.#startAt(error.firstId - 1, Buffer.alloc(0));
       return;
     }
+    if (error instanceof Truncated) error = this.#advise(error);
     this.#pauseMs = nowMs + LAG_MS;
     if (error instanceof Truncated && this.start.tags.length > 0 && !this.#byPages) {
       // What was cut may all have been of other tags. A new subscription tells.
@@ -277,7 +297,8 @@ export class FollowerCore {
   #requestPage(nowMs: number): void {
     const { rules, start, engine } = this;
     const fields: Fields = { limit: LIST_LIMIT, bytes: LIST_BYTES, min_id: rules.target };
-    if (this.position.start) fields.cursor = this.position.start;
+    const from = this.position.start || (this.#aheadDueMs ? "" : this.position.request(engine.cluster, rules.position));
+    if (from) fields.cursor = from;
     else fields.since = rules.position;
     if (start.tags.length > 0) fields.tags = start.tags;
     if (start.allTags.length > 0) fields.all_tags = start.allTags;
@@ -305,6 +326,7 @@ export class FollowerCore {
   #requestHead(nowMs: number): void {
     this.#ask(new Request("head", { min_id: this.engine.seen }), nowMs, (head) => {
       this.#fromNow = false;
+      this.position.history = parseCursor(head.cursor ?? "")?.history ?? "";
       this.rules.target = head.id ?? 0;
       this.#startAt(head.id ?? 0, head.hash ?? NO_HASH);
     });

@@ -41,6 +41,7 @@ export class Follower implements AsyncIterableIterator<Change> {
     this.#signal = signal;
     stream.wake = this.#core.wake = () => this.#wake();
     client.followers.add(this);
+    client.work();
     if (signal?.aborted) void this.close();
     else signal?.addEventListener("abort", this.#onAbort, { once: true });
   }
@@ -48,6 +49,7 @@ export class Follower implements AsyncIterableIterator<Change> {
   /** The position after the last change that was received. It also moves over changes that do not match, so store it from
    * time to time. It is empty until it is known. */
   get cursor(): string {
+    if (this.#core.place?.state === "reading") return ""; // a stored position may replace the start
     return this.#core.position.print(this.#client.engine, this.#isUnreceived());
   }
 
