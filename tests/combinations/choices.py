@@ -94,7 +94,9 @@ EVENTS = {
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
               "log": LOGS, "nodes": NODES}
-WEIGHTS = {("nodes", "three"): 0.15, ("event", "trim"): 2, ("event", "killed consumer"): 2}  # all others have 1
+# All others have the weight 1. Choices that need more processes are drawn less often.
+WEIGHTS = {("nodes", "three"): 0.15, ("writer", "command line"): 0.25,
+           ("event", "trim"): 2, ("event", "killed consumer"): 2}
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
 CONFLICTS = [
