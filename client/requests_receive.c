@@ -45,6 +45,39 @@ static void resolve_stream(struct node *node, struct span stream)
         memcpy(node->stream, text, sizeof text);
 }
 
+static uint64_t *min_id_of(struct message *request)
+{
+    switch (request->type) {
+    case MESSAGE_GET:
+        return &request->get.min_id;
+    case MESSAGE_LIST:
+        return &request->list.min_id;
+    case MESSAGE_SCAN:
+        return &request->scan.min_id;
+    case MESSAGE_ESTIMATE:
+        return &request->estimate.min_id;
+    case MESSAGE_HEAD:
+        return &request->head.min_id;
+    default:
+        return NULL;
+    }
+}
+
+/* After a restore, reads must not wait for ids of the lost history. */
+static void note_history(struct ca *ca, struct span history)
+{
+    bool is_replaced = ca->history[0] != 0 && !span_is(history, ca->history);
+    client_copy_text(ca->history, sizeof ca->history, history);
+    if (!is_replaced)
+        return;
+    ca->seen = 0;
+    for (uint64_t at = 0; at < ca->table_size; at++) {
+        uint64_t *min_id = ca->table[at] != NULL ? min_id_of(&ca->table[at]->message) : NULL;
+        if (min_id != NULL)
+            *min_id = 0;
+    }
+}
+
 static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
 {
     struct node *node = &ca->nodes[slot];
@@ -58,7 +91,7 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     if (cluster[0] != 0)
         memcpy(ca->cluster, cluster, sizeof cluster);
     if (hello->history.size > 0)
-        client_copy_text(ca->history, sizeof ca->history, hello->history);
+        note_history(ca, hello->history);
     if (hello->change_bytes_max > 0)
         ca->change_bytes_max = (uint32_t)hello->change_bytes_max;
     if (hello->body_bytes_max > 0)
