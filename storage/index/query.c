@@ -223,7 +223,11 @@ static enum err no_match_cut(struct query *query, uint64_t since, bool *none)
 {
     if (is_any_tag(&query->scan.filter))
         return is_unused_before(query, since, none);
-    *none = query->segments->first_id == 1;
+    const struct query_callbacks *callbacks = query->callbacks;
+    uint64_t clear_to = 0;
+    if (query->backwards && callbacks->prove_unmatched != NULL)
+        TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, 0, &clear_to));
+    *none = clear_to + 1 >= query->segments->first_id;
     return ERR_NONE;
 }
 
@@ -309,6 +313,9 @@ static enum err read_backwards(struct query *query, size_t *ends, struct message
     page->at_start = found == 0 && !stopped;
     if (page->at_start && query->since == 0) /* matches that were cut count, too */
         TRY(no_match_cut(query, at - 1, &page->at_start));
+    bool is_stuck = found == 0 && !stopped && !page->at_start && at == query->end + 1;
+    if (is_stuck && query->request->before > 0) /* else the reader gets this page for ever */
+        return ERR_TRUNCATED;
     page->prev_id = stopped ? query->scan.reached : at;
     page->next_id = page->scanned_to = query->end;
     filter_scan_reset(&query->scan);

@@ -139,6 +139,17 @@ def test_the_advice_after_a_trim_works(sandbox):
     check(ids_of(lines) == [first], said)
 
 
+def test_a_list_in_reverse_ends_at_a_trim(sandbox):
+    node = one_node(sandbox)
+    write(node, 10, "a/1")
+    write(node, 50, "other")
+    trim_past(node, 10)
+    last = write(node, 1, "a/1", "b/1")
+    for tag, expected in (("a/1", 7), ("a/*", 7), ("b/1", 0), ("b/*", 0)):
+        code, out, said = run_tool(node, "list", "--reverse", "--all", "--tag", tag, "-o", "ndjson")
+        check(code == expected and ids_of(map(json.loads, out.splitlines())) == [last], "%s: %d %s" % (tag, code, said))
+
+
 # ---- quiet consumers ------------------------------------------------------------------------
 
 
