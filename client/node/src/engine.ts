@@ -187,6 +187,15 @@ export class Engine {
     this.seen = Math.max(this.seen, newest ?? 0);
   }
 
+  /** After a restore, reads must not wait for ids of the lost history. */
+  #noteHistory(history: string): void {
+    if (this.history && history !== this.history) {
+      this.seen = 0;
+      for (const request of this.#requests) delete request.fields.min_id;
+    }
+    this.history = history;
+  }
+
   #onHello(slot: number, hello: Fields, nowMs: number): void {
     const node = this.nodes[slot]!, cluster: string = hello.cluster ?? "";
     if (cluster && this.cluster && cluster !== this.cluster) {
@@ -195,7 +204,7 @@ export class Engine {
       return;
     }
     this.cluster ||= cluster;
-    this.history = hello.history || this.history;
+    this.#noteHistory(hello.history || this.history);
     node.stream = hello.stream ?? "";
     node.denials = 0;
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;

@@ -176,6 +176,14 @@ class Engine:
         """Its age counts from the request, because a reply may stay unread for as long as the program is idle."""
         return self.born != 0 and now_ms - self._born_ms <= OLD_MS
 
+    def _note_history(self, history: str) -> None:
+        """After a restore, reads must not wait for ids of the lost history."""
+        if self.history and history != self.history:
+            self.seen = 0
+            for request in self._requests:
+                request.fields.pop("min_id", None)
+        self.history = history
+
     def _on_hello(self, slot: int, hello: Reply, now_ms: int) -> None:
         node, cluster = self.nodes[slot], hello.get("cluster") or ""
         if cluster and self.cluster and cluster != self.cluster:
@@ -185,7 +193,7 @@ class Engine:
         if hello.get("born"):
             self._born_ms = max(self._born_ms, node.hello_ms)
         self.cluster = cluster or self.cluster
-        self.history = hello.get("history") or self.history
+        self._note_history(hello.get("history") or self.history)
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
         node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
         add_nodes(self.nodes, hello.get("endpoints") or ())
