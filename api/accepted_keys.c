@@ -1,5 +1,7 @@
 #include "api/accepted_keys.h"
 
+#include <assert.h>
+
 /* Keys are random numbers, so any part of them is a hash. */
 static struct accepted_key **bucket_of(struct accepted_keys *keys, const uint8_t *key)
 {
@@ -20,15 +22,26 @@ static void link_newest(struct accepted_keys *keys, struct accepted_key *at)
     keys->newest = at;
 }
 
+static void free_certificate(struct accepted_certificate *at)
+{
+    bytes_close(&at->body);
+    bytes_close(&at->text);
+    bytes_free(at);
+}
+
 static void remove_key(struct accepted_keys *keys, struct accepted_key *at)
 {
-    struct accepted_key **link = bucket_of(keys, at->certificate.key);
+    struct accepted_key **link = bucket_of(keys, at->newest->certificate.key);
     while (*link != at)
         link = &(*link)->chain;
     *link = at->chain;
     unlink_age(keys, at);
     keys->count--;
-    bytes_close(&at->body);
+    while (at->newest != NULL) {
+        struct accepted_certificate *first = at->newest;
+        at->newest = first->next;
+        free_certificate(first);
+    }
     bytes_free(at);
 }
 
@@ -42,32 +55,98 @@ void accepted_keys_close(struct accepted_keys *keys)
 static struct accepted_key *find(struct accepted_keys *keys, const uint8_t *key, size_t size)
 {
     struct accepted_key *at = *bucket_of(keys, key);
-    while (at != NULL && memcmp(at->certificate.key, key, size) != 0)
+    while (at != NULL && memcmp(at->newest->certificate.key, key, size) != 0)
         at = at->chain;
     return at;
 }
 
-enum err accepted_keys_add(struct accepted_keys *keys, struct span body, uint64_t text_hash,
-                           const char **reason)
+/* If connections hold all keys, the table grows, and the number of connections bounds it. */
+static void make_room(struct accepted_keys *keys)
 {
-    struct accepted_key *added = bytes_zeroed(1, sizeof *added);
-    added->text_hash = text_hash;
-    bytes_append_span(&added->body, body);
-    enum err err = certificate_read(bytes_span(&added->body), &added->certificate, reason);
+    struct accepted_key *at = keys->oldest;
+    while (at != NULL && keys->count >= ACCEPTED_KEYS_MAX) {
+        struct accepted_key *newer = at->newer;
+        if (at->newest->holders == 0 && at->newest->next == NULL)
+            remove_key(keys, at);
+        at = newer;
+    }
+}
+
+static void add_key(struct accepted_keys *keys, struct accepted_certificate *first)
+{
+    make_room(keys);
+    struct accepted_key *key = bytes_zeroed(1, sizeof *key);
+    struct accepted_key **bucket = bucket_of(keys, first->certificate.key);
+    first->key = key;
+    key->newest = first;
+    key->chain = *bucket;
+    *bucket = key;
+    link_newest(keys, key);
+    keys->count++;
+}
+
+static void remove_if_unused(struct accepted_certificate *at)
+{
+    struct accepted_certificate **link = &at->key->newest;
+    if (at->holders > 0 || at == *link)
+        return;
+    while (*link != at)
+        link = &(*link)->next;
+    *link = at->next;
+    free_certificate(at);
+}
+
+static void add_to_key(struct accepted_key *key, struct accepted_certificate *added)
+{
+    struct accepted_certificate *former = key->newest;
+    bool is_newer = added->certificate.until > former->certificate.until;
+    struct accepted_certificate **link = is_newer ? &key->newest : &former->next;
+    added->key = key;
+    added->next = *link;
+    *link = added;
+    remove_if_unused(former);
+}
+
+enum err accepted_keys_add(struct accepted_keys *keys, struct span body, struct span text,
+                           struct accepted_certificate **added, const char **reason)
+{
+    struct accepted_certificate *at = bytes_zeroed(1, sizeof *at);
+    bytes_append_span(&at->body, body);
+    bytes_append_span(&at->text, text);
+    enum err err = certificate_read(bytes_span(&at->body), &at->certificate, reason);
     if (err != ERR_NONE) {
-        bytes_close(&added->body);
-        bytes_free(added);
+        free_certificate(at);
         return err;
     }
-    struct accepted_key *former = find(keys, added->certificate.key, KEY_SIZE);
-    if (former != NULL || keys->count == ACCEPTED_KEYS_MAX)
-        remove_key(keys, former != NULL ? former : keys->oldest);
-    struct accepted_key **bucket = bucket_of(keys, added->certificate.key);
-    added->chain = *bucket;
-    *bucket = added;
-    link_newest(keys, added);
-    keys->count++;
+    at->holders = 1;
+    struct accepted_key *key = accepted_keys_find(keys, at->certificate.key);
+    if (key != NULL)
+        add_to_key(key, at);
+    else
+        add_key(keys, at);
+    *added = at;
     return ERR_NONE;
+}
+
+struct accepted_certificate *accepted_keys_hold(struct accepted_keys *keys,
+                                                const uint8_t key[KEY_SIZE], struct span text)
+{
+    const struct accepted_key *entry = accepted_keys_find(keys, key);
+    struct accepted_certificate *at = entry != NULL ? entry->newest : NULL;
+    while (at != NULL && !span_equal(bytes_span(&at->text), text))
+        at = at->next;
+    if (at != NULL)
+        at->holders++;
+    return at;
+}
+
+void accepted_keys_release(struct accepted_certificate *held)
+{
+    if (held == NULL)
+        return;
+    assert(held->holders > 0);
+    held->holders--;
+    remove_if_unused(held);
 }
 
 struct accepted_key *accepted_keys_find(struct accepted_keys *keys, const uint8_t key[KEY_SIZE])

@@ -179,9 +179,12 @@ static struct link_options apply_options = {"api", apply_handlers, on_apply_thre
                                             node_state_on_storage_lost, 0};
 static struct link_options state_options = {"api", state_handlers, on_state_thread_up,
                                             on_state_thread_down, 0};
-static const struct frontend_handlers frontend_handlers = {
-    on_request, on_refuse, subscriptions_on_topic, listeners_key_is_allowed,
-    listeners_key_is_known};
+static const struct frontend_handlers frontend_handlers = {on_request,
+                                                           on_refuse,
+                                                           subscriptions_on_topic,
+                                                           listeners_key_is_allowed,
+                                                           listeners_key_is_known,
+                                                           requesters_on_detached};
 
 static void on_flush(void *owner)
 {

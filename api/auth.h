@@ -20,7 +20,7 @@ enum { AUTH_DETAIL_MAX = 512 };
 /* Who sends a request. Zeroed: a client of the plain endpoint. */
 struct requester {
     const uint8_t *key;                    /* that it proved; NULL: it uses the plain endpoint */
-    const struct certificate *certificate; /* accepted for this key; NULL: none */
+    const struct certificate *certificate; /* of the connection or its key; NULL: none */
     struct span silent_key; /* of a silent member with the name in the certificate; empty: none */
     bool needs_certificate; /* this node has an authority, so a key need not be in the list */
     uint64_t now_ns;        /* log time of this moment */

@@ -184,11 +184,15 @@ const char *listeners_stream_endpoint(const struct api *api, const struct fronte
 
 /* ---- requesters.c ---------------------------------------------------------------------------- */
 
-/* Who sends requests by this route, or has this key. */
+/* Who sends requests by this route, with the certificate that its connection showed, or else the
+ * newest of its key. requesters_of_key always uses the newest. */
 struct requester requesters_find(struct api *api, const struct frontend_route *route);
 struct requester requesters_of_key(struct api *api, const uint8_t key[KEY_SIZE]);
 
-/* Accepts the certificate in a hello, if there is one and it counts. */
+/* Releases the certificate that a connection showed. */
+void requesters_on_detached(void *owner, void *attachment);
+
+/* Verifies the certificate in a hello, if there is one, and attaches it to the connection. */
 struct refusal requesters_accept(struct api *api, const struct frontend_route *route,
                                  const struct message_hello *hello);
 

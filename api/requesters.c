@@ -9,21 +9,36 @@ enum { WARN_S = 30 * 86400, MEMBERS_MS = 5000, FIRST_MEMBERS_MS = 1000 };
 
 static const struct refusal allowed = {ERR_NONE, NULL};
 
-struct requester requesters_of_key(struct api *api, const uint8_t key[KEY_SIZE])
+/* `shown` is the certificate of the connection, or NULL if it showed none. */
+static struct requester describe(struct api *api, const uint8_t *key,
+                                 const struct accepted_certificate *shown)
 {
     const struct accepted_key *accepted =
         key != NULL ? accepted_keys_find(&api->accepted_keys, key) : NULL;
-    struct span name = accepted != NULL ? accepted->certificate.name : (struct span){0};
+    const struct accepted_certificate *used =
+        shown == NULL && accepted != NULL ? accepted->newest : shown;
+    struct span name = used != NULL ? used->certificate.name : (struct span){0};
     return (struct requester){.key = key,
-                              .certificate = accepted != NULL ? &accepted->certificate : NULL,
+                              .certificate = used != NULL ? &used->certificate : NULL,
                               .silent_key = member_list_find_silent(&api->member_list, name),
                               .needs_certificate = api->authorities.count > 0,
                               .now_ns = log_time_now(api)};
 }
 
+struct requester requesters_of_key(struct api *api, const uint8_t key[KEY_SIZE])
+{
+    return describe(api, key, NULL);
+}
+
 struct requester requesters_find(struct api *api, const struct frontend_route *route)
 {
-    return requesters_of_key(api, frontend_peer_key(&api->frontend, route));
+    return describe(api, frontend_peer_key(&api->frontend, route),
+                    frontend_attachment(&api->frontend, route));
+}
+
+void requesters_on_detached(void *owner, void *attachment)
+{
+    accepted_keys_release(attachment);
 }
 
 static struct refusal deny(struct api *api, const char *reason)
@@ -44,7 +59,8 @@ static void warn_of_end(const struct certificate *certificate, uint64_t now_ns)
              kv_text("advice", "sign a new one with `changeagent authority sign`"));
 }
 
-static struct refusal check_and_add(struct api *api, const uint8_t *key, struct span text)
+static struct refusal check_and_add(struct api *api, const uint8_t *key, struct span text,
+                                    struct accepted_certificate **added)
 {
     SCOPED(bytes) body = {0};
     struct certificate shown;
@@ -54,8 +70,7 @@ static struct refusal check_and_add(struct api *api, const uint8_t *key, struct 
         return deny(api, reason);
     if (memcmp(shown.key, key, KEY_SIZE) != 0)
         return deny(api, "it is for another key; copy the whole credentials file again");
-    if (accepted_keys_add(&api->accepted_keys, bytes_span(&body), hash_short(text), &reason) !=
-        ERR_NONE)
+    if (accepted_keys_add(&api->accepted_keys, bytes_span(&body), text, added, &reason) != ERR_NONE)
         return deny(api, reason);
     warn_of_end(&shown, log_time_now(api));
     return allowed;
@@ -68,10 +83,13 @@ struct refusal requesters_accept(struct api *api, const struct frontend_route *r
     if (hello->certificate.size == 0 || api->authorities.count == 0 || key == NULL ||
         clients_of_key(&api->state.clients, key) != NULL)
         return allowed;
-    const struct accepted_key *accepted = accepted_keys_find(&api->accepted_keys, key);
-    if (accepted != NULL && accepted->text_hash == hash_short(hello->certificate))
-        return allowed;
-    return check_and_add(api, key, hello->certificate);
+    struct accepted_certificate *shown =
+        accepted_keys_hold(&api->accepted_keys, key, hello->certificate);
+    struct refusal refusal =
+        shown != NULL ? allowed : check_and_add(api, key, hello->certificate, &shown);
+    if (shown != NULL)
+        frontend_attach(&api->frontend, route, shown);
+    return refusal;
 }
 
 const struct certificate *requesters_limits(struct api *api, const struct frontend_route *route)
@@ -85,7 +103,7 @@ const struct certificate *requesters_limits(struct api *api, const struct fronte
 bool requesters_writer_rates(struct api *api, const uint8_t *writer, struct quota_guest *guest)
 {
     struct accepted_key *accepted = accepted_keys_find_writer(&api->accepted_keys, writer);
-    const struct certificate *limits = accepted != NULL ? &accepted->certificate : NULL;
+    const struct certificate *limits = accepted != NULL ? &accepted->newest->certificate : NULL;
     if (limits == NULL || (limits->changes_s == 0 && limits->bytes_s == 0))
         return false;
     *guest =
@@ -131,7 +149,8 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
 {
     struct requester requester = requesters_find(api, route);
     const struct certificate *certificate = requester.certificate;
-    if (!auth_may_follow(&api->state, &requester))
+    struct requester at_stream = requesters_of_key(api, requester.key);
+    if (!auth_may_follow(&api->state, &requester) || !auth_may_follow(&api->state, &at_stream))
         is->stream = (struct span){0};
     if (route->keyed)
         fill_endpoints(&api->member_list, &is->endpoints);

@@ -14,6 +14,7 @@
 #include <unistd.h>
 
 enum { DAY_S = 86400, FOR_MIN_S = 3600, FOR_MAX_S = 3650 * DAY_S, FOR_CLIENT_S = 365 * DAY_S };
+enum { SAME_END_S = 60 };
 
 /* What is signed, and with what. */
 struct signing {
@@ -159,7 +160,11 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
         certificate = (struct certificate){0};
     certificate.role = role;
     certificate.name = name;
-    certificate.until = end_of(signing, role);
+    /* Servers order the certificates of a key by their end, so two that are signed in the same
+     * second must differ in it. */
+    uint64_t end = end_of(signing, role);
+    bool is_same_end = certificate.until >= end && certificate.until < end + SAME_END_S;
+    certificate.until = is_same_end ? certificate.until + 1 : end;
     if (role == CERTIFICATE_CLIENT && !set_rights(signing->args, &certificate))
         return EXIT_USAGE;
     if (!set_keys(signing, name, former != NULL && former->revoked, &credentials))

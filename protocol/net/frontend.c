@@ -164,11 +164,23 @@ static void on_up(void *owner, struct conn *conn)
         newcomers_add(&frontend->newcomers, &frontend->keyed, conn, frontend->loop->now_ms);
 }
 
+static void detach(struct frontend *frontend, struct conn *conn)
+{
+    if (conn->user != NULL)
+        frontend->handlers->detached(frontend->owner, conn->user);
+    conn->user = NULL;
+}
+
+static void on_down(void *owner, struct conn *conn, enum err err)
+{
+    detach(owner, conn);
+}
+
 #define REQUEST_HANDLERS(title, zmtp)                                                             \
     {                                                                                             \
         .name = title, .accept_options = &(zmtp), .waiting_max = MiB(32), .unsent_max = MiB(512), \
         .handshake_ms = HANDSHAKE_MS, .heartbeat_ms = HEARTBEAT_MS,                               \
-        .silence_ms = HEARTBEAT_TIMEOUT_MS, .message = on_message, .up = on_up,                   \
+        .silence_ms = HEARTBEAT_TIMEOUT_MS, .message = on_message, .up = on_up, .down = on_down,  \
     }
 
 static const struct zmtp_options plain_options = {
@@ -197,6 +209,24 @@ const uint8_t *frontend_peer_key(const struct frontend *frontend,
     if (!route->keyed)
         return NULL;
     return conn != NULL ? conn->zmtp.curve.peer_key : nobody;
+}
+
+void frontend_attach(struct frontend *frontend, const struct frontend_route *route,
+                     void *attachment)
+{
+    struct conn *conn = conn_of(frontend, route);
+    if (conn == NULL) {
+        frontend->handlers->detached(frontend->owner, attachment);
+        return;
+    }
+    detach(frontend, conn);
+    conn->user = attachment;
+}
+
+void *frontend_attachment(const struct frontend *frontend, const struct frontend_route *route)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL ? conn->user : NULL;
 }
 
 static void append_envelope(const struct frontend *frontend, const struct frontend_route *route,

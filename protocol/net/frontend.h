@@ -29,6 +29,8 @@ struct frontend_handlers {
     bool (*is_allowed)(void *owner, const uint8_t key[KEY_SIZE], bool for_stream);
     /* Has it any rights? Else it may stay for a while, to show who it is. */
     bool (*is_known)(void *owner, const uint8_t key[KEY_SIZE]);
+    /* An attachment was replaced, or its connection ended. frontend_close does not call this. */
+    void (*detached)(void *owner, void *attachment);
 };
 
 /* Endpoints to listen at. Both of a pair are NULL if it is not open. */
@@ -73,6 +75,13 @@ bool frontend_is_connected(const struct frontend *frontend, const struct fronten
  * it has disconnected. NULL: the endpoint is plain. */
 const uint8_t *frontend_peer_key(const struct frontend *frontend,
                                  const struct frontend_route *route);
+
+/* Stores a pointer of the owner with the connection of a request, in place of the previous one. */
+void frontend_attach(struct frontend *frontend, const struct frontend_route *route,
+                     void *attachment);
+
+/* Returns NULL if nothing is attached, or if the connection has ended. */
+void *frontend_attachment(const struct frontend *frontend, const struct frontend_route *route);
 
 /* The reply is lost if the client has disconnected or does not read (Z3). */
 void frontend_reply(struct frontend *frontend, const struct frontend_route *route,
