@@ -53,6 +53,18 @@ static bool is_full(const struct raft *raft, size_t more)
            raft->commit - raft->applied > RAFT_ENTRIES_LAG_MAX;
 }
 
+/* Returns false if the put has to wait and there is no room for it. */
+static bool take_one(struct raft *raft, uint32_t slot, const struct peer_head *head,
+                     struct span record, uint64_t now)
+{
+    if (entry_kind_of(record) == ENTRY_DATA && put_checks_are_needed(raft))
+        return put_checks_add(raft, slot, head, record);
+    if (entry_deadline_of(record) != 0)
+        return open_writes_add(raft, slot, head, record);
+    stamp(raft, record, now);
+    return true;
+}
+
 void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *head,
                     struct span records)
 {
@@ -66,16 +78,7 @@ void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *he
             core_refuse(raft, slot, head, before, ERR_NOSPACE);
             break;
         }
-        if (is_full(raft, record.size)) {
-            core_refuse(raft, slot, head, before, ERR_BUSY);
-            break;
-        }
-        bool is_checked = entry_kind_of(record) == ENTRY_DATA && put_checks_are_needed(raft);
-        if (is_checked ? put_checks_add(raft, slot, head, record)
-                       : entry_deadline_of(record) == 0) {
-            if (!is_checked)
-                stamp(raft, record, now);
-        } else if (!open_writes_add(raft, slot, head, record)) {
+        if (is_full(raft, record.size) || !take_one(raft, slot, head, record, now)) {
             core_refuse(raft, slot, head, before, ERR_BUSY);
             break;
         }

@@ -198,6 +198,19 @@ TEST(a_process_that_is_started_anew_is_asked_again)
     CHECK(kit.raft->put_checks.count == 1);
 }
 
+TEST(a_put_that_finds_no_room_to_wait_may_be_sent_again)
+{
+    open_with_validator();
+    for (uint64_t i = 0; i < RAFT_PUT_CHECKS_MAX; i++)
+        propose(ENTRY_DATA, 2 + i, 0);
+    for (uint64_t deadline_ms = 0; deadline_ms <= 1000; deadline_ms += 1000) {
+        propose(ENTRY_DATA, 9000 + deadline_ms, deadline_ms);
+        const struct message *refused = kit_out(&kit, MESSAGE_REFUSED, 0);
+        CHECK(refused != NULL && span_is(refused->refused.error, "E_BUSY"));
+        CHECK(kit.raft->open_writes.count == 0);
+    }
+}
+
 #define F(name) T_FIXTURE(name, NULL, tear_down)
 TEST_MAIN(F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client_why),
           F(a_verdict_by_an_older_table_does_not_count),
@@ -206,4 +219,5 @@ TEST_MAIN(F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client
           F(a_put_waits_until_storage_has_reported_the_table),
           F(a_validator_that_was_truncated_holds_up_nobody),
           F(without_the_process_that_asks_a_put_waits_for_a_second),
-          F(a_process_that_is_started_anew_is_asked_again))
+          F(a_process_that_is_started_anew_is_asked_again),
+          F(a_put_that_finds_no_room_to_wait_may_be_sent_again))
