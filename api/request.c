@@ -1,6 +1,7 @@
 /* request.c - checks the fields of requests; see request.h. */
 #include "api/request.h"
 
+#include "protocol/conditions.h"
 #include "protocol/consumers.h"
 #include "protocol/filter.h"
 
@@ -38,6 +39,23 @@ static enum err check_record(const struct settings *settings, enum entry_kind ki
     return ERR_UNSUPPORTED;
 }
 
+/* Apply looks up a tag literally, so a condition on a path would not see the tags below it. */
+static bool has_path_condition(struct span body)
+{
+    struct conditions_walk walk;
+    struct condition condition;
+    struct span expect = change_body_terms(body).expect;
+    if (expect.size == 0)
+        return false;
+    conditions_begin(&walk, expect);
+    while (conditions_next(&walk, &condition)) {
+        struct span tag = condition.name;
+        if (condition.is_tag && tag.size > 2 && span_is(SPAN(tag.data + tag.size - 2, 2), "/*"))
+            return true;
+    }
+    return false;
+}
+
 /* Every node checks the body again when it applies the entry. Checked here as well, a bad one is
  * refused without an entry in the log. */
 static struct refusal check_body(const struct node_state *state, enum entry_kind kind,
@@ -72,6 +90,10 @@ static struct refusal check_body(const struct node_state *state, enum entry_kind
         err = change_body_check(body, kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT, &limits,
                                 count, &detail);
     }
+    if (err == ERR_NONE && kind == ENTRY_DATA && has_path_condition(body))
+        return REFUSED(ERR_BAD_REQUEST,
+                       "expect: a condition cannot name a path (PATH/*); name one tag, and give it "
+                       "to all changes that the condition is about");
     return REFUSED(err, detail);
 }
 
