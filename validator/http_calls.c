@@ -10,7 +10,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { REPLY_MAX = 4096, EVENTS_MAX = 64, IDLE_CONNECTIONS_MAX = 256 };
+enum { REPLY_MAX = 4096, EVENTS_MAX = 64, IDLE_CONNECTIONS_MAX = 256, CA_CACHE_S = 10 };
 
 struct http_calls {
     struct loop *loop;
@@ -82,21 +82,37 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
     return size <= left ? size : 0;
 }
 
+/* Writers see this text, so it contains neither the validator's address nor its reply. */
+static void describe_failure(CURLcode code, long status, char reason[JUDGE_REASON_MAX])
+{
+    if (code == CURLE_OK)
+        snprintf(reason, JUDGE_REASON_MAX, "it replied with HTTP status %ld", status);
+    else if (code == CURLE_OPERATION_TIMEDOUT)
+        snprintf(reason, JUDGE_REASON_MAX, "no reply within its timeout");
+    else if (code == CURLE_PEER_FAILED_VERIFICATION)
+        snprintf(reason, JUDGE_REASON_MAX, "its certificate is not trusted or names another host");
+    else
+        snprintf(reason, JUDGE_REASON_MAX, "%s", curl_easy_strerror(code));
+}
+
 static void finish(struct http_calls *calls, CURL *easy, CURLcode code)
 {
     struct http_call *call;
     long status = 0;
+    char reason[JUDGE_REASON_MAX];
     curl_easy_getinfo(easy, CURLINFO_PRIVATE, &call);
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     bool is_whole =
         code == CURLE_OK || (code == CURLE_WRITE_ERROR && call->reply.size == REPLY_MAX);
     enum judge_reply reply = is_whole ? http_calls_meaning(status) : REPLY_FAILED;
-    if (reply == REPLY_FAILED)
-        log_debug("validator_call_failed", kv_u64("status", (uint64_t)status),
-                  kv_text("reason", code != CURLE_OK ? call->error : ""));
+    struct span detail = bytes_span(&call->reply);
+    if (reply == REPLY_FAILED) {
+        describe_failure(is_whole ? CURLE_OK : code, status, reason);
+        detail = SPAN_TEXT(reason);
+    }
     curl_multi_remove_handle(calls->multi, easy);
     curl_easy_cleanup(easy);
-    calls->result(calls->owner, &call->call, reply, bytes_span(&call->reply));
+    calls->result(calls->owner, &call->call, reply, detail, is_whole ? "" : call->error);
     free_call(call);
 }
 
@@ -126,6 +142,19 @@ static void add_headers(struct http_call *call, const char *bearer)
     explicit_bzero(line, sizeof line);
 }
 
+/* libcurl has a default directory of CAs next to its default file. Unless the directory is turned
+ * off, it is trusted in addition to `ca_file`, and the file is parsed again for each connection. */
+static void set_trust(const struct http_calls *calls, CURL *easy)
+{
+    char *system_file = NULL;
+    curl_easy_getinfo(easy, CURLINFO_CAINFO, &system_file);
+    if (calls->ca_file != NULL)
+        curl_easy_setopt(easy, CURLOPT_CAINFO, calls->ca_file);
+    if (calls->ca_file != NULL || system_file != NULL)
+        curl_easy_setopt(easy, CURLOPT_CAPATH, NULL);
+    curl_easy_setopt(easy, CURLOPT_CA_CACHE_TIMEOUT, (long)CA_CACHE_S);
+}
+
 static void set_options(const struct http_calls *calls, CURL *easy, struct http_call *call,
                         const struct validator *validator)
 {
@@ -144,8 +173,9 @@ static void set_options(const struct http_calls *calls, CURL *easy, struct http_
     curl_easy_setopt(easy, CURLOPT_WRITEDATA, call);
     curl_easy_setopt(easy, CURLOPT_PRIVATE, call);
     curl_easy_setopt(easy, CURLOPT_ERRORBUFFER, call->error);
-    if (calls->ca_file != NULL)
-        curl_easy_setopt(easy, CURLOPT_CAINFO, calls->ca_file);
+    /* After a timeout, do not wait for the thread that resolves the name; it ends by itself. */
+    curl_easy_setopt(easy, CURLOPT_QUICK_EXIT, 1L);
+    set_trust(calls, easy);
 }
 
 void http_calls_send(struct http_calls *calls, const struct judge_call *judged,
@@ -163,7 +193,8 @@ void http_calls_send(struct http_calls *calls, const struct judge_call *judged,
             return;
         curl_easy_cleanup(easy);
     }
-    calls->result(calls->owner, judged, REPLY_FAILED, (struct span){0});
+    calls->result(calls->owner, judged, REPLY_FAILED, SPAN_TEXT("the request could not be started"),
+                  "");
     free_call(call);
 }
 

@@ -12,9 +12,11 @@
 
 struct http_calls;
 
-/* Gets the result of a call. `detail` is lent: the first bytes of the reply. */
+/* Receives the result of a call. `detail` is as for judge_on_reply(). `cause` is libcurl's message
+ * about a failure, or empty; it may contain addresses, so it is only for the log. Both are
+ * borrowed. */
 typedef void http_calls_result(void *owner, const struct judge_call *call, enum judge_reply reply,
-                               struct span detail);
+                               struct span detail, const char *cause);
 
 /* `ca_file` may be NULL: then the certificates of the system count. ERR_NOMEM, ERR_SYSTEM. */
 MUST_USE enum err http_calls_open(struct http_calls **gives, struct loop *loop, const char *ca_file,

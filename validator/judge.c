@@ -172,8 +172,8 @@ static void fail(const struct judge *judge, struct judge_check *check, uint32_t 
     if (row->on_failure == VALIDATOR_FAILURE_ACCEPTS || check->err == ERR_REJECTED)
         return;
     check->err = ERR_VALIDATOR;
-    snprintf(check->detail, sizeof check->detail, "validator %.*s does not reply as it should",
-             (int)name.size, (const char *)name.data);
+    snprintf(check->detail, sizeof check->detail, "validator %.*s is unavailable: %s",
+             (int)name.size, (const char *)name.data, judge->states[validator].reason);
 }
 
 /* True: the request goes out. A validator that is down decides at once, but is asked now and then.
@@ -255,6 +255,9 @@ void judge_on_reply(struct judge *judge, const struct judge_call *call, enum jud
     state->failed += reply == REPLY_FAILED;
     state->rejected += reply == REPLY_REFUSES;
     state->probe_ms = now_ms + JUDGE_PROBE_MS;
+    if (reply == REPLY_FAILED)
+        snprintf(state->reason, sizeof state->reason, "%.*s", (int)detail.size,
+                 (const char *)detail.data);
     if (check == NULL || call->is_probe)
         return;
     check->pending &= ~bit(call->validator);

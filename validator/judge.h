@@ -15,6 +15,7 @@ enum {
     JUDGE_FAILURES_DOWN = 5, /* in a row: then the validator is down */
     JUDGE_PROBE_MS = 1000,   /* one request in this time finds out whether it is up again */
     JUDGE_DETAIL_MAX = 320,  /* a name, and 256 bytes of the validator's reply */
+    JUDGE_REASON_MAX = 96,   /* why a request failed */
 };
 
 /* What a request to a validator came to. */
@@ -37,6 +38,7 @@ struct judge_validator {
     uint32_t calls, failures;         /* under way; in a row */
     uint64_t probe_ms;                /* when the next probe is due, while it is down */
     uint64_t asked, rejected, failed; /* counters */
+    char reason[JUDGE_REASON_MAX];    /* of the last failure */
 };
 
 struct judge {
@@ -76,7 +78,8 @@ void judge_forget_all(struct judge *judge); /* who wanted the verdicts is gone *
 /* True: `call` is the next request to be sent. */
 bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *call);
 
-/* `detail` is what the validator said about a refusal; any bytes. */
+/* For a rejection, `detail` is the validator's reply, which may be any bytes. For a failure, it is
+ * the reason that writers are shown. */
 void judge_on_reply(struct judge *judge, const struct judge_call *call, enum judge_reply reply,
                     struct span detail, uint64_t now_ms);
 

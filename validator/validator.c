@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-enum { COUNTERS_MS = 1000 };
+enum { COUNTERS_MS = 1000, FAILURE_LOG_MS = 10000 };
 
 struct validator_process {
     struct service_base base;
@@ -22,6 +22,7 @@ struct validator_process {
     uint8_t cluster[CLUSTER_ID_SIZE];
     bool has_table, is_announced;
     uint64_t missing; /* secrets of these validators were reported as missing */
+    uint64_t quiet_until_ms[VALIDATORS_MAX]; /* no failure of the validator is logged until then */
 };
 
 static const struct option options[] = {
@@ -47,38 +48,51 @@ static const char *find_secret(struct validator_process *self, uint32_t slot)
     return secret;
 }
 
+static void log_change(const struct validator_process *self, uint32_t slot, bool was_down)
+{
+    bool is_down = judge_is_down(&self->judge.states[slot]);
+    struct span name = validator_name(&self->judge.table.at[slot]);
+    if (is_down && !was_down)
+        log_warn("validator_down", kv_span("validator", name),
+                 kv_text("reason", self->judge.states[slot].reason));
+    else if (was_down && !is_down)
+        log_info("validator_up", kv_span("validator", name));
+}
+
+static void log_failure(struct validator_process *self, uint32_t slot, const char *cause)
+{
+    if (self->base.loop.now_ms < self->quiet_until_ms[slot])
+        return;
+    self->quiet_until_ms[slot] = self->base.loop.now_ms + FAILURE_LOG_MS;
+    log_warn("validator_call_failed",
+             kv_span("validator", validator_name(&self->judge.table.at[slot])),
+             kv_text("reason", self->judge.states[slot].reason), kv_text("cause", cause));
+}
+
+static void on_result(void *owner, const struct judge_call *call, enum judge_reply reply,
+                      struct span detail, const char *cause)
+{
+    struct validator_process *self = owner;
+    bool is_current = call->version == self->judge.version;
+    bool was_down = is_current && judge_is_down(&self->judge.states[call->validator]);
+    judge_on_reply(&self->judge, call, reply, detail, self->base.loop.now_ms);
+    if (is_current && reply == REPLY_FAILED)
+        log_failure(self, call->validator, cause);
+    if (is_current)
+        log_change(self, call->validator, was_down);
+}
+
 static void send_call(struct validator_process *self, const struct judge_call *call)
 {
     const struct validator *validator = &self->judge.table.at[call->validator];
     const char *secret = NULL;
     SCOPED(bytes) body = {0};
     if (validator->secret[0] != '\0' && (secret = find_secret(self, call->validator)) == NULL) {
-        judge_on_reply(&self->judge, call, REPLY_FAILED, (struct span){0}, self->base.loop.now_ms);
+        on_result(self, call, REPLY_FAILED, SPAN_TEXT("the leader does not have its secret"), "");
         return;
     }
     put_json_write(self->cluster, call->record, validator_tag(validator), &body);
     http_calls_send(self->calls, call, validator, secret, bytes_span(&body));
-}
-
-static void log_change(const struct validator_process *self, uint32_t slot, bool was_down)
-{
-    bool is_down = judge_is_down(&self->judge.states[slot]);
-    struct span name = validator_name(&self->judge.table.at[slot]);
-    if (is_down && !was_down)
-        log_warn("validator_down", kv_span("validator", name));
-    else if (was_down && !is_down)
-        log_info("validator_up", kv_span("validator", name));
-}
-
-static void on_result(void *owner, const struct judge_call *call, enum judge_reply reply,
-                      struct span detail)
-{
-    struct validator_process *self = owner;
-    bool is_current = call->version == self->judge.version;
-    bool was_down = is_current && judge_is_down(&self->judge.states[call->validator]);
-    judge_on_reply(&self->judge, call, reply, detail, self->base.loop.now_ms);
-    if (is_current)
-        log_change(self, call->validator, was_down);
 }
 
 static void send_verdict(struct validator_process *self, const struct judge_verdict *verdict)
@@ -120,8 +134,13 @@ static enum err on_check(void *owner, uint32_t neighbour, const struct message *
 {
     struct validator_process *self = owner;
     const struct message_check *check = &message->check;
+    /* Consensus has the same limit, but does not count the puts that it has given up. */
     if (!judge_add(&self->judge, check->ticket, check->index, check->record))
-        log_warn("check_dropped"); /* consensus has the same limit */
+        send_verdict(self,
+                     &(struct judge_verdict){.ticket = check->ticket,
+                                             .index = check->index,
+                                             .err = ERR_BUSY,
+                                             .detail = "too many puts are waiting for validators"});
     return ERR_NONE;
 }
 
@@ -154,8 +173,10 @@ static enum err set_table(struct validator_process *self, struct span table, uin
 {
     uint64_t version = self->judge.version;
     TRY(judge_set_table(&self->judge, table, applied));
-    if (self->judge.version != version)
+    if (self->judge.version != version) {
         self->missing = 0;
+        memset(self->quiet_until_ms, 0, sizeof self->quiet_until_ms);
+    }
     self->has_table = true;
     announce(self);
     return ERR_NONE;

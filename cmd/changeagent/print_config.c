@@ -128,6 +128,17 @@ static uint64_t validator_counter(const struct ca_status *leader,
     return status_counter(leader, "consensus", text);
 }
 
+/* The leader reports on a new validator only after a moment. Until then it has no counters. */
+static const char *validator_state(const struct ca_status *leader,
+                                   const struct ca_validator *validator)
+{
+    if (leader == NULL)
+        return "-";
+    if (validator_counter(leader, validator, "up"))
+        return "up";
+    return validator_counter(leader, validator, "failed") > 0 ? "down" : "-";
+}
+
 static void print_validator(const struct ca_validator *validator, const struct ca_status *leader)
 {
     static const char *const names[] = {"asked", "rejected", "failed"};
@@ -135,9 +146,7 @@ static void print_validator(const struct ca_validator *validator, const struct c
     printf("  ");
     print_cell(validator->tag[0] != '\0' ? validator->tag : "-", 20);
     printf("  %-10s  %-5s", validator->accepts_on_failure ? "accept" : "refuse",
-           leader == NULL                               ? "-"
-           : validator_counter(leader, validator, "up") ? "up"
-                                                        : "down");
+           validator_state(leader, validator));
     for (size_t i = 0; i < COUNT_OF(names); i++)
         printf("  %8" PRIu64, leader != NULL ? validator_counter(leader, validator, names[i]) : 0);
     printf("  ");

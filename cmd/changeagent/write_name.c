@@ -46,7 +46,10 @@ void write_name_explain(const struct ca_result *result)
         result->attempts == 0)
         return;
     write_name_print(&result->write, name);
-    if (strcmp(error->name, err_name(ERR_ABORTED)) != 0)
+    if (strcmp(error->name, err_name(ERR_REJECTED)) == 0)
+        print_stderr("this attempt was rejected and the write is not in the log, but an earlier "
+                     "attempt with the same name may still be in flight");
+    else if (strcmp(error->name, err_name(ERR_ABORTED)) != 0)
         print_stderr("to go on, put the same again with --write %s", name);
     print_stderr("to see what became of it: changeagent write outcome %s", name);
     print_stderr("to make sure that it never happens: changeagent write abort %s", name);

@@ -74,12 +74,16 @@ def manual():
         return re.findall(r"```python\n(.*?)```", page.read(), re.S)
 
 
-def check_schema(sandbox, node, example, lines):
+def schema_example(example, lines):
     """The manual's other example: the first one, with another end of do_POST."""
-    schema = {"required": ["eur"], "properties": {"eur": {"type": "number"}}}
+    schema = {"type": "object", "required": ["eur"], "properties": {"eur": {"type": "number"}}}
     start, end = example.index("        good = "), example.index("http.server.Threading")
-    sandbox.run([sys.executable, "-c", "import jsonschema\nschema = jsonschema.Draft7Validator(%r)\n%s%s\n%s" % (
-        schema, example[:start], lines, example[end:])], stderr=subprocess.DEVNULL)
+    return "import jsonschema\nschema = jsonschema.Draft7Validator(%r)\n%s%s\n%s" % (
+        schema, example[:start], lines, example[end:])
+
+
+def check_schema(sandbox, node, example, lines):
+    sandbox.run([sys.executable, "-c", schema_example(example, lines)], stderr=subprocess.DEVNULL)
     set_validator(node, "schema", url="http://127.0.0.1:%s/" % re.search(r"1\", (\d+)", example).group(1), tag="typed")
     wait_for("the schema", 20, lambda: "E_REJECTED: validator schema: 'x' is not of type 'number'" in price(
         node, "x", "typed", "--timeout", "1000")[2])

@@ -193,6 +193,19 @@ TEST(a_failure_refuses_unless_the_validator_says_otherwise)
     CHECK(judge_next_verdict(&judge, &verdict) && verdict.err == ERR_VALIDATOR);
 }
 
+TEST(the_reason_of_a_failure_is_given_also_while_the_validator_is_down)
+{
+    add("a", "", 0);
+    for (uint64_t i = 1; i <= JUDGE_FAILURES_DOWN + 1; i++) {
+        check_put(i, "x");
+        CHECK(take_calls(0) == (i <= JUDGE_FAILURES_DOWN));
+        if (i <= JUDGE_FAILURES_DOWN)
+            reply(0, REPLY_FAILED, "no reply");
+        CHECK(judge_next_verdict(&judge, &verdict));
+        CHECK(strcmp(verdict.detail, "validator a is unavailable: no reply") == 0);
+    }
+}
+
 TEST(a_put_waits_for_a_table_that_is_new_enough)
 {
     SCOPED(bytes) record = {0};
@@ -211,4 +224,5 @@ TEST_MAIN(F(only_those_that_match_are_asked), F(one_refusal_is_enough_and_says_w
           F(a_copy_that_needs_a_newer_table_is_judged_by_it), F(a_new_table_judges_all_that_wait),
           F(after_5_failures_nobody_waits_until_a_probe_is_answered),
           F(a_failure_refuses_unless_the_validator_says_otherwise),
+          F(the_reason_of_a_failure_is_given_also_while_the_validator_is_down),
           F(a_put_waits_for_a_table_that_is_new_enough))
