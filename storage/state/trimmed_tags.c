@@ -111,6 +111,17 @@ static enum err write_slice(struct trimmed_tags *trimmed, struct store *store, s
     return ERR_NONE;
 }
 
+/* state.db can have recorded a trim that it has not applied yet. After a restore from such a copy,
+ * other changes get those ids. The rows may stay: an id that is too high only prevents a proof. */
+static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
+                              const struct segment_set *segments)
+{
+    uint64_t to = segments->first_id, from = trimmed->from < to ? trimmed->from : to;
+    *trimmed = (struct trimmed_tags){.from = from, .to = to};
+    enum err err = write_range(store, from, to);
+    return err == ERR_NOSPACE ? ERR_NONE : err;
+}
+
 /* ---- proving --------------------------------------------------------------------------------- */
 
 /* `rows` has the tags from that of the term on, in order. */
@@ -170,12 +181,14 @@ enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store)
 
 bool trimmed_tags_due(const struct trimmed_tags *trimmed, const struct segment_set *segments)
 {
-    return trimmed->to > 0 && trimmed->to < segments->first_id;
+    return trimmed->to > 0 && trimmed->to != segments->first_id;
 }
 
 enum err trimmed_tags_step(struct trimmed_tags *trimmed, struct store *store,
                            struct segment_set *segments)
 {
+    if (trimmed->to > segments->first_id)
+        return shorten_range(trimmed, store, segments);
     struct segment_handle *handle = segment_set_find_id(segments, trimmed->to);
     struct slice slice = {0};
     uint64_t next_id;

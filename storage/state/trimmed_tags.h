@@ -25,8 +25,8 @@ struct trimmed_tags {
 /* Reads the range. One that is missing or corrupt is empty. ERR_CORRUPT: the file is.  ERR_IO. */
 MUST_USE enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store);
 
-/* Returns true if there are trimmed changes to record. Until it returns false, no segment may be
- * sealed or deleted. */
+/* Returns true if there are trimmed changes to record, or if the range includes changes that are
+ * not trimmed. Until it returns false, no segment may be sealed or deleted. */
 bool trimmed_tags_due(const struct trimmed_tags *trimmed, const struct segment_set *segments);
 
 /* Records some tags, in a transaction of its own. If the disk is full or an index is corrupt, it

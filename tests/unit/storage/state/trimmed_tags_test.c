@@ -108,6 +108,18 @@ TEST(nothing_is_proved_about_a_trim_that_was_not_recorded)
     CHECK(is_proved("never", "", 199) && !is_proved("never", "", 198));
 }
 
+/* The copy of state.db in a backup can have recorded a trim that the restored log never sees. */
+TEST(a_trim_that_the_log_has_lost_is_recorded_again)
+{
+    trim(400);
+    CHECK(store_run(&node.state.store, "DELETE FROM trimmed_tags WHERE newest >= 200") == ERR_NONE);
+    CHECK(trimmed_tags_open(&trimmed, &node.state.store) == ERR_NONE);
+    trim(2);
+    CHECK(trimmed_tags_open(&trimmed, &node.state.store) == ERR_NONE);
+    trim(400);
+    check_positions();
+}
+
 TEST(a_corrupt_row_proves_nothing)
 {
     trim(300);
@@ -121,4 +133,5 @@ TEST(a_corrupt_row_proves_nothing)
 #define F(name) T_FIXTURE(name, set_up, tear_down)
 
 TEST_MAIN(F(a_proof_is_exact_after_each_trim_and_after_a_restart),
-          F(nothing_is_proved_about_a_trim_that_was_not_recorded), F(a_corrupt_row_proves_nothing))
+          F(nothing_is_proved_about_a_trim_that_was_not_recorded),
+          F(a_trim_that_the_log_has_lost_is_recorded_again), F(a_corrupt_row_proves_nothing))
