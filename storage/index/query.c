@@ -58,33 +58,14 @@ static enum err find_time(struct query *query, uint64_t ts, struct message_page 
     return ERR_NONE;
 }
 
-static enum err limit_by_time(struct query *query, struct message_page *page)
-{
-    const struct message_read *request = query->request;
-    uint64_t id;
-    if (request->since_time > 0) {
-        TRY(find_time(query, request->since_time, page, &id));
-        if (id == query->segments->first_id && id > 1) /* changes that were cut may be as recent */
-            return ERR_TRUNCATED;
-        query->since = higher(query->since, id - 1);
-    }
-    if (request->until_time > 0) {
-        TRY(find_time(query, request->until_time, page, &id));
-        query->end = lower(query->end, id - 1);
-    }
-    if (request->at_time > 0) {
-        TRY(find_time(query, request->at_time + 1, page, &id));
-        query->end = lower(query->end, id - 1);
-    }
-    return ERR_NONE;
-}
-
 /* Moves the start past the trimmed changes if none of them matches. The index of a trimmed change
  * gives the exact answer for as long as it exists; the state knows the rest by tag. */
 static enum err skip_trimmed(struct query *query)
 {
     const struct query_callbacks *callbacks = query->callbacks;
     uint64_t at = query->since, last = query->segments->first_id - 1, found;
+    if (query->backwards || query->request->exact || query->end < last)
+        return ERR_TRUNCATED;
     if (callbacks->prove_unmatched != NULL)
         TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, query->since, &at));
     if (at < last) {
@@ -99,6 +80,27 @@ static enum err skip_trimmed(struct query *query)
     return ERR_NONE;
 }
 
+static enum err limit_by_time(struct query *query, struct message_page *page)
+{
+    const struct message_read *request = query->request;
+    uint64_t id;
+    if (request->since_time > 0) {
+        TRY(find_time(query, request->since_time, page, &id));
+        if (id == query->segments->first_id && query->since + 1 < id)
+            TRY(skip_trimmed(query)); /* trimmed changes may be as recent */
+        query->since = higher(query->since, id - 1);
+    }
+    if (request->until_time > 0) {
+        TRY(find_time(query, request->until_time, page, &id));
+        query->end = lower(query->end, id - 1);
+    }
+    if (request->at_time > 0) {
+        TRY(find_time(query, request->at_time + 1, page, &id));
+        query->end = lower(query->end, id - 1);
+    }
+    return ERR_NONE;
+}
+
 /* Checks that `since` is a position of this log, and that no match after it was cut: a reader never
  * misses a change without an error. */
 static enum err check_position(struct query *query)
@@ -110,10 +112,9 @@ static enum err check_position(struct query *query)
         return ERR_NOT_FOUND;
     if (request->since > query->segments->last_id)
         return ERR_AHEAD;
-    bool from_since = !query->backwards && request->since_time == 0;
-    if ((from_since || request->since > 0) && request->since + 1 < first) {
-        bool may_skip = from_since && !request->exact && query->end + 1 >= first;
-        return may_skip ? skip_trimmed(query) : ERR_TRUNCATED;
+    if (request->since + 1 < first && (!query->backwards || request->since > 0)) {
+        bool starts_by_time = !query->backwards && request->since_time > 0;
+        return starts_by_time ? ERR_NONE : skip_trimmed(query); /* see limit_by_time() */
     }
     if (request->since_hash.size == 0)
         return ERR_NONE;

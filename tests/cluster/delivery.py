@@ -194,6 +194,23 @@ def test_a_trim_of_other_tags_stops_no_reader(sandbox):
             check(code == 7 and lines == [], "%r has missed a change: %d %r" % (words, code, lines))
 
 
+def test_a_trimmed_start_time_stops_only_a_reader_that_missed_a_change(sandbox):
+    node = one_node(sandbox)
+    api = node.places()["api"]
+    write(node, 60, "busy")
+    first_page = ask(api, "list", since_time=1, limit=10)["next"]
+    later_page = ask(api, "list", since_time=1, limit=59)["next"]
+    trim_past(node, 20)
+    last = write(node, 1, "quiet")
+    for query, wanted in (({"cursor": later_page}, [60, last]), ({"tags": ["quiet"]}, [last]),
+                          ({"cursor": first_page, "tags": ["quiet"]}, [last])):
+        page = ask(api, "list", since_time=1, **query)
+        check(ids_of(page.get("changes", [])) == wanted, "%r: %r" % (query, page))
+    for query in ({}, {"cursor": first_page}, {"tags": ["busy"]}, {"cursor": first_page, "tags": ["busy"]}):
+        page = ask(api, "list", since_time=1, **query)
+        check(page.get("error") == "E_TRUNCATED", "%r has missed a change: %r" % (query, page))
+
+
 def test_a_quiet_tenant_stores_its_position(sandbox):
     node = trust.Node(sandbox)
     node.authority.client("coke", ["coke/*"])
