@@ -280,12 +280,14 @@ bool stream_place_holds_back(struct ca_follow *follow, uint64_t now)
 }
 
 /* After a long absence the node may have closed the connection, and the next absence may begin
- * before another one is open. The position would then never arrive. */
+ * before another one is open. The position would then never arrive. A change that has waited
+ * already does not wait again. */
 void stream_place_enter(struct ca_follow *follow, uint64_t now)
 {
     struct stream_place *place = follow->place;
     stream_place_done(follow);
-    if (place == NULL || place->left_ms == 0 || now < place->left_ms + SEND_MS)
+    if (place == NULL || place->left_ms == 0 || now < place->left_ms + SEND_MS ||
+        follow->is_held_back)
         return;
     place->wait_until_ms = now + SEND_MS;
     place->due_ms = 0;

@@ -93,6 +93,20 @@ TEST(a_slow_program_stores_its_position_within_a_page)
     ca_follow_close(follow);
 }
 
+TEST(a_change_waits_only_once_for_a_position_that_cannot_be_stored)
+{
+    const struct ca_row *row;
+    struct ca_follow *follow = consume(0);
+    CHECK(next_is(follow, 1));
+    atomic_store(&stage->nodes[0].refuse, ERR_NO_LEADER);
+    (void)poll(NULL, 0, 1050); /* a program that looks for a change about once a second */
+    CHECK(ca_follow_next(follow, 0, &row) == CA_AGAIN);
+    (void)poll(NULL, 0, 1050);
+    CHECK(ca_follow_next(follow, 0, &row) == CA_OK && row->id == 2);
+    atomic_store(&stage->nodes[0].refuse, 0);
+    ca_follow_close(follow);
+}
+
 TEST(a_hold_is_renewed_while_nothing_comes)
 {
     const struct ca_row *row;
@@ -149,7 +163,9 @@ TEST(a_place_is_set_and_removed_by_hand)
 #define F(name) T_FIXTURE(name, set_up, tear_down)
 
 TEST_MAIN(F(a_consumer_goes_on_behind_the_last_change_that_is_done),
-          F(places_are_sent_at_most_once_a_second), F(a_hold_is_renewed_while_nothing_comes),
+          F(places_are_sent_at_most_once_a_second),
+          F(a_change_waits_only_once_for_a_position_that_cannot_be_stored),
+          F(a_hold_is_renewed_while_nothing_comes),
           F(a_slow_program_stores_its_position_within_a_page),
           F(a_place_that_cannot_be_kept_ends_the_follower),
           F(a_wrong_name_is_refused_before_anything_is_sent), F(a_place_is_set_and_removed_by_hand))
