@@ -363,6 +363,7 @@ void reads_expire(struct api *api)
 
 void reads_on_storage_lost(struct api *api)
 {
+    api->pending_reads.seen_id = 0; /* storage may apply those changes again, for new polls */
     for (uint32_t i = 0; i < api->pending_reads.high; i++) {
         struct pending_read *pending = api->pending_reads.slots[i];
         if (pending == NULL || pending->verb == MESSAGE_STATUS)
