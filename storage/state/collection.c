@@ -85,20 +85,22 @@ static bool begins_with(struct span key, struct span prefix)
            (key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0);
 }
 
-static void sort_pending_keys(struct merge *merge, struct span after)
+static void sort_pending_keys(struct merge *merge, const struct collection_page *page)
 {
     struct string_table keys = merge->collection->keys; /* qsort_r wants it without const */
     merge->order = bytes_zeroed(keys.count + 1, sizeof *merge->order);
-    for (uint32_t number = 0; number < keys.count; number++)
-        if (span_compare(string_table_text(&keys, number), after) > 0)
+    for (uint32_t number = 0; number < keys.count; number++) {
+        struct span key = string_table_text(&keys, number);
+        if (begins_with(key, page->prefix) && span_compare(key, page->after) > 0)
             merge->order[merge->count++] = number;
+    }
     qsort_r(merge->order, merge->count, sizeof *merge->order, compare_keys, &keys);
 }
 
 static enum err merge_begin(struct merge *merge, const struct collection_page *page)
 {
     bool skips = span_compare(page->after, page->prefix) >= 0;
-    sort_pending_keys(merge, page->after);
+    sort_pending_keys(merge, page);
     TRY(state_keys_scan_begin(merge->keys, skips ? page->after : page->prefix));
     TRY(state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row));
     if (merge->stored_key.size > 0 && span_compare(merge->stored_key, page->after) <= 0)
@@ -156,9 +158,8 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
         TRY(merge_next(merge, key, bytes, &row));
         read += bytes->size;
         struct span text = bytes_span(key);
-        bool has_prefix = begins_with(text, page->prefix);
-        page->at_end = text.size == 0 || (!has_prefix && span_compare(text, page->prefix) > 0);
-        if (page->at_end || (has_prefix && !add_row(page, &row)))
+        page->at_end = text.size == 0 || !begins_with(text, page->prefix);
+        if (page->at_end || !add_row(page, &row))
             return ERR_NONE;
         bytes_clear(page->next);
         bytes_append_span(page->next, text);

@@ -54,7 +54,8 @@ struct collection_page {
     struct span after, prefix; /* only keys after this one; only those that begin so */
     uint64_t limit, bytes;
     struct bytes *rows, *next;
-    /* the result, with the rows in *rows and the last key that was read in *next */
+    /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
+     * else `after`; a client must not learn any other key from it. */
     uint64_t count;
     bool at_end;
 };

@@ -85,6 +85,7 @@ static void check_scan(struct node *node, const struct table *table, const char 
         CHECK(scan(node, bytes_span(&after), prefix, limit, &rows, &next, &page) == 0);
         CHECK(page.count <= limit);
         check_rows(table, bytes_span(&rows), prefix, order, &at);
+        CHECK(next.size == 0 || memcmp(next.data, prefix, strlen(prefix)) == 0);
         seen += page.count;
         bytes_clear(&after);
         bytes_append_span(&after, bytes_span(&next));
@@ -109,7 +110,7 @@ static void check_keys(struct node *node, const struct table *table)
     check_scan(node, table, "", 1000);
     check_scan(node, table, "odd/", 3);
     check_scan(node, table, "even/1", 4);
-    check_scan(node, table, "nothing", 4);
+    check_scan(node, table, "none", 4);
 }
 
 TEST(a_collection_is_a_table_of_the_newest)
