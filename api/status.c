@@ -48,6 +48,35 @@ static void pack_process(struct bytes *out, const char *name, const struct bytes
         wire_pack_map(out, 0);
 }
 
+static bool may_list_validators(struct api *api, const struct frontend_route *route)
+{
+    struct requester requester = requesters_find(api, route);
+    struct message request = {.type = MESSAGE_VALIDATORS};
+    return auth_check(&api->state, &requester, &request, api->auth_detail).err == ERR_NONE;
+}
+
+/* The counters of validators are called validator.NAME.COUNTER. */
+static void copy_without_validators(struct span map, struct bytes *out)
+{
+    static const char prefix[] = "validator.";
+    SCOPED(bytes) kept = {0};
+    struct wire_value head, name;
+    struct span value;
+    uint32_t count = 0;
+    if (!wire_next(&map, &head))
+        return;
+    while (wire_next(&map, &name) && wire_take(&map, &value)) {
+        if (name.bytes.size >= strlen(prefix) &&
+            memcmp(name.bytes.data, prefix, strlen(prefix)) == 0)
+            continue;
+        wire_pack_text(&kept, name.bytes);
+        bytes_append_span(&kept, value);
+        count++;
+    }
+    wire_pack_map(out, count);
+    bytes_append_span(out, bytes_span(&kept));
+}
+
 bool status_is_ready(const struct api *api)
 {
     const struct node_state *state = &api->state;
@@ -61,10 +90,15 @@ void status_reply(struct api *api, struct pending_read *pending)
     struct message reply;
     SCOPED(bytes) own = {0};
     SCOPED(bytes) processes = {0};
+    SCOPED(bytes) consensus = {0};
+    if (may_list_validators(api, &pending->route))
+        bytes_append_span(&consensus, bytes_span(&api->consensus_counters.map));
+    else
+        copy_without_validators(bytes_span(&api->consensus_counters.map), &consensus);
     pack_own_counters(api, &own);
     wire_pack_map(&processes, 3);
     pack_process(&processes, "api", &own);
-    pack_process(&processes, "consensus", &api->consensus_counters.map);
+    pack_process(&processes, "consensus", &consensus);
     pack_process(&processes, "storage", &api->storage_counters.map);
     answer_status(&api->state, api->base.name, &api->texts, &reply);
     reply.status_is.processes = bytes_span(&processes);
