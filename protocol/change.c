@@ -26,11 +26,49 @@ struct result {
 #define VALID                ((struct result){ERR_NONE, NULL})
 #define INVALID(err, detail) ((struct result){err, detail})
 
+/* Repeated tags are removed, but reading them costs time. */
+enum { TAG_ITEMS_MAX = 4 * TEXTS_MAX };
+
+/* Finds a tag by binary search in `order`, the positions of `tags` in sorted order. If it is not
+ * there, returns false, and `*slot` is where it belongs. */
+static bool find_tag(const struct texts *tags, const uint8_t *order, struct span tag,
+                     uint32_t *slot)
+{
+    uint32_t low = 0, high = tags->count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        int side = span_compare(tags->at[order[middle]], tag);
+        if (side == 0)
+            return true;
+        if (side < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *slot = low;
+    return false;
+}
+
+static void insert_position(uint8_t *order, uint32_t slot, uint32_t position)
+{
+    memmove(order + slot + 1, order + slot, position - slot);
+    order[slot] = (uint8_t)position;
+}
+
 static struct result read_tags(struct span *rest, const struct wire_value *list,
                                const struct change_limits *limits, struct texts *tags)
 {
+    uint8_t order[TEXTS_MAX];
+    uint32_t slot;
     if (list->kind != WIRE_ARRAY)
         return INVALID(ERR_BAD_REQUEST, "tags: an array of texts");
+    if (limits->strict && list->number > TAG_ITEMS_MAX)
+        return INVALID(ERR_LIMIT, "tags: more than 256 items, counting repeated ones; list each "
+                                  "tag once");
+    uint32_t earlier = tags->count; /* a body that is not strict may have `tags` twice */
+    for (tags->count = 0; tags->count < earlier; tags->count++)
+        if (!find_tag(tags, order, tags->at[tags->count], &slot))
+            insert_position(order, slot, tags->count);
     for (uint64_t i = 0; i < list->number; i++) {
         struct wire_value tag;
         if (!wire_next(rest, &tag) || tag.kind != WIRE_TEXT || tag.bytes.size == 0 ||
@@ -41,13 +79,11 @@ static struct result read_tags(struct span *rest, const struct wire_value *list,
         const char *reason;
         if (limits->strict && !tag_check(tag.bytes, &reason))
             return INVALID(ERR_BAD_REQUEST, reason);
-        bool known = false;
-        for (uint32_t j = 0; j < tags->count && !known; j++)
-            known = span_equal(tags->at[j], tag.bytes);
-        if (known)
+        if (find_tag(tags, order, tag.bytes, &slot))
             continue;
         if (tags->count == limits->tags_max || tags->count == TEXTS_MAX)
             return INVALID(ERR_LIMIT, "tags: more than the setting limits.tags allows");
+        insert_position(order, slot, tags->count);
         tags->at[tags->count++] = tag.bytes;
     }
     return VALID;

@@ -192,6 +192,30 @@ TEST(tags_are_counted_after_folding)
     CHECK(change_walk_next(&walk, &change) && change.tags.count == 1);
 }
 
+/* Apply must accept what earlier releases have written to the log. */
+TEST(only_new_writes_have_a_limit_on_repeated_tags)
+{
+    struct change_limits strict = change_limits_default;
+    struct change change;
+    uint32_t count;
+    strict.strict = true;
+    for (uint32_t items = 256; items <= 257; items++) {
+        SCOPED(bytes) body = {0};
+        begin_change(&body, 1);
+        wire_pack_text(&body, SPAN("tags", 4));
+        wire_pack_array(&body, items);
+        for (uint32_t i = 0; i < items; i++)
+            wire_pack_text(&body, SPAN(&(char){(char)('0' + i * 37 % 64)}, 1));
+        CHECK(change_body_check(bytes_span(&body), CHANGE_PUT, &strict, &count, NULL) ==
+              (items == 256 ? ERR_NONE : ERR_LIMIT));
+        CHECK(change_body_read(bytes_span(&body), CHANGE_PUT, &change_limits_default, &count,
+                               &change) == ERR_NONE);
+        CHECK(change.tags.count == 64);
+        for (uint32_t i = 0; i < 64; i++)
+            CHECK(change.tags.at[i].data[0] == '0' + i * 37 % 64);
+    }
+}
+
 TEST(a_tag_with_nul_or_without_bytes_is_refused)
 {
     SCOPED(bytes) nul = {0};
@@ -308,6 +332,7 @@ TEST_MAIN(T(a_body_reads_back_as_written), T(only_an_import_has_a_place_and_it_h
           T(data_of_the_largest_size_has_room_for_tags_beside_it),
           T(a_bare_change_of_the_largest_size_can_be_imported), T(a_row_reads_back_as_written),
           T(a_type_below_zero_is_the_systems), T(tags_are_counted_after_folding),
+          T(only_new_writes_have_a_limit_on_repeated_tags),
           T(a_tag_with_nul_or_without_bytes_is_refused),
           T(unknown_fields_and_empty_bodies_are_refused), T(a_change_over_one_mebibyte_is_refused),
           T(every_field_counts_in_the_change_hash), T(a_cursor_survives_print_and_parse),
