@@ -2,6 +2,9 @@
 
 #include "storage/index/bloom.h"
 
+/* A search downwards from one of this many newest changes of a segment tries them first. */
+enum { TAIL_CHANGES = 256 };
+
 /* ---- the lists of one segment ---------------------------------------------------------------- */
 
 static void unload_lists(struct filter_scan *scan)
@@ -49,18 +52,20 @@ static enum err append_lists(struct filter_scan *scan, const struct index_lookup
                              const struct texts *terms)
 {
     for (uint32_t i = 0; i < terms->count; i++)
-        TRY(index_lookup_tag(lookup, terms->at[i], &scan->lists[scan->list_count++]));
+        TRY(index_lookup_tag(lookup, terms->at[i], scan->low, &scan->lists[scan->list_count++]));
     return ERR_NONE;
 }
 
-/* Loads the lists of ids of all terms from the index of a segment. */
-static enum err load_lists(struct filter_scan *scan, struct segment_handle *handle)
+/* Loads the lists of ids of all terms from the index of a segment, at least from the offset `low`
+ * on. */
+static enum err load_lists(struct filter_scan *scan, struct segment_handle *handle, uint64_t low)
 {
     struct index_lookup lookup;
-    if (scan->handle == handle)
+    if (scan->handle == handle && scan->low <= low)
         return ERR_NONE;
     unload_lists(scan);
     TRY(segment_set_lookup(scan->segments, handle, &lookup));
+    scan->low = lookup.file != NULL ? 0 : (uint32_t)low;
     TRY(append_lists(scan, &lookup, scan->filter.any));
     TRY(append_lists(scan, &lookup, scan->filter.all));
     TRY(append_lists(scan, &lookup, scan->filter.none));
@@ -128,7 +133,7 @@ static bool out_of_segments(struct filter_scan *scan)
 static uint64_t search(struct filter_scan *scan, uint64_t id, bool forwards)
 {
     uint64_t offset = id - scan->first, end = scan->next - scan->first, at;
-    while (find_candidate(scan, forwards, offset, &at) && at < end) {
+    while (find_candidate(scan, forwards, offset, &at) && at >= scan->low && at < end) {
         if (is_match(scan, at))
             return scan->first + at;
         if ((forwards && at + 1 == end) || (!forwards && at == 0))
@@ -150,17 +155,29 @@ static bool may_contain_match(struct filter_scan *scan, struct segment_handle *h
     return first < next && may_match_filter(scan, handle);
 }
 
-static enum err search_segment(struct filter_scan *scan, struct segment_handle *handle, uint64_t id,
-                               bool forwards, uint64_t *found)
+static enum err search_upwards(struct filter_scan *scan, struct segment_handle *handle, uint64_t id,
+                               uint64_t *found)
 {
-    TRY(load_lists(scan, handle));
     segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
-    uint64_t from = id;
-    if (forwards && from < scan->first)
-        from = scan->first;
-    if (!forwards && from >= scan->next)
-        from = scan->next - 1;
-    *found = search(scan, from, forwards);
+    uint64_t from = id > scan->first ? id : scan->first;
+    TRY(load_lists(scan, handle, from - scan->first));
+    *found = search(scan, from, true);
+    return ERR_NONE;
+}
+
+static enum err search_downwards(struct filter_scan *scan, struct segment_handle *handle,
+                                 uint64_t id, uint64_t *found)
+{
+    segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
+    uint64_t from = id < scan->next ? id : scan->next - 1, count = scan->next - scan->first;
+    bool in_tail = count > TAIL_CHANGES && scan->next - from <= TAIL_CHANGES;
+    TRY(load_lists(scan, handle, in_tail ? count - TAIL_CHANGES : 0));
+    *found = search(scan, from, false);
+    if (*found != 0 || scan->stopped || scan->low == 0)
+        return ERR_NONE;
+    from = scan->first + scan->low - 1;
+    TRY(load_lists(scan, handle, 0));
+    *found = search(scan, from, false);
     return ERR_NONE;
 }
 
@@ -184,7 +201,7 @@ enum err filter_scan_next(struct filter_scan *scan, uint64_t id, uint64_t upto, 
             return ERR_NONE;
         if (!may_contain_match(scan, handle))
             continue;
-        TRY(search_segment(scan, handle, id + 1, true, found));
+        TRY(search_upwards(scan, handle, id + 1, found));
         if (*found > upto)
             *found = 0;
         if (*found != 0 || scan->stopped || next > upto)
@@ -221,7 +238,7 @@ enum err filter_scan_previous(struct filter_scan *scan, uint64_t id, uint64_t do
             return ERR_NONE;
         if (!may_contain_match(scan, handle))
             continue;
-        TRY(search_segment(scan, handle, id - 1, false, found));
+        TRY(search_downwards(scan, handle, id - 1, found));
         if (*found != 0 && *found < downto)
             *found = 0;
         if (*found != 0 || scan->stopped || first <= downto)
@@ -231,6 +248,43 @@ enum err filter_scan_previous(struct filter_scan *scan, uint64_t id, uint64_t do
             scan->reached = first;
             return ERR_NONE;
         }
+    }
+    return ERR_NONE;
+}
+
+static enum err is_any_term_used(struct filter_scan *scan, struct segment_handle *handle,
+                                 uint64_t upto, bool *found)
+{
+    struct index_lookup lookup;
+    uint64_t first, next;
+    segment_set_ids(scan->segments, handle, &first, &next);
+    uint32_t end = (uint32_t)((upto < next ? upto + 1 : next) - first);
+    TRY(segment_set_lookup(scan->segments, handle, &lookup));
+    for (uint32_t i = 0; i < scan->filter.any->count && !*found; i++)
+        TRY(index_lookup_is_used(&lookup, scan->filter.any->at[i], end, found));
+    return ERR_NONE;
+}
+
+/* If one term is enough for a match, the lists of ids need not be loaded. */
+enum err filter_scan_exists(struct filter_scan *scan, uint64_t upto, bool *found)
+{
+    const struct filter *filter = &scan->filter;
+    uint64_t id = 0;
+    if (filter->any->count == 0 || filter->all->count + filter->none->count > 0) {
+        TRY(filter_scan_previous(scan, upto + 1, 0, &id));
+        *found = id != 0;
+        return ERR_NONE;
+    }
+    *found = false;
+    if (upto > scan->segments->last_id)
+        upto = scan->segments->last_id;
+    uint32_t slot = upto > 0 ? segment_set_slot_of_id(scan->segments, upto) + 1 : 0;
+    while (slot-- > 0 && !*found && !scan->stopped) {
+        struct segment_handle *handle = scan->segments->handles[slot];
+        if (!may_contain_match(scan, handle))
+            continue;
+        TRY(is_any_term_used(scan, handle, upto, found));
+        scan->stopped = !*found && slot > 0 && out_of_segments(scan);
     }
     return ERR_NONE;
 }
@@ -265,8 +319,8 @@ enum err filter_scan_collect(struct filter_scan *scan, struct segment_handle *ha
 {
     if (!may_contain_match(scan, handle))
         return ERR_NONE;
-    TRY(load_lists(scan, handle));
     segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
+    TRY(load_lists(scan, handle, from - scan->first));
     scan->segments_read++;
     if (scan->list_count == 1 && scan->filter.none->count == 0)
         copy_list(scan, from, upto, offsets);

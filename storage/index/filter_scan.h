@@ -23,6 +23,7 @@ struct filter_scan {
     uint64_t first, next;          /* its change ids */
     struct index_lookup_ids lists[FILTER_SCAN_TERMS_MAX]; /* of `any`, then `all`, then `none` */
     uint32_t list_count;
+    uint32_t low;                 /* the lists are complete from this offset on */
     uint32_t segments_max;        /* 0: FILTER_SCAN_SEGMENTS_MAX */
     bool (*is_late)(void *owner); /* true: no further segment is read; NULL: there is no deadline */
     void *owner;
@@ -40,6 +41,10 @@ MUST_USE enum err filter_scan_next(struct filter_scan *scan, uint64_t id, uint64
 /* The same downwards: the last match below `id` and down to `downto`. */
 MUST_USE enum err filter_scan_previous(struct filter_scan *scan, uint64_t id, uint64_t downto,
                                        uint64_t *found);
+
+/* Finds out whether any change up to `upto` matches. No change may have been trimmed. *found is
+ * also false if scan->stopped is set. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err filter_scan_exists(struct filter_scan *scan, uint64_t upto, bool *found);
 
 /* Appends all matches among from..upto, which are ids of one segment: rising, as offsets (uint32_t)
  * from its first id. If scan->stopped is set, ids beyond scan->reached were not looked at. */

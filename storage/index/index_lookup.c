@@ -50,34 +50,48 @@ static void sort_ids(struct index_lookup_ids *ids)
     ids->count = count;
 }
 
-static void find_prefix_in_memory(const struct segment_index *index, struct span prefix,
-                                  struct bytes *offsets)
+static bool is_below(const struct segment_index *index, uint32_t number, struct span prefix)
 {
+    struct span tag = string_table_text(&index->tags, number);
+    return tag.size >= prefix.size && memcmp(tag.data, prefix.data, prefix.size) == 0;
+}
+
+/* Reads the tags of the changes from `from` on, or all tags of the segment if those are fewer. */
+static void find_prefix_in_memory(const struct segment_index *index, struct span prefix,
+                                  uint32_t from, struct bytes *offsets)
+{
+    const struct segment_index_use *uses;
+    size_t count;
+    if (segment_index_recent_uses(index, from, &uses, &count) && count <= index->tags.count) {
+        for (size_t i = 0; i < count; i++)
+            if (is_below(index, uses[i].number, prefix))
+                bytes_append(offsets, &uses[i].offset, sizeof uses[i].offset);
+        return;
+    }
     for (uint32_t number = 0; number < index->tags.count; number++) {
-        struct span tag = string_table_text(&index->tags, number);
         const struct segment_index_list *list = &index->lists[number];
-        if (tag.size >= prefix.size && memcmp(tag.data, prefix.data, prefix.size) == 0)
+        if (is_below(index, number, prefix))
             bytes_append(offsets, list->offsets, list->count * sizeof *list->offsets);
     }
 }
 
-static enum err find_prefix(const struct index_lookup *lookup, struct span prefix,
+static enum err find_prefix(const struct index_lookup *lookup, struct span prefix, uint32_t from,
                             struct index_lookup_ids *ids)
 {
     if (lookup->file != NULL)
         TRY(index_reader_prefix(lookup->file, prefix, &ids->own));
     else
-        find_prefix_in_memory(lookup->memory, prefix, &ids->own);
+        find_prefix_in_memory(lookup->memory, prefix, from, &ids->own);
     sort_ids(ids);
     return ERR_NONE;
 }
 
-enum err index_lookup_tag(const struct index_lookup *lookup, struct span term,
+enum err index_lookup_tag(const struct index_lookup *lookup, struct span term, uint32_t from,
                           struct index_lookup_ids *ids)
 {
     struct span prefix;
     if (filter_is_prefix(term, &prefix))
-        return find_prefix(lookup, prefix, ids);
+        return find_prefix(lookup, prefix, from, ids);
     if (lookup->file != NULL) {
         TRY(index_reader_tag(lookup->file, term, &ids->own));
         ids->offsets = (const uint32_t *)(const void *)ids->own.data;
@@ -96,6 +110,30 @@ void index_lookup_ids_close(struct index_lookup_ids *ids)
 {
     bytes_close(&ids->own);
     *ids = (struct index_lookup_ids){0};
+}
+
+static bool is_prefix_used(const struct segment_index *index, struct span prefix, uint32_t end)
+{
+    for (uint32_t number = 0; number < index->tags.count; number++)
+        if (is_below(index, number, prefix) && index->lists[number].offsets[0] < end)
+            return true;
+    return false;
+}
+
+enum err index_lookup_is_used(const struct index_lookup *lookup, struct span term, uint32_t end,
+                              bool *used)
+{
+    SCOPED(index_lookup_ids) ids = {0};
+    struct span prefix;
+    if (!filter_is_prefix(term, &prefix)) {
+        TRY(index_lookup_tag(lookup, term, 0, &ids));
+        *used = ids.count > 0 && ids.offsets[0] < end;
+        return ERR_NONE;
+    }
+    if (lookup->file != NULL)
+        return index_reader_prefix_is_used(lookup->file, prefix, end, used);
+    *used = is_prefix_used(lookup->memory, prefix, end);
+    return ERR_NONE;
 }
 
 uint64_t index_lookup_tag_count(const struct index_lookup *lookup)

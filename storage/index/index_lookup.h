@@ -23,10 +23,16 @@ struct index_lookup_ids {
 };
 
 /* Finds the changes with a tag, or with any tag below a prefix: `term` is as in filter.h.
+ * Offsets below `from` may be left out, which makes a prefix cheap near the end of the log.
  * ERR_CORRUPT, ERR_IO. */
 MUST_USE enum err index_lookup_tag(const struct index_lookup *lookup, struct span term,
-                                   struct index_lookup_ids *ids);
+                                   uint32_t from, struct index_lookup_ids *ids);
 void index_lookup_ids_close(struct index_lookup_ids *ids);
+
+/* Finds out whether `term` matches a change with an offset below `end`. For a prefix it stops at
+ * the first tag that does. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err index_lookup_is_used(const struct index_lookup *lookup, struct span term,
+                                       uint32_t end, bool *used);
 
 /* Iterates over all tags of the segment, by numbers below their count. A tag keeps its number until
  * the segment is sealed. `tag` is borrowed until the next call. ERR_CORRUPT, ERR_IO. */

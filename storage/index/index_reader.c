@@ -221,13 +221,36 @@ enum err index_reader_tag(struct index_reader *reader, struct span tag, struct b
     return read_ids(reader, rank, &previous, offsets);
 }
 
+/* reader->tag must be the name of `rank`, if there is such a tag. */
+static bool is_below(const struct index_reader *reader, uint64_t rank, struct span prefix)
+{
+    return rank < reader->tag_count && reader->tag.size >= prefix.size &&
+           memcmp(reader->tag.data, prefix.data, prefix.size) == 0;
+}
+
 enum err index_reader_prefix(struct index_reader *reader, struct span prefix, struct bytes *offsets)
 {
     uint64_t rank, previous;
     TRY(find_rank(reader, prefix, &rank));
-    while (rank < reader->tag_count && reader->tag.size >= prefix.size &&
-           memcmp(reader->tag.data, prefix.data, prefix.size) == 0) {
+    while (is_below(reader, rank, prefix)) {
         TRY(read_ids(reader, rank, &previous, offsets));
+        if (++rank < reader->tag_count)
+            TRY(read_name(reader, rank));
+    }
+    return ERR_NONE;
+}
+
+enum err index_reader_prefix_is_used(struct index_reader *reader, struct span prefix, uint32_t end,
+                                     bool *used)
+{
+    SCOPED(bytes) offsets = {0};
+    uint64_t rank, previous;
+    *used = false;
+    TRY(find_rank(reader, prefix, &rank));
+    while (!*used && is_below(reader, rank, prefix)) {
+        bytes_clear(&offsets);
+        TRY(read_ids(reader, rank, &previous, &offsets));
+        *used = offsets.size > 0 && load_u32(offsets.data) < end;
         if (++rank < reader->tag_count)
             TRY(read_name(reader, rank));
     }

@@ -48,6 +48,10 @@ MUST_USE enum err index_reader_tag(struct index_reader *reader, struct span tag,
 MUST_USE enum err index_reader_prefix(struct index_reader *reader, struct span prefix,
                                       struct bytes *offsets);
 
+/* Finds out whether a tag with this prefix has an offset below `end`. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err index_reader_prefix_is_used(struct index_reader *reader, struct span prefix,
+                                              uint32_t end, bool *used);
+
 /* Appends those of the tag with this rank, which is below tag_count, and copies the tag to
  * reader->tag. ERR_CORRUPT. */
 MUST_USE enum err index_reader_tag_at(struct index_reader *reader, uint64_t rank,

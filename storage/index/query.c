@@ -235,13 +235,13 @@ static enum err no_match_cut(struct query *query, uint64_t since, bool *none)
 /* True if surely there is no match at `since` or before, neither cut nor kept. */
 static enum err no_match_before(struct query *query, uint64_t since, bool *none)
 {
-    uint64_t found;
+    bool found;
     TRY(no_match_cut(query, since, none));
     if (!*none || is_any_tag(&query->scan.filter))
         return ERR_NONE;
     filter_scan_reset(&query->scan);
-    TRY(filter_scan_previous(&query->scan, since + 1, 0, &found));
-    *none = found == 0 && !query->scan.stopped;
+    TRY(filter_scan_exists(&query->scan, since, &found));
+    *none = !found && !query->scan.stopped;
     return ERR_NONE;
 }
 

@@ -23,6 +23,16 @@ static struct segment_index_list *list_of(struct segment_index *index, struct sp
     return list;
 }
 
+static void add_recent_use(struct bytes *recent, struct segment_index_use use)
+{
+    const size_t half = SEGMENT_INDEX_RECENT_USES * sizeof use;
+    if (recent->size == 2 * half) {
+        memcpy(recent->data, recent->data + half, half);
+        recent->size = half;
+    }
+    bytes_append(recent, &use, sizeof use);
+}
+
 /* Position of the run that contains a change of this segment. */
 static uint32_t run_of(const struct segment_index *index, uint64_t id)
 {
@@ -54,6 +64,7 @@ void segment_index_close(struct segment_index *index)
     bytes_free(index->runs);
     bytes_close(&index->hashes);
     bytes_close(&index->times);
+    bytes_close(&index->recent);
     string_table_close(&index->tags);
     *index = (struct segment_index){0};
 }
@@ -88,7 +99,10 @@ void segment_index_add_tag(struct segment_index *index, struct span tag, uint64_
         list->capacity = list->capacity ? list->capacity * 2 : 2;
         list->offsets = bytes_resize(list->offsets, list->capacity, sizeof *list->offsets);
     }
-    list->offsets[list->count++] = (uint32_t)(index->next_id - 1 - index->first_id);
+    uint32_t offset = (uint32_t)(index->next_id - 1 - index->first_id);
+    list->offsets[list->count++] = offset;
+    add_recent_use(&index->recent,
+                   (struct segment_index_use){offset, (uint32_t)(list - index->lists)});
 }
 
 void segment_index_add_tagged_change(struct segment_index *index,
@@ -126,6 +140,25 @@ bool segment_index_find(const struct segment_index *index, uint64_t id, uint64_t
     const struct segment_index_run *run = &index->runs[run_of(index, id)];
     *log_index = run->index;
     *ordinal = (uint32_t)(id - run->id);
+    return true;
+}
+
+bool segment_index_recent_uses(const struct segment_index *index, uint32_t offset,
+                               const struct segment_index_use **uses, size_t *count)
+{
+    const struct segment_index_use *all = (const void *)index->recent.data;
+    size_t total = index->recent.size / sizeof *all, low = 0, high = total;
+    if (total == 0 || all[0].offset >= offset) /* the oldest change may have lost some */
+        return false;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (all[middle].offset < offset)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *uses = all + low;
+    *count = total - low;
     return true;
 }
 

@@ -28,6 +28,14 @@ struct segment_index_list {
     uint32_t count, capacity;
 };
 
+/* A change has a tag. */
+struct segment_index_use {
+    uint32_t offset, number; /* of the change, and of the tag */
+};
+
+/* At least this many of the newest uses are kept, and at most twice as many. */
+enum { SEGMENT_INDEX_RECENT_USES = 32768 };
+
 struct segment_index {
     uint64_t first_id; /* first change id of the segment; also while it has no change */
     uint64_t next_id;
@@ -38,6 +46,7 @@ struct segment_index {
     struct string_table tags;
     struct segment_index_list *lists; /* by the number of the tag */
     uint32_t list_capacity;
+    struct bytes recent; /* the newest struct segment_index_use, oldest first; not in the file */
 };
 
 /* `previous_hash` is the change hash at first_id - 1. */
@@ -75,6 +84,11 @@ bool segment_index_find(const struct segment_index *index, uint64_t id, uint64_t
 
 /* Lends the hash of a change, from first_id - 1 on; NULL: it is not here. */
 const uint8_t *segment_index_hash(const struct segment_index *index, uint64_t id);
+
+/* Finds the tags of all changes from `offset` on; `*uses` is borrowed until the index grows.
+ * Returns false if they are not all kept. */
+bool segment_index_recent_uses(const struct segment_index *index, uint32_t offset,
+                               const struct segment_index_use **uses, size_t *count);
 
 /* True if the times of so many changes take `size` bytes. */
 bool segment_index_times_fit(uint64_t changes, size_t size);
