@@ -86,9 +86,10 @@ static void print_change(const struct ca_row *row, const char *cursor)
 static enum ca_code print_all(struct ca_follow *follow)
 {
     char printed[256] = "";
-    while (!is_stopped) {
+    for (uint32_t wait_ms = 1; !is_stopped; wait_ms++) {
+        /* The first waits are short, so that the cursor is examined while the follower starts. */
         const struct ca_row *row;
-        enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
+        enum ca_code code = ca_follow_next(follow, printed[0] != '\0' ? IDLE_MS : wait_ms, &row);
         const char *cursor = ca_follow_cursor(follow);
         if (code == CA_OK)
             print_change(row, cursor);

@@ -16,9 +16,14 @@ function show(line) {
   printed = line.cursor;
 }
 
-const timer = setInterval(() => {
+// The first waits are short, so that the cursor is also examined while the follower starts.
+let timer, waitMs = 0;
+function showCursor() {
   if (!abort.signal.aborted && follower.cursor && follower.cursor !== printed) show({ cursor: follower.cursor });
-}, IDLE_MS);
+  timer = setTimeout(showCursor, printed ? IDLE_MS : ++waitMs);
+}
+
+showCursor();
 try {
   for await (const change of follower) {
     const { id, key, tags, cursor } = change;
@@ -29,6 +34,6 @@ try {
   console.error(error.code, error.message);
   process.exitCode = 1;
 } finally {
-  clearInterval(timer);
+  clearTimeout(timer);
   await client.close();
 }

@@ -1,6 +1,7 @@
 """The consumer for the Python library: consumer.py blocking|asyncio OPTIONS. README.md describes its output.
 
-The wait after each change times out almost immediately, so that timeouts meet changes in flight."""
+The wait after a change times out almost immediately, so that timeouts meet changes in flight. The first waits are short
+too, so that the cursor is also examined while the follower starts."""
 import asyncio
 import json
 import signal
@@ -8,15 +9,15 @@ import sys
 
 import changeagent
 
-IDLE_S, HASTY_S = 0.25, 1e-6
+HASTY_S, FIRST_S, IDLE_S = 1e-6, 0.001, 0.25
 
 
 class Printer:
     def __init__(self):
-        self.cursor, self.timeout = "", IDLE_S
+        self.cursor, self.timeout = "", FIRST_S
 
     def show(self, follower, change):
-        self.timeout = HASTY_S if change else IDLE_S
+        self.timeout = HASTY_S if change else IDLE_S if self.cursor else min(IDLE_S, self.timeout * 1.3)
         line = {"cursor": change.cursor if change else follower.cursor}
         if change:
             line.update(id=change.id, key=change.key, tags=list(change.tags), data=change.text(), delete=change.delete)
