@@ -37,7 +37,8 @@ class Oracle:
         self.state = {}  # what the application has made of the changes
         self.missing_rows = {}  # of the state that a reset has announced
         self.may_reset = self.must_reset = self.is_oldest = self.follows_reset = False
-        self.log_at_start, self.trims_at_start = log, 0
+        self.first_log = log  # the one in which it was at its last start or reset
+        self.trims_at_start = 0
 
     # ---- what the test does ----
 
@@ -50,7 +51,7 @@ class Oracle:
         self.low, self.high, self.log = low, high, log
         self.may_reset, self.is_oldest, self.follows_reset = may_reset, is_oldest, False
         self.must_reset, self.missing_rows = self.must_reset or bool(self.missing_rows), {}
-        self.log_at_start, self.trims_at_start = log, len(log.trims)
+        self.first_log, self.trims_at_start = log, len(log.trims)
 
     def trimmed(self):
         if self.is_oldest:
@@ -100,7 +101,8 @@ class Oracle:
 
     def on_reset(self, position):
         is_trimmed = self.low + 1 < self.newest_log.first_id
-        if self.scopes is None or not (self.may_reset or is_trimmed or self.is_replaced()):
+        is_replaced = self.first_log is not self.newest_log
+        if self.scopes is None or not (self.may_reset or is_trimmed or is_replaced):
             raise Fault("unjustified reset", "reset to %d at position %d; the log starts at %d" % (
                 position, self.low, self.log.first_id))
         if self.missing_rows:
@@ -109,6 +111,7 @@ class Oracle:
             raise Fault("wrong state after a reset", "reset to %d, after the end of the log" % position)
         if position > self.newest_log.fork_id:
             self.log = self.newest_log
+        self.first_log = self.log
         self.low = self.high = self.done = self.last_id = position
         self.state, self.missing_rows = {}, self.newest_log.state(self.matches, position)
         self.may_reset, self.must_reset, self.follows_reset = False, False, True
@@ -117,7 +120,7 @@ class Oracle:
         """Returns if the error is justified."""
         if self.missing_rows:
             self.check_state_is_complete(name)
-        if name == "E_HISTORY" and self.log_at_start is not self.newest_log and self.scopes is None:
+        if name == "E_HISTORY" and self.first_log is not self.newest_log and self.scopes is None:
             return
         if name == "E_DENIED" and self.scopes == [] and not self.follows_reset:
             return

@@ -43,7 +43,8 @@ class World:
             node.launch()
         self.wait_ready()
         self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] > 1)
-        self.log = Log(self.ask("hello")["history"])
+        hello = self.ask("hello")
+        self.log, self.born = Log(hello["history"]), hello["born"]
 
     def path(self, name):
         return os.path.join(self.sandbox.dir, name)
@@ -67,7 +68,7 @@ class World:
         return reply
 
     def put(self, body, **fields):
-        return self.ask("put", txid=os.urandom(16), born=self.ask("hello")["born"], body=msgpack.packb(body), **fields)
+        return self.ask("put", txid=os.urandom(16), born=self.born, body=msgpack.packb(body), **fields)
 
     def command(self, *words, **more):
         return run(self.product.command, *words, "--timeout", "120000",
