@@ -2,6 +2,7 @@
 
 #include "gateway/cluster_handle.h"
 #include "client/operate.h"
+#include "client/put_order.h"
 #include "protocol/settings.h"
 
 #include <poll.h>
@@ -16,15 +17,15 @@ static void fail(struct put *put, const struct ca_error *error)
 }
 
 /* The same txid with another `born` is the same write, for as long as its outcome is kept. */
-static enum ca_code start(struct ca *ca, struct put *put)
+static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
 {
     struct ca_write write;
     struct ca_bytes body = {put->body.data, put->body.size};
     if (!put->is_named)
-        return ca_put_body(ca, NULL, body, put, NULL);
+        return ca_put_body(ca, NULL, body, put, number);
     enum ca_code code = ca_write_new(ca, &write);
     memcpy(write.txid, put->txid, sizeof write.txid);
-    return code == CA_OK ? ca_put_body(ca, &write, body, put, NULL) : code;
+    return code == CA_OK ? ca_put_body(ca, &write, body, put, number) : code;
 }
 
 /* Returns NULL if the cluster lets deletions inherit tags. The feature level never falls, so it is
@@ -58,8 +59,11 @@ static void take_puts(struct put_thread *thread, struct ca *ca)
             fail(put, error);
             continue;
         }
-        enum ca_code code = start(ca, put);
-        if (code != CA_OK)
+        uint64_t number = 0;
+        enum ca_code code = start(ca, put, &number);
+        if (code == CA_OK)
+            put_order_waive(ca, number);
+        else
             fail(put, code == CA_AGAIN ? &busy : ca_last_error(ca));
     }
 }

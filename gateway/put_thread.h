@@ -1,4 +1,7 @@
-/* put_thread.h - the thread that writes: all puts share one handle, pipelined. */
+/* put_thread.h - the thread that writes: all puts share one handle.
+ *
+ * The puts belong to unrelated requests, so they are not kept in order: one that waits for its
+ * quota must not delay the others. */
 #ifndef GATEWAY_PUT_THREAD_H
 #define GATEWAY_PUT_THREAD_H
 
@@ -11,6 +14,8 @@ struct put {
     bool is_named;          /* has a txid */
     bool needs_inheritance; /* its token may write it only if deletions inherit tags */
     uint8_t txid[16];
+    uint64_t expected; /* the id in its condition, if it has one */
+    uint32_t tries;    /* with other ids, before this one */
     struct ca_result result;
     void (*done)(struct put *put);
     void *owner;

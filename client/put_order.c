@@ -1,0 +1,13 @@
+#include "client/put_order.h"
+
+#include "client/client.h"
+
+void put_order_waive(struct ca *ca, uint64_t number)
+{
+    struct client_request *put = requests_find(ca, number);
+    if (put == NULL || !put->pipelined)
+        return;
+    pipeline_remove(ca, put);
+    put->pipelined = false;
+    requests_enqueue(ca, put);
+}
