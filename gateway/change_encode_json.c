@@ -51,11 +51,38 @@ enum err change_encode_for(const struct change *change, const struct rights *rig
     return ERR_NONE;
 }
 
+static bool is_ignored(struct span name, struct span value)
+{
+    static const char *const names[] = {"\"_id\"", "\"_ts\"", "\"writer\"", "\"unchecked\""};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (span_is(name, names[i]))
+            return true;
+    return span_is(value, "null");
+}
+
+/* An object of which change_json_read uses no field was meant as data, which would be lost. */
+static enum err check_used(struct span object, char wrong[ENCODE_WRONG_MAX])
+{
+    struct span name, value, ignored = {0};
+    while (json_next_member(&object, &name, &value)) {
+        if (!is_ignored(name, value))
+            return ERR_NONE;
+        ignored = ignored.size == 0 ? name : ignored;
+    }
+    snprintf(wrong, ENCODE_WRONG_MAX,
+             "the field %.*s is ignored in a change, and nothing else is left to store; to store "
+             "the object, send it as {\"data\":…}",
+             (int)ignored.size, ignored.data);
+    return ERR_BAD_REQUEST;
+}
+
 static enum err encode_one(struct span value, const struct rights *rights, struct bytes *body,
                            char wrong[ENCODE_WRONG_MAX])
 {
     SCOPED(change_json) json = {0};
     TRY(change_json_read(&json, value, wrong));
+    if (json.change.data.size == 0)
+        TRY(check_used(value, wrong));
     return change_encode_for(&json.change, rights, body, wrong);
 }
 
