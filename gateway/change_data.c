@@ -1,5 +1,6 @@
 #include "gateway/change_data.h"
 
+#include "gateway/preconditions.h"
 #include "protocol/change_json.h"
 
 #include <stdio.h>
@@ -27,6 +28,7 @@ void change_data_write(struct http_request *request, const struct ca_row *row)
 {
     struct http_reply *reply = &request->reply;
     const char *known = http_request_header(request, "If-None-Match");
+    const char *wanted = http_request_header(request, "If-Match");
     struct span data = SPAN(row->data.data, row->data.size);
     snprintf(reply->etag, sizeof reply->etag, "\"%llu\"", (unsigned long long)row->id);
     if (is_header(row->ctype))
@@ -34,7 +36,11 @@ void change_data_write(struct http_request *request, const struct ca_row *row)
                  (const char *)row->ctype.data);
     else if (!change_json_is_json((struct span){0}, data))
         snprintf(reply->type, sizeof reply->type, "application/octet-stream");
-    if (known != NULL && (strstr(known, reply->etag) != NULL || strcmp(known, "*") == 0))
+    if (wanted != NULL && !preconditions_list_has(wanted, row->id))
+        http_reply_error(reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
+                         "If-Match: does not name the ETag, which is \"%llu\"",
+                         (unsigned long long)row->id);
+    else if (known != NULL && preconditions_list_has(known, row->id))
         reply->status = HTTP_NOT_MODIFIED;
     else
         bytes_append_span(&reply->body, data);

@@ -2,15 +2,15 @@
 
 #include "gateway/change_encode_json.h"
 #include "gateway/change_query.h"
+#include "gateway/preconditions.h"
 #include "gateway/read_job.h"
 #include "protocol/conditions.h"
 #include "protocol/inheritance.h"
 
-#include <ctype.h>
 #include <stdio.h>
 #include <strings.h>
 
-enum { PARSED_AT_ONCE = 64 << 10, IDEMPOTENCY_KEY_MAX = 128 };
+enum { PARSED_AT_ONCE = 64 << 10, IDEMPOTENCY_KEY_MAX = 128, CONDITION_TRIES_MAX = 16 };
 
 /* ---- the result -------------------------------------------------------------------------------
  */
@@ -144,45 +144,53 @@ enum http_next changes_write_start(struct http_request *request)
 /* ---- keys --------------------------------------------------------------------------------------
  */
 
-/* The id of `"17"`. False: it is something else. */
-static bool read_etag(const char *text, uint64_t *id)
+static struct preconditions conditions_of(const struct http_request *request)
 {
-    *id = 0;
-    if (*text++ != '"' || !isdigit((unsigned char)*text))
-        return false;
-    for (; isdigit((unsigned char)*text); text++)
-        if (__builtin_mul_overflow(*id, 10, id) ||
-            __builtin_add_overflow(*id, (uint64_t)(*text - '0'), id))
-            return false;
-    return strcmp(text, "\"") == 0 && *id > 0;
+    return (struct preconditions){http_request_header(request, "If-Match"),
+                                  http_request_header(request, "If-None-Match")};
 }
 
-/* Encodes If-Match: "ID", and If-None-Match: *. False: the reply says what is wrong. */
-static bool read_condition(struct http_request *request, struct bytes *expect)
+static bool is_conditional(const struct preconditions *conditions)
 {
-    const char *match = http_request_header(request, "If-Match");
-    const char *none = http_request_header(request, "If-None-Match");
-    struct condition condition = {.name = request->params.key};
-    if (match == NULL && none == NULL)
-        return true;
-    if ((match != NULL && (none != NULL || !read_etag(match, &condition.id))) ||
-        (none != NULL && strcmp(none, "*") != 0)) {
+    return conditions->match != NULL || conditions->none_match != NULL;
+}
+
+/* Finds an id for which the conditions hold. Returns false if the reply says what is wrong. */
+static bool choose_expected(struct http_request *request, uint64_t *id)
+{
+    const struct preconditions conditions = conditions_of(request);
+    const char *malformed = NULL;
+    if (conditions.none_match != NULL && !preconditions_is_list(conditions.none_match))
+        malformed = "If-None-Match";
+    if (conditions.match != NULL && !preconditions_is_list(conditions.match))
+        malformed = "If-Match";
+    if (malformed != NULL) {
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
-                         "If-Match: give the ETag of GET, as in If-Match: \"17\"; or "
-                         "If-None-Match: * for a key that must be new");
+                         "%s: must be * or up to 64 ETags in quotes, as in \"17\", \"18\"",
+                         malformed);
         return false;
     }
-    conditions_encode_begin(expect, 1);
-    conditions_encode(expect, &condition);
-    return true;
+    unsigned count = preconditions_solve(&conditions, id);
+    if (count == 0)
+        http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
+                         "If-Match: no ETag of this gateway can satisfy the conditions; send the "
+                         "ETag that GET returns");
+    /* A repeated request would be tried with other ids, so the log would not recognize it. */
+    else if (count > 1 && is_conditional(&conditions) &&
+             http_request_header(request, "Idempotency-Key") != NULL)
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "Idempotency-Key: can be combined only with If-Match with one ETag, or "
+                         "with If-None-Match: *");
+    return request->reply.status == 0;
 }
 
-enum http_next key_write_start(struct http_request *request)
+static enum err encode_key(const struct http_request *request, struct put *put,
+                           char wrong[ENCODE_WRONG_MAX])
 {
     const char *type = http_request_header(request, "Content-Type");
+    const struct preconditions conditions = conditions_of(request);
     bool removes = request->route->name == ROUTE_key_delete;
     SCOPED(bytes) expect = {0};
-    char wrong[ENCODE_WRONG_MAX];
     struct change change = {
         .has_key = true,
         .removes = removes,
@@ -191,11 +199,49 @@ enum http_next key_write_start(struct http_request *request)
         .ctype = type != NULL && !removes ? SPAN_TEXT(type) : (struct span){0},
         .data = removes ? (struct span){0} : bytes_span(&request->body),
     };
-    if (!read_condition(request, &expect))
-        return HTTP_REPLY;
+    if (is_conditional(&conditions)) {
+        conditions_encode_begin(&expect, 1);
+        conditions_encode(&expect, &(struct condition){.name = change.key, .id = put->expected});
+    }
     struct change_terms terms = {.expect = bytes_span(&expect)};
-    struct put *put = open_put(request);
+    bytes_clear(&put->body);
     change_body_begin_on(&put->body, &terms, 1);
-    enum err err = change_encode_for(&change, request->rights, &put->body, wrong);
+    return change_encode_for(&change, request->rights, &put->body, wrong);
+}
+
+/* The log compares with one id only. If it found another one for which the conditions of the
+ * request also hold, the put is tried again with that. */
+static void on_key_done(struct put *put)
+{
+    static const struct ca_error contended = {
+        .code = CA_AGAIN,
+        .name = "E_BUSY",
+        .detail = "the key changed too often while its condition was checked; try again"};
+    struct http_request *request = put->owner;
+    const struct preconditions conditions = conditions_of(request);
+    const struct ca_error *error = &put->result.error;
+    char wrong[ENCODE_WRONG_MAX];
+    if (error->code == CA_CONFLICT && !put->is_named && error->current != put->expected &&
+        is_conditional(&conditions) && preconditions_hold(&conditions, error->current)) {
+        put->expected = error->current;
+        if (++put->tries < CONDITION_TRIES_MAX && encode_key(request, put, wrong) == ERR_NONE) {
+            put_thread_submit(&request->gateway->puts, put);
+            return;
+        }
+        put->result.error = contended;
+    }
+    on_done(put);
+}
+
+enum http_next key_write_start(struct http_request *request)
+{
+    char wrong[ENCODE_WRONG_MAX];
+    uint64_t expected;
+    if (!choose_expected(request, &expected))
+        return HTTP_REPLY;
+    struct put *put = open_put(request);
+    put->done = on_key_done;
+    put->expected = expected;
+    enum err err = encode_key(request, put, wrong);
     return submit(request, check_put(request, put, err, wrong) ? put : NULL);
 }

@@ -6,6 +6,7 @@
 
 struct MHD_Connection;
 
+/* A certificate that lists purposes (extended key usage) must list client authentication. */
 bool client_certificate_is_valid(struct MHD_Connection *connection);
 
 #endif

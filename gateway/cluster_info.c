@@ -82,6 +82,25 @@ enum http_next hooks_start(struct http_request *request)
     return read_job_submit(request, read_validators);
 }
 
+static const char *address_of(const struct ca_member *member)
+{
+    return member->api[0] != '\0' ? member->api : member->peer;
+}
+
+static void add_member(struct http_reply *reply, const struct ca_members *members, struct span id)
+{
+    for (uint32_t i = 0; i < members->count; i++) {
+        const struct ca_member *member = &members->at[i];
+        if (strcmp(member->role, "none") != 0 && span_is(id, member->node)) {
+            snprintf(reply->type, sizeof reply->type, "text/plain");
+            http_reply_add(reply, "%s", address_of(member));
+            return;
+        }
+    }
+    http_reply_error(reply, HTTP_NOT_FOUND, ERR_NOT_FOUND,
+                     "no member has this id; /cluster/members lists them");
+}
+
 static void add_members(struct http_reply *reply, const struct ca_members *members)
 {
     const char *before = "{";
@@ -90,7 +109,7 @@ static void add_members(struct http_reply *reply, const struct ca_members *membe
         if (strcmp(member->role, "none") == 0)
             continue;
         add_text(reply, before, member->node);
-        add_text(reply, ":", member->api[0] != '\0' ? member->api : member->peer);
+        add_text(reply, ":", address_of(member));
         before = ",";
     }
     http_reply_add(reply, "%s}", *before == '{' ? "{" : "");
@@ -105,6 +124,8 @@ static bool read_members(struct http_request *request, struct reader *reader)
                 ca_members(ca, NULL, 0, 0, 0, members) == CA_OK;
     if (!fine) {
         read_job_fail(request, reader, ca);
+    } else if (request->route->name == ROUTE_member) {
+        add_member(&request->reply, members, request->params.key);
     } else if (request->route->name == ROUTE_cluster) {
         http_reply_add(&request->reply,
                        "{\"clusterId\":\"%.32s\",\"members\":", head.cursor + strlen("ca1."));
@@ -140,6 +161,43 @@ static const struct ca_status *find_node(const struct http_request *request)
     return NULL;
 }
 
+/* In the earlier Go program an index was the id of a change, so these indexes are ids too. The
+ * object is closed by add_node_config. */
+static void add_raft(struct http_reply *reply, const struct ca_status *state)
+{
+    unsigned long long last_id = state->last_id;
+    add_text(reply, "{\"state\":", state->role);
+    add_text(reply, ",\"leader\":", state->leader);
+    add_text(reply, ",\"id\":", state->node);
+    http_reply_add(reply,
+                   ",\"term\":%llu,\"firstIndex\":%llu,\"lastIndex\":%llu,\"appliedIndex\":%llu,"
+                   "\"committedIndex\":%llu",
+                   (unsigned long long)state->term, (unsigned long long)state->first_id, last_id,
+                   last_id, last_id);
+}
+
+/* If the members cannot be read, the state of the node is still returned. */
+static bool add_node_config(struct http_request *request, struct reader *reader)
+{
+    struct http_reply *reply = &request->reply;
+    struct ca *ca = reader_handle(reader);
+    struct ca_members *members = bytes_zeroed(1, sizeof *members);
+    if (ca != NULL && ca_members(ca, NULL, 0, 0, 0, members) == CA_OK) {
+        http_reply_add(reply, ",\"nodeConfig\":{\"current\":[");
+        for (uint32_t i = 0, shown = 0; i < members->count; i++) {
+            if (strcmp(members->at[i].role, "none") == 0)
+                continue;
+            add_text(reply, shown++ > 0 ? ",{\"NodeID\":" : "{\"NodeID\":", members->at[i].node);
+            add_text(reply, ",\"Address\":", address_of(&members->at[i]));
+            http_reply_add(reply, "}");
+        }
+        http_reply_add(reply, "],\"next\":null}");
+    }
+    http_reply_add(reply, "}\n");
+    bytes_free(members);
+    return true;
+}
+
 static void write_state(struct http_request *request, const struct ca_status *state)
 {
     struct http_reply *reply = &request->reply;
@@ -147,9 +205,7 @@ static void write_state(struct http_request *request, const struct ca_status *st
                        : request->route->name == ROUTE_raft_leader ? state->leader
                                                                    : state->node;
     if (request->route->name == ROUTE_raft) {
-        add_text(reply, "{\"state\":", state->role);
-        add_text(reply, ",\"leader\":", state->leader);
-        http_reply_add(reply, "}\n");
+        add_raft(reply, state);
         return;
     }
     snprintf(reply->type, sizeof reply->type, "text/plain");
@@ -170,6 +226,8 @@ static enum http_next diagnostics_step(struct http_request *request)
                          named ? ERR_NOT_FOUND : ERR_NOT_READY,
                          named ? "node: none with this name or id replies" : "no node replies");
     node_watch_unlock(watch);
+    if (state != NULL && request->route->name == ROUTE_raft)
+        return read_job_submit(request, add_node_config);
     return HTTP_REPLY;
 }
 

@@ -259,8 +259,8 @@ static void probe(struct http_request *request)
 bool event_stream_is_wanted(const struct http_request *request)
 {
     const char *accept = http_request_header(request, "Accept");
-    return request->route->name == ROUTE_changes_read && accept != NULL &&
-           strstr(accept, "text/event-stream") != NULL;
+    return request->route->name == ROUTE_changes_read &&
+           http_headers_prefer(accept, "text/event-stream", "application/json");
 }
 
 enum http_next event_stream_start(struct http_request *request)

@@ -28,9 +28,11 @@ struct gateway {
     pthread_mutex_t tokens_lock;
     struct tokens *tokens; /* NULL: none are used */
     struct gateway_counters counters;
-    bool stops;          /* atomic */
-    bool checks_host;    /* only loopback names are accepted in Host */
-    bool asks_for_token; /* tokens are used: what needs a right needs a token */
+    struct option_list cors_origins;
+    const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
+    bool stops;                  /* atomic */
+    bool checks_host;            /* only loopback names are accepted in Host */
+    bool asks_for_token;         /* tokens are used: what needs a right needs a token */
 };
 
 static inline void gateway_count(uint64_t *counter, uint64_t more)

@@ -4,10 +4,13 @@
 #include "gateway/change_page.h"
 #include "gateway/change_write.h"
 #include "gateway/cluster_info.h"
+#include "gateway/cors.h"
 #include "gateway/event_stream.h"
 #include "gateway/key_read.h"
 #include "gateway/metrics.h"
+#include "gateway/links.h"
 #include "gateway/page_files.h"
+#include "protocol/dump_json.h"
 
 #include <ctype.h>
 #include <microhttpd.h>
@@ -26,6 +29,8 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_hooks] = hooks_start,
     [ROUTE_cluster] = members_start,
     [ROUTE_members] = members_start,
+    [ROUTE_member] = members_start,
+    [ROUTE_diagnostics] = links_diagnostics_start,
     [ROUTE_raft] = diagnostics_start,
     [ROUTE_raft_state] = diagnostics_start,
     [ROUTE_raft_leader] = diagnostics_start,
@@ -51,7 +56,7 @@ static bool split_uri(struct http_request *request, const char *prefix)
         path = slash != NULL ? slash : "/";
     }
     size_t size = prefix != NULL ? strlen(prefix) : 0;
-    if (size > 0 && (strncmp(path, prefix, size) != 0 || path[size] != '/'))
+    if (size > 0 && (strncmp(path, prefix, size) != 0 || strchr("/?", path[size]) == NULL))
         return false;
     path += size;
     request->path = SPAN(path, strcspn(path, "?#"));
@@ -82,12 +87,73 @@ static bool check_size(struct http_request *request)
     return request->reply.status == 0;
 }
 
+/* libmicrohttpd 0.9.75 appends the second line of a folded header to a copy of its name, which then
+ * no longer lies before the value. The name alone does not show that. */
+static enum MHD_Result add_header(void *owner, enum MHD_ValueKind kind, const char *name,
+                                  const char *value)
+{
+    struct http_request *request = owner;
+    const char *wrong = (uintptr_t)value < (uintptr_t)name
+                            ? "is folded; send each header on one line"
+                            : http_headers_add(&request->headers, name, value);
+    if (wrong == NULL)
+        return MHD_YES;
+    int shown = 0;
+    while (shown < 64 && isprint((unsigned char)name[shown]))
+        shown++;
+    http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST, "%.*s: %s", shown, name,
+                     wrong);
+    return MHD_NO;
+}
+
+/* After a malformed header it is not known where the body ends. */
+static bool read_headers(struct http_request *request)
+{
+    MHD_get_connection_values(request->connection, MHD_HEADER_KIND, add_header, request);
+    const char *coding = http_request_header(request, "Transfer-Encoding");
+    if (coding != NULL && strcasecmp(coding, "chunked") != 0)
+        http_reply_error(&request->reply, HTTP_NOT_IMPLEMENTED, ERR_UNSUPPORTED,
+                         "Transfer-Encoding: only chunked is supported");
+    request->skips_body = request->reply.status != 0;
+    return !request->skips_body;
+}
+
+/* Rejects the conditions that the route would not evaluate. */
+static bool check_conditions(struct http_request *request)
+{
+    static const char *const never[] = {"Content-Range", "If-Range", "If"};
+    const char *match = http_request_header(request, "If-Match"), *name = NULL;
+    enum route_name route = request->route->name;
+    if (strcmp(request->route->method, "GET") == 0) {
+        if (match != NULL && strcmp(match, "*") != 0 && route != ROUTE_key_read &&
+            route != ROUTE_change_data)
+            http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
+                             "If-Match: %s has no ETag; remove the header", request->route->path);
+        return request->reply.status == 0;
+    }
+    for (size_t i = 0; i < COUNT_OF(never); i++)
+        name = http_request_header(request, never[i]) != NULL ? never[i] : name;
+    if (match == NULL && http_request_header(request, "If-Unmodified-Since") != NULL)
+        name = "If-Unmodified-Since"; /* If-Match replaces it: RFC 9110, section 13.1.4 */
+    if (route == ROUTE_changes_write && http_request_header(request, "If-None-Match") != NULL)
+        name = "If-None-Match";
+    if (route == ROUTE_changes_write && match != NULL)
+        name = "If-Match";
+    if (name != NULL)
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "%s: is not supported by %s %s; a write replaces the whole value, and "
+                         "only PUT and DELETE of a key take If-Match and If-None-Match",
+                         name, request->route->method, request->route->path);
+    return name == NULL;
+}
+
 static bool check_length(struct http_request *request, const char *method)
 {
     const char *length = http_request_header(request, "Content-Length");
     request->body_max = strcmp(method, "POST") == 0 ? POST_MAX : PUT_MAX;
     if (length == NULL || strtoull(length, NULL, 10) <= request->body_max)
         return true;
+    request->skips_body = true;
     http_reply_error(&request->reply, HTTP_TOO_LARGE, ERR_LIMIT,
                      "the body has more than %llu bytes; split it into several writes",
                      (unsigned long long)request->body_max);
@@ -121,17 +187,34 @@ static bool check_host(struct http_request *request)
     return false;
 }
 
+/* Returns the token in an Authorization header: that of Bearer, or the password of Basic, which is
+ * decoded into `decoded`. It is empty if there is none. */
+static struct span read_token(const char *header, struct bytes *decoded)
+{
+    const char *value = header + strcspn(header, " ");
+    value += strspn(value, " ");
+    if (strncasecmp(header, "Bearer ", strlen("Bearer ")) == 0)
+        return SPAN_TEXT(value);
+    if (strncasecmp(header, "Basic ", strlen("Basic ")) != 0 ||
+        !dump_json_decode_base64(SPAN_TEXT(value), decoded))
+        return (struct span){0};
+    for (size_t at = 0; at < decoded->size; at++)
+        if (decoded->data[at] == ':')
+            return SPAN(decoded->data + at + 1, decoded->size - at - 1);
+    return (struct span){0};
+}
+
 static bool check_token(struct http_request *request)
 {
-    static const char scheme[] = "Bearer ";
     const char *given = http_request_header(request, "Authorization");
     struct gateway *gateway = request->gateway;
+    SCOPED(bytes) decoded = {0};
     if (!gateway->asks_for_token || request->route->right == RIGHT_NONE)
         return true;
-    if (given != NULL && strncasecmp(given, scheme, strlen(scheme)) == 0) {
+    struct span token = given != NULL ? read_token(given, &decoded) : (struct span){0};
+    if (token.size > 0) {
         pthread_mutex_lock(&gateway->tokens_lock);
-        struct rights *found = tokens_find(gateway->tokens, SPAN_TEXT(given + strlen(scheme)));
-        request->rights = rights_acquire(found);
+        request->rights = rights_acquire(tokens_find(gateway->tokens, token));
         pthread_mutex_unlock(&gateway->tokens_lock);
     }
     if (request->rights == NULL)
@@ -163,8 +246,9 @@ static bool check_peer(struct http_request *request, const struct http_peer *pee
 {
     if (check_capacity(request, peer) && peer->has_no_certificate &&
         request->route->right != RIGHT_NONE)
-        http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
-                         "a client certificate of the CA in tls_client_ca is needed");
+        http_reply_error(
+            &request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
+            "a certificate for client authentication, of the CA in tls_client_ca, is needed");
     return request->reply.status == 0;
 }
 
@@ -176,7 +260,8 @@ static bool find_route(struct http_request *request, const char *method, const c
     struct http_reply *reply = &request->reply;
     char allow[sizeof reply->allow] = "";
     if (split_uri(request, prefix))
-        request->route = route_find(method, request->path, allow);
+        request->route =
+            route_find(method, request->path.size > 0 ? request->path : SPAN("/", 1), allow);
     if (request->route != NULL)
         return true;
     if (allow[0] == '\0')
@@ -200,12 +285,22 @@ static bool read_params(struct http_request *request)
     return err == ERR_NONE;
 }
 
+/* Returns false for a preflight request, whose reply has only the headers of cors_add_headers. */
+static bool pass_preflight(struct http_request *request, const char *method)
+{
+    if (cors_is_preflight(request, method))
+        request->reply.status = HTTP_NO_CONTENT;
+    return request->reply.status == 0;
+}
+
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer)
 {
-    bool accepted = check_size(request) && find_route(request, method, prefix) &&
+    bool accepted = read_headers(request) && check_size(request) &&
+                    pass_preflight(request, method) && find_route(request, method, prefix) &&
                     check_peer(request, peer) && check_host(request) && check_token(request) &&
-                    read_params(request) && check_length(request, method);
+                    read_params(request) && check_length(request, method) &&
+                    check_conditions(request);
     request->refused = !accepted;
     request->step = accepted ? steps[request->route->name] : http_request_is_ready;
 }

@@ -7,7 +7,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64 };
+enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64, OWN_FDS = 3 };
 
 static int socket_of(const struct http_request *request)
 {
@@ -42,16 +42,18 @@ static int wait_ms(struct http_loop *loop)
 static int run(void *self)
 {
     struct http_loop *loop = self;
-    struct pollfd fds[] = {
+    struct pollfd fds[OWN_FDS + LINGERING_MAX] = {
         {loop->hangups, POLLIN, 0},
         {queue_fd(&loop->resumed), POLLIN, 0},
         {MHD_get_daemon_info(loop->daemon, MHD_DAEMON_INFO_EPOLL_FD)->epoll_fd, POLLIN, 0},
     };
     while (!__atomic_load_n(&loop->stops, __ATOMIC_RELAXED)) {
-        if (poll(fds, COUNT_OF(fds), wait_ms(loop)) > 0 && fds[0].revents != 0)
+        nfds_t count = OWN_FDS + lingering_fds(&loop->lingering, fds + OWN_FDS);
+        if (poll(fds, count, wait_ms(loop)) > 0 && fds[0].revents != 0)
             report_hangups(loop);
         resume_all(loop);
         MHD_run(loop->daemon); /* never waits */
+        lingering_drain(&loop->lingering);
     }
     return 0;
 }
@@ -73,6 +75,7 @@ void http_loop_close(struct http_loop *loop)
     __atomic_store_n(&loop->stops, true, __ATOMIC_RELAXED);
     worker_join(&loop->worker);
     queue_close(&loop->resumed);
+    lingering_close(&loop->lingering);
     close(loop->hangups);
     loop->daemon = NULL;
 }
@@ -80,6 +83,11 @@ void http_loop_close(struct http_loop *loop)
 void http_loop_resume(struct http_loop *loop, struct http_request *request)
 {
     queue_push_now(&loop->resumed, request, 0);
+}
+
+void http_loop_linger(struct http_loop *loop, struct http_request *request)
+{
+    lingering_add(&loop->lingering, socket_of(request));
 }
 
 /* If the kernel has no room for the watch, the request still ends at its deadline. */

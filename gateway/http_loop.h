@@ -7,6 +7,7 @@
 #define GATEWAY_HTTP_LOOP_H
 
 #include "common/worker.h"
+#include "gateway/lingering.h"
 
 struct MHD_Daemon;
 struct http_request;
@@ -14,6 +15,7 @@ struct http_request;
 struct http_loop {
     struct MHD_Daemon *daemon; /* NULL: not open */
     struct worker worker;
+    struct lingering lingering;
     struct queue resumed; /* requests that other threads have given back */
     int hangups;          /* epoll descriptor with the sockets of the watched requests */
     bool stops;           /* atomic */
@@ -33,5 +35,8 @@ void http_loop_resume(struct http_loop *loop, struct http_request *request);
  * connection, and again when the connection is reset. Only the loop's thread may call these. */
 void http_loop_watch(struct http_loop *loop, struct http_request *request);
 void http_loop_unwatch(struct http_loop *loop, struct http_request *request);
+
+/* Discards what the client still sends after its connection is closed; see lingering.h. */
+void http_loop_linger(struct http_loop *loop, struct http_request *request);
 
 #endif

@@ -11,7 +11,9 @@
 
 enum http_status {
     HTTP_OK = 200,
+    HTTP_NO_CONTENT = 204,
     HTTP_NOT_MODIFIED = 304,
+    HTTP_REDIRECT = 308,
     HTTP_BAD_REQUEST = 400,
     HTTP_UNAUTHORIZED = 401,
     HTTP_FORBIDDEN = 403,
@@ -38,6 +40,7 @@ struct http_reply {
     struct bytes body;
     char type[CHANGE_CTYPE_MAX + 1]; /* of the body; empty: application/json */
     char etag[32], allow[64];        /* empty: none */
+    char location[128];              /* empty: none */
     bool is_page;                    /* of our own: may load our script and style */
     uint32_t retry_after;            /* seconds; 0: none */
 };

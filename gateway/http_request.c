@@ -8,7 +8,7 @@
 
 const char *http_request_header(const struct http_request *request, const char *name)
 {
-    return MHD_lookup_connection_value(request->connection, MHD_HEADER_KIND, name);
+    return http_headers_get(&request->headers, name);
 }
 
 /* The advice of a node names fields of its own protocol, so it is replaced by that for HTTP. */

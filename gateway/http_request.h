@@ -6,6 +6,7 @@
 #ifndef GATEWAY_HTTP_REQUEST_H
 #define GATEWAY_HTTP_REQUEST_H
 
+#include "gateway/http_headers.h"
 #include "gateway/http_reply.h"
 #include "gateway/route.h"
 #include "gateway/tokens.h"
@@ -29,7 +30,9 @@ struct http_request {
     struct MHD_Connection *connection;
     char *uri; /* as it came */
     struct span path, query;
-    bool began, refused;
+    struct http_headers headers;
+    bool began, refused, is_head;
+    bool skips_body;    /* the reply is sent without reading the body, and ends the connection */
     bool is_over_limit; /* a stream that came when there were too many connections */
     const struct route *route;
     struct params params;
@@ -45,7 +48,7 @@ struct http_request {
     struct long_poll *poll;
 };
 
-/* Lends a header; NULL: it is absent. */
+/* Returns a borrowed header, or NULL if it is absent; see http_headers_get. */
 const char *http_request_header(const struct http_request *request, const char *name);
 
 /* Replies with an error of the client library. A checkpoint in it is shown to who may read it. */

@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "gateway/change_page.h"
 #include "gateway/client_certificate.h"
+#include "gateway/cors.h"
 #include "gateway/event_stream.h"
 #include "gateway/http_dispatch.h"
 #include "gateway/listen_socket.h"
@@ -43,6 +44,7 @@ static void add_headers(struct MHD_Response *response, const struct http_reply *
     add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : "application/json");
     add_header(response, "ETag", reply->etag);
     add_header(response, "Allow", reply->allow);
+    add_header(response, "Location", reply->location);
     add_header(response, "Retry-After", seconds);
     add_header(response, "Cache-Control", reply->etag[0] != '\0' ? "no-cache" : "no-store");
     add_header(response, "WWW-Authenticate", reply->status == HTTP_UNAUTHORIZED ? "Bearer" : "");
@@ -59,6 +61,9 @@ static enum MHD_Result send_stream(struct http_request *request)
     add_header(response, "Connection", request->is_over_limit ? "close" : "");
     add_header(response, "X-Accel-Buffering", "no"); /* nginx would keep the events */
     add_header(response, "X-Content-Type-Options", "nosniff");
+    cors_add_headers(request, response);
+    if (request->is_head) /* libmicrohttpd would send the last chunk of a chunked body */
+        MHD_set_response_options(response, MHD_RF_HTTP_VERSION_1_0_ONLY, MHD_RO_END);
     enum MHD_Result result = MHD_queue_response(request->connection, HTTP_OK, response);
     MHD_destroy_response(response);
     return result;
@@ -75,6 +80,8 @@ static enum MHD_Result send_reply(struct http_request *request)
         reply->body.size, reply->body.data, bytes_free);
     reply->body = (struct bytes){0}; /* the response has it */
     add_headers(response, reply);
+    cors_add_headers(request, response);
+    add_header(response, "Connection", request->skips_body ? "close" : "");
     if (status >= 500)
         gateway_count(&counters->errors, 1);
     else if (status >= 400)
@@ -109,9 +116,12 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
         return;
     if (request->on_hangup != NULL)
         http_loop_unwatch(&server->gateway->loop, request);
+    if (request->skips_body && code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
+        http_loop_linger(&server->gateway->loop, request);
     event_stream_close(request);
     long_poll_close(request);
     http_reply_close(&request->reply);
+    http_headers_close(&request->headers);
     params_close(&request->params);
     rights_release(request->rights);
     bytes_close(&request->body);
@@ -143,9 +153,9 @@ static enum MHD_Result begin(struct http_server *server, struct http_request *re
             server->options.client_ca != NULL && !client_certificate_is_valid(request->connection),
     };
     request->began = true;
+    request->is_head = strcmp(method, "HEAD") == 0;
     http_dispatch(request, method, server->options.prefix, &peer);
-    /* A body that is announced as too large is not read. */
-    return request->reply.status == HTTP_TOO_LARGE ? send_reply(request) : MHD_YES;
+    return request->skips_body ? send_reply(request) : MHD_YES;
 }
 
 static enum MHD_Result on_request(void *owner, struct MHD_Connection *connection, const char *url,
@@ -205,7 +215,9 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
     server->options = *options;
     TRY(listen_socket_open(options->listen, &fd));
     server->port = listen_socket_port(fd);
+    static char versions[] = "NORMAL:-VERS-TLS1.0:-VERS-TLS1.1";
     struct MHD_OptionItem tls[] = {
+        {MHD_OPTION_HTTPS_PRIORITIES, 0, versions},
         {MHD_OPTION_HTTPS_MEM_CERT, 0, (void *)(uintptr_t)options->certificate},
         {MHD_OPTION_HTTPS_MEM_KEY, 0, (void *)(uintptr_t)options->key},
         {options->client_ca != NULL ? MHD_OPTION_HTTPS_MEM_TRUST : MHD_OPTION_END, 0,
@@ -225,7 +237,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
         MHD_OPTION_UNESCAPE_CALLBACK, keep_encoded, NULL,                      /* */
         MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,                     /* */
         MHD_OPTION_NOTIFY_CONNECTION, on_connection, server,                   /* */
-        MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[3],        /* */
+        MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[4],        /* */
         MHD_OPTION_END);
     if (server->daemon != NULL)
         return http_loop_open(&gateway->loop, server->daemon);

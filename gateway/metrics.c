@@ -139,8 +139,8 @@ static enum http_next metrics_step(struct http_request *request)
 {
     const char *accept = http_request_header(request, "Accept");
     struct node_watch *watch = &request->gateway->watch;
-    struct writer writer = {&request->reply,
-                            accept != NULL && strstr(accept, "application/openmetrics-text")};
+    struct writer writer = {
+        &request->reply, http_headers_prefer(accept, "application/openmetrics-text", "text/plain")};
     request->step = http_request_is_ready;
     node_watch_lock(watch);
     add_nodes(&writer, watch);

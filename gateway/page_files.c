@@ -1,5 +1,8 @@
 #include "gateway/page_files.h"
 
+#include "gateway/gateway.h"
+#include "gateway/links.h"
+
 #include <stdio.h>
 
 /* The bytes of a file of gateway/ui, as an array with this name. */
@@ -24,12 +27,14 @@ static enum http_next send_file(struct http_request *request, const char *type,
 enum http_next root_start(struct http_request *request)
 {
     const char *accept = http_request_header(request, "Accept");
-    if (accept != NULL && strstr(accept, "text/html") != NULL)
+    if (!http_headers_prefer(accept, "text/html", "application/json"))
+        return links_root_start(request);
+    const char *last_segment = strrchr(request->gateway->prefix, '/');
+    if (request->path.size > 0 || last_segment == NULL)
         return send_file(request, "text/html", page_html, page_html_end);
-    http_reply_add(&request->reply,
-                   "{\"changes\":\"changes\",\"keys\":\"keys\",\"cluster\":\"cluster\","
-                   "\"diagnostics\":\"diagnostics/raft\",\"status\":\"status\","
-                   "\"metrics\":\"metrics\",\"health\":\"health\",\"ready\":\"ready\"}\n");
+    /* The relative links of the page need the slash after the prefix. */
+    request->reply.status = HTTP_REDIRECT;
+    snprintf(request->reply.location, sizeof request->reply.location, ".%s/", last_segment);
     return HTTP_REPLY;
 }
 

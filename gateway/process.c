@@ -48,6 +48,9 @@ static const struct option options[] = {
     {"gateway", "tokens", OPTION_PATH, offsetof(struct process, tokens.path), NULL, 0, 0,
      "file of bearer tokens; --new-token NAME --read TERM --write TERM makes one"},
     OPTION(prefix, OPTION_TEXT, NULL, 0, 0, "/ca serves everything below /ca/"),
+    {"gateway", "cors_origins", OPTION_LIST, offsetof(struct process, gateway.cors_origins), NULL,
+     0, 0,
+     "origins whose pages may use the gateway, as in https://app.example.com; * needs tokens"},
     OPTION(connections, OPTION_U64, "1024", 1, 20000, "at most so many, streams included"),
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
            "yes: a proxy in front cares for TLS, access and host names"),
@@ -79,6 +82,22 @@ static enum err check_access(const struct process *process)
     if (!is_loopback && !is_guarded && !process->plain)
         return refuse("listen", "others could reach this address: set tls_cert and tls_key, and "
                                 "tokens or tls_client_ca; or plain = yes behind a proxy");
+    return ERR_NONE;
+}
+
+static enum err check_origins(const struct process *process)
+{
+    const struct option_list *origins = &process->gateway.cors_origins;
+    for (uint32_t i = 0; i < origins->count; i++) {
+        const char *host = strstr(origins->at[i], "://");
+        bool is_any = strcmp(origins->at[i], "*") == 0;
+        if (is_any && process->tokens.path == NULL)
+            return refuse("cors_origins", "* would let every web site read and write the log; set "
+                                          "tokens, or list the origins");
+        if (!is_any && (host == NULL || strpbrk(host + strlen("://"), "/*") != NULL))
+            return refuse("cors_origins", "an origin is SCHEME://HOST or SCHEME://HOST:PORT, "
+                                          "without a path or a wildcard");
+    }
     return ERR_NONE;
 }
 
@@ -139,6 +158,7 @@ static enum err check(void *self)
     struct process *process = self;
     pthread_mutex_init(&process->gateway.tokens_lock, NULL);
     TRY(check_access(process));
+    TRY(check_origins(process));
     TRY(check_cluster(process));
     TRY(read_tls(process));
     return token_file_open(&process->tokens, &process->gateway);
@@ -172,8 +192,8 @@ static enum err open_server(struct process *process)
     char url[300];
     TRY(http_server_open(&process->server, &process->gateway, &server));
     int host = (int)(strrchr(process->listen, ':') - process->listen);
-    snprintf(url, sizeof url, "%s://%.*s:%u%s/", process->tls_cert != NULL ? "https" : "http", host,
-             process->listen, process->server.port, process->prefix != NULL ? process->prefix : "");
+    snprintf(url, sizeof url, "%s://%.*s:%u%s/", process->gateway.scheme, host, process->listen,
+             process->server.port, process->gateway.prefix);
     log_info("listening", kv_text("url", url));
     service_announce(&process->base, "gateway", url);
     return ERR_NONE;
@@ -187,6 +207,8 @@ static enum err open_gateway(void *self)
     TRY(check(process));
     TRY(listen_socket_check(process->listen, &is_loopback));
     gateway->checks_host = is_loopback && !process->plain && !gateway->asks_for_token;
+    gateway->scheme = process->tls_cert != NULL ? "https" : "http";
+    gateway->prefix = process->prefix != NULL ? process->prefix : "";
     ring_open(&gateway->ring);
     TRY(read_pool_open(&gateway->readers, &gateway->access, false));
     TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access, true));

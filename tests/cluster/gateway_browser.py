@@ -11,6 +11,7 @@ import sys
 from gateway import Gateway, new_token
 from gateway_kit import EVENTS, examples, token_flags, trim, write
 from harness import ROOT, Sandbox, check, wait_for
+from transactions import level_2
 
 APP = {"tags": ["app"], "data": '{"text":"a: b\u2028c"}'}
 
@@ -62,6 +63,24 @@ def open_stream(path, headers):
     line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=10)
     line.request("GET", path, None, dict(EVENTS, **headers))
     return line.getresponse()
+
+
+def ask(method, path, body, headers):
+    line = http.client.HTTPConnection("127.0.0.1", 8080, timeout=10)
+    line.request(method, path, body, headers)
+    reply = line.getresponse()
+    reply.read()
+    line.close()
+    return reply
+
+
+def check_conditions():
+    """nginx weakens the ETag of a reply that it compresses."""
+    check(ask("PUT", "/keys/other?tag=other", "1" * 1000, {}).status == 200, "a write through nginx")
+    etag = ask("GET", "/keys/other", None, {"Accept-Encoding": "gzip"}).headers["ETag"]
+    check(etag.startswith("W/") and ask("GET", "/keys/other", None, {"If-None-Match": etag}).status == 304, etag)
+    got = [ask("PUT", "/keys/other?tag=other", "2", {"If-Match": etag}).status for _ in range(2)]
+    check(got == [200, 412], "writes with If-Match: %s: %s" % (etag, got))
 
 
 def check_proxy(header):
@@ -118,11 +137,13 @@ def main(browser, nginx):
     sandbox, process = Sandbox("gateway_browser", False), None
     try:
         node = sandbox.cluster(1).nodes[0]
-        header, line = new_token("page", "--read", "app")
+        header, line = new_token("page", "--read", "app", "--read", "other", "--write", "*")
         gateway = Gateway(sandbox, [node], "--prefix", "/ca", "--plain", "yes", *token_flags(sandbox, line),
                           listen="127.0.0.1:7680")
         start_nginx(sandbox, nginx, header)
         check_proxy(header)
+        level_2([node])
+        check_conditions()
         trim(node, write(node, APP))
         wanted = [write(node, APP)]
         with open(os.path.join(sandbox.dir, "browser.txt"), "w") as log:
