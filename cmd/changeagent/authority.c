@@ -22,7 +22,8 @@ struct signing {
     struct authority *authority;
     const struct authority *also; /* trusted beside it; NULL: none */
     const struct authority *from; /* whose keys and rights are taken over; often `authority` */
-    uint64_t for_s;               /* 0: as usual for the role */
+    uint64_t for_s;               /* 0: as usual for the role, or with `is_all` as before */
+    bool is_all;                  /* every name is signed again */
 };
 
 static int refuse_name(const struct args *args, const char *why, struct span name)
@@ -30,14 +31,21 @@ static int refuse_name(const struct args *args, const char *why, struct span nam
     return args_usage(args, "%.*s: %s", (int)name.size, (const char *)name.data, why);
 }
 
+static uint64_t now_s(void)
+{
+    return clock_wall_ns(NULL) / 1000000000;
+}
+
 /* ---- rights ---------------------------------------------------------------------------------- */
 
-static bool add_terms(const struct args *args, const struct args_list *list, struct terms *terms)
+/* A flag that is given replaces the terms. An empty value adds none. */
+static bool set_terms(const struct args *args, const struct args_list *list, struct terms *terms)
 {
     const char *reason;
-    *terms = (struct terms){0};
+    if (list->count > 0)
+        *terms = (struct terms){0};
     for (uint32_t i = 0; i < list->count; i++) {
-        if (terms_add(terms, SPAN_TEXT(list->at[i]), &reason))
+        if (list->at[i][0] == '\0' || terms_add(terms, SPAN_TEXT(list->at[i]), &reason))
             continue;
         args_usage(args, "'%s': %s; * alone stands for everything", list->at[i], reason);
         return false;
@@ -45,12 +53,14 @@ static bool add_terms(const struct args *args, const struct args_list *list, str
     return true;
 }
 
-/* Flags replace the rights that the name had; without any, it keeps them. */
-static bool set_rights(const struct args *args, struct certificate *certificate)
+/* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
+ * it keeps its terms only if none are given. */
+static bool set_rights(const struct args *args, bool revoked, struct certificate *certificate)
 {
-    bool given = args->read_terms.count + args->write_terms.count > 0;
-    if (given && !(add_terms(args, &args->read_terms, &certificate->read) &&
-                   add_terms(args, &args->write_terms, &certificate->write)))
+    if (revoked && args->read_terms.count + args->write_terms.count > 0)
+        certificate->read = certificate->write = (struct terms){0};
+    if (!set_terms(args, &args->read_terms, &certificate->read) ||
+        !set_terms(args, &args->write_terms, &certificate->write))
         return false;
     certificate->changes_s = args->has_changes_s ? args->changes_s : certificate->changes_s;
     certificate->bytes_s = args->has_bytes_s ? args->bytes_s : certificate->bytes_s;
@@ -114,7 +124,7 @@ static void trust(const struct authority *authority, bool is_server, struct cred
 }
 
 static int write_credentials(const struct signing *signing, const struct certificate *certificate,
-                             struct span text, struct credentials *to)
+                             struct span text, uint64_t lifetime_s, struct credentials *to)
 {
     char path[AUTHORITY_PATH_MAX];
     bool is_server = certificate->role == CERTIFICATE_SERVER;
@@ -131,16 +141,38 @@ static int write_credentials(const struct signing *signing, const struct certifi
         print_stderr("%s: %s", path, strerror(errno));
         return EXIT_SYSTEM;
     }
-    if (!authority_add(signing->authority, certificate, text))
+    if (!authority_add(signing->authority, certificate, text, lifetime_s))
         return EXIT_SYSTEM;
     printf("%s\n", path);
     return EXIT_OK;
 }
 
-static uint64_t end_of(const struct signing *signing, enum certificate_role role)
+/* `until` is the end of the former certificate, or 0. */
+static uint64_t lifetime_of(const struct signing *signing, enum certificate_role role,
+                            const struct issued *former, uint64_t until)
 {
-    uint64_t usual = role == CERTIFICATE_SERVER ? FOR_MAX_S : FOR_CLIENT_S;
-    return clock_wall_ns(NULL) / 1000000000 + (signing->for_s > 0 ? signing->for_s : usual);
+    if (signing->for_s > 0)
+        return signing->for_s;
+    uint64_t before = signing->is_all ? authority_lifetime_s(signing->from, former, until) : 0;
+    if (before > 0)
+        return before < FOR_MAX_S ? before : FOR_MAX_S;
+    if (signing->is_all && until > now_s())
+        return until - now_s();
+    return role == CERTIFICATE_SERVER ? FOR_MAX_S : FOR_CLIENT_S;
+}
+
+/* Servers order the certificates of a key by their end, so two that are signed in the same second
+ * must differ in it. An expired client or operator is renewed only by name. */
+static void set_end(const struct signing *signing, uint64_t lifetime_s,
+                    struct certificate *certificate)
+{
+    uint64_t former = certificate->until, end = now_s() + lifetime_s;
+    if (signing->is_all && certificate->role != CERTIFICATE_SERVER && former <= now_s())
+        print_stderr("%.*s: its certificate has expired and stays expired; sign it by name to "
+                     "renew it",
+                     (int)certificate->name.size, (const char *)certificate->name.data);
+    else
+        certificate->until = former >= end && former < end + SAME_END_S ? former + 1 : end;
 }
 
 /* `former` has the rights that the name had; NULL: it is new. */
@@ -160,19 +192,17 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
         certificate = (struct certificate){0};
     certificate.role = role;
     certificate.name = name;
-    /* Servers order the certificates of a key by their end, so two that are signed in the same
-     * second must differ in it. */
-    uint64_t end = end_of(signing, role);
-    bool is_same_end = certificate.until >= end && certificate.until < end + SAME_END_S;
-    certificate.until = is_same_end ? certificate.until + 1 : end;
-    if (role == CERTIFICATE_CLIENT && !set_rights(signing->args, &certificate))
+    uint64_t lifetime_s = lifetime_of(signing, role, former, certificate.until);
+    bool revoked = former != NULL && former->revoked;
+    set_end(signing, lifetime_s, &certificate);
+    if (role == CERTIFICATE_CLIENT && !set_rights(signing->args, revoked, &certificate))
         return EXIT_USAGE;
-    if (!set_keys(signing, name, former != NULL && former->revoked, &credentials))
+    if (!set_keys(signing, name, revoked, &credentials))
         return EXIT_USAGE;
     memcpy(certificate.key, credentials.public_key, KEY_SIZE);
     if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
         return refuse_name(signing->args, reason, name);
-    return write_credentials(signing, &certificate, bytes_span(&text), &credentials);
+    return write_credentials(signing, &certificate, bytes_span(&text), lifetime_s, &credentials);
 }
 
 /* Every name that `from` knows and has not revoked. */
@@ -199,8 +229,10 @@ static int sign_all(const struct signing *signing)
 static int run_new(const struct args *args)
 {
     struct authority authority = {0}, from = {0};
-    struct signing signing = {
-        .args = args, .authority = &authority, .from = args->from_dir != NULL ? &from : &authority};
+    struct signing signing = {.args = args,
+                              .authority = &authority,
+                              .from = args->from_dir != NULL ? &from : &authority,
+                              .is_all = args->from_dir != NULL};
     int code = EXIT_SYSTEM;
     if ((args->from_dir == NULL || authority_open(&from, args->from_dir)) &&
         authority_make(&authority, args->words[1], args->cluster_key))
@@ -233,7 +265,8 @@ static int sign_names(const struct signing *signing)
 static int run_sign(const struct args *args)
 {
     struct authority authority = {0}, also = {0};
-    struct signing signing = {.args = args, .authority = &authority, .from = &authority};
+    struct signing signing = {
+        .args = args, .authority = &authority, .from = &authority, .is_all = args->all};
     int code = EXIT_SYSTEM;
     if (args->for_time != NULL && (!duration_parse(args->for_time, &signing.for_s) ||
                                    signing.for_s < FOR_MIN_S || signing.for_s > FOR_MAX_S))
@@ -252,6 +285,22 @@ static int run_sign(const struct args *args)
 
 /* ---- revoking -------------------------------------------------------------------------------- */
 
+/* A line whose certificate cannot be read is skipped, and not counted. */
+static int send_revocation(struct ca *ca, const struct issued *line, uint32_t *count)
+{
+    SCOPED(bytes) body = {0};
+    struct certificate certificate;
+    char key[KEY_TEXT_SIZE];
+    const char *reason;
+    if (certificate_read_text(line->certificate, &body, &certificate, &reason) != ERR_NONE)
+        return EXIT_OK;
+    keys_print(certificate.key, key);
+    if (ca_revoke(ca, key, certificate.until, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    ++*count;
+    return EXIT_OK;
+}
+
 /* Each certificate that the name got: an older one with another key may still be valid. */
 static int revoke_name(struct ca *ca, const struct args *args, struct authority *authority,
                        struct span name)
@@ -260,25 +309,40 @@ static int revoke_name(struct ca *ca, const struct args *args, struct authority 
     struct span only = args->public_key != NULL ? SPAN_TEXT(args->public_key) : (struct span){0};
     struct issued line;
     uint32_t count = 0;
-    while (authority_next(&rest, &line)) {
-        SCOPED(bytes) body = {0};
-        struct certificate certificate;
-        char key[KEY_TEXT_SIZE];
-        const char *reason;
-        if (!span_equal(line.name, name) || (only.size > 0 && !span_equal(line.key, only)) ||
-            certificate_read_text(line.certificate, &body, &certificate, &reason) != ERR_NONE)
-            continue;
-        keys_print(certificate.key, key);
-        if (ca_revoke(ca, key, certificate.until, NULL) != CA_OK)
-            return args_fail(ca_last_error(ca));
-        count++;
-    }
+    int code = EXIT_OK;
+    while (code == EXIT_OK && authority_next(&rest, &line))
+        if (span_equal(line.name, name) && (only.size == 0 || span_equal(line.key, only)))
+            code = send_revocation(ca, &line, &count);
+    if (code != EXIT_OK)
+        return code;
     if (count == 0)
         return refuse_name(args, "nothing was issued to this name, or not for this key", name);
     return authority_mark_revoked(authority, name, only) ? EXIT_OK : EXIT_SYSTEM;
 }
 
-static int run_revoke(const struct args *args)
+static int revoke_names(struct ca *ca, const struct args *args, struct authority *authority)
+{
+    int code = EXIT_OK;
+    for (uint32_t i = 2; i < args->word_count && code == EXIT_OK; i++)
+        code = revoke_name(ca, args, authority, SPAN_TEXT(args->words[i]));
+    return code;
+}
+
+static int resend_revocations(struct ca *ca, const struct authority *authority)
+{
+    struct span rest = bytes_span(&authority->issued);
+    struct issued line;
+    uint32_t count = 0;
+    int code = EXIT_OK;
+    while (code == EXIT_OK && authority_next(&rest, &line))
+        if (line.revoked)
+            code = send_revocation(ca, &line, &count);
+    if (code == EXIT_OK)
+        printf("revocations sent: %u\n", count);
+    return code;
+}
+
+static int run_revoke(const struct args *args, bool resends)
 {
     struct authority authority = {0};
     struct args by_operator = *args;
@@ -292,8 +356,8 @@ static int run_revoke(const struct args *args)
         by_operator.credentials = is_given ? args->credentials : path;
         code = args_open(&by_operator, NULL, &ca) == CA_OK ? EXIT_OK : EXIT_USAGE;
     }
-    for (uint32_t i = 2; i < args->word_count && code == EXIT_OK; i++)
-        code = revoke_name(ca, args, &authority, SPAN_TEXT(args->words[i]));
+    if (code == EXIT_OK)
+        code = resends ? resend_revocations(ca, &authority) : revoke_names(ca, args, &authority);
     ca_close(ca);
     authority_close(&authority);
     return code;
@@ -303,7 +367,8 @@ int verb_authority(const struct args *args)
 {
     const char *action = args->action->name;
     int code = strcmp(action, "new") == 0      ? run_new(args)
-               : strcmp(action, "revoke") == 0 ? run_revoke(args)
+               : strcmp(action, "revoke") == 0 ? run_revoke(args, false)
+               : strcmp(action, "resend") == 0 ? run_revoke(args, true)
                                                : run_sign(args);
     return print_flush() ? code : EXIT_SYSTEM;
 }

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -202,8 +203,9 @@ bool authority_next(struct span *rest, struct issued *line)
             words[i] = take_until(&text, ' ');
         if (words[LINE_WORDS - 1].size == 0)
             continue;
-        *line = (struct issued){span_is(words[0], "revoked"), words[1], words[2], words[3],
-                                words[LINE_WORDS - 1]};
+        *line = (struct issued){
+            span_is(words[0], "revoked"), words[1], words[2], words[3], words[LINE_WORDS - 1],
+            take_until(&text, ' ')};
         return true;
     }
     return false;
@@ -223,6 +225,21 @@ bool authority_find(const struct authority *authority, struct span name, struct 
     return found;
 }
 
+/* Where the line does not say, the credentials file was written when the certificate was signed. */
+uint64_t authority_lifetime_s(const struct authority *authority, const struct issued *line,
+                              uint64_t until)
+{
+    char path[AUTHORITY_PATH_MAX], digits[12] = "";
+    struct stat file;
+    if (line->lifetime.size > 0 && line->lifetime.size < sizeof digits) {
+        memcpy(digits, line->lifetime.data, line->lifetime.size);
+        return strtoull(digits, NULL, 10);
+    }
+    authority_path(authority, line->name, path);
+    bool is_known = stat(path, &file) == 0 && file.st_mtime > 0 && (uint64_t)file.st_mtime < until;
+    return is_known ? until - (uint64_t)file.st_mtime : 0;
+}
+
 static bool save_issued(const struct authority *authority)
 {
     char path[AUTHORITY_PATH_MAX];
@@ -231,7 +248,7 @@ static bool save_issued(const struct authority *authority)
 }
 
 bool authority_add(struct authority *authority, const struct certificate *certificate,
-                   struct span text)
+                   struct span text, uint64_t lifetime_s)
 {
     char line[256], key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
     keys_print(certificate->key, key);
@@ -240,7 +257,8 @@ bool authority_add(struct authority *authority, const struct certificate *certif
              (int)certificate->name.size, (const char *)certificate->name.data, key, end);
     bytes_append_span(&authority->issued, SPAN_TEXT(line));
     bytes_append_span(&authority->issued, text);
-    bytes_append(&authority->issued, "\n", 1);
+    snprintf(line, sizeof line, " %llu\n", (unsigned long long)lifetime_s);
+    bytes_append_span(&authority->issued, SPAN_TEXT(line));
     return save_issued(authority);
 }
 
@@ -251,7 +269,8 @@ bool authority_mark_revoked(struct authority *authority, struct span name, struc
     struct issued at;
     while (authority_next(&rest, &at)) {
         bool fits = span_equal(at.name, name) && (key.size == 0 || span_equal(at.key, key));
-        const uint8_t *end = at.certificate.data + at.certificate.size;
+        struct span last = at.lifetime.size > 0 ? at.lifetime : at.certificate;
+        const uint8_t *end = last.data + last.size;
         const char *state = at.revoked || fits ? "revoked " : "valid ";
         bytes_append_span(&marked, SPAN_TEXT(state));
         bytes_append(&marked, at.role.data, (size_t)(end - at.role.data));

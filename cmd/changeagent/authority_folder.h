@@ -2,7 +2,8 @@
  *
  *   authority.key   the secret key that signs; no server ever reads it
  *   cluster.key     the secret key that all servers of the cluster prove to clients
- *   issued          a line for each certificate: STATE ROLE NAME PUBLICKEY END CERTIFICATE
+ *   issued          a line for each certificate: STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME
+ *                   (in seconds; earlier releases did not write it)
  *   NAME.cred       the credentials of NAME (common/credentials.h)
  *
  * Functions that fail have said on stderr why. */
@@ -25,6 +26,7 @@ struct authority {
 struct issued {
     bool revoked;
     struct span role, name, key, certificate;
+    struct span lifetime; /* may be empty */
 };
 
 /* Reads a folder. */
@@ -44,8 +46,13 @@ bool authority_find(const struct authority *authority, struct span name, struct 
 
 /* Adds a line, or marks those of a name, and with `key` only of this one, as revoked. */
 bool authority_add(struct authority *authority, const struct certificate *certificate,
-                   struct span text);
+                   struct span text, uint64_t lifetime_s);
 bool authority_mark_revoked(struct authority *authority, struct span name, struct span key);
+
+/* Returns the number of seconds for which the newest certificate of a name was signed, or 0 if that
+ * is not known. `until` is its end. */
+uint64_t authority_lifetime_s(const struct authority *authority, const struct issued *line,
+                              uint64_t until);
 
 /* Prints the path of the credentials of a name. */
 void authority_path(const struct authority *authority, struct span name,

@@ -277,7 +277,9 @@ static enum err begin_history(struct restore *restore)
              kv_text("history_before", before),
              kv_u64("last_id", restore->snapshot.manifest.last_id),
              kv_text("advice",
-                     "this node is the only voter; let the others join it with empty directories"));
+                     "this node is the only voter; let the others join it with empty directories. "
+                     "Keys that were revoked after the backup are valid again: run `changeagent "
+                     "authority resend DIR`"));
     return ERR_NONE;
 }
 

@@ -1,12 +1,15 @@
 """Several certificates for one key, and what the authority signs when a name is signed again."""
+import base64
 import json
 import os
 import shutil
+import time
 
+import msgpack
 import zmq
 from clocks import DAY, SHIM
 from harness import check, wait_for
-from trust import Client, Node, follow, run
+from trust import SERVER, Authority, Client, Node, fields_of, follow, run
 
 
 def sign(node, copy, *flags, days_ago=0):
@@ -83,3 +86,81 @@ def test_a_follower_continues_when_the_newest_certificate_has_no_stream(sandbox)
     for tag in "ba":
         node.operator.put(tags=[tag])
     wait_for("all changes", 15, lambda: all(followed_ids(path) == [1, 2, 3] for path in paths), every=0.05)
+
+
+def certificate_of(path):
+    return msgpack.unpackb(base64.urlsafe_b64decode(fields_of(path)["certificate"] + "==")[64:])
+
+
+def test_signing_again_keeps_what_no_flag_names(sandbox):
+    node = Node(sandbox)
+    ends = []
+    for flags, terms in ((("--read", "a", "--write", "b"), (["a"], ["b"])), (("--read", "c"), (["c"], ["b"])),
+                         (("--write", "d"), (["c"], ["d"])), ((), (["c"], ["d"])), (("--write", ""), (["c"], [])),
+                         (("--read", "", "--write", "e"), ([], ["e"]))):
+        sign(node, "copy", *flags)
+        signed = certificate_of(node.authority.file("app"))
+        check((signed["read"], signed["write"]) == terms, "%r: %r" % (flags, signed))
+        ends.append(signed["until"])
+    check(ends == sorted(set(ends)), "a later certificate does not expire later: %r" % ends)
+    node.run("operator", "authority", "revoke", node.authority.dir, "app")
+    sign(node, "copy", "--read", "a")
+    check(certificate_of(node.authority.file("app"))["write"] == [], "a revoked name keeps a permission")
+
+
+def test_signing_all_keeps_lifetimes_and_revives_nobody(sandbox):
+    authority, clock = Authority(sandbox, "n1"), os.path.join(sandbox.dir, "clock")
+
+    def run_on_day(day, *words):
+        with open(clock, "w", encoding="ascii") as file:
+            file.write(str(day * DAY))
+        run("authority", *words, LD_PRELOAD=SHIM, CLOCK_FILE=clock)
+
+    def last_days(folder=authority.dir):
+        return [round((certificate_of("%s/%s.cred" % (folder, name))["until"] - time.time()) / DAY)
+                for name in ("earlier", "short", "expired", "operator", "n2")]
+    run_on_day(0, "sign", authority.dir, "client", "earlier", "--read", "a", "--for", "20d")
+    with open(os.path.join(authority.dir, "issued"), "r+", encoding="ascii") as file:  # as earlier releases wrote it
+        lines = [" ".join(line.split()[:6]) + "\n" for line in file]
+        file.seek(0)
+        file.truncate()
+        file.writelines(lines)
+    run_on_day(0, "sign", authority.dir, "client", "short", "--read", "a", "--for", "10d")
+    run_on_day(0, "sign", authority.dir, "client", "expired", "--read", "a", "--for", "1d")
+    run_on_day(0, "sign", authority.dir, "server", "n2", "--for", "2d")
+    run_on_day(5, "sign", authority.dir, "--all")
+    check(last_days() == [25, 15, 1, 370, 7], "--all: %r" % last_days())
+    other = os.path.join(sandbox.dir, "ca2")
+    run_on_day(6, "new", other, "--from", authority.dir)
+    check(last_days(other) == [26, 16, 1, 371, 8], "--from: %r" % last_days(other))
+    run_on_day(6, "sign", authority.dir, "--all", "--for", "30d")
+    check(last_days() == [36, 36, 1, 36, 36], "--all --for: %r" % last_days())
+    run_on_day(6, "sign", authority.dir, "client", "expired")
+    check(last_days()[2] == 371, "by name: %r" % last_days())
+
+
+def test_revocations_are_sent_again_after_a_restore(sandbox):
+    node, backup, log = Node(sandbox), os.path.join(sandbox.dir, "backup"), os.path.join(sandbox.dir, "restored.log")
+    for name in ("gone", "renewed"):
+        node.authority.client(name, ["*"])
+    shutil.copy(node.authority.file("renewed"), node.authority.file("lost"))
+    node.operator.put(data=b"1")
+    node.run("operator", "node", "backup", backup)
+    node.run("operator", "authority", "revoke", node.authority.dir, "gone", "renewed")
+    node.authority.client("renewed")  # with a new key
+    server = sandbox.processes[0]
+    server.terminate()
+    server.wait(timeout=30)
+    with open(log, "w", encoding="utf-8") as out:
+        sandbox.run([SERVER, "--data", os.path.join(sandbox.dir, "restored"), "--restore", backup,
+                     "--config", os.path.join(sandbox.dir, "n1.conf")], stderr=out)
+    operator = Client(node, "operator")
+    wait_for("the restored node", 20, lambda: operator.ask("status").get("ready"), every=0.05)
+    check("changes" in Client(node, "gone").ask("list"), "the backup has the revocation")
+    with open(log, encoding="utf-8") as file:
+        check("changeagent authority resend" in file.read(), "the restore does not mention revocations")
+    for _ in range(2):
+        check(node.run("operator", "authority", "resend", node.authority.dir) == "revocations sent: 2\n", "the count")
+    for name in ("gone", "lost"):
+        check("revoked" in Client(node, name).ask("list").get("detail", ""), "%s still reads" % name)
+    check("changes" in Client(node, "renewed").ask("list"), "the new key was revoked")
