@@ -57,7 +57,7 @@ async function doesNotCountAChangeThatLostARace() {
   const [first] = await write(client, "lost", 1), follower = client.follow({ tags: ["lost"], consumer: "lost" });
   assert.equal(await nextId(follower), first);
   const abandoned = follower.next();
-  assert.equal(await Promise.race([abandoned, sleep(20)]), undefined);
+  assert.equal(await Promise.race([abandoned, abandoned.then((result) => result), sleep(20)]), undefined);
   const [second] = await write(client, "lost", 1);
   await abandoned;
   assert.ok(idOf(follower.cursor) < second);
@@ -72,6 +72,18 @@ async function givesConcurrentCallsDifferentChanges() {
   assert.deepEqual(results.map(({ value }) => value.id).sort((a, b) => a - b), ids.slice(0, 3));
   await follower.next(); // skipped on purpose
   assert.deepEqual(await follower.next().then(({ value }) => value.id), ids[4]);
+}
+
+/** A program may use a change only as a signal, or read several results later. */
+async function countsAChangeThatWonARace() {
+  const ids = await write(client, "won", 6), follower = client.follow({ tags: ["won"] });
+  const race = () => Promise.race([follower.next(), new Promise(() => {})]);
+  const results = [await race(), await race()];
+  assert.deepEqual(results.map(({ value }) => value.id), ids.slice(0, 2));
+  await race();
+  await follower.next().then(() => {});
+  await (async () => follower.next())();
+  assert.equal(await nextId(follower), ids[5]);
 }
 
 /** Is killed during its `count`th change. */
@@ -169,7 +181,7 @@ async function quietTenantAdvances() {
 }
 
 await main({ startsAtPositionZero, storesItsStartFirst, startsNowBeforeItsOwnWrites, doesNotStoreABadStart, losesNothingInARace,
-  doesNotCountAChangeThatLostARace, givesConcurrentCallsDifferentChanges, crashingConsumer, storesWhileChangesWait,
-  storesWhileAHandlerRuns, stopsAtASignalDuringABurst, storesTheChangeInHandAfterAnAbort, warnsOfASharedName,
+  doesNotCountAChangeThatLostARace, givesConcurrentCallsDifferentChanges, countsAChangeThatWonARace, crashingConsumer,
+  storesWhileChangesWait, storesWhileAHandlerRuns, stopsAtASignalDuringABurst, storesTheChangeInHandAfterAnAbort, warnsOfASharedName,
   startsAtTheOldest, readsBackToATrim, quietTenantAdvances });
 await client.close();

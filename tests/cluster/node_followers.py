@@ -21,7 +21,8 @@ def test_node_list_in_reverse_ends_at_a_trim(sandbox):
 
 def test_node_followers_lose_no_change_in_a_race(sandbox):
     run_functions(sandbox, PROGRAM, "losesNothingInARace", "doesNotCountAChangeThatLostARace",
-                  "givesConcurrentCallsDifferentChanges", api=plain_node(sandbox).places()["api"])
+                  "givesConcurrentCallsDifferentChanges", "countsAChangeThatWonARace",
+                  api=plain_node(sandbox).places()["api"])
 
 
 def test_node_consumers_store_their_position_in_time(sandbox):

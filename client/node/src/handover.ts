@@ -2,7 +2,8 @@
  *
  * A promise cannot be cancelled. When next() loses a Promise.race(), it still takes the next change, and the race discards
  * it. Promise.race() subscribes by calling then(), which `await` and `for await` do not do for a native promise. So a
- * result that was requested through then() counts as received only when one of its properties has been read. */
+ * result that was requested through then() counts as received only when one of its properties has been read. A race that
+ * accepts the result reads its property `then`, as the language requires; a race that is already settled does not. */
 
 /** One result, which may be offered several times. */
 export class Handover<T> {
@@ -19,14 +20,21 @@ export class Handover<T> {
     return offer;
   }
 
-  /** A copy of the result that notes when it is read. */
-  watch(result: IteratorResult<T, undefined>): IteratorResult<T, undefined> {
+  /** Calls `onResult` with a copy of the result that notes when it is read. */
+  pass<A>(result: IteratorResult<T, undefined>, onResult: (result: IteratorResult<T, undefined>) => A): A {
     const read = (): IteratorResult<T, undefined> => {
       this.isUnread = false;
       this.wasRead = true;
       return result;
     };
-    return { get value() { return read().value; }, get done() { return read().done; } } as IteratorResult<T, undefined>;
+    if (onResult.length === 0) return onResult(read()); // it only wants to know that there is a change
+    const copy = { get value() { return read().value; }, get done() { return read().done; } };
+    Object.defineProperty(copy, "then", { get: () => void read(), configurable: true });
+    try {
+      return onResult(copy as IteratorResult<T, undefined>);
+    } finally {
+      Reflect.deleteProperty(copy, "then"); // the promise that then() returns may still lose a race
+    }
   }
 }
 
@@ -37,7 +45,7 @@ class Offer<T> extends Promise<IteratorResult<T, undefined>> {
     onError?: ((error: unknown) => B | PromiseLike<B>) | null): Promise<A | B> {
     const { handover } = this;
     handover.isUnread = !handover.wasRead;
-    return super.then((result) => (onResult ? onResult(handover.watch(result)) : (handover.watch(result) as A)), onError);
+    return super.then((result) => handover.pass(result, onResult ?? ((copy) => copy as A)), onError);
   }
 }
 
