@@ -159,8 +159,17 @@ static int save(const struct import *import)
     return EXIT_SYSTEM;
 }
 
-/* Reports the lines of the put that failed, and how to continue. */
-static int explain(const struct import *import, const struct ca_error *error)
+/* The library leaves a named put open after these errors, because an earlier call may have sent it.
+ */
+static bool is_rejection(const struct ca_error *error)
+{
+    enum err err = err_by_name(error->name, strlen(error->name));
+    return err == ERR_REJECTED || err == ERR_DENIED || err == ERR_LIMIT;
+}
+
+/* Reports the lines of the put that failed, and how to continue. `is_new`: no earlier import has
+ * sent them. */
+static int explain(const struct import *import, const struct ca_error *error, bool is_new)
 {
     const struct import_state *state = &import->state;
     number first = state->line + 1, last = state->to;
@@ -168,15 +177,16 @@ static int explain(const struct import *import, const struct ca_error *error)
     print_stderr("import: %llu changes of %s are written, up to line %llu", (number)state->changes,
                  import->path, (number)state->line);
     bool can_resume = state->fd > 0 && strcmp(error->name, err_name(ERR_OUTCOME_EXPIRED)) != 0;
-    if (code == EXIT_OPEN && !can_resume)
+    bool is_rejected = code == EXIT_REFUSED || (is_new && is_rejection(error));
+    if (code == EXIT_OPEN && !is_rejected && !can_resume)
         print_stderr("import: it is unknown whether lines %llu to %llu were written; look for them "
                      "in the log, then import the missing lines as a file of their own",
                      first, last);
-    else if (code == EXIT_REFUSED && last > 0)
-        print_stderr("import: lines %llu to %llu were rejected together; remove the cause and run "
-                     "the same command, or correct the lines from %llu on and import them as a "
-                     "file of their own",
-                     first, last, first);
+    else if (is_rejected && last > 0)
+        print_stderr("import: lines %llu to %llu were rejected together; %scorrect the lines from "
+                     "%llu on and import them as a file of their own",
+                     first, last,
+                     can_resume ? "remove the cause and run the same command, or " : "", first);
     else if (can_resume)
         print_stderr("import: the same command continues");
     else
@@ -189,16 +199,17 @@ static int send_batch(struct import *import, uint64_t last)
 {
     struct import_state *state = &import->state;
     struct ca_result result;
-    if (state->to == 0) {
+    bool is_new = state->to == 0;
+    if (is_new) {
         if (ca_write_new(import->ca, &state->write) != CA_OK)
-            return explain(import, ca_last_error(import->ca));
+            return explain(import, ca_last_error(import->ca), is_new);
         state->to = last;
         int code = save(import);
         if (code != EXIT_OK)
             return code;
     }
     if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK)
-        return explain(import, &result.error);
+        return explain(import, &result.error, is_new);
     state->changes += import->count;
     state->line = last;
     state->to = 0;

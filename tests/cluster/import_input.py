@@ -3,7 +3,7 @@ import json
 import os
 import subprocess
 
-from harness import check, run_tool, tool, wait_leader
+from harness import check, put_map, run_tool, tool, wait_leader
 from restoring import restored
 
 PROGRAM = os.path.join(tool.BIN, "changeagent")
@@ -42,6 +42,17 @@ def test_import_writes_one_file_once_into_each_of_two_clusters(sandbox):
         check(code == 0 and data_of(node) == ["a", "b", "c"], "%r: %s" % (data_of(node), err))
     os.remove(path + ".import")
     check("is imported" in run_tool(nodes[1], "import", path)[2], "the second cluster lost its progress")
+
+
+def test_import_names_the_lines_that_the_log_rejects(sandbox):
+    node = start_node(sandbox)
+    put_map(node.places()["api"], {"limits.tags": 1}, settings=True)
+    lines = b'{"data":"a"}\n{"data":"b","tags":["x","y"]}\n'
+    for source in ("-", write(sandbox, "lines", lines)):
+        code, err = feed(node, lines, "import", source)
+        check(code != 0 and "E_LIMIT" in err and "lines 1 to 2 were rejected" in err, err)
+    put_map(node.places()["api"], {"limits.tags": 2}, settings=True)
+    check(feed(node, b"", "import", source)[0] == 0 and data_of(node) == ["a", "b"], "the same command must continue")
 
 
 def test_import_notices_a_restore(sandbox):
