@@ -70,6 +70,17 @@ def test_python_consumer_that_is_dropped_stores_its_position(sandbox):
     check(server.positions() == {"asyncio": 6, "blocking": 4}, "%r" % server.positions())
 
 
+def test_python_consumer_continues_where_its_dropped_predecessor_stopped(sandbox):
+    server = Server(sandbox)
+    server.write(9)
+    with changeagent.Client(server.api) as client:
+        received = []
+        for _ in range(4):
+            follower = client.follow(consumer="c")  # drops the previous one
+            received += [next(follower).id for _ in range(3)]
+    check(received == [1, 2, 3, 3, 4, 5, 5, 6, 7, 7, 8, 9], "only the change in hand may come again: %r" % received)
+
+
 def test_python_consumer_warns_when_its_position_is_changed(sandbox):
     server, warnings = Server(sandbox), collect_warnings()
     server.write(9)

@@ -114,6 +114,11 @@ class Follower:
 
     # ---- the position of a consumer ----
 
+    def succeed(self, other: Follower) -> None:
+        """See Place.succeed."""
+        if self._place is not None and other._place is not None:
+            self._place.succeed(other._place)
+
     def _on_place(self, id: Optional[int]) -> None:
         if id is not None:
             self._from_now = self._from_oldest = False

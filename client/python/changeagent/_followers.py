@@ -17,7 +17,10 @@ class Followers:
 
     def add(self, follower: object, core: Follower) -> None:
         """`core` must not refer to `follower`."""
-        self._cores = {core, *(other for other in self._cores if not other.is_finished())}
+        others = [other for other in self._cores if not other.is_finished()]
+        for other in others:
+            core.succeed(other)
+        self._cores = {core, *others}
         weakref.finalize(follower, self._dropped.append, core).atexit = False
 
     def stop_dropped(self, now_ms: int) -> None:

@@ -5,7 +5,7 @@ written at most once a second, and when the follower is closed."""
 from __future__ import annotations
 
 import os
-from typing import Any, Callable, Dict, NamedTuple, Optional
+from typing import Any, Callable, Dict, List, NamedTuple, Optional
 
 from ._codec import pack
 from ._engine import NEVER, Engine
@@ -44,6 +44,12 @@ class Place:
         self._needed, self._hold_ms = NONE, 0  # changes wait for this position to be stored, until this time
         self._acked = 0                        # log time of our last write; 0: none, or its outcome is unknown
         self._timeout_ms = 0                   # of a write; 0: that of the client
+        self._earlier: List[Place] = []        # of the same name and client, until the position has been read
+
+    def succeed(self, other: Place) -> None:
+        """If `other` has the same name and is storing its last position, this one reads the position after that."""
+        if other._name == self._name:
+            self._earlier.append(other)
 
     def begin(self, position: int) -> None:
         """Sets the start of a new consumer."""
@@ -55,6 +61,8 @@ class Place:
             # The application was away, so the connection may be gone: a write that was merely sent proves nothing.
             self._needed, self._hold_ms, self._due_ms = self.done, now_ms + HOLD_MS, 0
         self._step_ms = now_ms
+        if self._earlier:
+            self._owner.work()  # stops those that were dropped
         if self.request is not None and now_ms >= self._look_ms:
             self._look_ms = now_ms + LOOK_MS
             self._owner.work()
@@ -70,7 +78,9 @@ class Place:
         return self.is_started and not self._hold_ms
 
     def _is_wanted(self, now_ms: int) -> bool:
-        return not self.is_known or self.done > self._stored or (self.done != NONE and now_ms >= self._renew_ms)
+        if not self.is_known:
+            return not any(other._timeout_ms and other.request is not None for other in self._earlier)
+        return self.done > self._stored or (self.done != NONE and now_ms >= self._renew_ms)
 
     def _is_safe(self) -> bool:
         """Whether the position that was due has been sent, and also acknowledged if that is required."""
@@ -123,7 +133,7 @@ class Place:
             if request.error is not None and not isinstance(request.error, (TimedOut, NoLeader)):
                 self._owner.failed(request.error)
             return
-        row = self._row_of(reply)
+        row, self._earlier = self._row_of(reply), []
         if row is not None:
             self.done = self._stored = row.get("position") or 0
         self._owner.found(None if row is None else self.done)
