@@ -217,6 +217,8 @@ static bool check_token(struct http_request *request)
         request->rights = rights_acquire(tokens_find(gateway->tokens, token));
         pthread_mutex_unlock(&gateway->tokens_lock);
     }
+    if (request->rights != NULL)
+        request->rights->requests++;
     if (request->rights == NULL)
         http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
                          given == NULL
@@ -229,14 +231,25 @@ static bool check_token(struct http_request *request)
     return request->reply.status == 0;
 }
 
+/* One token can take all connections, so tokens with few requests get a reserve above the limit. */
+static bool take_reserve(struct http_request *request, const struct http_peer *peer)
+{
+    request->uses_reserve = request->rights != NULL &&
+                            request->rights->requests <= (peer->reserve + 1) / 2 &&
+                            request->gateway->reserve_used < peer->reserve;
+    request->gateway->reserve_used += request->uses_reserve;
+    return request->uses_reserve;
+}
+
 /* A stream is not rejected with 503, after which a browser would not come back. */
 static bool check_capacity(struct http_request *request, const struct http_peer *peer)
 {
+    bool is_over_limit = peer->is_over_limit && !take_reserve(request, peer);
     if (event_stream_is_wanted(request))
-        request->is_over_limit = peer->is_over_limit;
+        request->is_over_limit = is_over_limit;
     else if (gateway_stops(request->gateway) && request->route->name != ROUTE_health)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY, "the gateway stops");
-    else if (peer->is_over_limit)
+    else if (is_over_limit)
         http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_BUSY,
                          "there are too many connections; see `connections`");
     return request->reply.status == 0;
@@ -244,8 +257,7 @@ static bool check_capacity(struct http_request *request, const struct http_peer 
 
 static bool check_peer(struct http_request *request, const struct http_peer *peer)
 {
-    if (check_capacity(request, peer) && peer->has_no_certificate &&
-        request->route->right != RIGHT_NONE)
+    if (peer->has_no_certificate && request->route->right != RIGHT_NONE)
         http_reply_error(
             &request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
             "a certificate for client authentication, of the CA in tls_client_ca, is needed");
@@ -299,8 +311,16 @@ void http_dispatch(struct http_request *request, const char *method, const char 
     bool accepted = read_headers(request) && check_size(request) &&
                     pass_preflight(request, method) && find_route(request, method, prefix) &&
                     check_peer(request, peer) && check_host(request) && check_token(request) &&
-                    read_params(request) && check_length(request, method) &&
-                    check_conditions(request);
+                    check_capacity(request, peer) && read_params(request) &&
+                    check_length(request, method) && check_conditions(request);
     request->refused = !accepted;
     request->step = accepted ? steps[request->route->name] : http_request_is_ready;
+}
+
+void http_dispatch_end(struct http_request *request)
+{
+    request->gateway->reserve_used -= request->uses_reserve;
+    if (request->rights != NULL)
+        request->rights->requests--;
+    rights_release(request->rights);
 }

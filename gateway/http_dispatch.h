@@ -9,6 +9,7 @@ enum { URI_MAX = 8 << 10, HEADERS_MAX = 16 << 10, POST_MAX = 6 << 20, PUT_MAX = 
 
 /* What the connection has shown. */
 struct http_peer {
+    uint32_t reserve;        /* requests that may be served above the limit of connections */
     bool is_over_limit;      /* there are too many connections */
     bool has_no_certificate; /* one of a client is asked for */
 };
@@ -16,5 +17,8 @@ struct http_peer {
 /* Called when the headers are there. Sets the first step; a refusal is a reply that is ready. */
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer);
+
+/* Releases what http_dispatch has acquired. It need not have been called. */
+void http_dispatch_end(struct http_request *request);
 
 #endif

@@ -33,6 +33,8 @@ struct http_request {
     struct http_headers headers;
     bool began, refused, is_head;
     bool skips_body;    /* the reply is sent without reading the body, and ends the connection */
+    bool uses_reserve;  /* it is served although there are too many connections */
+    bool closes;        /* the connection ends after the reply */
     bool is_over_limit; /* a stream that came when there were too many connections */
     const struct route *route;
     struct params params;

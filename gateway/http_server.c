@@ -58,7 +58,7 @@ static enum MHD_Result send_stream(struct http_request *request)
         MHD_create_response_from_callback(MHD_SIZE_UNKNOWN, 1024, read_stream, request, NULL);
     add_header(response, "Content-Type", "text/event-stream");
     add_header(response, "Cache-Control", "no-store");
-    add_header(response, "Connection", request->is_over_limit ? "close" : "");
+    add_header(response, "Connection", request->closes ? "close" : "");
     add_header(response, "X-Accel-Buffering", "no"); /* nginx would keep the events */
     add_header(response, "X-Content-Type-Options", "nosniff");
     cors_add_headers(request, response);
@@ -81,7 +81,7 @@ static enum MHD_Result send_reply(struct http_request *request)
     reply->body = (struct bytes){0}; /* the response has it */
     add_headers(response, reply);
     cors_add_headers(request, response);
-    add_header(response, "Connection", request->skips_body ? "close" : "");
+    add_header(response, "Connection", request->closes ? "close" : "");
     if (status >= 500)
         gateway_count(&counters->errors, 1);
     else if (status >= 400)
@@ -123,7 +123,7 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
     http_reply_close(&request->reply);
     http_headers_close(&request->headers);
     params_close(&request->params);
-    rights_release(request->rights);
+    http_dispatch_end(request);
     bytes_close(&request->body);
     bytes_free(request->uri);
     bytes_free(request);
@@ -143,18 +143,25 @@ static bool take_body(struct http_request *request, const char *data, size_t siz
     return request->received < DISCARDED_MAX;
 }
 
+static uint32_t reserve_of(const struct http_server_options *options)
+{
+    return options->connections / 4 + 1;
+}
+
 static enum MHD_Result begin(struct http_server *server, struct http_request *request,
                              const char *method)
 {
     const struct http_peer peer = {
         .is_over_limit =
             gateway_counted(&server->gateway->counters.connections) > server->options.connections,
+        .reserve = reserve_of(&server->options),
         .has_no_certificate =
             server->options.client_ca != NULL && !client_certificate_is_valid(request->connection),
     };
     request->began = true;
     request->is_head = strcmp(method, "HEAD") == 0;
     http_dispatch(request, method, server->options.prefix, &peer);
+    request->closes = request->skips_body || peer.is_over_limit;
     return request->skips_body ? send_reply(request) : MHD_YES;
 }
 
@@ -226,19 +233,20 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
     };
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
                      (options->certificate != NULL ? MHD_USE_TLS : 0);
-    server->daemon = MHD_start_daemon(
-        flags, 0, NULL, NULL, on_request, server,                              /* */
-        MHD_OPTION_EXTERNAL_LOGGER, log_message, NULL,                         /* */
-        MHD_OPTION_LISTEN_SOCKET, fd,                                          /* */
-        MHD_OPTION_CONNECTION_LIMIT, options->connections + SPARE_CONNECTIONS, /* */
-        MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,                       /* */
-        MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,         /* */
-        MHD_OPTION_URI_LOG_CALLBACK, on_uri, server,                           /* */
-        MHD_OPTION_UNESCAPE_CALLBACK, keep_encoded, NULL,                      /* */
-        MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,                     /* */
-        MHD_OPTION_NOTIFY_CONNECTION, on_connection, server,                   /* */
-        MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[4],        /* */
-        MHD_OPTION_END);
+    unsigned limit = options->connections + reserve_of(options) + SPARE_CONNECTIONS;
+    server->daemon =
+        MHD_start_daemon(flags, 0, NULL, NULL, on_request, server,                       /* */
+                         MHD_OPTION_EXTERNAL_LOGGER, log_message, NULL,                  /* */
+                         MHD_OPTION_LISTEN_SOCKET, fd,                                   /* */
+                         MHD_OPTION_CONNECTION_LIMIT, limit,                             /* */
+                         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,                /* */
+                         MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,  /* */
+                         MHD_OPTION_URI_LOG_CALLBACK, on_uri, server,                    /* */
+                         MHD_OPTION_UNESCAPE_CALLBACK, keep_encoded, NULL,               /* */
+                         MHD_OPTION_NOTIFY_COMPLETED, on_completed, server,              /* */
+                         MHD_OPTION_NOTIFY_CONNECTION, on_connection, server,            /* */
+                         MHD_OPTION_ARRAY, options->certificate != NULL ? tls : &tls[4], /* */
+                         MHD_OPTION_END);
     if (server->daemon != NULL)
         return http_loop_open(&gateway->loop, server->daemon);
     listen_socket_close(fd);

@@ -15,9 +15,10 @@
 
 enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 256 };
 
-/* What one token may do. Immutable; shared by its requests. */
+/* What one token may do. Shared by its requests; only the two counters change. */
 struct rights {
     uint32_t references;
+    uint32_t requests; /* in progress; only the thread of libmicrohttpd uses this */
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
     struct terms read, write;

@@ -1,10 +1,10 @@
-"""Writes of one token that have to wait do not delay those of another token at the same gateway."""
+"""Requests of one token that have to wait do not hinder those of another token at the same gateway."""
 import json
 import select
 import socket
 
 from gateway import Gateway, new_token
-from gateway_kit import body_of, token_flags
+from gateway_kit import EVENTS, body_of, read_until, send, token_flags
 from harness import check, wait_for
 from retention import set_rule
 from tagrules import over_quota, rules_of
@@ -15,11 +15,12 @@ from validators import Validator, set_validator
 class Neighbors:
     """A gateway with the tokens `coke` and `pepsi`."""
 
-    def __init__(self, sandbox):
+    def __init__(self, sandbox, *flags):
         self.node = sandbox.cluster(1).nodes[0]
         level_2([self.node])
-        (self.coke, coke), (self.pepsi, pepsi) = [new_token(name, "--write", name + "/*") for name in ("coke", "pepsi")]
-        self.gateway = Gateway(sandbox, [self.node], *token_flags(sandbox, coke, pepsi))
+        (self.coke, coke), (self.pepsi, pepsi) = [new_token(name, "--read", name + "/*", "--write", name + "/*")
+                                                  for name in ("coke", "pepsi")]
+        self.gateway = Gateway(sandbox, [self.node], *flags, *token_flags(sandbox, coke, pepsi))
 
     def begin_write_of_coke(self):
         body = json.dumps({"tags": ["coke/a"], "data": {"eur": 1}})
@@ -58,3 +59,18 @@ def test_gateway_token_with_a_slow_validator_delays_no_other(sandbox):
         validator.gate.set()
         check("_id" in body_of(waiting), "the write of coke is done in the end")
     validator.close()
+
+
+def test_gateway_token_with_all_connections_locks_out_no_other(sandbox):
+    both = Neighbors(sandbox, "--connections", "16")
+    streams = []
+    for token in [both.coke] * 16 + [both.pepsi]:
+        streams.append(send(both.gateway, "/changes", {**EVENTS, **token}))
+        read_until(streams[-1], "event: live")
+    status, headers, _ = both.gateway.ask("GET", "/changes", None, both.coke)
+    check(status == 503 and headers["Connection"] == "close", "coke is above the limit: %d %s" % (status, headers))
+    for _ in range(20):  # more than the reserve
+        written = both.gateway.write({"tags": ["pepsi/a"]}, **both.pepsi)["_id"]
+    read_until(streams[-1], '"_id":%d' % written)
+    for line in streams:
+        line.close()
