@@ -15,6 +15,7 @@ import urllib.parse
 
 import checkpoint_records
 from catchup import backup
+from gateway_kit import write
 from harness import ROOT, Skipped, check, put, status, tool, wait_for, wait_leader
 from restoring import restored
 from retention import configure, put_large
@@ -591,7 +592,8 @@ def test_gateway_passes_checkpoints_on_to_who_may_see_them(sandbox):
     node = cluster.nodes[0]
     wait_leader([node])
     checkpoint_records.wait_level([node])
-    checkpoint_records.put_changes(node)
+    for _ in range(8):  # a reader gets 410 only if the trim removed changes of its own
+        write(node, *[{"data": "x", "tags": ["coke/cans", "other/cans"]}] * 50)
     for scope in ("coke/*", "pepsi/*"):
         check(checkpoint_records.start(node, scope, 200)["verb"] == "put_done", "start")
         check(checkpoint_records.end(node, scope, 200)["verb"] == "put_done", "end")
