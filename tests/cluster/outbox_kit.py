@@ -16,8 +16,8 @@ ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_ser
 
 
 def older_relay():
-    """The relay of the first release that had one; build-older-relay builds it."""
-    path = os.path.join(ROOT, "build", "older-relay", "changeagent-outbox")
+    """The relay of the first release that had one; build-older builds it."""
+    path = os.path.join(ROOT, "build", "previous", "build", "bin", "changeagent-outbox")
     if not os.path.exists(path):
         raise Skipped("this clone does not have the commit of the older relay")
     return path

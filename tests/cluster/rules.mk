@@ -10,15 +10,13 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/clock.c
 	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror -fPIC -shared $< -o $@
 
 .PHONY: cluster cluster-long
-cluster cluster-long: $(OUT)/libinternal.a
+cluster cluster-long: $(OUT)/libinternal.a $(OUT)/tests/conformance/driver node-library
 cluster: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
-	@tests/cluster/build-older-relay
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run $(CLUSTER_TESTS)
 
 cluster-long: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
-	@tests/cluster/build-older-relay
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run --long $(CLUSTER_TESTS)
 
 # make outbox-long    100,000 random transactions in PostgreSQL beside one relay; SEED=n repeats their choices
