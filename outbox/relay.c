@@ -52,10 +52,12 @@ static void report_stuck(struct relay *relay, const struct ca_error *error)
     if (relay->stuck_id != batch->ids[0])
         log_error("outbox_stuck", kv_u64("id", batch->ids[0]),
                   kv_u64("last_id", batch->ids[batch->count - 1]),
-                  kv_text("key", key != NULL ? key : ""), kv_text("error", error->name),
-                  kv_text("detail", error->detail),
-                  kv_text("advice", "correct or delete the row in changeagent.outbox, or change "
-                                    "what refuses it; it is tried again every 5 s"));
+                  kv_u64("xid", relay->put.xids[0]), kv_text("key", key != NULL ? key : ""),
+                  kv_text("error", error->name), kv_text("detail", error->detail),
+                  kv_text("advice",
+                          "the log rejects a row with this xid in changeagent.outbox, not "
+                          "necessarily the first; correct or delete that row, or change "
+                          "what rejects it; the relay retries every 5 s"));
     relay->stuck_id = batch->ids[0];
     pause_ms(STUCK_MS);
 }

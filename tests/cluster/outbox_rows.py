@@ -125,6 +125,16 @@ def test_outbox_examples_keep_the_log_equal_to_the_table(sandbox):
         check(shop.waiting() == 0 and run_tool(node, "get", "price/7")[0] == 3, "a key is left")
 
 
+def test_outbox_names_the_transaction_that_the_log_rejects(sandbox):
+    """Its first row need not be the cause, and rows of other transactions can lie between its rows."""
+    node = one_node(sandbox)
+    check(run_tool(node, "cluster", "config", "set", "limits.tags=1")[0] == 0, "a limit")
+    with Postgres() as shop:
+        xid = shop.sql("BEGIN;" + ROW % "good" + INSERT % ("tags", "'{a,b}'") + "SELECT pg_current_xact_id(); COMMIT")
+        said = Relay(sandbox, shop, [node]).wait_for("outbox_stuck").said()
+        check(" xid=%s " % xid in said and "not necessarily the first" in said, said)
+
+
 def test_outbox_needs_only_credentials_and_the_documented_permissions(sandbox):
     authority = os.path.join(sandbox.dir, "ca")
     for words in (["new", authority], ["sign", authority, "server", "n1"],
