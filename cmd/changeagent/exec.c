@@ -10,7 +10,6 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <sys/prctl.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -33,17 +32,15 @@ int exec_program(const char *name, const char *const argv[])
 }
 
 /* In the child. Returns an errno. */
-static int become_command(char *const words[], char **variables, int input, pid_t parent)
+static int become_command(char *const words[], char **variables, int input)
 {
     static const int defaults[] = {SIGTERM, SIGPIPE};
     sigset_t none;
     sigemptyset(&none);
     for (size_t i = 0; i < COUNT_OF(defaults); i++)
         (void)signal(defaults[i], SIG_DFL);
-    if (prctl(PR_SET_PDEATHSIG, SIGTERM) != 0 || sigprocmask(SIG_SETMASK, &none, NULL) != 0)
+    if (sigprocmask(SIG_SETMASK, &none, NULL) != 0)
         return errno;
-    if (getppid() != parent)
-        return ESRCH;
     if (dup2(input, STDIN_FILENO) < 0 || fcntl(STDIN_FILENO, F_SETFD, 0) != 0)
         return errno;
     execvpe(words[0], words, variables);
@@ -54,13 +51,12 @@ int exec_child(const char *const argv[], char **variables, int input, pid_t *pid
 {
     char *const *words;
     int failure[2], error = 0;
-    pid_t parent = getpid();
     memcpy(&words, &argv, sizeof words); /* execvpe takes char *, and changes none */
     if (pipe2(failure, O_CLOEXEC) != 0)
         return errno;
     *pid = fork();
     if (*pid == 0) {
-        error = become_command(words, variables, input, parent);
+        error = become_command(words, variables, input);
         _exit(write(failure[1], &error, sizeof error) < 0 ? 126 : 127);
     }
     if (*pid < 0)

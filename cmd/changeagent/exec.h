@@ -10,9 +10,8 @@
  * exit code. */
 int exec_program(const char *name, const char *const argv[]);
 
-/* Starts a command, searched in PATH, with `input` as its standard input. It gets SIGTERM if this
- * process is killed: an orphan could finish an old change after a new follower has done later ones.
- * Returns 0, or an errno. */
+/* Starts a command, searched in PATH, with `input` as its standard input, no blocked signals, and
+ * the default actions of SIGTERM and SIGPIPE. Returns 0, or an errno. */
 int exec_child(const char *const argv[], char **variables, int input, pid_t *pid);
 
 #endif

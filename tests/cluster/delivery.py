@@ -4,7 +4,6 @@ import os
 import shlex
 import signal
 import subprocess
-import time
 
 import clocks
 import trust
@@ -279,20 +278,6 @@ def test_a_command_that_fails_is_not_done_whatever_the_parent_ignores(sandbox):
     closed = shlex.join(follow_command(node, "--consumer", "d", "--count", "1")) + " <&- >&- 2>&-"
     check(subprocess.run(closed, shell=True, timeout=30).returncode != 0, "it printed into nothing")
     check(places(node).get("d", [0])[0] == 0, "%r" % places(node))
-
-
-def test_a_command_does_not_outlive_its_killed_follower(sandbox):
-    node = one_node(sandbox)
-    write(node, 1)
-    script = os.path.join(sandbox.dir, "script")
-    with open(script, "w") as file:
-        file.write("#!/bin/sh\necho started\nexec sleep 20\n")
-    os.chmod(script, 0o755)
-    follower = sandbox.run(follow_command(node, "--", script), stdout=subprocess.PIPE)
-    check(follower.stdout.readline() == b"started\n", "the command did not start")
-    begin = time.monotonic()
-    follower.kill()
-    check(follower.stdout.read() == b"" and time.monotonic() - begin < 15, "the command ran to its end")
 
 
 # ---- writers --------------------------------------------------------------------------------
