@@ -208,8 +208,13 @@ static int send_batch(struct import *import, uint64_t last)
         if (code != EXIT_OK)
             return code;
     }
-    if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK)
+    if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK) {
+        /* A new name that was sent once has no other attempt that could still succeed. */
+        if (is_new && result.attempts == 1 &&
+            strcmp(result.error.name, err_name(ERR_REJECTED)) == 0)
+            result.error.code = CA_REFUSED;
         return explain(import, &result.error, is_new);
+    }
     state->changes += import->count;
     state->line = last;
     state->to = 0;

@@ -236,6 +236,18 @@ def test_a_rejected_named_put_is_given_the_reason_and_no_advice_to_retry(sandbox
     check("put the same again" not in error, error)
 
 
+def test_an_import_that_a_validator_rejects_fails_definitely(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, server = Connection(node), Server()
+    server.status = 422
+    validate(node, writer, "a", server.url)
+    words = "import", write_file(os.path.join(sandbox.dir, "lines"), '{"data": "a"}\n'), "--tag", "a"
+    code, _, error = run_tool(node, *words)
+    check(code == 1 and "validator a: too cheap" in error and "were rejected" in error, "%d: %s" % (code, error))
+    server.status = 204
+    check(run_tool(node, *words)[0] == 0 and len(changes_of(node, tags=["a"])) == 1, "the import does not resume")
+
+
 def test_puts_beyond_the_limit_of_validators_may_be_sent_again(sandbox):
     node, _ = start(sandbox, 1)
     writer, server = Connection(node), Server()
