@@ -208,6 +208,13 @@ static struct refusal check_changes(struct api *api, const struct frontend_route
                               api->auth_detail);
 }
 
+/* Identifies the connection among those of all nodes, so that the leader keeps its puts in order.
+ */
+static uint64_t sender_of(const struct api *api, const struct frontend_route *route)
+{
+    return hash_keyed(api->fingerprint_key, SPAN(&route->conn, sizeof route->conn));
+}
+
 void writes_put(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct entry entry;
@@ -228,6 +235,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         refusal = check_deadline(api, &entry);
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
+        entry.index = message->put.unordered ? 0 : sender_of(api, route);
         waiter.body_hash = change_body_hash(entry.body, api->state.settings.feature_level >= 2);
         api->quota.guest = requesters_rates(api, route, &guest) ? &guest : NULL;
         bool admitted = admit(api, &entry, message->put.attempt > 1, &counted, &wait_ms);

@@ -9,5 +9,6 @@ void put_order_waive(struct ca *ca, uint64_t number)
         return;
     pipeline_remove(ca, put);
     put->pipelined = false;
+    put->message.put.unordered = true;
     requests_enqueue(ca, put);
 }

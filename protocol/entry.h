@@ -18,7 +18,8 @@
  *
  * log hash = BLAKE2b-256(previous log hash, the record with crc and hash zeroed)
  * clock error: n: the error of ts is less than 2^n ns. 0: not known.
- * In a proposal, index, term, ts and hash are zero: the leader sets them with entry_stamp. */
+ * In a proposal, index, term, ts and hash are zero: the leader sets them with entry_stamp.
+ * The index of a proposed put may instead identify its sender (consensus/raft/put_checks.h). */
 #ifndef PROTOCOL_ENTRY_H
 #define PROTOCOL_ENTRY_H
 

@@ -3,7 +3,10 @@
  * Every put behind a validator entry is judged by a table that contains this entry, also after a
  * change of leader. So each node notes `check_after`: the end of its log when it is loaded, then
  * the index of each validator entry that it appends. A put enters the log only when all up to there
- * is applied here, and its verdict is that new. Who is asked, and how, is decided in validator/. */
+ * is applied here, and its verdict is that new. Who is asked, and how, is decided in validator/.
+ *
+ * A put does not overtake an earlier one of the same sender. The index field of a proposal, which
+ * the leader overwrites, identifies the sender; 0 means that the put needs no order. */
 #ifndef CONSENSUS_RAFT_PUT_CHECKS_H
 #define CONSENSUS_RAFT_PUT_CHECKS_H
 

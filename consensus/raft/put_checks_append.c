@@ -39,23 +39,41 @@ static void ask(struct raft *raft, struct put_check *check)
         .ticket = check->ticket, .index = checks->after, .record = bytes_span(&check->record)};
 }
 
+/* Returns the cell of this put's sender in a hash set, or a free one, which contains 0. A sender is
+ * a hash already. Since 0 is also the sender of a put that needs no order, such a put is never
+ * found. */
+static uint64_t *find_sender(uint64_t *set, size_t size, const struct put_check *check)
+{
+    uint64_t sender = entry_index_of(bytes_span(&check->record));
+    size_t at = sender % size;
+    while (set[at] != 0 && set[at] != sender)
+        at = (at + 1) % size;
+    return &set[at];
+}
+
 void put_checks_flush(struct raft *raft)
 {
     struct put_checks *checks = &raft->put_checks;
     uint32_t kept = 0, count = checks->count;
     if (count == 0 || core_is_transferring(raft) || raft->applied < checks->after)
         return;
+    size_t size = 2 * (size_t)count;
+    uint64_t *waiting = bytes_zeroed(size, sizeof *waiting); /* senders of the puts that are kept */
     for (uint32_t i = 0; i < count; i++) {
         struct put_check *check = &checks->at[i];
-        if (put_checks_allow(raft, check->verdict)) {
+        uint64_t *sender = find_sender(waiting, size, check);
+        bool is_accepted = put_checks_allow(raft, check->verdict);
+        if (is_accepted && *sender == 0) {
             append(raft, check);
             continue;
         }
-        if (check->verdict != 0) /* the table has changed since */
+        if (!is_accepted && check->verdict != 0) /* the table has changed since */
             check->verdict = check->ticket = 0;
         ask(raft, check);
+        *sender = entry_index_of(bytes_span(&check->record));
         checks->at[kept++] = *check;
     }
+    bytes_free(waiting);
     checks->count = kept;
 }
 

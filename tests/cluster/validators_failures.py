@@ -9,6 +9,7 @@ import subprocess
 import sys
 import threading
 
+import msgpack
 from deletions import Connection, changes_of, delete, put, start
 from harness import ROOT, Skipped, check, log_of, run_tool, tool, wait_for, wait_leader
 from transactions import level_2
@@ -256,6 +257,21 @@ def test_puts_beyond_the_limit_of_validators_may_be_sent_again(sandbox):
     numbers = [writer.send(price("a")) for _ in range(4200)]
     reply = writer.reply(numbers[-1])
     check(reply.get("retryable"), "%r" % reply)
+
+
+def test_a_put_does_not_overtake_one_of_its_connection_that_waits_for_a_validator(sandbox):
+    leader, followers = start(sandbox, 3)
+    writer, other, server = Connection(followers[0]), Connection(followers[0]), Server()
+    validate(leader, writer, "a", server.url)
+    server.gate.clear()
+    numbers = [writer.send(change) for change in (price("a"), delete("k", tags=["b"]), put("later", "b"))]
+    writer.socket.send_multipart([b"", msgpack.packb({
+        "verb": "put", "req": 1000, "txid": os.urandom(16), "born": writer.born, "unordered": True,
+        "body": msgpack.packb({"changes": [put("unordered")]})})])
+    passed = [writer.done(1000), other.write(put("other"))]
+    server.gate.set()
+    ids = passed + [writer.done(number) for number in numbers]
+    check(ids == sorted(ids), "the order is %r" % ids)
 
 
 def test_a_condition_on_a_path_is_rejected(sandbox):

@@ -211,6 +211,54 @@ TEST(a_put_that_finds_no_room_to_wait_may_be_sent_again)
     }
 }
 
+/* Returns the ticket of the put. */
+static uint64_t propose_from(uint64_t sender, uint64_t txid)
+{
+    SCOPED(bytes) records = {0};
+    struct entry entry = {.kind = ENTRY_DATA, .born = 1, .index = sender};
+    save_u64(entry.txid, txid);
+    entry_encode(&entry, &records);
+    struct message message = {.type = MESSAGE_PROPOSE};
+    message.propose.records = bytes_span(&records);
+    kit_tell(&kit, INPUT_PROPOSE, &message);
+    kit_flush(&kit);
+    return asked();
+}
+
+static uint64_t txid_at(uint64_t index)
+{
+    return load_u64(entry_txid_of(raft_log_record(&kit.raft->log, index)));
+}
+
+TEST(a_put_waits_for_earlier_puts_of_its_sender_only)
+{
+    enum { SENDER = 7, COLLIDING = SENDER + 120 }; /* the same cell in sets of 2 to 12 cells */
+    open_with_validator();
+    uint64_t last = kit.raft->log.last;
+    uint64_t first = propose_from(SENDER, 2);
+    propose_from(0, 3);
+    answer(propose_from(SENDER, 4), last, "");
+    answer(propose_from(COLLIDING, 5), last, "");
+    answer(propose_from(0, 6), last, "");
+    kit_flush(&kit);
+    CHECK(kit.raft->log.last == last + 2 && asked() == 0);
+    CHECK(txid_at(last + 1) == 5 && txid_at(last + 2) == 6);
+    answer(first, last, "");
+    kit_flush(&kit);
+    CHECK(kit.raft->log.last == last + 4 && txid_at(last + 3) == 2 && txid_at(last + 4) == 4);
+}
+
+TEST(a_rejected_put_releases_the_later_puts_of_its_sender)
+{
+    open_with_validator();
+    uint64_t last = kit.raft->log.last;
+    uint64_t first = propose_from(7, 2);
+    answer(propose_from(7, 3), last, "");
+    answer(first, last, "E_REJECTED");
+    kit_flush(&kit);
+    CHECK(kit.raft->log.last == last + 1 && txid_at(last + 1) == 3);
+}
+
 #define F(name) T_FIXTURE(name, NULL, tear_down)
 TEST_MAIN(F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client_why),
           F(a_verdict_by_an_older_table_does_not_count),
@@ -220,4 +268,6 @@ TEST_MAIN(F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client
           F(a_validator_that_was_truncated_holds_up_nobody),
           F(without_the_process_that_asks_a_put_waits_for_a_second),
           F(a_process_that_is_started_anew_is_asked_again),
-          F(a_put_that_finds_no_room_to_wait_may_be_sent_again))
+          F(a_put_that_finds_no_room_to_wait_may_be_sent_again),
+          F(a_put_waits_for_earlier_puts_of_its_sender_only),
+          F(a_rejected_put_releases_the_later_puts_of_its_sender))
