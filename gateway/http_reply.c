@@ -143,6 +143,11 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
              error->code == CA_OPEN     ? open_sentence
              : error->detail[0] != '\0' ? error->detail
                                         : ca_code_name(error->code));
+    if (error->code == CA_OPEN && err == ERR_REJECTED)
+        snprintf(sentence, sizeof sentence,
+                 "%s (this attempt was rejected, but an earlier attempt of the same write may "
+                 "still be in flight)",
+                 error->detail);
     set_error(reply, status, sentence, name, outcomes[outcome]);
     add_details(reply, error);
 }
