@@ -27,6 +27,7 @@ struct http_call {
     struct bytes body, reply;
     struct curl_slist *headers;
     char error[CURL_ERROR_SIZE];
+    bool uses_ca_directory;
 };
 
 /* ---- what is allowed ------------------------------------------------------------------------- */
@@ -95,12 +96,28 @@ static void describe_failure(CURLcode code, long status, char reason[JUDGE_REASO
         snprintf(reason, JUDGE_REASON_MAX, "%s", curl_easy_strerror(code));
 }
 
+/* A CA may be in the directory of the system without being in its bundle. The directory is slow
+ * (see set_trust), so it is tried only after the bundle has failed. */
+static bool retry_with_ca_directory(struct http_calls *calls, CURL *easy, struct http_call *call)
+{
+    char *directory = NULL;
+    curl_easy_getinfo(easy, CURLINFO_CAPATH, &directory);
+    if (calls->ca_file != NULL || call->uses_ca_directory || directory == NULL)
+        return false;
+    call->uses_ca_directory = true;
+    curl_multi_remove_handle(calls->multi, easy);
+    curl_easy_setopt(easy, CURLOPT_CAPATH, directory);
+    return curl_multi_add_handle(calls->multi, easy) == CURLM_OK;
+}
+
 static void finish(struct http_calls *calls, CURL *easy, CURLcode code)
 {
     struct http_call *call;
     long status = 0;
     char reason[JUDGE_REASON_MAX];
     curl_easy_getinfo(easy, CURLINFO_PRIVATE, &call);
+    if (code == CURLE_PEER_FAILED_VERIFICATION && retry_with_ca_directory(calls, easy, call))
+        return;
     curl_easy_getinfo(easy, CURLINFO_RESPONSE_CODE, &status);
     bool is_whole =
         code == CURLE_OK || (code == CURLE_WRITE_ERROR && call->reply.size == REPLY_MAX);

@@ -158,6 +158,16 @@ def test_the_cas_of_the_system_are_not_read_for_each_request_to_a_validator(sand
     check(reads <= 3, "the CAs were read %d times for 10 puts" % reads)
 
 
+def test_a_ca_of_the_system_is_trusted_although_it_is_not_in_the_bundle(sandbox):
+    server = Server(make_system_ca(sandbox))
+    shutil.copy(make_certificate(sandbox, "other"), "/etc/ssl/certs/ca-certificates.crt")  # the test's own mount
+    node, _ = start(sandbox, 1)
+    writer = Connection(node)
+    validate(node, writer, "a", server.url)
+    reply = writer.ask(price("a"))
+    check(reply["verb"] == "put_done", "%r" % reply)
+
+
 def test_a_validator_is_checked_only_against_ca_file(sandbox):
     public, own = make_system_ca(sandbox), make_certificate(sandbox, "own")
     node = wait_leader(sandbox.cluster(1, {"validator": {"ca_file": own}}).nodes)
