@@ -3,13 +3,18 @@
  * The queue of such a connection (write_queues.h) is proposed in rounds. A round begins when none
  * of its writes is in flight. It looks up the tags of the keys that its writes delete, puts them
  * into the bodies, and proposes the writes together. Each names the one before it, so that when
- * apply finds one of them stale, all later ones are stale too and go into the next round. */
+ * apply finds one of them stale, all later ones are stale too and go into the next round.
+ *
+ * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
+ * one connection. So a write that is held moves to a side queue, followed by the later ones that
+ * concern a validator or have a key of that queue. The others pass them. */
 #include "api/inherited_body.h"
 #include "api/internal.h"
+#include "protocol/filter.h"
 
 #include <assert.h>
 
-enum { ROUND_KEYS = 1024, ROUND_BYTES = 1 << 20, LOOKUP_RETRY_MS = 1000 };
+enum { ROUND_KEYS = 1024, ROUND_BYTES = 1 << 20, LOOKUP_RETRY_MS = 1000, HELD_MS = 100 };
 
 static struct entry entry_of(const struct queued_write *queued)
 {
@@ -17,6 +22,121 @@ static struct entry entry_of(const struct queued_write *queued)
     enum err err = entry_decode(bytes_span(&queued->write->record), &entry);
     assert(err == ERR_NONE);
     return entry;
+}
+
+/* Proposes the first write of a queue as the client sent it. */
+static void release_first(struct api *api, struct write_queue *queue)
+{
+    struct pending_write *write = queue->first->write;
+    write_queues_release(&api->write_queues, queue->first);
+    writes_propose(api, write);
+}
+
+/* ---- the side queue -------------------------------------------------------------------------- */
+
+static bool is_selected(const struct validator *validator, const struct texts *tags)
+{
+    struct span term = validator_tag(validator);
+    for (uint32_t i = 0; i < tags->count; i++)
+        if (filter_term_matches(term, tags->at[i]))
+            return true;
+    return term.size == 0;
+}
+
+static bool concerns_validator(const struct api *api, const struct entry *entry)
+{
+    const struct validators *validators = &api->state.validators;
+    struct change_walk walk;
+    struct change change;
+    if (entry->kind != ENTRY_DATA || validators->count == 0)
+        return false;
+    change_walk_begin(&walk, entry->body);
+    while (change_walk_next(&walk, &change))
+        for (uint64_t i = 0; i < validators->count; i++)
+            if (is_selected(&validators->at[i], &change.tags))
+                return true;
+    return false;
+}
+
+static void add_keys(struct string_table *keys, const struct queued_write *queued)
+{
+    const struct entry entry = entry_of(queued);
+    struct change_walk walk;
+    struct change change;
+    if (entry.kind != ENTRY_DATA)
+        return;
+    change_walk_begin(&walk, entry.body);
+    while (change_walk_next(&walk, &change))
+        if (change.key.size > 0)
+            (void)string_table_add(keys, change.key);
+}
+
+/* `keys` are those of the side queue. */
+static bool belongs_aside(const struct api *api, const struct queued_write *queued,
+                          const struct string_table *keys)
+{
+    const struct entry entry = entry_of(queued);
+    struct change_walk walk;
+    struct change change;
+    if (queued->is_validated || concerns_validator(api, &entry))
+        return true;
+    if (entry.kind != ENTRY_DATA || keys->count == 0)
+        return false;
+    change_walk_begin(&walk, entry.body);
+    while (change_walk_next(&walk, &change))
+        if (change.key.size > 0 && string_table_find(keys, change.key) != STRING_TABLE_NONE)
+            return true;
+    return false;
+}
+
+/* Otherwise each write between two that move aside would take a round of its own. */
+static bool needs_no_round(const struct api *api, const struct write_queue *queue)
+{
+    return queue->side != NULL && !queue->first->inherits && queue->in_flight == 0 &&
+           queue->refused == 0 && writes_may_propose(api);
+}
+
+/* Moves writes from the front of a main queue, so that none passes an earlier one. Returns how many
+ * of the remaining writes the next round may have. */
+static uint32_t set_aside(struct api *api, struct write_queue *queue)
+{
+    SCOPED(string_table) keys = {0};
+    uint32_t count = 0;
+    bool is_slow = api->base.loop.now_ms - queue->first->write->since_ms >= HELD_MS;
+    if (queue->main != NULL || (queue->side == NULL && !is_slow))
+        return queue->window;
+    memcpy(keys.key, api->fingerprint_key, sizeof keys.key);
+    const struct queued_write *at = queue->side != NULL ? queue->side->first : NULL;
+    for (; at != NULL; at = at->next)
+        add_keys(&keys, at);
+    while (queue->first != NULL) {
+        if (belongs_aside(api, queue->first, &keys)) {
+            add_keys(&keys, queue->first);
+            write_queues_set_aside(&api->write_queues, queue);
+        } else if (needs_no_round(api, queue)) {
+            release_first(api, queue);
+        } else {
+            break;
+        }
+    }
+    if (queue->side == NULL)
+        return queue->window;
+    for (at = queue->first; at != NULL && count < queue->window && !belongs_aside(api, at, &keys);
+         at = at->next)
+        count++;
+    return count;
+}
+
+/* Either all writes of a round concern a validator or none does, so that they move aside together
+ * and none of them names a write of the other queue. */
+static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
+{
+    queued->is_validated = concerns_validator(api, proposal);
+    if (queued->is_validated && queued->queue->side != NULL) {
+        write_queues_set_ready(&api->write_queues, queued->queue);
+        return false;
+    }
+    return queued->previous == NULL || queued->previous->is_validated == queued->is_validated;
 }
 
 /* ---- the second half of a round -------------------------------------------------------------- */
@@ -69,7 +189,7 @@ static bool send_next(struct api *api, struct queued_write *queued, struct key_t
         return false;
     }
     entry.body = bytes_span(&body);
-    if (!charge_tags(api, queued, entry.body, &mark))
+    if (!fits_round(api, queued, &entry) || !charge_tags(api, queued, entry.body, &mark))
         return false;
     entry_encode(&entry, &queued->proposal);
     send_write(api, queued);
@@ -90,7 +210,7 @@ static void send_round(struct api *api, struct write_queue *queue, struct key_ta
 
 /* ---- the first half of a round --------------------------------------------------------------- */
 
-static void look_up(struct api *api, struct write_queue *queue)
+static void look_up(struct api *api, struct write_queue *queue, uint32_t round_max)
 {
     SCOPED(bytes) keys = {0};
     struct message message = {.type = MESSAGE_KEY_TAGS};
@@ -100,7 +220,7 @@ static void look_up(struct api *api, struct write_queue *queue)
         if (at->inherits)
             key_count += inherited_body_list_keys(entry_of(at).body, &keys);
         bytes += at->write->record.size;
-        if (++queue->round == queue->window || key_count >= ROUND_KEYS || bytes >= ROUND_BYTES)
+        if (++queue->round == round_max || key_count >= ROUND_KEYS || bytes >= ROUND_BYTES)
             break;
     }
     queue->lookup = ++api->write_queues.ticket;
@@ -126,25 +246,28 @@ static void refuse_later_writes(struct api *api, struct write_queue *queue)
 
 static void send_all_unchanged(struct api *api, struct write_queue *queue)
 {
-    while (queue->first != NULL) {
-        struct pending_write *write = queue->first->write;
-        write_queues_release(&api->write_queues, queue->first);
-        writes_propose(api, write);
-    }
+    while (queue->first != NULL)
+        release_first(api, queue);
 }
 
 static void advance(struct api *api, struct write_queue *queue)
 {
+    if (queue->refused != 0 && queue->in_flight == 0)
+        refuse_later_writes(api, queue);
+    uint32_t round_max = queue->first != NULL ? set_aside(api, queue) : 0;
     bool is_looking_up =
         queue->lookup != 0 && api->base.loop.now_ms - queue->lookup_ms < LOOKUP_RETRY_MS;
-    if (queue->in_flight > 0 || is_looking_up)
+    if (round_max == 0 || queue->in_flight > 0 || is_looking_up)
         return;
-    if (queue->refused != 0)
-        refuse_later_writes(api, queue);
+    if (queue->refused != 0) { /* those in flight have just moved aside */
+        write_queues_set_ready(&api->write_queues, queue);
+        return;
+    }
     if (!api->state.synced || !writes_may_propose(api))
         return;
-    if (queue->inheriting > 0 && api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE)
-        look_up(api, queue);
+    bool needs_rounds = queue->inheriting > 0 || queue->side != NULL || queue->main != NULL;
+    if (needs_rounds && api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE)
+        look_up(api, queue, round_max);
     else
         send_all_unchanged(api, queue);
 }
@@ -155,10 +278,12 @@ void deletions_flush(struct api *api)
 {
     struct write_queue *queue;
     while ((queue = write_queues_take_ready(&api->write_queues)) != NULL) {
-        if (queue->first == NULL)
+        if (queue->first != NULL)
+            advance(api, queue);
+        else if (queue->side == NULL)
             write_queues_remove(&api->write_queues, queue);
         else
-            advance(api, queue);
+            queue->refused = 0; /* no later write is left to refuse */
     }
 }
 

@@ -21,6 +21,38 @@ static void remove_name(struct write_queues *queues, struct write_queue_name *na
     name->queue = NULL;
 }
 
+static void link_write(struct write_queues *queues, struct write_queue *queue,
+                       struct queued_write *queued)
+{
+    queued->queue = queue;
+    queued->previous = queue->last;
+    queued->next = NULL;
+    *(queue->last != NULL ? &queue->last->next : &queue->first) = queued;
+    queue->last = queued;
+    queue->inheriting += queued->inherits;
+    queue->in_flight += queued->in_flight;
+    write_queues_set_ready(queues, queue);
+}
+
+static void unlink_write(struct queued_write *queued)
+{
+    struct write_queue *queue = queued->queue;
+    *(queued->previous != NULL ? &queued->previous->next : &queue->first) = queued->next;
+    *(queued->next != NULL ? &queued->next->previous : &queue->last) = queued->previous;
+    queue->inheriting -= queued->inherits;
+    queue->in_flight -= queued->in_flight;
+    queue->lookup = 0;
+}
+
+static struct write_queue *add_queue(struct write_queues *queues, uint64_t connection)
+{
+    struct write_queue *queue = bytes_zeroed(1, sizeof *queue);
+    queue->window = WRITE_QUEUE_WINDOW_MAX;
+    add_name(queues, queue, &queue->names[0], connection);
+    queues->count++;
+    return queue;
+}
+
 void write_queues_close(struct write_queues *queues)
 {
     write_queues_set_all_ready(queues);
@@ -43,10 +75,7 @@ struct write_queue *write_queues_add(struct write_queues *queues, uint64_t conne
                                      const struct pending_writes *writes,
                                      const struct pending_write *newest)
 {
-    struct write_queue *queue = bytes_zeroed(1, sizeof *queue);
-    queue->window = WRITE_QUEUE_WINDOW_MAX;
-    add_name(queues, queue, &queue->names[0], connection);
-    queues->count++;
+    struct write_queue *queue = add_queue(queues, connection);
     if (writes->count == queues->writes + 1)
         return queue; /* all older writes are in other queues */
     for (struct pending_write *at = writes->oldest; at != newest; at = at->newer) {
@@ -64,6 +93,12 @@ void write_queues_remove(struct write_queues *queues, struct write_queue *queue)
     assert(!queue->is_ready);
     for (size_t i = 0; i < COUNT_OF(queue->names); i++)
         remove_name(queues, &queue->names[i]);
+    if (queue->side != NULL)
+        queue->side->main = NULL;
+    if (queue->main != NULL) {
+        queue->main->side = NULL;
+        write_queues_set_ready(queues, queue->main);
+    }
     queues->count--;
     bytes_free(queue);
 }
@@ -72,6 +107,8 @@ void write_queues_share(struct write_queues *queues, struct write_queue *queue, 
 {
     if (write_queues_find(queues, connection) != NULL)
         return;
+    if (queue->main != NULL)
+        queue = queue->main;
     remove_name(queues, &queue->names[1]);
     add_name(queues, queue, &queue->names[1], connection);
 }
@@ -80,26 +117,30 @@ void write_queues_append(struct write_queues *queues, struct write_queue *queue,
                          struct pending_write *write, bool inherits)
 {
     struct queued_write *queued = write->queued = bytes_zeroed(1, sizeof *queued);
-    *queued = (struct queued_write){.write = write,
-                                    .queue = queue,
-                                    .previous = queue->last,
-                                    .ticket = ++queues->ticket,
-                                    .inherits = inherits};
-    *(queue->last != NULL ? &queue->last->next : &queue->first) = queued;
-    queue->last = queued;
-    queue->inheriting += inherits;
+    *queued =
+        (struct queued_write){.write = write, .ticket = ++queues->ticket, .inherits = inherits};
     queues->writes++;
-    write_queues_set_ready(queues, queue);
+    link_write(queues, queue, queued);
+}
+
+void write_queues_set_aside(struct write_queues *queues, struct write_queue *queue)
+{
+    struct queued_write *queued = queue->first;
+    assert(queue->main == NULL);
+    if (queue->side == NULL) { /* lookups find it by a number that no connection has */
+        queue->side = add_queue(queues, ++queues->ticket | UINT64_C(1) << 63);
+        queue->side->main = queue;
+    }
+    if (queue->side->refused == 0)
+        queue->side->refused = queue->refused;
+    unlink_write(queued);
+    link_write(queues, queue->side, queued);
 }
 
 void write_queues_release(struct write_queues *queues, struct queued_write *queued)
 {
-    struct write_queue *queue = queued->queue;
     write_queues_set_waiting(queues, queued);
-    *(queued->previous != NULL ? &queued->previous->next : &queue->first) = queued->next;
-    *(queued->next != NULL ? &queued->next->previous : &queue->last) = queued->previous;
-    queue->inheriting -= queued->inherits;
-    queue->lookup = 0;
+    unlink_write(queued);
     queues->writes--;
     queued->write->queued = NULL;
     bytes_close(&queued->inherited);

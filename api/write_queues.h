@@ -2,6 +2,7 @@
  *
  * Such a deletion waits for a lookup, and may have to be proposed again with other tags. To keep
  * the order, all writes of its connection go through a queue until no such deletion is left.
+ * Writes that wait for a validator move to a side queue, so that they do not stop the others.
  * deletions.c decides what is proposed when. */
 #ifndef API_WRITE_QUEUES_H
 #define API_WRITE_QUEUES_H
@@ -17,6 +18,7 @@ struct queued_write {
     uint64_t ticket;        /* rises in the order of the queue */
     bool inherits;          /* it contains a deletion without tags */
     bool is_retry;          /* the client has sent it before */
+    bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
     struct bytes proposal;  /* the record in flight; empty: the one that the client sent */
     struct bytes inherited; /* a body with the deletions that were charged to tag rules */
@@ -37,6 +39,7 @@ struct write_queue {
     uint32_t round;                 /* number of writes that the lookup is for */
     uint64_t lookup, lookup_ms;     /* ticket and time of the lookup in flight; ticket 0: none */
     uint64_t refused; /* ticket of the first write that its client has to send again; 0: none */
+    struct write_queue *side, *main; /* a main queue and its side queue point to each other */
     bool is_ready;
     struct write_queue *next_ready;
 };
@@ -71,6 +74,10 @@ void write_queues_share(struct write_queues *queues, struct write_queue *queue,
 /* Appends a write that is not in flight, and sets write->queued. */
 void write_queues_append(struct write_queues *queues, struct write_queue *queue,
                          struct pending_write *write, bool inherits);
+
+/* Moves the first write of a main queue to the end of its side queue, which is created if needed.
+ */
+void write_queues_set_aside(struct write_queues *queues, struct write_queue *queue);
 
 /* Takes a write out of its queue, and frees `queued`. A lookup in flight is cancelled. */
 void write_queues_release(struct write_queues *queues, struct queued_write *queued);

@@ -37,12 +37,12 @@ class Connection:
         self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, 20000, 0, 0
         self.socket.connect(node.places()["api"])
 
-    def send(self, *changes, txid=None, ack="", **terms):
+    def send(self, *changes, txid=None, ack="", attempt=1, **terms):
         """Returns the number of the request."""
         self.sent += 1
         self.socket.send_multipart([b"", msgpack.packb({
             "verb": "put", "req": self.sent, "txid": txid or os.urandom(16), "born": self.born, "ack": ack,
-            "body": msgpack.packb({**terms, "changes": changes})})])
+            "attempt": attempt, "body": msgpack.packb({**terms, "changes": changes})})])
         return self.sent
 
     def reply(self, number):
@@ -309,6 +309,25 @@ def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
     guard.gate.set()
     ids = [writer.done(number) for number in numbers]
     check(ids[0] < ids[1] and tags_of(node, ids[1]) == ["guarded"], "the deletion passed the put")
+
+
+def test_a_slow_validator_stops_no_other_write_of_a_connection_that_deletes(sandbox):
+    """A gateway has one connection for all of its clients."""
+    node, _ = start(sandbox, 1)
+    writer, guard = Connection(node), Guard()
+    set_validator(node, url=guard.url, tag="guarded", timeout_ms=3000)
+    writer.write(put("g1", "guarded"), put("g2", "guarded"), put("a", "free"), put("b", "free"))
+    for first in put("g1", "guarded"), delete("g1"):
+        writer.write(put("g2", "guarded"), put("a", "free"))
+        guard.gate.clear()
+        held, free = [writer.send(first)], [writer.send(delete("a"))]
+        held += [writer.send(delete("g2")), writer.send(put("g2", "free"))]
+        free += [writer.send(put("a", "again")), writer.send(delete("b"))]
+        ids = [writer.done(number) for number in free]
+        guard.gate.set()
+        ids += [writer.done(number) for number in held]
+        check(ids == sorted(ids), "the order is %r" % ids)
+    check_deletions_cover(changes_of(node))
 
 
 def test_the_validator_of_the_manual_accepts_a_deletion(sandbox):
