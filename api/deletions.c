@@ -175,16 +175,37 @@ static void send_unchanged(struct api *api, struct queued_write *queued)
         send_write(api, queued);
 }
 
+/* The leader turns a late write into an abort, and a write that is sent again may be done already.
+ * So the outcome of either does not show that the writes before it have one. */
+static bool may_break_chain(const struct queued_write *queued)
+{
+    return queued->previous != NULL && (queued->write->deadline_ms != 0 || queued->is_retry);
+}
+
+/* Names the write that must have an outcome first. One that does not inherit can be skipped, as it
+ * is stale only after a stale one. Returns false if the write must wait for the next round. */
+static bool set_after(const struct queued_write *queued, struct inheritance *mark)
+{
+    const struct queued_write *before = queued->previous;
+    while (before != NULL && may_break_chain(before) && !before->inherits)
+        before = before->previous;
+    if (before == NULL)
+        return true;
+    mark->has_after = true;
+    memcpy(mark->after, before->write->txid, TXID_SIZE);
+    return !may_break_chain(before);
+}
+
 /* Proposes one write of a round. Returns false if the round ends with or before it. */
 static bool send_next(struct api *api, struct queued_write *queued, struct key_tags *known)
 {
     SCOPED(bytes) body = {0};
     struct entry entry = entry_of(queued);
-    struct inheritance mark = {.ticket = queued->ticket, .has_after = queued->previous != NULL};
-    if (mark.has_after)
-        memcpy(mark.after, queued->previous->write->txid, TXID_SIZE);
+    struct inheritance mark = {.ticket = queued->ticket};
+    if (!set_after(queued, &mark))
+        return false;
     if (entry.kind != ENTRY_DATA || !inherited_body_encode(entry.body, &mark, known, &body)) {
-        if (!mark.has_after)
+        if (queued->previous == NULL)
             send_unchanged(api, queued);
         return false;
     }

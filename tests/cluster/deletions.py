@@ -231,6 +231,26 @@ def test_deletions_keep_their_order_while_others_write_the_same_keys(sandbox):
     check(all(changes_of(node) == rows for node in followers), "the nodes differ")
 
 
+def test_a_write_that_ends_out_of_turn_lets_no_put_pass_a_deletion(sandbox):
+    node, _ = start(sandbox, 1)
+    writer, api = Connection(node), node.processes()["api"]["pid"]
+    writer.write(put("k", "a"))
+    for between in put("other", "a"), delete("other"):
+        for more in {"attempt": 2}, {"deadline": now_at(node) + 10**10}:
+            txid = os.urandom(16)
+            ask(node.places()["api"], "outcome", 10, txid=txid, born=writer.born, abort=True)
+            os.kill(api, signal.SIGSTOP)  # so that all writes go into one round
+            try:
+                # The first put fails, so the deletion of k is proposed with the wrong tags, and repeated.
+                numbers = [writer.send(delete("absent")), writer.send(put("k", "b"), expect=[{"key": "k", "id": 0}]),
+                           writer.send(delete("k")), writer.send(between, txid=txid, **more),
+                           writer.send(put("k", "a"))]
+                ask(node.places()["api"], "hello", 0.05)
+            finally:
+                os.kill(api, signal.SIGCONT)
+            check(writer.done(numbers[2]) < writer.done(numbers[4]), "%r: the deletion removed a later put" % more)
+
+
 def test_deletions_keep_their_order_when_the_leader_dies(sandbox):
     leader, followers = start(sandbox, 3)
     count = sandbox.times(1000, 10000)
