@@ -65,7 +65,7 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
     }
 }
 
-/* Each node keeps the certificate that it saw last. */
+/* Each connection keeps the certificate that it showed. */
 static void greet_again(struct ca *ca, uint64_t now_ms)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
