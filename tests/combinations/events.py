@@ -95,6 +95,9 @@ def checkpoint(play):
 
 
 def restore(play):
+    if play.oracle.is_oldest and play.reader.process:  # it must be known in which log it looked for the oldest change
+        play.write(1, matching=True)
+        play.reader.catch_up()
     fork_id = play.world.back_up()
     play.note("a backup is made at %d" % fork_id)
     if play.random.random() < 0.8:
