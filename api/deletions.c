@@ -6,8 +6,8 @@
  * apply finds one of them stale, all later ones are stale too and go into the next round.
  *
  * A validator can hold a write for seconds, and a gateway sends the writes of all its clients on
- * one connection. So a write that is held moves to a side queue, followed by the later ones that
- * concern a validator or have a key of that queue. The others pass them. */
+ * one connection. So an unordered write that is held moves to a side queue, followed by the later
+ * ones that concern a validator or have a key of that queue. The others pass them. */
 #include "api/inherited_body.h"
 #include "api/internal.h"
 #include "protocol/filter.h"
@@ -43,12 +43,14 @@ static bool is_selected(const struct validator *validator, const struct texts *t
     return term.size == 0;
 }
 
+/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
+ * passed. */
 static bool concerns_validator(const struct api *api, const struct entry *entry)
 {
     const struct validators *validators = &api->state.validators;
     struct change_walk walk;
     struct change change;
-    if (entry->kind != ENTRY_DATA || validators->count == 0)
+    if (entry->kind != ENTRY_DATA || entry->index != 0 || validators->count == 0)
         return false;
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change))

@@ -31,7 +31,8 @@ def delete(key, **more):
 class Connection:
     """Sends puts on one connection without waiting for their replies."""
 
-    def __init__(self, node):
+    def __init__(self, node, unordered=False):
+        self.unordered = unordered
         self.born = ask_until(node.places()["api"], "hello", "hello_is")["born"]
         self.socket, self.sent, self.replies = context.socket(zmq.DEALER), 0, {}
         self.socket.linger, self.socket.rcvtimeo, self.socket.sndhwm, self.socket.rcvhwm = 0, 20000, 0, 0
@@ -42,7 +43,7 @@ class Connection:
         self.sent += 1
         self.socket.send_multipart([b"", msgpack.packb({
             "verb": "put", "req": self.sent, "txid": txid or os.urandom(16), "born": self.born, "ack": ack,
-            "attempt": attempt, "body": msgpack.packb({**terms, "changes": changes})})])
+            "attempt": attempt, "unordered": self.unordered, "body": msgpack.packb({**terms, "changes": changes})})])
         return self.sent
 
     def reply(self, number):
@@ -334,7 +335,7 @@ def test_the_validator_of_a_key_is_asked_about_its_deletion(sandbox):
 def test_a_slow_validator_stops_no_other_write_of_a_connection_that_deletes(sandbox):
     """A gateway has one connection for all of its clients."""
     node, _ = start(sandbox, 1)
-    writer, guard = Connection(node), Guard()
+    writer, guard = Connection(node, unordered=True), Guard()
     set_validator(node, url=guard.url, tag="guarded", timeout_ms=3000)
     writer.write(put("g1", "guarded"), put("g2", "guarded"), put("a", "free"), put("b", "free"))
     for first in put("g1", "guarded"), delete("g1"):
