@@ -68,8 +68,10 @@ static void connect_again(struct ca *ca, uint64_t now_ms)
 /* Each connection keeps the certificate that it showed. */
 static void greet_again(struct ca *ca, uint64_t now_ms)
 {
-    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        ca->nodes[slot].denials = 0; /* they were about the earlier certificate */
         endpoints_silent(&ca->endpoints, slot, now_ms);
+    }
 }
 
 void credentials_renewal_tick(struct ca *ca, uint64_t now_ms)

@@ -22,6 +22,7 @@ struct ca_follow {
     bool from_oldest;  /* no page has come yet, and a trim only moves the start */
     bool needs_reset;  /* it has no position, unless it is a consumer with a stored one */
     bool is_held_back; /* changes may be waiting, but a position must be stored first */
+    bool was_denied;   /* the last read */
     struct client_request *request;
     struct ca_page *page;
     uint32_t next_row;         /* of the page */
@@ -53,6 +54,12 @@ void stream_request_page(struct ca_follow *follow);
 
 /* The reply moves the position to the head of the log. */
 void stream_request_head(struct ca_follow *follow);
+
+/* Returns true for the first E_DENIED in a row, which `*was_denied` remembers. The request may have
+ * been sent under a key that the credentials file has replaced since, so it is worth another one.
+ */
+bool stream_forgives(const struct ca_follow *follow, const struct ca_error *error,
+                     bool *was_denied);
 
 /* Ends the follower. */
 void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err);

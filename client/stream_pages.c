@@ -13,6 +13,15 @@ void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err)
                      SPAN_TEXT(err_sentence(err)));
 }
 
+bool stream_forgives(const struct ca_follow *follow, const struct ca_error *error, bool *was_denied)
+{
+    if (follow->ca->renewal == NULL || *was_denied ||
+        strcmp(error->name, err_name(ERR_DENIED)) != 0)
+        return false;
+    *was_denied = true;
+    return true;
+}
+
 /* A node that lags refuses, with E_AHEAD, the position that another node has shown to us. */
 static bool may_catch_up(struct ca_follow *follow, const struct ca_error *error, uint64_t now)
 {
@@ -47,7 +56,8 @@ static void start_at_oldest(struct ca_follow *follow, uint64_t first_id, uint64_
 static void list_failed(struct ca_follow *follow, const struct ca_error *error)
 {
     uint64_t now = clock_now_ms();
-    bool is_passing = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER;
+    bool is_passing = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER ||
+                      stream_forgives(follow, error, &follow->was_denied);
     follow->pause_ms = now + STREAM_LAG_MS;
     if (error->code == CA_TRUNCATED && follow->from_oldest && error->first_id > 0)
         start_at_oldest(follow, error->first_id, now);
@@ -74,6 +84,7 @@ static void on_page(struct ca *ca, struct client_request *request, const struct 
     }
     page_set_info(follow->page, &reply->list_is);
     follow->next_row = 0;
+    follow->was_denied = false;
     if (follow->from_oldest && reply->list_is.first_id > follow->core.position + 1)
         start_at_oldest(follow, reply->list_is.first_id, clock_now_ms());
     follow->from_oldest = false;

@@ -21,6 +21,7 @@ struct stream_place {
     char name[CONSUMER_NAME_MAX + 1];
     uint64_t hold_s; /* CONSUMER_UNCHANGED: none is set */
     enum place_phase phase;
+    bool was_denied;         /* the last request */
     bool has_done, has_sent; /* 0 is a position like any other */
     struct client_request *request;
     uint64_t done, sending, sent; /* change ids: all up to here */
@@ -106,7 +107,8 @@ static void on_read(struct ca *ca, struct client_request *request, const struct 
     place->request = NULL;
     if (reply == NULL) {
         place->due_ms = now + RETRY_MS;
-        if (!is_passing(&request->result.error))
+        if (!is_passing(&request->result.error) &&
+            !stream_forgives(follow, &request->result.error, &place->was_denied))
             follow->error = request->result.error;
     } else if (find(reply->consumers_are.consumers, place->name, &row)) {
         start_at(follow, &row, now);
@@ -168,6 +170,10 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
     if (reply != NULL) {
         place->sent = place->sending;
         place->has_sent = true;
+        place->was_denied = false;
+    } else if (stream_forgives(follow, error, &place->was_denied)) {
+        place->due_ms = clock_now_ms() + RETRY_MS;
+        return;
     } else if (is_for_ever(error)) {
         follow->error = *error;
     } else {

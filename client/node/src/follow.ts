@@ -115,6 +115,8 @@ export class FollowerCore {
   #movedMs = -MOVE_MS;
   #pauseMs = 0;
   #aheadDueMs = 0;
+  /** Whether the last read was denied. */
+  #wasDenied = false;
   #request: Request | undefined;
   #page: Fields | undefined;
   #nextRow = 0;
@@ -275,7 +277,9 @@ export class FollowerCore {
       this.#aheadDueMs ||= nowMs + this.engine.timeoutMs;
       if (nowMs < this.#aheadDueMs) return;
     }
-    if (!(error instanceof TimedOut || error instanceof NoLeader)) this.error = error;
+    // The file may have replaced the key that the request was sent with.
+    if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
+    else if (!(error instanceof TimedOut || error instanceof NoLeader)) this.error = error;
   }
 
   #ask(request: Request, nowMs: number, onReply: (reply: Fields) => void): void {
@@ -317,6 +321,7 @@ export class FollowerCore {
       }
       this.#page = page;
       this.#nextRow = 0;
+      this.#wasDenied = false;
       this.#fromOldest = false;
       this.position.start = "";
       this.#aheadDueMs = 0;

@@ -33,6 +33,8 @@ export class Place {
   #request: Request | undefined;
   /** The position in the write that is in flight. */
   #sending: number | undefined;
+  /** Whether the last write was denied. */
+  #wasDenied = false;
   #dueMs = 0;
   #checkMs = 0;
   #renewMs: number;
@@ -133,11 +135,14 @@ export class Place {
   #onStored(position: number, reply: Fields): void {
     this.state = "running";
     this.#stored = position;
+    this.#wasDenied = false;
     this.#acked = reply.ts ? BigInt(reply.ts) : undefined;
   }
 
   #onNotStored(error: ChangeagentError): void {
-    if (FOR_EVER.includes(error.code)) this.owner.failed(error);
+    // The file may have replaced the key that the write was sent with.
+    if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
+    else if (FOR_EVER.includes(error.code)) this.owner.failed(error);
     else if (this.state === "registering" && BAD_START.includes(error.code)) this.state = "running";
     else this.engine.log("the position of a consumer was not stored:", error.detail);
   }

@@ -100,6 +100,7 @@ class Follower:
         self._truncated: Optional[Error] = None  # ends it, if its topics have a change that was cut
         self.error: Optional[Error] = None       # that ended it
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
+        self._was_denied = False        # the last read
         self._greeted = engine.history  # the history in the last hello that this follower has seen
         self.is_stopped = False
         self.undo: Optional[Tuple[int, bytes, int, int]] = None  # the state before the change that next() is taking
@@ -269,7 +270,9 @@ class Follower:
             self._ahead_due_ms = self._ahead_due_ms or now_ms + self._engine.timeout_ms
             if now_ms < self._ahead_due_ms:
                 return
-        if not isinstance(error, (TimedOut, NoLeader)):
+        if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
+            self._was_denied = True  # the file may have replaced the key that the request was sent with
+        elif not isinstance(error, (TimedOut, NoLeader)):
             self.error = error
 
     def _request_page(self, now_ms: int) -> None:
@@ -305,7 +308,7 @@ class Follower:
             self.error = Refused("E_HISTORY", SENTENCES["E_HISTORY"])
             return
         self._page, self._rows, self._next_row = page, page.get("changes") or [], 0
-        self.position.start, self._ahead_due_ms, self._from_oldest = "", 0, False
+        self.position.start, self._ahead_due_ms, self._from_oldest, self._was_denied = "", 0, False, False
 
     def _request_head(self, now_ms: int) -> None:
         request = Request("head", {"verb": "head", "min_id": self._engine.seen}, self._on_head)

@@ -43,6 +43,7 @@ class Place:
         self._step_ms = self._look_ms = self._check_ms = 0
         self._needed, self._hold_ms = NONE, 0  # changes wait for this position to be stored, until this time
         self._acked = 0                        # log time of our last write; 0: none, or its outcome is unknown
+        self._was_denied = False               # the last write
         self._timeout_ms = 0                   # of a write; 0: that of the client
         self._earlier: List[Place] = []        # of the same name and client, until the position has been read
 
@@ -168,6 +169,7 @@ class Place:
         def sent(request: Request, reply: Optional[Reply]) -> None:
             if reply is not None:
                 self._stored, self._acked, self.is_started = max(self._stored, position), reply.get("ts") or 0, True
+                self._was_denied = False
             elif request.error is not None:
                 self._acked = 0 if isinstance(request.error, OutcomeOpen) else acked
                 self._on_not_stored(request.error)
@@ -179,6 +181,8 @@ class Place:
         self._needed = NONE
         if self._stored == NONE and error.name in BAD_START:
             self.is_started = True
+        elif error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
+            self._was_denied = True  # the file may have replaced the key that the write was sent with
         elif not self._timeout_ms and (error.name in FOR_EVER or (isinstance(error, Refused) and not self.is_started)):
             self._owner.failed(error)
         else:

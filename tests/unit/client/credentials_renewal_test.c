@@ -63,6 +63,27 @@ TEST(pipelined_writes_stay_in_order)
     stage_close(stage);
 }
 
-TEST_MAIN(T(what_the_log_has_denied_is_written_under_another_identity),
+TEST(a_consumer_outlives_one_denied_position_and_one_denied_read)
+{
+    struct stage *stage = stage_with_credentials();
+    struct fake *node = &stage->nodes[0];
+    const struct ca_follow_options options = {.consumer = "billing"};
+    const struct ca_row *row;
+    struct ca_follow *follow;
+    CHECK(put_text(stage->ca, "one", NULL, NULL) == CA_OK);
+    atomic_store(&node->deny, 2); /* each request is tried twice */
+    atomic_store(&node->refuse_reads, ERR_DENIED);
+    CHECK(ca_follow_open(stage->ca, &options, &follow) == CA_OK);
+    while (atomic_load(&node->reads_refused) < 2)
+        CHECK(ca_follow_next(follow, 1, &row) == CA_AGAIN);
+    atomic_store(&node->refuse_reads, ERR_NONE);
+    CHECK(ca_follow_next(follow, 10000, &row) == CA_OK && row->id == 1);
+    atomic_store(&node->refuse, ERR_DENIED);
+    CHECK(ca_follow_next(follow, 10000, &row) == CA_REFUSED);
+    stage_close(stage);
+}
+
+TEST_MAIN(T(a_consumer_outlives_one_denied_position_and_one_denied_read),
+          T(what_the_log_has_denied_is_written_under_another_identity),
           T(it_gets_another_identity_once), T(a_write_keeps_the_name_that_its_caller_gave_it),
           T(pipelined_writes_stay_in_order))
