@@ -488,7 +488,8 @@ def test_gateway_says_how_the_cluster_is(sandbox):
     wait_for("503 without nodes", 5, lambda: gateway.ask("GET", "/ready")[0] == 503)
     check(gateway.ask("GET", "/health")[0] == 200, "/health looks at the gateway only")
     status, _, text = gateway.ask("GET", "/changes", None, {"Accept": "text/event-stream"})
-    check(status == 200 and text.startswith(b"retry: 1000\n\n"), "a browser comes back after 200: %d %s" % (status, text))
+    check(status == 200 and text.startswith(b"retry: 1000\n\n"),
+          "a browser comes back after 200: %d %s" % (status, text))
     gateway.process.send_signal(signal.SIGTERM)
     check(gateway.process.wait(15) == 0, "the gateway ends")
 

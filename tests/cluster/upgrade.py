@@ -43,7 +43,8 @@ def run_older(release, *words, **more):
 def delete(node, key, txid=None):
     """Deletes a key without naming tags. Returns the id and the tags of the deletion."""
     api = node.places()["api"]
-    done = ask_until(api, "put", "put_done", txid=txid or os.urandom(16), born=ask_until(api, "hello", "hello_is")["born"],
+    done = ask_until(api, "put", "put_done", txid=txid or os.urandom(16),
+                     born=ask_until(api, "hello", "hello_is")["born"],
                      body=msgpack.packb({"changes": [{"key": key, "delete": True}]}))
     return done["id"], ask_until(api, "get", "get_is", id=done["id"], min_id=done["id"])["change"]["tags"]
 

@@ -227,8 +227,8 @@ export class Engine {
     if (this.nodes.every((node) => node.denials > 1 || !node.up)) this.denyAll(failed.detail);
   }
 
-  /** The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each keeps
-   * the one that it saw last. */
+  /** The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each
+   * connection keeps the one that it showed. */
   #canRenew(request: Request, failed: Fields): boolean {
     if (failed.error !== "E_DENIED" || !this.certificate || request.renewed) return false;
     request.renewed = true;

@@ -214,7 +214,7 @@ class Engine:
 
     def _can_renew(self, request: Request, failed: Reply) -> bool:
         """The node was restarted, or the certificate was renewed: shows it again, once, and to all nodes, since each
-        keeps the one that it saw last."""
+        connection keeps the one that it showed."""
         if failed.get("error") != "E_DENIED" or not self.certificate or request.renewed:
             return False
         request.renewed = True
