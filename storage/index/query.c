@@ -58,24 +58,34 @@ static enum err find_time(struct query *query, uint64_t ts, struct message_page 
     return ERR_NONE;
 }
 
-/* Moves the start past the trimmed changes if none of them matches. The index of a trimmed change
- * gives the exact answer for as long as it exists; the state knows the rest by tag. */
-static enum err skip_trimmed(struct query *query)
+/* Sets *none if no trimmed change after `since` matches. The index of a trimmed change gives the
+ * exact answer for as long as it exists; the state knows the rest by tag. */
+static enum err no_trimmed_match(struct query *query, uint64_t since, bool *none)
 {
     const struct query_callbacks *callbacks = query->callbacks;
-    uint64_t at = query->since, last = query->segments->first_id - 1, found;
+    uint64_t at = since, last = query->segments->first_id - 1, found;
+    if (callbacks->prove_unmatched != NULL)
+        TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, since, &at));
+    *none = at >= last;
+    if (*none || segment_set_find_id(query->segments, at + 1) == NULL)
+        return ERR_NONE;
+    filter_scan_reset(&query->scan);
+    TRY(filter_scan_next(&query->scan, at, last, &found));
+    *none = found == 0 && !query->scan.stopped;
+    filter_scan_reset(&query->scan);
+    return ERR_NONE;
+}
+
+/* Moves the start past the trimmed changes if none of them matches. */
+static enum err skip_trimmed(struct query *query)
+{
+    uint64_t last = query->segments->first_id - 1;
+    bool none;
     if (query->backwards || query->request->exact || query->end < last)
         return ERR_TRUNCATED;
-    if (callbacks->prove_unmatched != NULL)
-        TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, query->since, &at));
-    if (at < last) {
-        if (segment_set_find_id(query->segments, at + 1) == NULL)
-            return ERR_TRUNCATED;
-        TRY(filter_scan_next(&query->scan, at, last, &found));
-        if (found != 0 || query->scan.stopped)
-            return ERR_TRUNCATED;
-        filter_scan_reset(&query->scan);
-    }
+    TRY(no_trimmed_match(query, query->since, &none));
+    if (!none)
+        return ERR_TRUNCATED;
     query->since = last;
     return ERR_NONE;
 }
@@ -224,11 +234,9 @@ static enum err no_match_cut(struct query *query, uint64_t since, bool *none)
 {
     if (is_any_tag(&query->scan.filter))
         return is_unused_before(query, since, none);
-    const struct query_callbacks *callbacks = query->callbacks;
-    uint64_t clear_to = 0;
-    if (query->backwards && callbacks->prove_unmatched != NULL)
-        TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, 0, &clear_to));
-    *none = clear_to + 1 >= query->segments->first_id;
+    if (query->backwards)
+        return no_trimmed_match(query, 0, none);
+    *none = query->segments->first_id == 1;
     return ERR_NONE;
 }
 
