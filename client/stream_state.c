@@ -24,6 +24,7 @@ struct stream_state {
     enum phase phase;
     struct texts tags;     /* asked for; lent by follow->topics */
     struct ca_error cause; /* of the reset; zero: there was no cursor */
+    bool forgets_position; /* of a named consumer, once there is a checkpoint to reset it to */
     struct temporary_file copy;
     struct checkpoint_loader loader;
     struct checkpoint_file *file;
@@ -97,6 +98,9 @@ static enum ca_code begin_load(struct ca_follow *follow)
     if (state->cause.code == CA_REFUSED) /* other reads must not wait for ids of a lost history */
         follow->ca->seen = 0;
     stream_place_suspend(follow, state->cause.code == CA_REFUSED);
+    /* Another node may prove the trim harmless, and let a half loaded consumer resume. */
+    state->forgets_position =
+        follow->place != NULL && state->cause.code == CA_TRUNCATED && state->tags.count > 0;
     leave_log(follow);
     state->phase = PHASE_LOAD;
     state->due_ms = state->reset_ms + PAUSE_MS;
@@ -171,6 +175,11 @@ static enum ca_code start_with(struct ca_follow *follow)
     enum err err = cursor_parse(SPAN_TEXT(checkpoint->cursor), &cursor);
     if (err == ERR_NONE && state->file == NULL)
         err = open_file(state);
+    if (err == ERR_NONE && state->forgets_position) {
+        state->forgets_position = false;
+        stream_place_suspend(follow, true);
+        return CA_AGAIN;
+    }
     if (err == ERR_NONE)
         err = checkpoint_file_find_last(state->file);
     if (err == ERR_BUSY)

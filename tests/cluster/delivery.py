@@ -89,7 +89,10 @@ def test_a_stored_position_wins_over_the_checkpoint(sandbox):
     check(places(node)["new"][0] == deletion, "%r" % places(node))
 
     check(place(node, "slow", 2)["verb"] == "put_done", "a position")
+    check(place(node, "tagged", 2)["verb"] == "put_done", "a position")
     trim_past(node, 2)
+    code, lines, _ = follow(node, "--checkpoint", "--consumer", "tagged", "--tag", "a", "--count", "5")
+    check(lines[0] == {"reset": listed} and "tagged" not in places(node), "half a state: %r" % places(node))
     code, lines, _ = follow(node, "--checkpoint", "--consumer", "slow", "--count", "30")
     check(code == 0 and lines[0] == {"reset": listed} and ids_of(lines)[-1] == last, "%r" % lines)
     check(places(node)["slow"][0] == last, "%r" % places(node))
