@@ -8,7 +8,7 @@ import sqlite3
 import subprocess
 import sys
 
-from checkpointing import Maker, directory_in
+from checkpointing import Maker, directory_in, listed
 from delivery import one_node, text_of, trim_past, wait_position
 from harness import ROOT, check, put_map, tool, wait_for
 
@@ -151,6 +151,10 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
         check(all(program.poll() is None for program in programs), "%r" % [text_of(path)[-500:] for path in printed])
         expected = repr(sorted((key, value.encode()) for key, value in lamps.state.items()))
         return text_of(printed[0]).endswith(expected + "\n") and state_of_c_example(printed[1]) == lamps.state
+
+    def has_made_checkpoints():
+        maker.must()  # makes none within every_s of the last
+        return all(listed(node, scope)[0]["id"] == lamps.last for scope in ("*", "coke/*"))
     lamps.burst(300)
     wait_for("the state after a burst", 20, have_state, every=0.05)
 
@@ -159,7 +163,7 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
     position = lamps.last + 10  # a long poll that was waiting still brings one put
     for _ in range(2):  # the log is kept from the older checkpoint on
         lamps.burst(200)
-        maker.must()
+        wait_for("a checkpoint of each scope", 20, has_made_checkpoints, every=0.1)
     trim_past(node, position)
     for program in programs:
         program.send_signal(signal.SIGCONT)
