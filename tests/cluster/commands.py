@@ -146,7 +146,8 @@ class Runner:
 
 
 def is_endless(words):
-    return words[0] == "follow" and ("-n" not in words and "--count" not in words or "--now" in words) or \
+    gets_nothing = "--now" in words or "--no-tag" in words
+    return words[0] == "follow" and ("-n" not in words and "--count" not in words or gets_nothing) or \
         "--follow" in words or "catchup" in words and "--block" not in words
 
 
