@@ -321,6 +321,17 @@ enum err store_run(struct store *store, const char *sql)
     return store_check(store, sqlite3_exec(store->db, sql, NULL, NULL, NULL));
 }
 
+enum err store_has_table(struct store *store, const char *name, bool *found)
+{
+    sqlite3_stmt *find = NULL;
+    TRY(store_prepare(store, "SELECT 1 FROM sqlite_schema WHERE name = ?1", &find));
+    enum err err = store_check(store, sqlite3_bind_text(find, 1, name, -1, SQLITE_STATIC));
+    if (err == ERR_NONE)
+        err = store_step(store, find, found);
+    sqlite3_finalize(find);
+    return err;
+}
+
 enum err store_checkpoint(struct store *store)
 {
     return checkpoint(store, SQLITE_CHECKPOINT_FULL);

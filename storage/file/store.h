@@ -65,6 +65,9 @@ MUST_USE enum err store_step(struct store *store, sqlite3_stmt *statement, bool 
 /* Runs constant SQL that returns no rows. */
 MUST_USE enum err store_run(struct store *store, const char *sql);
 
+/* Finds out whether the file has a table with this name. Errors: store_step. */
+MUST_USE enum err store_has_table(struct store *store, const char *name, bool *found);
+
 /* Copies the whole WAL into the database file and syncs it, which makes all commits durable. For
  * the writer only. ERR_BUSY: a reader still needs the WAL; try again later. */
 MUST_USE enum err store_checkpoint(struct store *store);

@@ -323,7 +323,7 @@ static enum err read_backwards(struct query *query, size_t *ends, struct message
     if (page->at_start && query->since == 0) /* matches that were cut count, too */
         TRY(no_match_cut(query, at - 1, &page->at_start));
     bool is_stuck = found == 0 && !stopped && !page->at_start && at == query->end + 1;
-    if (is_stuck && query->request->before > 0) /* else the reader gets this page for ever */
+    if (is_stuck && query->request->before > 0) /* else the reader gets this page again and again */
         return ERR_TRUNCATED;
     page->prev_id = stopped ? query->scan.reached : at;
     page->next_id = page->scanned_to = query->end;

@@ -40,22 +40,13 @@ static enum err read_row(struct store *store, sqlite3_stmt *read, struct apply_t
     return is_intact ? ERR_NONE : ERR_CORRUPT;
 }
 
-static enum err exists(struct store *store, bool *row)
-{
-    sqlite3_stmt *find = NULL;
-    TRY(store_prepare(store, "SELECT 1 FROM sqlite_schema WHERE name = 'tables'", &find));
-    enum err err = store_step(store, find, row);
-    sqlite3_finalize(find);
-    return err;
-}
-
 enum err state_tables_read(struct store *store, struct apply_tables *tables)
 {
     sqlite3_stmt *read = NULL;
     enum err err = ERR_NONE;
     bool row;
     *tables = (struct apply_tables){0};
-    TRY(exists(store, &row));
+    TRY(store_has_table(store, "tables", &row));
     if (!row)
         return ERR_NONE;
     TRY(store_prepare(store, "SELECT rows, crc FROM tables WHERE kind = ?1", &read));

@@ -12,15 +12,6 @@ static uint32_t row_crc(struct span key, uint64_t id)
 
 /* ---- the range ------------------------------------------------------------------------------- */
 
-static enum err has_tables(struct store *store, bool *found)
-{
-    sqlite3_stmt *find = NULL;
-    TRY(store_prepare(store, "SELECT 1 FROM sqlite_schema WHERE name = 'trimmed_range'", &find));
-    enum err err = store_step(store, find, found);
-    sqlite3_finalize(find);
-    return err;
-}
-
 static enum err read_range(struct trimmed_tags *trimmed, struct store *store, sqlite3_stmt *read)
 {
     bool found;
@@ -170,7 +161,7 @@ enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store)
     sqlite3_stmt *read = NULL;
     bool found;
     *trimmed = (struct trimmed_tags){.from = 1, .to = 1};
-    TRY(has_tables(store, &found));
+    TRY(store_has_table(store, "trimmed_range", &found));
     if (!found)
         return ERR_NONE;
     TRY(store_prepare(store, "SELECT first, next, crc FROM trimmed_range", &read));

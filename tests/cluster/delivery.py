@@ -286,14 +286,9 @@ def test_a_command_that_fails_is_not_done_whatever_the_parent_ignores(sandbox):
 # ---- writers --------------------------------------------------------------------------------
 
 
-def test_a_client_that_was_idle_for_a_week_can_write(sandbox):
-    nodes = clocks.cluster_with_clocks(sandbox)
-    leader = wait_leader(nodes)
+def let_a_week_pass(nodes, leader):
+    """Returns when the outcome of the first change has expired."""
     api = leader.places()["api"]
-    writer = sandbox.run([COMMAND, "put", "--lines", "-o", "json", "-e", api], stdin=subprocess.PIPE,
-                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
-    writer.stdin.write(b"first\n")
-    writer.stdin.flush()
     born = ask_until(api, "head", "head_is", min_id=1)["born"]
     for node in nodes:
         clocks.set_clock(node, 8 * clocks.DAY)
@@ -302,6 +297,17 @@ def test_a_client_that_was_idle_for_a_week_can_write(sandbox):
         put_map(api, {"changes": [{"data": "other"}]})
         return status(leader).get("outcome_floor", 0) > born
     wait_for("the outcomes of last week to expire", 30, has_expired, every=0.1)
+
+
+def test_a_client_that_was_idle_for_a_week_can_write(sandbox):
+    nodes = clocks.cluster_with_clocks(sandbox)
+    leader = wait_leader(nodes)
+    api = leader.places()["api"]
+    writer = sandbox.run([COMMAND, "put", "--lines", "-o", "json", "-e", api], stdin=subprocess.PIPE,
+                         stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    writer.stdin.write(b"first\n")
+    writer.stdin.flush()
+    let_a_week_pass(nodes, leader)
     said = writer.communicate(b"second\n", timeout=40)[1]
     check(writer.returncode == 0, "%d: %r" % (writer.returncode, said))
     check([row["data"] for row in dump(leader) if row["data"] != "other"] == ["first", "second"], "%r" % dump(leader))
