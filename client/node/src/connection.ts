@@ -7,7 +7,7 @@ import { hasName, isGreeted, resolve } from "./addresses.js";
 import type { Keys } from "./credentials.js";
 import { IS_POLLED, Reader } from "./reader.js";
 
-const PROBE_MS = 250, PROBE_MAX_MS = 1000;
+const PROBE_MS = 250, PROBE_MAX_MS = 1000, END_EVENT_MS = 1000;
 
 // The default of 1023 sockets is enough for only 341 connections, since each has two more for its events.
 context.maxSockets = context.maxSocketsLimit;
@@ -35,6 +35,7 @@ export class Connection {
   serverKey: string | undefined;
   #keys: Keys | undefined;
   #dealer: Dealer | undefined;
+  #events: Dealer["events"] | undefined;
   #reader: Reader | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
@@ -56,15 +57,23 @@ export class Connection {
     const dealer = new Dealer({ ...socketOptions(this.#keys, this.serverKey), immediate: true, sendTimeout: 0,
       sendHighWaterMark: 0, receiveHighWaterMark: 0 });
     try {
-      if (!IS_POLLED) void this.#watch(dealer, dealer.events);
+      if (!IS_POLLED) void this.#watch(dealer, (this.#events = dealer.events));
       if (this.address) this.#connect(dealer);
     } catch (error) {
-      dealer.close();
+      this.#closeDealer(dealer);
       throw error;
     }
     this.#dealer = dealer;
     this.#reader = new Reader(dealer, () => this.#setUp(dealer.writable));
     void this.#read(dealer, this.#reader);
+  }
+
+  /** The event `end` does not always arrive, and the pending read of the events would keep the process from exiting. */
+  #closeDealer(dealer: Dealer | undefined): void {
+    const events = this.#events;
+    this.#events = undefined;
+    dealer?.close();
+    if (events) setTimeout(() => events.closed || events.close(), END_EVENT_MS).unref();
   }
 
   #connect(dealer: Dealer): void {
@@ -76,7 +85,7 @@ export class Connection {
   reopen(keys: Keys | undefined, serverKey: string | undefined): void {
     this.#keys = keys;
     this.serverKey = serverKey;
-    this.#dealer?.close();
+    this.#closeDealer(this.#dealer);
     this.#dealer = undefined;
     this.#setUp(false);
     try {
@@ -128,7 +137,7 @@ export class Connection {
   close(): void {
     this.#closed = true;
     clearTimeout(this.#timer);
-    this.#dealer?.close();
+    this.#closeDealer(this.#dealer);
   }
 
   // ---- while it is down ----
