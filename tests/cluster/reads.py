@@ -48,12 +48,14 @@ def readers_of(nodes):
 
 def finish(sandbox, cluster, load, readers, least):
     """All reads against all writes."""
-    rows = [row for reader in readers for row in reader.stop()]
+    try:
+        wait_for("%d answered reads" % least, 30, lambda: sum(len(reader.rows) for reader in readers) >= least)
+    finally:
+        rows = [row for reader in readers for row in reader.stop()]
     times = [row["answered"] - row["asked"] for row in rows]
     sandbox.say("%d linearizable reads, p50 %.1f ms, p99 %.1f ms, refused: %s" % (
         len(rows), percentile(times, .5) / 1000, percentile(times, .99) / 1000,
         [reader.refused for reader in readers]))
-    check(len(rows) >= least, "only %d reads were answered" % len(rows))
     for reader in readers:
         check(set(reader.refused) <= {"E_NO_QUORUM", "E_NOT_READY", "E_BEHIND", "E_TIMEOUT", "silence"},
               "refused for other reasons: %s" % reader.refused)
