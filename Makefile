@@ -37,16 +37,15 @@ FOLDERS_changeagent-consensus     := consensus protocol common
 FOLDERS_changeagent-storage       := storage protocol common
 FOLDERS_changeagent-api           := api protocol common
 FOLDERS_changeagent-discovery     := discovery protocol common
-FOLDERS_changeagent-checkpointer  := checkpointer client/config client protocol common
-FOLDERS_changeagent-gateway       := gateway client/config client protocol common
+FOLDERS_changeagent-checkpointer  := checkpointer client/config client/c protocol common
+FOLDERS_changeagent-gateway       := gateway client/config client/c protocol common
 FOLDERS_changeagent-validator     := validator protocol common
-FOLDERS_changeagent-outbox        := outbox client/config client protocol common
-FOLDERS_changeagent               := cmd/changeagent client/config client protocol common
+FOLDERS_changeagent-outbox        := outbox client/config client/c protocol common
+FOLDERS_changeagent               := cmd/changeagent client/config client/c protocol common
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \
 	changeagent-checkpointer changeagent-gateway changeagent-outbox changeagent-validator
-# client/config is not part of the client library, so it has to be named by itself.
-objects  = $(patsubst %.c,$(OUT)/%.o,$(wildcard $(1)/*.c) $(filter-out client/config/%,$(wildcard $(1)/*/*.c)))
+objects  = $(patsubst %.c,$(OUT)/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
 .PHONY: all programs test unit clean tidy analyze format docs docs-check
 all: programs
@@ -67,14 +66,14 @@ $(OUT)/%.o: %.c
 	$(CC) $(CFLAGS_ALL) -c $< -o $@
 
 # What the tests link: the folders of all programs, and the verbs of the command line.
-ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client client/config checkpointer gateway outbox validator
+ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client/c client/config checkpointer gateway outbox validator
 $(OUT)/libinternal.a: $(foreach f,$(ARCHIVE_FOLDERS),$(call objects,$(f)))
 	@rm -f $@ && ar rcs $@ $^
 $(OUT)/libcommands.a: $(call objects,cmd/changeagent)
 	@rm -f $@ && ar rcs $@ $^
 
 # The status page is compiled in.
-$(OUT)/gateway/page_files.o: $(wildcard gateway/ui/*)
+$(OUT)/gateway/handlers/page_files.o: $(wildcard gateway/ui/*)
 $(OUT)/outbox/outbox_schema.o: outbox/schema.sql
 
 # The one place that knows the version is the file VERSION.

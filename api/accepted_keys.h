@@ -11,7 +11,7 @@
 #define API_ACCEPTED_KEYS_H
 
 #include "api/quota.h"
-#include "protocol/certificate.h"
+#include "protocol/log/certificate.h"
 
 enum { ACCEPTED_KEYS_MAX = 16384, ACCEPTED_KEYS_BUCKETS = 16384 };
 

@@ -6,7 +6,7 @@
 #define API_ANSWER_H
 
 #include "api/request.h"
-#include "protocol/effect.h"
+#include "protocol/log/effect.h"
 
 struct reply_texts {
     char a[CURSOR_TEXT_MAX], b[CURSOR_TEXT_MAX], cluster[33], history[17], hash[65], node[32],

@@ -2,8 +2,8 @@
 #include "api/auth.h"
 
 #include "common/time_text.h"
-#include "protocol/conditions.h"
-#include "protocol/consumers.h"
+#include "protocol/log/conditions.h"
+#include "protocol/tables/consumers.h"
 
 #include <stdarg.h>
 #include <stdio.h>

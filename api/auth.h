@@ -2,7 +2,7 @@
  *
  * Clients of the plain endpoint may request everything: it is on loopback, unless an operator chose
  * otherwise. At the keyed endpoint, a key in the list of clients may write, read and follow, and as
- * operator everything. Any other key needs a certificate (protocol/certificate.h):
+ * operator everything. Any other key needs a certificate (protocol/log/certificate.h):
  *
  *   server     state of the node, members, settings; to add its own key to the members
  *   client     the same to read, and changes by its terms
@@ -13,7 +13,7 @@
 #define API_AUTH_H
 
 #include "api/request.h"
-#include "protocol/certificate.h"
+#include "protocol/log/certificate.h"
 
 enum { AUTH_DETAIL_MAX = 512 };
 

@@ -1,7 +1,7 @@
 /* checkpoint_replies.c - where a consumer can start: the list, the one in E_TRUNCATED, topic `c`.
  */
 #include "api/internal.h"
-#include "protocol/checkpoint_list.h"
+#include "protocol/tables/checkpoint_list.h"
 
 static struct checkpoint_log log_of(const struct node_state *state)
 {

@@ -1,7 +1,7 @@
 /* consumer_places.c - the places of named consumers. Storage has them: they change too often to be
  * sent here each time. */
 #include "api/internal.h"
-#include "protocol/consumers.h"
+#include "protocol/tables/consumers.h"
 
 /* The name of a client that is no operator; empty: it may see all. */
 static struct span owner_of(struct api *api, const struct frontend_route *route)

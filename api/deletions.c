@@ -10,7 +10,7 @@
  * ones that concern a validator or have a key of that queue. The others pass them. */
 #include "api/inherited_body.h"
 #include "api/internal.h"
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 
 #include <assert.h>
 

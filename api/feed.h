@@ -7,7 +7,7 @@
 #define API_FEED_H
 
 #include "api/node_state.h"
-#include "protocol/effect.h"
+#include "protocol/log/effect.h"
 
 enum { FEED_TOPICS_MAX = 65536, FEED_TOPIC_BYTES_MAX = 300 };
 

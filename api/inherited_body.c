@@ -1,6 +1,6 @@
 #include "api/inherited_body.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "protocol/wire.h"
 
 /* Appends the changes, and notes in `mark` which of them inherit. The others keep their bytes. */

@@ -1,10 +1,10 @@
 /* inherited_body.h - PURE: rewrites the body of a put so that its deletions carry the tags of their
- * keys (protocol/inheritance.h). */
+ * keys (protocol/log/inheritance.h). */
 #ifndef API_INHERITED_BODY_H
 #define API_INHERITED_BODY_H
 
-#include "protocol/inheritance.h"
-#include "protocol/key_tags.h"
+#include "protocol/log/inheritance.h"
+#include "protocol/log/key_tags.h"
 
 /* Appends the keys of the deletions without tags as msgpack strings, and returns their number. */
 uint32_t inherited_body_list_keys(struct span body, struct bytes *keys);

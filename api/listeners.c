@@ -2,7 +2,7 @@
 #include "api/internal.h"
 
 #include "common/credentials.h"
-#include "protocol/net/listener.h"
+#include "protocol/zmtp/listener.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #define API_MEMBER_LIST_H
 
 #include "common/keys.h"
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 
 enum { MEMBER_LIST_MAX = 16, MEMBER_LIST_SILENT_MS = 5000 };
 

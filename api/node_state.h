@@ -4,14 +4,14 @@
 #ifndef API_NODE_STATE_H
 #define API_NODE_STATE_H
 
-#include "protocol/checkpoints.h"
-#include "protocol/clients.h"
-#include "protocol/cursor.h"
-#include "protocol/holders.h"
-#include "protocol/revocations.h"
-#include "protocol/rules.h"
-#include "protocol/settings.h"
-#include "protocol/validators.h"
+#include "protocol/tables/checkpoints.h"
+#include "protocol/tables/clients.h"
+#include "protocol/log/cursor.h"
+#include "protocol/tables/holders.h"
+#include "protocol/tables/revocations.h"
+#include "protocol/tables/rules.h"
+#include "protocol/tables/settings.h"
+#include "protocol/tables/validators.h"
 
 struct node_state {
     bool storage_up, consensus_up;

@@ -1,7 +1,7 @@
 /* pending_reads.c - a table of slots. A ticket contains the slot, and is never used twice. */
 #include "api/pending_reads.h"
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 
 #include <assert.h>
 

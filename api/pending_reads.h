@@ -6,7 +6,7 @@
 #define API_PENDING_READS_H
 
 #include "api/request.h"
-#include "protocol/effect.h"
+#include "protocol/log/effect.h"
 #include "protocol/net/frontend_route.h"
 
 enum { PENDING_READS_MAX = 16384, PENDING_READS_BARRIER_MS = 2000 };

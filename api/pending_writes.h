@@ -6,8 +6,8 @@
 #ifndef API_PENDING_WRITES_H
 #define API_PENDING_WRITES_H
 
-#include "protocol/effect.h"
-#include "protocol/entry.h"
+#include "protocol/log/effect.h"
+#include "protocol/log/entry.h"
 #include "protocol/message.h"
 #include "protocol/net/frontend_route.h"
 

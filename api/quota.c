@@ -1,7 +1,7 @@
 /* quota.c - token buckets; see quota.h. */
 #include "api/quota.h"
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 
 #include <stdio.h>
 

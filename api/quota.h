@@ -1,18 +1,18 @@
 /* quota.h - how many changes and bytes a second this node accepts, by tag and by client.
  *
- * Each limit of a tag rule (protocol/rules.h) and of a client with a key (protocol/clients.h) has a
- * token bucket. It holds what may come in one second and fills evenly. A put is accepted as a whole
- * while anything is left, so that no put is too large for ever; the next one waits until the excess
- * is made up for. A refused client gets a time for its retry, one after the other, and newcomers
- * wait behind them. Each node counts for itself: who writes to three nodes gets three times as
- * much. Pure. */
+ * Each limit of a tag rule (protocol/tables/rules.h) and of a client with a key
+ * (protocol/tables/clients.h) has a token bucket. It holds what may come in one second and fills
+ * evenly. A put is accepted as a whole while anything is left, so that no put is too large for
+ * ever; the next one waits until the excess is made up for. A refused client gets a time for its
+ * retry, one after the other, and newcomers wait behind them. Each node counts for itself: who
+ * writes to three nodes gets three times as much. Pure. */
 #ifndef API_QUOTA_H
 #define API_QUOTA_H
 
-#include "protocol/change.h"
-#include "protocol/clients.h"
-#include "protocol/entry.h"
-#include "protocol/rules.h"
+#include "protocol/log/change.h"
+#include "protocol/tables/clients.h"
+#include "protocol/log/entry.h"
+#include "protocol/tables/rules.h"
 
 enum {
     QUOTA_WAIT_MIN_MS = 50,

@@ -1,6 +1,6 @@
 #include "api/reply_filter.h"
 
-#include "protocol/change.h"
+#include "protocol/log/change.h"
 #include "protocol/wire.h"
 
 #include <assert.h>

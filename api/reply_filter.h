@@ -6,9 +6,9 @@
 #ifndef API_REPLY_FILTER_H
 #define API_REPLY_FILTER_H
 
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "protocol/message.h"
-#include "protocol/terms.h"
+#include "protocol/log/terms.h"
 
 /* What a filtered reply lends; valid until the next one. */
 struct reply_filter {

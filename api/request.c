@@ -1,9 +1,9 @@
 /* request.c - checks the fields of requests; see request.h. */
 #include "api/request.h"
 
-#include "protocol/conditions.h"
-#include "protocol/consumers.h"
-#include "protocol/filter.h"
+#include "protocol/log/conditions.h"
+#include "protocol/tables/consumers.h"
+#include "protocol/log/filter.h"
 
 #define ALLOWED              ((struct refusal){ERR_NONE, NULL})
 #define REFUSED(err, detail) ((struct refusal){err, detail})

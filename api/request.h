@@ -7,7 +7,7 @@
 #define API_REQUEST_H
 
 #include "api/node_state.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "protocol/message.h"
 
 enum {

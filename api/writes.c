@@ -5,8 +5,8 @@
 #include "api/internal.h"
 
 #include "common/log.h"
-#include "protocol/inheritance.h"
-#include "protocol/limit_text.h"
+#include "protocol/log/inheritance.h"
+#include "protocol/log/limit_text.h"
 
 enum { PROPOSE_BYTES_MAX = 1 << 20 };
 

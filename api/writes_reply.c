@@ -1,6 +1,6 @@
 /* writes_reply.c - replies to puts once storage has reported what became of them. */
 #include "api/internal.h"
-#include "protocol/consumers.h"
+#include "protocol/tables/consumers.h"
 
 enum { TXIDS_PER_REQUEST = 4096 };
 

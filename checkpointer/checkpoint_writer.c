@@ -4,8 +4,8 @@
 #include "common/log.h"
 #include "common/utf8.h"
 #include "common/worker.h"
-#include "protocol/cursor.h"
-#include "protocol/dump_json.h"
+#include "protocol/log/cursor.h"
+#include "protocol/export/dump_json.h"
 
 #include <errno.h>
 #include <fcntl.h>

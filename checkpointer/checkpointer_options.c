@@ -1,7 +1,7 @@
 #include "checkpointer/checkpointer_options.h"
 
 #include "common/bytes.h"
-#include "protocol/tag.h"
+#include "protocol/log/tag.h"
 
 #include <stdarg.h>
 #include <stdio.h>

@@ -5,7 +5,7 @@
 #define CHECKPOINTER_CHECKPOINTER_OPTIONS_H
 
 #include "client/config/client_config.h"
-#include "protocol/checkpoint_record.h"
+#include "protocol/tables/checkpoint_record.h"
 
 struct checkpointer_options {
     struct client_config client;

@@ -9,7 +9,7 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
-#include "protocol/checkpoint_list.h"
+#include "protocol/tables/checkpoint_list.h"
 
 enum { SENT_FILES_MAX = 4096 };
 

@@ -1,7 +1,7 @@
 #include "checkpointer/state_reader.h"
 
 #include "common/log.h"
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 
 #include <stdio.h>
 

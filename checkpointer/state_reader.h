@@ -8,7 +8,7 @@
 
 #include "checkpointer/checkpoint_writer.h"
 #include "checkpointer/id_blocks.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 struct state_reader {
     struct ca *ca;

@@ -1,6 +1,6 @@
 /* changeagent-gateway.c - a cluster over HTTP, as a process of its own or of a node. */
 #include "gateway/process.h"
-#include "gateway/tokens.h"
+#include "gateway/http/tokens.h"
 
 int main(int argc, char **argv)
 {

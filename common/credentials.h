@@ -7,7 +7,7 @@
  *       name = "billing"
  *       public-key = "…"                    CURVE keys in Z85, the rest in base64url
  *       secret-key = "…"                    missing where the key was made elsewhere
- *       certificate = "…"                   protocol/certificate.h
+ *       certificate = "…"                   protocol/log/certificate.h
  *       server-key = "…"                    of the cluster; twice while it is replaced
  *       authority = "…"                     servers only; twice while it is replaced
  *       cluster-secret = "…"                servers only: what belongs to the first server-key

@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/keys.h"
 #include "common/log.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <stdio.h>
 

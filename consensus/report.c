@@ -1,6 +1,6 @@
 #include "consensus/report.h"
 
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "protocol/wire.h"
 
 void report_leader(const struct raft_status *status, char cluster[REPORT_CLUSTER_SIZE],

@@ -2,10 +2,10 @@
 
 #include "common/clock.h"
 #include "common/probe.h"
-#include "protocol/net/listener.h"
+#include "protocol/zmtp/listener.h"
 #include "consensus/founders.h"
 #include "consensus/hint.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <stdio.h>
 #include <unistd.h>

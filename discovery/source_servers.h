@@ -9,7 +9,7 @@
 #include "common/service.h"
 #include "discovery/introduction.h"
 #include "discovery/join.h"
-#include "protocol/certificate.h"
+#include "protocol/log/certificate.h"
 #include "protocol/net/rpc.h"
 
 struct source_servers {

@@ -1,16 +1,16 @@
 #include "gateway/http_dispatch.h"
 
 #include "common/clock.h"
-#include "gateway/change_page.h"
-#include "gateway/change_write.h"
-#include "gateway/cluster_info.h"
-#include "gateway/cors.h"
-#include "gateway/event_stream.h"
-#include "gateway/key_read.h"
-#include "gateway/metrics.h"
-#include "gateway/links.h"
-#include "gateway/page_files.h"
-#include "protocol/dump_json.h"
+#include "gateway/handlers/change_page.h"
+#include "gateway/handlers/change_write.h"
+#include "gateway/handlers/cluster_info.h"
+#include "gateway/handlers/cors.h"
+#include "gateway/handlers/event_stream.h"
+#include "gateway/handlers/key_read.h"
+#include "gateway/handlers/metrics.h"
+#include "gateway/handlers/links.h"
+#include "gateway/handlers/page_files.h"
+#include "protocol/export/dump_json.h"
 
 #include <ctype.h>
 #include <microhttpd.h>

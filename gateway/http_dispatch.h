@@ -3,7 +3,7 @@
 #ifndef GATEWAY_HTTP_DISPATCH_H
 #define GATEWAY_HTTP_DISPATCH_H
 
-#include "gateway/gateway.h"
+#include "gateway/cluster/gateway.h"
 
 enum { URI_MAX = 8 << 10, HEADERS_MAX = 16 << 10, POST_MAX = 6 << 20, PUT_MAX = 1 << 20 };
 

@@ -1,12 +1,12 @@
 #include "gateway/http_server.h"
 
 #include "common/log.h"
-#include "gateway/change_page.h"
-#include "gateway/client_certificate.h"
-#include "gateway/cors.h"
-#include "gateway/event_stream.h"
+#include "gateway/handlers/change_page.h"
+#include "gateway/http/client_certificate.h"
+#include "gateway/handlers/cors.h"
+#include "gateway/handlers/event_stream.h"
 #include "gateway/http_dispatch.h"
-#include "gateway/listen_socket.h"
+#include "gateway/http/listen_socket.h"
 
 #include <microhttpd.h>
 #include <stdio.h>
@@ -100,6 +100,7 @@ static void *on_uri(void *owner, const char *uri, struct MHD_Connection *connect
     struct http_request *request = bytes_zeroed(1, sizeof *request);
     size_t size = strlen(uri) + 1;
     request->gateway = server->gateway;
+    request->loop = &server->gateway->loop;
     request->connection = connection;
     request->uri = memcpy(bytes_zeroed(1, size), uri, size);
     __atomic_add_fetch(&server->active, 1, __ATOMIC_RELAXED);

@@ -3,7 +3,7 @@
 #ifndef GATEWAY_HTTP_SERVER_H
 #define GATEWAY_HTTP_SERVER_H
 
-#include "gateway/gateway.h"
+#include "gateway/cluster/gateway.h"
 
 struct MHD_Daemon;
 

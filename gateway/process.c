@@ -4,7 +4,7 @@
 #include "common/credentials.h"
 #include "common/log.h"
 #include "gateway/http_server.h"
-#include "gateway/listen_socket.h"
+#include "gateway/http/listen_socket.h"
 #include "gateway/token_file.h"
 
 #include <stddef.h>

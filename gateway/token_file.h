@@ -2,7 +2,7 @@
 #ifndef GATEWAY_TOKEN_FILE_H
 #define GATEWAY_TOKEN_FILE_H
 
-#include "gateway/gateway.h"
+#include "gateway/cluster/gateway.h"
 
 #include <sys/stat.h>
 

@@ -21,12 +21,12 @@ static void print_metrics(void)
          "first.\n\n"
          "| metric | type | meaning |\n|---|---|---|");
 #define NODE_METRIC(name, type, sentence, value) print_metric(#name, type, sentence);
-#include "gateway/metrics.def"
+#include "gateway/handlers/metrics.def"
     print_metric("process", "unknown", "",
                  "the counters of `changeagent status`; labels `process` and `counter`");
     puts("\n## Of the gateway\n\n| metric | type | meaning |\n|---|---|---|");
 #define GATEWAY_METRIC(name, type, sentence, value) print_metric(#name, type, sentence);
-#include "gateway/metrics.def"
+#include "gateway/handlers/metrics.def"
 }
 
 #define NONE  "no token"
@@ -61,11 +61,11 @@ static void print_routes(void)
          "| route | a token needs | |\n|---|---|---|");
 #define ROUTE(name, method, path, right, params, sentence) \
     print_route(#method, path, right, sentence);
-#include "gateway/routes.def"
+#include "gateway/http/routes.def"
     puts("\n## Parameters\nAn unknown one is refused with the list of those that the route has.\n\n"
          "| parameter | |\n|---|---|");
 #define PARAM(NAME, name, kind, max, sentence) printf("| `%s` | %s |\n", name, sentence);
-#include "gateway/routes.def"
+#include "gateway/http/routes.def"
 }
 
 int main(int argc, char **argv)

@@ -36,7 +36,7 @@ library:
 $(OUT)/library/needed.a: $(call objects,protocol) $(call objects,common)
 	@mkdir -p $(@D)
 	@rm -f $@ && ar rcs $@ $^
-$(OUT)/library/changeagent.o: $(call objects,client) $(OUT)/library/needed.a
+$(OUT)/library/changeagent.o: $(call objects,client/c) $(OUT)/library/needed.a
 	ld -r -o $@ $^
 build/library/libchangeagent.so.1: $(OUT)/library/changeagent.o client/changeagent.map
 	@mkdir -p $(@D)

@@ -1,9 +1,9 @@
 #include "validator/judge.h"
 
 #include "common/utf8.h"
-#include "protocol/change.h"
-#include "protocol/entry.h"
-#include "protocol/filter.h"
+#include "protocol/log/change.h"
+#include "protocol/log/entry.h"
+#include "protocol/log/filter.h"
 
 #include <stdio.h>
 

@@ -7,7 +7,7 @@
 #ifndef VALIDATOR_JUDGE_H
 #define VALIDATOR_JUDGE_H
 
-#include "protocol/validators.h"
+#include "protocol/tables/validators.h"
 
 enum {
     JUDGE_CHECKS_MAX = 4096, /* puts that wait */

@@ -1,8 +1,8 @@
 #include "validator/put_json.h"
 
-#include "protocol/change_json.h"
-#include "protocol/entry.h"
-#include "protocol/filter.h"
+#include "protocol/export/change_json.h"
+#include "protocol/log/entry.h"
+#include "protocol/log/filter.h"
 
 static void put(struct bytes *out, const char *text)
 {

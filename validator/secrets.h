@@ -3,7 +3,7 @@
 #define VALIDATOR_SECRETS_H
 
 #include "common/options.h"
-#include "protocol/validators.h"
+#include "protocol/tables/validators.h"
 
 enum { SECRET_BYTES_MAX = 1000 };
 

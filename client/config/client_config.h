@@ -10,7 +10,7 @@
 #include "client/changeagent.h"
 #include "common/keys.h"
 #include "common/options.h"
-#include "protocol/net/address.h"
+#include "common/address.h"
 
 #include <stddef.h>
 

@@ -4,7 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/suggest.h"
 #include "common/keys.h"
-#include "protocol/tag.h"
+#include "protocol/log/tag.h"
 
 #include <errno.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #include "common/bytes.h"
 #include "common/clock.h"
 #include "common/progress.h"
-#include "protocol/net/address.h"
+#include "common/address.h"
 
 #include <stdio.h>
 #include <stdlib.h>

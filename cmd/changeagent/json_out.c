@@ -2,8 +2,8 @@
 
 #include "common/time_text.h"
 #include "common/utf8.h"
-#include "protocol/cursor.h"
-#include "protocol/dump_json.h"
+#include "protocol/log/cursor.h"
+#include "protocol/export/dump_json.h"
 
 #include <inttypes.h>
 #include <stdio.h>

@@ -8,7 +8,7 @@ from typing import Any
 from .scanner import Invalid, Row, Scanner, Unusable
 
 MESSAGES_MAX = 20
-# The limits of a change, as in protocol/change.h, protocol/tag.h and protocol/wire.h.
+# The limits of a change, as in protocol/log/change.h, protocol/log/tag.h and protocol/wire.h.
 DATA_BYTES_MAX, KEY_BYTES_MAX, TAG_BYTES_MAX, HEADERS_BYTES_MAX, HEADERS_MAX = 1 << 20, 1024, 256, 16 << 10, 64
 CONTROL = re.compile("[\0-\37\x7f-\x9f]")
 

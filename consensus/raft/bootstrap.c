@@ -2,7 +2,7 @@
 
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/election.h"
-#include "protocol/settings.h"
+#include "protocol/tables/settings.h"
 
 #include <assert.h>
 #include <stdio.h>

@@ -1,7 +1,7 @@
 /* core.c - outputs, ballot, active configuration, roles. */
 #include "consensus/raft/core.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 #include <stdarg.h>

@@ -7,7 +7,7 @@
 #include "consensus/raft/peers.h"
 #include "consensus/raft/raft.h"
 #include "consensus/raft/raft_log.h"
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 
 enum {
     RAFT_STORES_MAX = 256,         /* STOREs without a STORED */

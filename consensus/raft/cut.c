@@ -2,7 +2,7 @@
 
 #include "consensus/raft/cluster_clock.h"
 #include "consensus/raft/proposals.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 static uint64_t lower_of(uint64_t a, uint64_t b)
 {

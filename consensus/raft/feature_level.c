@@ -1,7 +1,7 @@
 #include "consensus/raft/feature_level.h"
 
 #include "consensus/raft/proposals.h"
-#include "protocol/settings.h"
+#include "protocol/tables/settings.h"
 #include "protocol/wire.h"
 
 static void propose(struct raft *raft, uint64_t level)

@@ -3,8 +3,8 @@
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
-#include "protocol/entry.h"
-#include "protocol/settings.h"
+#include "protocol/log/entry.h"
+#include "protocol/tables/settings.h"
 
 #include <assert.h>
 

@@ -3,7 +3,7 @@
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/bootstrap.h"
 #include "consensus/raft/put_checks.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 static void request_load(struct raft *raft)
 {

@@ -10,7 +10,7 @@
 #ifndef CONSENSUS_RAFT_MEMBER_OP_H
 #define CONSENSUS_RAFT_MEMBER_OP_H
 
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 
 enum member_op_kind { MEMBER_OP_ADD, MEMBER_OP_REMOVE, MEMBER_OP_SET, MEMBER_OP_CANCEL };
 

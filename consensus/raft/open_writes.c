@@ -1,7 +1,7 @@
 #include "consensus/raft/open_writes.h"
 
 #include "consensus/raft/cluster_clock.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 static const uint64_t MS_NS = 1000000;
 

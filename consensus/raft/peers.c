@@ -1,6 +1,6 @@
 #include "consensus/raft/peers.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 

@@ -5,7 +5,7 @@
 #include "consensus/raft/open_writes.h"
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 

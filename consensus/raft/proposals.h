@@ -5,7 +5,7 @@
 #define CONSENSUS_RAFT_PROPOSALS_H
 
 #include "consensus/raft/core.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 /* Appends an entry of the leader itself, such as a no-op, a configuration or a cut. */
 void proposals_append(struct raft *raft, const struct entry *entry);

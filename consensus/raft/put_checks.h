@@ -11,7 +11,7 @@
 #define CONSENSUS_RAFT_PUT_CHECKS_H
 
 #include "consensus/raft/core.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 /* Until storage has reported the table, there may be validators. */
 #define PUT_CHECKS_UNKNOWN UINT64_MAX

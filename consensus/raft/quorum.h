@@ -2,7 +2,7 @@
 #ifndef CONSENSUS_RAFT_QUORUM_H
 #define CONSENSUS_RAFT_QUORUM_H
 
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -12,7 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 #include "protocol/message.h"
 
 enum {

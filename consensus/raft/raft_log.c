@@ -1,7 +1,7 @@
 /* raft_log.c - a ring of slots that point into large chunks, and one run for each term. */
 #include "consensus/raft/raft_log.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 

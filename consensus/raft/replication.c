@@ -13,7 +13,7 @@
 #include "consensus/raft/read_index.h"
 #include "consensus/raft/transactions.h"
 #include "consensus/raft/transfer.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 /* How far log time may fall behind while nobody writes. Outcomes and retention expire by log
  * time. */

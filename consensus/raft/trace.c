@@ -1,7 +1,7 @@
 #include "consensus/raft/trace.h"
 
 #include "consensus/raft/core.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 #include <stdarg.h>

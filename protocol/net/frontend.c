@@ -2,7 +2,7 @@
 #include "protocol/net/frontend.h"
 
 #include "common/log.h"
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 #include "protocol/wire.h"
 
 #include <assert.h>

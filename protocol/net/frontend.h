@@ -8,11 +8,11 @@
 #ifndef PROTOCOL_NET_FRONTEND_H
 #define PROTOCOL_NET_FRONTEND_H
 
-#include "protocol/net/newcomers.h"
+#include "protocol/zmtp/newcomers.h"
 #include "protocol/net/pub_socket.h"
 #include "protocol/net/zap.h"
 #include "protocol/message.h"
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/zmtp_socket.h"
 #include "protocol/net/frontend_route.h"
 
 enum { FRONTEND_TOPIC_MAX = 300, FRONTEND_BATCH_MAX = 256 };

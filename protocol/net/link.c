@@ -3,7 +3,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -10,7 +10,7 @@
 
 #include "common/loop.h"
 #include "protocol/message.h"
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 enum {
     LINK_NEIGHBOURS_MAX = 16,

@@ -2,7 +2,7 @@
 #include "protocol/net/peer_link.h"
 
 #include "common/log.h"
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 
 #include <assert.h>
 #include <errno.h>

@@ -9,7 +9,7 @@
 #define PROTOCOL_NET_PEER_LINK_H
 
 #include "protocol/message.h"
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 enum { PEER_LINK_PEERS_MAX = 32, PEER_LINK_ENDPOINT_MAX = ADDRESS_TEXT_MAX };
 

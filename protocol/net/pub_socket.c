@@ -2,8 +2,8 @@
 #include "protocol/net/pub_socket.h"
 
 #include "common/log.h"
-#include "protocol/net/listener.h"
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/listener.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 #include <assert.h>
 #include <errno.h>

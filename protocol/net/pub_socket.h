@@ -8,7 +8,7 @@
 #define PROTOCOL_NET_PUB_SOCKET_H
 
 #include "common/keys.h"
-#include "protocol/net/address.h"
+#include "common/address.h"
 
 enum { PUB_SOCKET_WAITING_MAX = 20000 }; /* for each subscriber */
 

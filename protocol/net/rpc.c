@@ -1,7 +1,7 @@
 /* rpc.c - the frames of requests and replies. */
 #include "protocol/net/rpc.h"
 
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 
 static const struct zmtp_options connect_options = {
     .type = "DEALER", .soft = true, .frame_max = FRAME_BYTES_MAX};

@@ -5,7 +5,7 @@
 #define PROTOCOL_NET_RPC_H
 
 #include "protocol/message.h"
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 /* Limits and times. A caller with a loop copies them and sets `message`. Memory is soft, because
  * the client library is a guest in another program. */

@@ -4,7 +4,7 @@
 
 #include "common/options.h"
 #include "common/server_address.h"
-#include "protocol/net/address.h"
+#include "common/address.h"
 
 enum { SERVER_NAME_MAX = ADDRESSES_MAX };
 

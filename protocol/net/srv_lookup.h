@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
-#include "protocol/net/address.h"
+#include "common/address.h"
 
 enum { SRV_TARGETS_MAX = 64 };
 

@@ -10,12 +10,12 @@
 #ifndef STORAGE_APPLY_APPLY_H
 #define STORAGE_APPLY_APPLY_H
 
-#include "protocol/change.h"
-#include "protocol/clients.h"
-#include "protocol/entry.h"
-#include "protocol/holders.h"
-#include "protocol/rules.h"
-#include "protocol/settings.h"
+#include "protocol/log/change.h"
+#include "protocol/tables/clients.h"
+#include "protocol/log/entry.h"
+#include "protocol/tables/holders.h"
+#include "protocol/tables/rules.h"
+#include "protocol/tables/settings.h"
 #include "storage/apply/apply_tables.h"
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"

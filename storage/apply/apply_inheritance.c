@@ -1,6 +1,6 @@
 #include "storage/apply/apply_inheritance.h"
 
-#include "protocol/key_tags.h"
+#include "protocol/log/key_tags.h"
 #include "protocol/wire.h"
 
 /* Finds the tags of the newest change of a key, even if that change is a deletion: it hides the

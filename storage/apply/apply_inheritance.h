@@ -1,13 +1,13 @@
 /* apply_inheritance.h - PURE: verifies the tags that deletions have inherited, and lists the tags
  * of keys for the api.
  *
- * The api looks the tags up before it proposes the put (protocol/inheritance.h), so they can be out
- * of date when the entry is applied. Such an entry is stale: it has no effect and no outcome, and
- * the api proposes the put again. */
+ * The api looks the tags up before it proposes the put (protocol/log/inheritance.h), so they can be
+ * out of date when the entry is applied. Such an entry is stale: it has no effect and no outcome,
+ * and the api proposes the put again. */
 #ifndef STORAGE_APPLY_APPLY_INHERITANCE_H
 #define STORAGE_APPLY_APPLY_INHERITANCE_H
 
-#include "protocol/inheritance.h"
+#include "protocol/log/inheritance.h"
 #include "storage/apply/apply.h"
 
 /* Reads the mark of a put. Returns false if it has none, or the feature level does not know it. */
@@ -29,8 +29,8 @@ MUST_USE enum err apply_inheritance_check(const struct apply *apply, const struc
                                           const struct inheritance *inheritance,
                                           const struct apply_source *source, struct effect *effect);
 
-/* Appends keys and the tags of their newest changes to a list (protocol/key_tags.h). `keys` is a
- * series of msgpack strings. The list ends early when it is larger than the body of an entry can
+/* Appends keys and the tags of their newest changes to a list (protocol/log/key_tags.h). `keys` is
+ * a series of msgpack strings. The list ends early when it is larger than the body of an entry can
  * be. Errors are those of the source. */
 MUST_USE enum err apply_inheritance_list(const struct apply *apply, struct span keys,
                                          const struct apply_source *source, struct bytes *list);

@@ -1,6 +1,6 @@
 #include "storage/apply/apply_queue.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <assert.h>
 

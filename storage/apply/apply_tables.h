@@ -6,11 +6,11 @@
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 
-#include "protocol/checkpoints.h"
-#include "protocol/consumers.h"
-#include "protocol/entry.h"
-#include "protocol/revocations.h"
-#include "protocol/validators.h"
+#include "protocol/tables/checkpoints.h"
+#include "protocol/tables/consumers.h"
+#include "protocol/log/entry.h"
+#include "protocol/tables/revocations.h"
+#include "protocol/tables/validators.h"
 
 enum apply_table {
     APPLY_TABLE_CHECKPOINTS,

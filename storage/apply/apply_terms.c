@@ -1,6 +1,6 @@
 #include "storage/apply/apply_terms.h"
 
-#include "protocol/conditions.h"
+#include "protocol/log/conditions.h"
 
 /* The id of the newest change with this key or tag; 0: there is none. */
 static enum err find_newest(const struct apply *apply, const struct apply_source *source,

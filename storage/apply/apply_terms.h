@@ -1,5 +1,5 @@
 /* apply_terms.h - PURE: does a put take effect on its terms: before its deadline, and under its
- * conditions (protocol/conditions.h)? */
+ * conditions (protocol/log/conditions.h)? */
 #ifndef STORAGE_APPLY_APPLY_TERMS_H
 #define STORAGE_APPLY_APPLY_TERMS_H
 

@@ -5,8 +5,8 @@
 #ifndef STORAGE_APPLY_EFFECT_CHANGES_H
 #define STORAGE_APPLY_EFFECT_CHANGES_H
 
-#include "protocol/change.h"
-#include "protocol/effect.h"
+#include "protocol/log/change.h"
+#include "protocol/log/effect.h"
 
 struct effect_changes {
     uint64_t id, ts;         /* of the present change */

@@ -8,7 +8,7 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
-#include "protocol/effect.h"
+#include "protocol/log/effect.h"
 
 /* What became of one request of a client. */
 struct outcome {

@@ -10,7 +10,7 @@
 #include "common/bytes.h"
 #include "common/err.h"
 #include "common/hash.h"
-#include "protocol/settings.h"
+#include "protocol/tables/settings.h"
 
 /* The body of an ENTRY_CUT. */
 struct retention_cut {

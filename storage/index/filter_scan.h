@@ -6,7 +6,7 @@
 #ifndef STORAGE_INDEX_FILTER_SCAN_H
 #define STORAGE_INDEX_FILTER_SCAN_H
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 #include "storage/index/segment_set.h"
 
 enum {

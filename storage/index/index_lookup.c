@@ -1,6 +1,6 @@
 #include "storage/index/index_lookup.h"
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 
 #include <stdlib.h>
 

@@ -5,7 +5,7 @@
 #ifndef STORAGE_INDEX_QUERY_H
 #define STORAGE_INDEX_QUERY_H
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 #include "protocol/message.h"
 #include "storage/index/segment_set.h"
 

@@ -6,7 +6,7 @@
 #define STORAGE_LOG_SEGMENT_H
 
 #include "common/bytes.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "storage/file/store.h"
 
 /* The same for all members of a cluster. Fault tests are built with a small value. */

@@ -20,8 +20,9 @@ enum work_kind {
     WORK_WRITTEN, /* changes up to `index` are in state.db, those up to `last` durably */
 
     /* from the apply thread to the state thread */
-    WORK_APPLIED, /* `effects` (protocol/effect.h) of the entries first..last; `records`: a struct
-                   * apply_mark, the state after them, then the bootstrap and config entries */
+    WORK_APPLIED, /* `effects` (protocol/log/effect.h) of the entries first..last; `records`: a
+                   * struct apply_mark, the state after them, then the bootstrap and config entries
+                   */
 
     /* from the journal thread to the state thread */
     WORK_SEGMENT, /* a new segment at `path` begins with index `first` */

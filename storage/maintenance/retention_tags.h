@@ -5,7 +5,7 @@
 #ifndef STORAGE_MAINTENANCE_RETENTION_TAGS_H
 #define STORAGE_MAINTENANCE_RETENTION_TAGS_H
 
-#include "protocol/rules.h"
+#include "protocol/tables/rules.h"
 #include "storage/index/segment_set.h"
 #include "storage/maintenance/retention_age.h"
 

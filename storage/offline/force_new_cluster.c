@@ -2,7 +2,7 @@
 
 #include "common/log.h"
 #include "common/service.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "storage/offline/new_history.h"
 
 #include <errno.h>

@@ -9,7 +9,7 @@
 #define STORAGE_OFFLINE_NEW_HISTORY_H
 
 #include "common/keys.h"
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 #include "storage/apply/apply.h"
 #include "storage/log/journal.h"
 

@@ -3,7 +3,7 @@
 #include "common/log.h"
 #include "common/progress.h"
 #include "common/service.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "storage/file/slow_delete.h"
 #include "storage/offline/salvage_dump.h"
 #include "storage/offline/salvage_file.h"

@@ -6,7 +6,7 @@
 #ifndef STORAGE_OFFLINE_SALVAGE_H
 #define STORAGE_OFFLINE_SALVAGE_H
 
-#include "protocol/dump_format.h"
+#include "protocol/export/dump_format.h"
 
 #include <stdio.h>
 

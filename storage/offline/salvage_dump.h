@@ -6,7 +6,7 @@
 #ifndef STORAGE_OFFLINE_SALVAGE_DUMP_H
 #define STORAGE_OFFLINE_SALVAGE_DUMP_H
 
-#include "protocol/dump_format.h"
+#include "protocol/export/dump_format.h"
 #include "storage/apply/apply.h"
 #include "storage/offline/salvage_ids.h"
 #include "storage/offline/salvage_keys.h"

@@ -1,6 +1,6 @@
 #include "storage/offline/salvage_keys.h"
 
-#include "protocol/change.h"
+#include "protocol/log/change.h"
 #include "storage/offline/salvage_scan.h"
 #include "storage/state/state_keys.h"
 

@@ -1,6 +1,6 @@
 #include "storage/offline/salvage_scan.h"
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 #include <endian.h>
 

@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "storage/file/generation.h"
 
 #include <inttypes.h>

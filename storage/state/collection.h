@@ -6,7 +6,7 @@
 #ifndef STORAGE_STATE_COLLECTION_H
 #define STORAGE_STATE_COLLECTION_H
 
-#include "protocol/change.h"
+#include "protocol/log/change.h"
 #include "storage/state/state_keys.h"
 #include "common/string_table.h"
 

@@ -10,7 +10,7 @@
 #ifndef STORAGE_STATE_TRIMMED_TAGS_H
 #define STORAGE_STATE_TRIMMED_TAGS_H
 
-#include "protocol/filter.h"
+#include "protocol/log/filter.h"
 #include "storage/file/store.h"
 #include "storage/index/segment_set.h"
 

@@ -11,7 +11,7 @@
  * has no condition; `recent` has keys that were written a moment ago; `random` has any of them, and
  * `any` too, but without a condition. */
 #include "client/changeagent.h"
-#include "cmd/changeagent/histogram.h"
+#include "cmd/changeagent/bench/histogram.h"
 #include "common/bytes.h"
 #include "common/clock.h"
 

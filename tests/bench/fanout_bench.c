@@ -7,7 +7,7 @@
  * `joined` when all have their first frame, counts for so many seconds from the first change on,
  * and ends with one JSON line. How late: the wall clock less the log time of the change, of every
  * 16th delivery; so it holds the commit too. */
-#include "cmd/changeagent/histogram.h"
+#include "cmd/changeagent/bench/histogram.h"
 #include "common/clock.h"
 #include "protocol/message.h"
 #include "tests/bench/zmtp.h"

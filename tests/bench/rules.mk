@@ -19,7 +19,7 @@ threads-bench: $(OUT)/tests/bench/threads_bench
 
 # what scripts/bench-rivals drives the others with; needs libnghttp2-dev, which that script installs
 RIVAL_LOAD := $(patsubst %.c,$(OUT)/%.o,$(wildcard tests/bench/rivals/*.c))
-$(OUT)/tests/bench/rival-load: $(RIVAL_LOAD) $(OUT)/cmd/changeagent/histogram.o $(OUT)/libinternal.a
+$(OUT)/tests/bench/rival-load: $(RIVAL_LOAD) $(OUT)/cmd/changeagent/bench/histogram.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ -lnghttp2 $(LIBS) -o $@
 
 .PHONY: rival-load
@@ -27,7 +27,7 @@ rival-load: $(OUT)/tests/bench/rival-load
 
 # make bench-table        what a cluster of three can do here, a line each; BENCH_LINES=word for some
 $(OUT)/tests/bench/fanout_bench: $(OUT)/tests/bench/fanout_bench.o $(OUT)/tests/bench/zmtp.o \
-		$(OUT)/cmd/changeagent/histogram.o $(OUT)/libinternal.a
+		$(OUT)/cmd/changeagent/bench/histogram.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
 .PHONY: bench-table
@@ -49,7 +49,7 @@ query-bench: $(OUT)/tests/bench/query_bench
 
 # make bench-conditions   what a condition costs a put; CONDITIONS="--keys 100000 --turns 3" for less
 $(OUT)/tests/bench/conditions_bench: $(OUT)/tests/bench/conditions_bench.o \
-		$(OUT)/cmd/changeagent/histogram.o $(OUT)/libinternal.a
+		$(OUT)/cmd/changeagent/bench/histogram.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
 .PHONY: bench-conditions

@@ -1,7 +1,7 @@
 # make cluster        real processes: kill, stop, damage (six minutes)
 # make cluster-long   the full counts
 $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank: %: %.o \
-		$(foreach f,client protocol common,$(call objects,$(f)))
+		$(foreach f,client/c protocol common,$(call objects,$(f)))
 	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 

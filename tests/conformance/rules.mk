@@ -1,5 +1,5 @@
 # make conformance    the client libraries against the same scenarios; CLIENTS="c python" and SCENARIOS=word for some
-$(OUT)/tests/conformance/driver: $(OUT)/tests/conformance/driver.o $(foreach f,client protocol common,$(call objects,$(f)))
+$(OUT)/tests/conformance/driver: $(OUT)/tests/conformance/driver.o $(foreach f,client/c protocol common,$(call objects,$(f)))
 	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 

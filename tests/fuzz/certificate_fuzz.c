@@ -1,6 +1,6 @@
 /* certificate_fuzz.c - hostile bodies of certificates, and answers of DNS, which servers read
  * before they trust anybody: no crash, and what is taken can be signed and says the same. */
-#include "protocol/certificate.h"
+#include "protocol/log/certificate.h"
 
 #include "protocol/net/srv_lookup.h"
 #include "protocol/wire.h"

@@ -1,12 +1,12 @@
 /* change_fuzz.c - hostile bodies, rows, records, effects, cursors and pieces of a dump. */
-#include "protocol/change.h"
+#include "protocol/log/change.h"
 
 #include "common/keys.h"
-#include "protocol/conditions.h"
-#include "protocol/cursor.h"
-#include "protocol/effect.h"
-#include "protocol/entry.h"
-#include "protocol/dump_binary.h"
+#include "protocol/log/conditions.h"
+#include "protocol/log/cursor.h"
+#include "protocol/log/effect.h"
+#include "protocol/log/entry.h"
+#include "protocol/export/dump_binary.h"
 
 #include <assert.h>
 

@@ -1,7 +1,7 @@
 /* json_fuzz.c - any bytes as JSON: the scanner accepts what Jansson accepts, and a change that was
  * read and written again is the same. */
-#include "protocol/change_json.h"
-#include "protocol/json_scan.h"
+#include "protocol/export/change_json.h"
+#include "common/json_scan.h"
 
 #include <assert.h>
 #include <jansson.h>

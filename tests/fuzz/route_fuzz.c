@@ -1,6 +1,6 @@
 /* route_fuzz.c - any path, query, token file and body against the parsers of the gateway. */
-#include "gateway/change_encode_json.h"
-#include "gateway/route.h"
+#include "gateway/handlers/change_encode_json.h"
+#include "gateway/http/route.h"
 
 #include "common/utf8.h"
 

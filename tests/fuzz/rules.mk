@@ -1,9 +1,9 @@
 # make fuzz FUZZ_SECONDS=n: each target under libFuzzer for n seconds, with ASan and UBSan. TARGET.dict has words for it.
 FUZZ_SECONDS ?= 30
-FUZZ_SOURCES := $(wildcard protocol/*.c protocol/*/*.c common/*.c) gateway/route.c gateway/tokens.c gateway/change_encode_json.c
+FUZZ_SOURCES := $(wildcard protocol/*.c protocol/*/*.c common/*.c) gateway/http/route.c gateway/http/tokens.c gateway/handlers/change_encode_json.c
 FUZZ_TARGETS := $(patsubst tests/fuzz/%.c,%,$(wildcard tests/fuzz/*_fuzz.c))
 
-build/fuzz/%: tests/fuzz/%.c $(FUZZ_SOURCES) $(wildcard protocol/*.h protocol/*/*.h protocol/*.def common/*.h gateway/*.h gateway/*.def)
+build/fuzz/%: tests/fuzz/%.c $(FUZZ_SOURCES) $(wildcard protocol/*.h protocol/*/*.h protocol/*.def common/*.h gateway/*/*.h gateway/*/*.def)
 	@mkdir -p $(@D)
 	clang -std=gnu17 -I. -D_GNU_SOURCE -O1 -g -fsanitize=fuzzer,address,undefined \
 		-fno-sanitize-recover=all $< $(FUZZ_SOURCES) $(LIBS) -pthread -o $@

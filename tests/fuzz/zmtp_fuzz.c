@@ -2,7 +2,7 @@
  * and one that calls, NULL and CURVE, from the greeting on; and behind a handshake that went well,
  * in frames, and boxed by who has the keys. No crash, no look at what did not come, and memory
  * bounded by the rules and by what came. */
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 
 #include <assert.h>
 #include <sanitizer/asan_interface.h>

@@ -2,7 +2,7 @@
 #ifndef TESTS_KIT_CHECKPOINTS_KIT_H
 #define TESTS_KIT_CHECKPOINTS_KIT_H
 
-#include "protocol/checkpoints.h"
+#include "protocol/tables/checkpoints.h"
 
 #include <stdio.h>
 

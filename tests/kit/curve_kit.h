@@ -5,7 +5,7 @@
 #ifndef TESTS_KIT_CURVE_KIT_H
 #define TESTS_KIT_CURVE_KIT_H
 
-#include "protocol/net/curve.h"
+#include "protocol/zmtp/curve.h"
 
 #include "tests/kit/test.h"
 

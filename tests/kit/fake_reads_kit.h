@@ -2,7 +2,7 @@
 #ifndef TESTS_KIT_FAKE_READS_KIT_H
 #define TESTS_KIT_FAKE_READS_KIT_H
 
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "protocol/wire.h"
 #include "tests/kit/fake_state_kit.h"
 

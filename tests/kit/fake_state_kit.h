@@ -3,7 +3,7 @@
 #define TESTS_KIT_FAKE_STATE_KIT_H
 
 #include "client/operate.h"
-#include "protocol/consumers.h"
+#include "protocol/tables/consumers.h"
 #include "tests/kit/shared_log_kit.h"
 
 #include <pthread.h>

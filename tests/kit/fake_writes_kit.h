@@ -2,7 +2,7 @@
 #ifndef TESTS_KIT_FAKE_WRITES_KIT_H
 #define TESTS_KIT_FAKE_WRITES_KIT_H
 
-#include "protocol/conditions.h"
+#include "protocol/log/conditions.h"
 #include "tests/kit/fake_state_kit.h"
 
 #include <stdlib.h>

@@ -2,8 +2,8 @@
 #ifndef TESTS_KIT_LOG_KIT_H
 #define TESTS_KIT_LOG_KIT_H
 
-#include "protocol/change.h"
-#include "protocol/entry.h"
+#include "protocol/log/change.h"
+#include "protocol/log/entry.h"
 
 #include <stdio.h>
 

@@ -2,10 +2,10 @@
 #ifndef TESTS_KIT_RAFT_KIT_H
 #define TESTS_KIT_RAFT_KIT_H
 
-#include "protocol/members.h"
+#include "protocol/log/members.h"
 #include "consensus/raft/raft.h"
 #include "consensus/raft/core.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/kit/test.h"
 
 enum { LIFE = 77, SLOT_2 = 0, SLOT_3 = 1 };

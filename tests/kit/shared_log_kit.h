@@ -2,8 +2,8 @@
 #ifndef TESTS_KIT_SHARED_LOG_KIT_H
 #define TESTS_KIT_SHARED_LOG_KIT_H
 
-#include "protocol/change.h"
-#include "protocol/filter.h"
+#include "protocol/log/change.h"
+#include "protocol/log/filter.h"
 #include "protocol/message.h"
 
 #include <pthread.h>

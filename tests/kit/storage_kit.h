@@ -3,7 +3,7 @@
 #ifndef TESTS_KIT_STORAGE_KIT_H
 #define TESTS_KIT_STORAGE_KIT_H
 
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

@@ -5,7 +5,7 @@
 
 #include "common/clock.h"
 #include "tests/kit/log_kit.h"
-#include "protocol/effect.h"
+#include "protocol/log/effect.h"
 #include "protocol/net/link.h"
 #include "tests/kit/ready_kit.h"
 #include "storage/state_thread.h"

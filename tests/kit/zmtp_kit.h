@@ -2,7 +2,7 @@
 #ifndef TESTS_KIT_ZMTP_KIT_H
 #define TESTS_KIT_ZMTP_KIT_H
 
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 
 #include "tests/kit/test.h"
 

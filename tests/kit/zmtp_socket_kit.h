@@ -3,10 +3,10 @@
 #ifndef TESTS_KIT_ZMTP_SOCKET_KIT_H
 #define TESTS_KIT_ZMTP_SOCKET_KIT_H
 
-#include "protocol/net/zmtp_socket.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 #include "common/clock.h"
-#include "protocol/net/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_frame.h"
 #include "tests/kit/test.h"
 
 #include <sodium.h>

@@ -1,7 +1,7 @@
 /* api.c - a node's api: the real session (who waits for what), a thin shell around it. */
 #include "consensus/raft/cluster_clock.h"
-#include "protocol/change.h"
-#include "protocol/entry.h"
+#include "protocol/log/change.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 static void answer_all(struct world *world, struct pending_writes *writes,

@@ -1,5 +1,5 @@
 /* apply.c - the real apply over the disk of a node: the same entries give the same state (I19). */
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)

@@ -1,6 +1,6 @@
 /* check.c - what must hold after every step: I1, I2, I3, I5, I6, I11, I12 and one log. */
 #include "consensus/raft/quorum.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 #include <stdio.h>

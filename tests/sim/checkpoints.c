@@ -1,6 +1,6 @@
 /* checkpoints.c - checkpointers without files, and consumers with a place: their records, for which
  * nobody waits, and the rule that no cut passes a hold. */
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "storage/apply/retention.h"
 #include "tests/sim/world.h"
 

@@ -1,7 +1,7 @@
 /* clients.c - writers that try again under the same txid, at another node, until they know. */
 #include "consensus/raft/cluster_clock.h"
-#include "protocol/change.h"
-#include "protocol/entry.h"
+#include "protocol/log/change.h"
+#include "protocol/log/entry.h"
 #include "protocol/wire.h"
 #include "tests/sim/world.h"
 

@@ -1,5 +1,5 @@
 /* disk.c - storage as the core sees it: late, in order, forgetful of what was not synced. */
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 #include <stdlib.h>

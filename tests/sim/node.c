@@ -2,7 +2,7 @@
 #include "tests/sim/world.h"
 
 #include "common/hash.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 
 enum { LINK_SILENCE_MS = 900 }; /* after so long a link notices that nobody is there */
 

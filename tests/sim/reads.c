@@ -1,6 +1,6 @@
 /* reads.c - linearizable reads: each node asks now and then, and no answer may be older than its
  * ask (G4): what anybody knew to be committed when it was asked lies at or below its index. */
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 void reads_request(struct world *world, uint32_t at)

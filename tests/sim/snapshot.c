@@ -4,7 +4,7 @@
  * A slice says only which snapshot it is of; what that holds, the world remembers: the log of its
  * maker up to what was applied there. Its state is the real apply of these entries. */
 #include "consensus/raft/catchup.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "storage/apply/retention.h"
 #include "tests/sim/world.h"
 

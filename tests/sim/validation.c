@@ -1,6 +1,6 @@
 /* validation.c - validators without servers: each refuses a quarter of all puts. No put stands
  * behind a validator entry that would have refused it. */
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 enum { KINDS = 4, LATE_MS = 30, DOWN_MS = 300 };

@@ -24,7 +24,7 @@
  *   kinds I                      what its log holds, and how many changes it has applied
  *   time I                       how far the log time of its last entry is from the true time */
 #include "common/keys.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/sim/world.h"
 
 #include <stdio.h>

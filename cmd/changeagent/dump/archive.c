@@ -8,7 +8,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <errno.h>
 #include <stdio.h>

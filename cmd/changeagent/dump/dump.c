@@ -2,7 +2,7 @@
 #include "cmd/changeagent/dump/dump_writer.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <stdio.h>
 

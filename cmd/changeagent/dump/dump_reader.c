@@ -1,6 +1,6 @@
 #include "cmd/changeagent/dump/dump_reader.h"
 
-#include "protocol/dump_binary.h"
+#include "protocol/export/dump_binary.h"
 
 #include <errno.h>
 #include <inttypes.h>

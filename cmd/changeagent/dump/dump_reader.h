@@ -1,13 +1,13 @@
-/* dump_reader.h - reads a dump change by change, in either format (protocol/dump_format.h).
+/* dump_reader.h - reads a dump change by change, in either format (protocol/export/dump_format.h).
  *
  * A truncated file is distinguished from a damaged one. Whether the hashes of the changes are right
  * is not checked here; see dump_reader_follows. */
 #ifndef CMD_CHANGEAGENT_DUMP_DUMP_READER_H
 #define CMD_CHANGEAGENT_DUMP_DUMP_READER_H
 
-#include "cmd/changeagent/dump_parse.h"
+#include "cmd/changeagent/data/dump_parse.h"
 #include "common/err.h"
-#include "protocol/dump_format.h"
+#include "protocol/export/dump_format.h"
 
 #include <stdio.h>
 

@@ -4,8 +4,8 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/progress.h"
-#include "protocol/cursor.h"
-#include "protocol/dump_binary.h"
+#include "protocol/log/cursor.h"
+#include "protocol/export/dump_binary.h"
 
 #include <errno.h>
 #include <inttypes.h>

@@ -5,7 +5,7 @@
 #ifndef CMD_CHANGEAGENT_DUMP_DUMP_SALVAGE_H
 #define CMD_CHANGEAGENT_DUMP_DUMP_SALVAGE_H
 
-#include "protocol/dump_format.h"
+#include "protocol/export/dump_format.h"
 
 /* Returns the format of the dump that the file contains, also if its beginning is damaged. NULL:
  * the file is not a dump. */

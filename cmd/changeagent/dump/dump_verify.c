@@ -4,7 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/progress.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <errno.h>
 #include <inttypes.h>

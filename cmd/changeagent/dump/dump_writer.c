@@ -4,8 +4,8 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/err.h"
 #include "common/progress.h"
-#include "protocol/change.h"
-#include "protocol/cursor.h"
+#include "protocol/log/change.h"
+#include "protocol/log/cursor.h"
 
 #include <errno.h>
 #include <stdio.h>

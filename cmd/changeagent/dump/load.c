@@ -13,7 +13,7 @@
 #include "common/hash.h"
 #include "common/progress.h"
 #include "common/time_text.h"
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 
 #include <errno.h>
 #include <stdio.h>

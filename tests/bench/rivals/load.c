@@ -3,7 +3,7 @@
  *   load SYSTEM HOST:PORT OUTSTANDING CONNECTIONS BYTES SECONDS WARM_SECONDS */
 #include "tests/bench/rivals/load.h"
 
-#include "cmd/changeagent/histogram.h"
+#include "cmd/changeagent/bench/histogram.h"
 #include "common/clock.h"
 #include "common/worker.h"
 

@@ -2,8 +2,8 @@
 #include "api/auth.h"
 
 #include "api/reply_filter.h"
-#include "protocol/conditions.h"
-#include "protocol/consumers.h"
+#include "protocol/log/conditions.h"
+#include "protocol/tables/consumers.h"
 #include "protocol/wire.h"
 #include "tests/kit/test.h"
 

@@ -1,7 +1,7 @@
 /* pending_reads_test.c - which long polls a change wakes. */
 #include "api/pending_reads.h"
 
-#include "protocol/change.h"
+#include "protocol/log/change.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

@@ -1,6 +1,6 @@
 #include "checkpointer/checkpointer_context.h"
 
-#include "protocol/cursor.h"
+#include "protocol/log/cursor.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 /* test_vectors_test.c - the hex lines for authors of clients are what our own code writes. */
-#include "protocol/change.h"
-#include "protocol/consumers.h"
-#include "protocol/cursor.h"
-#include "protocol/dump_format.h"
+#include "protocol/log/change.h"
+#include "protocol/tables/consumers.h"
+#include "protocol/log/cursor.h"
+#include "protocol/export/dump_format.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

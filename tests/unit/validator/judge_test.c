@@ -1,7 +1,7 @@
 #include "validator/judge.h"
 
-#include "protocol/change.h"
-#include "protocol/entry.h"
+#include "protocol/log/change.h"
+#include "protocol/log/entry.h"
 #include "tests/kit/test.h"
 
 static struct judge judge;

@@ -1,6 +1,6 @@
 /* feature_level_test.c - the leader raises the level when every member has reported it lately. */
 #include "consensus/raft/feature_level.h"
-#include "protocol/settings.h"
+#include "protocol/tables/settings.h"
 #include "tests/kit/raft_kit.h"
 
 static void report(struct kit *kit, uint32_t slot, uint64_t level)

@@ -1,6 +1,6 @@
 /* raft_log_test.c - terms, bytes, truncation and eviction of the log in memory. */
 #include "consensus/raft/raft_log.h"
-#include "protocol/entry.h"
+#include "protocol/log/entry.h"
 #include "tests/kit/test.h"
 
 static struct bytes scratch;

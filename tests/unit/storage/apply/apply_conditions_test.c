@@ -1,6 +1,6 @@
 /* apply_conditions_test.c - a put takes effect on its terms, or not at all, the same on every node.
  */
-#include "protocol/conditions.h"
+#include "protocol/log/conditions.h"
 #include "protocol/wire.h"
 #include "tests/kit/apply_kit.h"
 

@@ -1,7 +1,7 @@
 /* salvage_test.c - files cut off, flipped and strange: every intact change comes back, with its
  * place. */
 #include "common/log.h"
-#include "protocol/dump_binary.h"
+#include "protocol/export/dump_binary.h"
 #include "tests/kit/test.h"
 #include "tests/kit/threads_kit.h"
 #include "storage/offline/salvage.h"

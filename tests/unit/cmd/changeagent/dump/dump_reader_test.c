@@ -1,10 +1,10 @@
 /* dump_reader_test.c - a dump in its binary form: what is written comes back, and a file that was
  * cut, flipped or made up is told from a whole one, wherever it happened. */
 #include "cmd/changeagent/dump/dump_reader.h"
-#include "cmd/changeagent/dump_parse.h"
+#include "cmd/changeagent/data/dump_parse.h"
 
 #include "common/clock.h"
-#include "protocol/dump_binary.h"
+#include "protocol/export/dump_binary.h"
 #include "tests/kit/test.h"
 
 #include <errno.h>

@@ -1,0 +1,204 @@
+/* attempt.c - retries and outcomes; see attempt.h. */
+#include "client/c/attempt.h"
+
+enum { PAUSE_MS = 20, PAUSE_MAX_MS = 500 };
+
+/* How long a write that missed its end without a reply is asked about: as an election may take. */
+enum { SETTLE_MS = 1000 };
+
+static uint64_t bit_of(const struct attempt *attempt, uint32_t send)
+{
+    bool tracked = send > attempt->settled && send - attempt->settled <= ATTEMPT_TRACKED_MAX;
+    return tracked ? (uint64_t)1 << (send - attempt->settled - 1) : 0;
+}
+
+/* All sends after `settled`, as bits. */
+static uint64_t sent_bits(const struct attempt *attempt)
+{
+    uint32_t sent = attempt->count - attempt->settled;
+    return sent >= ATTEMPT_TRACKED_MAX ? ~(uint64_t)0 : ((uint64_t)1 << sent) - 1;
+}
+
+static void note_refused(struct attempt *attempt, uint32_t send)
+{
+    attempt->refused |= bit_of(attempt, send);
+    if (attempt->count - attempt->settled <= ATTEMPT_TRACKED_MAX &&
+        attempt->refused == sent_bits(attempt)) {
+        attempt->settled = attempt->count;
+        attempt->refused = 0;
+    }
+}
+
+bool attempt_is_open(const struct attempt *attempt)
+{
+    if (!attempt->is_write)
+        return false;
+    return attempt->stays_open || attempt->count - attempt->settled > ATTEMPT_TRACKED_MAX ||
+           attempt->refused != sent_bits(attempt);
+}
+
+static void fail(struct attempt *attempt, enum err error, enum err_outcome outcome)
+{
+    attempt->state = ATTEMPT_FAILED;
+    attempt->error = error;
+    attempt->outcome = outcome;
+}
+
+/* An error that a node returned says more than "timeout". */
+static void give_up(struct attempt *attempt)
+{
+    bool open = attempt_is_open(attempt);
+    enum err error = attempt->has_error ? attempt->error : ERR_TIMEOUT;
+    fail(attempt, open ? ERR_OPEN : error, open ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+}
+
+static uint64_t pause_ms(struct attempt *attempt, uint64_t asked_ms, uint32_t jitter)
+{
+    uint32_t doublings = attempt->pauses < 5 ? attempt->pauses : 5;
+    uint64_t own = (uint64_t)PAUSE_MS << doublings;
+    if (own > PAUSE_MAX_MS)
+        own = PAUSE_MAX_MS;
+    attempt->pauses++;
+    uint64_t pause = asked_ms > 0 ? asked_ms : own;
+    return pause + jitter % (pause / 4 + 1);
+}
+
+void attempt_begin(struct attempt *attempt, bool is_write, uint64_t now_ms, uint64_t timeout_ms)
+{
+    *attempt = (struct attempt){
+        .state = ATTEMPT_READY,
+        .is_write = is_write,
+        .deadline_ms = now_ms + timeout_ms,
+    };
+}
+
+void attempt_assume_sent(struct attempt *attempt)
+{
+    attempt->stays_open = true;
+}
+
+void attempt_set_end(struct attempt *attempt, uint64_t end_ms, uint64_t reply_ms)
+{
+    attempt->end_ms = end_ms;
+    attempt->reply_ms = reply_ms;
+    if (attempt->deadline_ms > end_ms + reply_ms + SETTLE_MS)
+        attempt->deadline_ms = end_ms + reply_ms + SETTLE_MS;
+}
+
+void attempt_sent(struct attempt *attempt, uint64_t now_ms, uint64_t patience_ms)
+{
+    attempt->state = ATTEMPT_SENT;
+    attempt->count++;
+    attempt->other_node = attempt->same_node = false;
+    attempt->due_ms = now_ms + patience_ms;
+    if (now_ms < attempt->end_ms)
+        attempt->due_ms = attempt->end_ms + attempt->reply_ms;
+}
+
+void attempt_on_reply(struct attempt *attempt)
+{
+    attempt->state = ATTEMPT_DONE;
+    attempt->error = ERR_NONE;
+}
+
+/* A retry cannot help. But another send of the write may still succeed, unless the refusal is final
+ * for its txid. */
+static void refuse(struct attempt *attempt, const struct attempt_refusal *refusal)
+{
+    if (!attempt->is_write || refusal->outcome == ERR_OUTCOME_FINAL) {
+        fail(attempt, refusal->error, refusal->outcome);
+        return;
+    }
+    bool open = attempt_is_open(attempt);
+    fail(attempt, refusal->error, open ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+}
+
+/* The node gave up the write at its end, but another send may still be done: the next reply settles
+ * it, since a late send makes the log say what became of the write. */
+static bool is_unsettled(const struct attempt *attempt, const struct attempt_refusal *refusal)
+{
+    return refusal->error == ERR_ABORTED && refusal->outcome == ERR_OUTCOME_NONE &&
+           attempt_is_open(attempt);
+}
+
+void attempt_refused(struct attempt *attempt, uint32_t send, const struct attempt_refusal *refusal,
+                     uint64_t now_ms, uint32_t jitter)
+{
+    if (attempt->state == ATTEMPT_DONE || attempt->state == ATTEMPT_FAILED)
+        return;
+    if (refusal->outcome == ERR_OUTCOME_OPEN)
+        attempt->stays_open = true;
+    else
+        note_refused(attempt, send);
+    attempt->error = refusal->error;
+    attempt->has_error = true;
+    if (!refusal->retryable && !is_unsettled(attempt, refusal)) {
+        refuse(attempt, refusal);
+        return;
+    }
+    if (send != attempt->count || attempt->state != ATTEMPT_SENT)
+        return; /* an earlier send; the last one may still succeed */
+    attempt->state = ATTEMPT_PAUSED;
+    attempt->same_node = refusal->error == ERR_QUOTA; /* that node reserves a time for the retry */
+    attempt->other_node = refusal->error != ERR_BUSY && refusal->error != ERR_QUOTA;
+    attempt->due_ms =
+        now_ms + (attempt->same_node ? refusal->retry_after_ms
+                                     : pause_ms(attempt, refusal->retry_after_ms, jitter));
+}
+
+void attempt_rename(struct attempt *attempt, uint64_t due_ms)
+{
+    attempt->former = attempt->settled = attempt->count;
+    attempt->refused = 0;
+    attempt->stays_open = false;
+    attempt->error = ERR_DENIED;
+    attempt->has_error = true;
+    attempt->state = ATTEMPT_PAUSED;
+    attempt->due_ms = due_ms;
+}
+
+void attempt_lost(struct attempt *attempt)
+{
+    if (attempt->state != ATTEMPT_SENT)
+        return;
+    attempt->state = ATTEMPT_READY;
+    attempt->other_node = true;
+}
+
+void attempt_tick(struct attempt *attempt, uint64_t now_ms)
+{
+    if (attempt->state == ATTEMPT_DONE || attempt->state == ATTEMPT_FAILED)
+        return;
+    if (now_ms >= attempt->deadline_ms) {
+        give_up(attempt);
+    } else if (attempt->end_ms != 0 && now_ms >= attempt->end_ms &&
+               attempt->state != ATTEMPT_SENT && !attempt_is_open(attempt)) {
+        fail(attempt, ERR_ABORTED, ERR_OUTCOME_NONE);
+    } else if (attempt->state == ATTEMPT_SENT && now_ms >= attempt->due_ms) {
+        attempt->state = ATTEMPT_READY;
+        attempt->other_node = true;
+        attempt->has_error = false; /* older than this timeout */
+    } else if (attempt->state == ATTEMPT_PAUSED && now_ms >= attempt->due_ms) {
+        attempt->state = ATTEMPT_READY;
+    }
+}
+
+void attempt_denied(struct attempt *attempt)
+{
+    bool open = attempt_is_open(attempt);
+    fail(attempt, ERR_DENIED, open ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+}
+
+void attempt_unsupported(struct attempt *attempt)
+{
+    bool open = attempt_is_open(attempt);
+    fail(attempt, ERR_UNSUPPORTED, open ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+}
+
+void attempt_cancel(struct attempt *attempt)
+{
+    if (attempt->state == ATTEMPT_DONE || attempt->state == ATTEMPT_FAILED)
+        return;
+    bool open = attempt_is_open(attempt);
+    fail(attempt, open ? ERR_OPEN : ERR_CLOSED, open ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+}

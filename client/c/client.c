@@ -1,0 +1,123 @@
+/* client.c - opens and closes a handle. */
+#include "client/c/client.h"
+
+#include <stdlib.h>
+
+enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096 };
+
+static bool parse_keys(struct ca *ca, const struct ca_options *options)
+{
+    const char *given[] = {options->server_key, options->public_key, options->secret_key};
+    bool all = given[0] && given[1] && given[2];
+    if (!all)
+        return !given[0] && !given[1] && !given[2];
+    for (size_t i = 0; i < COUNT_OF(given); i++) {
+        if (strlen(given[i]) != 40)
+            return false;
+        memcpy(ca->key_texts[i], given[i], 41);
+    }
+    ca->keys = (struct curve_keys_text){ca->key_texts[0], ca->key_texts[1], ca->key_texts[2]};
+    return keys_parse(SPAN_TEXT(ca->key_texts[0]), ca->server_key) == ERR_NONE &&
+           keys_parse(SPAN_TEXT(ca->key_texts[1]), ca->own_keys.public_key) == ERR_NONE &&
+           keys_parse(SPAN_TEXT(ca->key_texts[2]), ca->own_keys.secret_key) == ERR_NONE;
+}
+
+static bool check_options(struct ca *ca, const struct ca_options *options)
+{
+    static const struct ca_options none;
+    ca->options = options != NULL ? *options : none;
+    if (!parse_keys(ca, &ca->options))
+        return false;
+    if (ca->options.timeout_ms == 0)
+        ca->options.timeout_ms = TIMEOUT_MS;
+    if (ca->options.patience_ms == 0)
+        ca->options.patience_ms = PATIENCE_MS;
+    if (ca->options.outstanding == 0)
+        ca->options.outstanding = OUTSTANDING;
+    return ca->options.outstanding <= CLIENT_SLOTS_MAX / 2;
+}
+
+static void on_unproven(void *owner, struct conn *conn, bool is_theirs)
+{
+    if (!is_theirs)
+        return;
+    credentials_renewal_request(owner); /* the file may have another one by now */
+    credentials_renewal_switch_server_key(owner, conn->server_key);
+}
+
+static enum ca_code open_parts(struct ca *ca, const char *const *endpoints, size_t count)
+{
+    ca->txids = txid_open();
+    ca->change_bytes_max = MiB(1);
+    ca->body_bytes_max = MiB(4);
+    ca->table_size = 256;
+    while (ca->table_size < 2 * (uint64_t)ca->options.outstanding + 128)
+        ca->table_size *= 2;
+    ca->handlers = rpc_handlers;
+    ca->handlers.unproven = on_unproven;
+    ca->table = calloc(ca->table_size, sizeof(struct client_request *));
+    ca->context = sub_socket_context_open();
+    if (ca->table == NULL || ca->context == NULL ||
+        zmtp_socket_open(&ca->socket, &ca->handlers, ca->keys.server != NULL ? &ca->own_keys : NULL,
+                         NULL, ca) != ERR_NONE)
+        return CA_NOMEM;
+    return node_list_open(ca, endpoints, count);
+}
+
+enum ca_code ca_open(const char *const *endpoints, size_t count, const struct ca_options *options,
+                     struct ca **handle)
+{
+    *handle = NULL;
+    if (count == 0 || count > ENDPOINTS_MAX)
+        return CA_USAGE;
+    for (size_t i = 0; i < count; i++)
+        if (endpoints[i] == NULL || strlen(endpoints[i]) >= ADDRESS_TEXT_MAX)
+            return CA_USAGE;
+    struct ca *ca = calloc(1, sizeof *ca);
+    if (ca == NULL)
+        return CA_NOMEM;
+    enum ca_code code = check_options(ca, options) ? open_parts(ca, endpoints, count) : CA_USAGE;
+    if (code != CA_OK)
+        ca_close(ca);
+    else
+        *handle = ca;
+    return code;
+}
+
+static void free_request(struct client_request *request)
+{
+    bytes_close(&request->buffer);
+    free(request);
+}
+
+static void free_requests(struct ca *ca)
+{
+    for (struct client_request *request; (request = requests_pop(&ca->finished)) != NULL;)
+        free_request(request);
+    for (uint64_t at = 0; ca->table != NULL && at < ca->table_size; at++)
+        if (ca->table[at] != NULL)
+            free_request(ca->table[at]);
+    while (ca->unused != NULL) {
+        struct client_request *request = ca->unused;
+        ca->unused = request->next;
+        free_request(request);
+    }
+    free(ca->table);
+}
+
+void ca_close(struct ca *ca)
+{
+    if (ca == NULL)
+        return;
+    while (ca->follows != NULL)
+        ca_follow_close(ca->follows);
+    free_requests(ca);
+    zmtp_socket_close(&ca->socket);
+    node_list_close(ca);
+    sub_socket_context_close(ca->context);
+    txid_close(ca->txids);
+    memset(ca->key_texts, 0, sizeof ca->key_texts);
+    keys_close(&ca->own_keys);
+    credentials_renewal_close(ca);
+    free(ca);
+}

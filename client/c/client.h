@@ -1,0 +1,244 @@
+/* client.h - the inside of a handle, for the files of this folder only.
+ *
+ * Everything that a handle sends is a request. The handle keeps its requests in a table, sends them
+ * again as needed (attempt.h), and ends each with one call of its `done`. All work is done by
+ * client_poll, inside of the calls of the program: there is no thread. */
+#ifndef CLIENT_C_CLIENT_H
+#define CLIENT_C_CLIENT_H
+
+#include "client/c/attempt.h"
+#include "client/changeagent.h"
+#include "client/c/credentials_renewal.h"
+#include "client/c/endpoints.h"
+#include "client/c/node_list.h"
+#include "client/operate.h"
+#include "client/c/txid.h"
+#include "client/c/log_limit.h"
+#include "client/c/wait_log.h"
+#include "protocol/log/change.h"
+#include "protocol/net/rpc.h"
+#include "protocol/net/sub_socket.h"
+
+enum { CLIENT_ANY = ENDPOINTS_MAX, CLIENT_TEXT_MAX = 256, CLIENT_SLOTS_MAX = 32768 };
+enum { CLIENT_BORN_AGE_MS = 5000 };
+
+struct client_request;
+
+/* Ends a request. Lends the reply; NULL: it failed, and request->result.error says why. Afterwards
+ * the request is closed, unless this sets request->kept. */
+typedef void client_request_done(struct ca *ca, struct client_request *request,
+                                 const struct message *reply);
+
+struct client_request {
+    struct client_request *next;
+    uint64_t number;
+    struct message message; /* its texts are lent by the caller, or by `buffer` */
+    struct bytes buffer;
+    struct attempt attempt;
+    uint32_t slot, preferred; /* the endpoint that it was sent to last; the one to try first */
+    bool pinned;              /* only the preferred endpoint will do */
+    bool queued;              /* in ca->to_send */
+    bool pipelined;           /* in ca->pipeline, between these two */
+    struct client_request *earlier, *later;
+    bool kept;
+    uint32_t deadline_ms; /* of a write, from its start on; 0: none */
+    uint32_t reply_ms;    /* how much later than that the reply may come */
+    bool has_deadline;    /* in its body, as log time */
+    bool renewed;         /* was refused, and is sent again with the certificate read anew */
+    bool named;           /* a write that an earlier call may have sent under the same identity */
+    uint64_t patience_ms;
+    client_request_done *done;
+    void *owner; /* for `done` */
+    struct ca_result result;
+};
+
+struct node {
+    struct conn conn;
+    char endpoint[ADDRESS_TEXT_MAX];
+    char stream[CLIENT_TEXT_MAX + 1]; /* endpoint of its stream, from the reply to hello */
+    uint32_t denials;                 /* hellos in a row that it refused for our certificate */
+};
+
+struct request_queue {
+    struct client_request *first, **last;
+};
+
+/* Unfinished pipelined puts, in the order in which they began and are sent. Those before `next` are
+ * on their way, all to one node. When one of them must be sent again, nothing more is sent until
+ * the others have their replies; then it goes on from the first one. */
+struct pipeline {
+    struct client_request *first, *last, *next; /* next: NULL if all are sent */
+    bool broken;                                /* one must be sent again */
+};
+
+struct ca {
+    void *context; /* ZeroMQ, for the sockets of followers */
+    struct zmtp_socket socket;
+    struct zmtp_socket_handlers handlers; /* of the socket */
+    struct node *nodes;  /* in the order given to ca_open, as `endpoints`; then those found later */
+    struct srv_name srv; /* empty: DNS is not asked */
+    struct endpoints endpoints;
+    struct curve_keys_text keys; /* the keys as texts, which key_texts contains; then as bytes */
+    char key_texts[3][48];
+    struct keys own_keys;
+    uint8_t server_key[KEY_SIZE];
+    struct credentials_renewal *renewal; /* NULL: the keys were given as options */
+    bool reads_some;                     /* our certificate is only for some tags: no stream */
+    bool denied;                         /* by every node */
+    char denial[CLIENT_TEXT_MAX + 1];    /* why, in the words of the last one; may be empty */
+    struct ca_options options;
+    struct client_request **table; /* of those in progress, by number */
+    uint64_t table_size, last_number;
+    uint64_t first_place;   /* where a walk through the table begins */
+    uint32_t request_count; /* in the table */
+    uint32_t outstanding;   /* puts whose results ca_next has not returned yet */
+    struct request_queue to_send, finished;
+    struct pipeline pipeline;
+    struct client_request *unused; /* to be used again */
+    struct txid_pool *txids;
+    uint64_t born;    /* newest log time that a node reported; 0: none yet */
+    uint64_t born_ms; /* when a node last reported one */
+    uint64_t seen;    /* highest change id that this handle has written or read */
+    uint64_t tick_due_ms, born_due_ms;
+    uint64_t received_ms;         /* when the sockets were last read: later replies are no older */
+    uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
+    bool needs_log_now;           /* a new hello */
+    char cluster[36], history[20];
+    uint32_t change_bytes_max, body_bytes_max;
+    struct ca_follow *follows;
+    struct wait_log wait_log;
+    struct log_limit log_limit;
+    struct ca_error error;           /* for ca_last_error */
+    struct ca_checkpoint checkpoint; /* that the last E_TRUNCATED named */
+};
+
+/* The cluster forgets outcomes after a week or two million writes, and rejects a write whose `born`
+ * is older than that. So a handle that was idle asks for the log time before it writes. */
+static inline bool client_has_fresh_born(const struct ca *ca, uint64_t now_ms)
+{
+    return ca->born != 0 && now_ms - ca->born_ms < CLIENT_BORN_AGE_MS;
+}
+
+/* Reads show at least this change from now on. */
+static inline void client_note_seen(struct ca *ca, uint64_t id)
+{
+    if (id > ca->seen)
+        ca->seen = id;
+}
+
+static inline struct span client_text(const char *text) /* NULL: empty */
+{
+    return text != NULL ? SPAN_TEXT(text) : (struct span){0};
+}
+
+static inline struct ca_bytes client_bytes(struct span span)
+{
+    return (struct ca_bytes){span.data, span.size};
+}
+
+/* ---- error.c ------------------------------------------------------------------------------- */
+
+/* These set the error of the call and return its code. `detail` may be NULL: then it is the
+ * sentence of `err`. */
+enum ca_code client_fail(struct ca *ca, enum ca_code code, enum err err, const char *detail);
+enum ca_code client_fail_as(struct ca *ca, const struct ca_error *error);
+enum ca_code client_no_memory(struct ca *ca);
+
+/* Passes a line to the log of the program, the same one at most once a minute. */
+void client_log(struct ca *ca, const char *event, const char *about);
+
+/* Copies a text, cut to fit, and adds a NUL. */
+void client_copy_text(char *to, size_t capacity, struct span text);
+
+/* ---- requests.c, requests_receive.c -------------------------------------------------------- */
+
+/* Gives a request of this type with everything else zero. NULL: out of memory, or too many. */
+struct client_request *requests_open(struct ca *ca, enum message_type type);
+void requests_close(struct ca *ca, struct client_request *request);
+
+/* Takes the request and sends it as soon as a node is ready. */
+void requests_start(struct ca *ca, struct client_request *request, client_request_done *done,
+                    void *owner);
+
+/* Fails the request now. */
+void requests_cancel(struct ca *ca, struct client_request *request);
+
+/* Lends a request in progress; NULL: there is none with this number. */
+struct client_request *requests_find(const struct ca *ca, uint64_t number);
+
+void requests_push(struct request_queue *queue, struct client_request *request);
+struct client_request *requests_pop(struct request_queue *queue); /* NULL: it is empty */
+
+/* For poll.c. Both return how many messages they handled. */
+uint32_t requests_receive(struct ca *ca);
+uint32_t requests_send(struct ca *ca);
+void requests_enqueue(struct ca *ca, struct client_request *request); /* to be sent (again) */
+void requests_finish(struct ca *ca, struct client_request *request, const struct message *reply);
+bool requests_send_hello(struct ca *ca, uint32_t slot);
+
+/* ---- pipeline.c: puts of ca_put_begin and ca_put_body ---------------------------------------- */
+
+void pipeline_add(struct ca *ca, struct client_request *put);
+void pipeline_remove(struct ca *ca, struct client_request *put);
+void pipeline_tick(struct ca *ca); /* ends the wait for replies */
+
+/* Lends the put to be sent now, or NULL. Call pipeline_sent when it was sent. */
+struct client_request *pipeline_next(const struct ca *ca);
+void pipeline_sent(struct ca *ca, const struct client_request *put);
+
+/* This put was refused for now; its node does not reply any more. */
+void pipeline_refused(struct ca *ca, const struct client_request *put);
+void pipeline_lost(struct ca *ca, const struct client_request *put);
+
+/* ---- poll.c -------------------------------------------------------------------------------- */
+
+/* Receives, sends, and handles timeouts; waits up to wait_ms if nothing is due. Returns how many
+ * messages it handled. */
+uint32_t client_poll(struct ca *ca, uint32_t wait_ms);
+
+/* Starts a request and polls until it has ended. `copy` gets the reply, and `into`. */
+enum ca_code client_call(struct ca *ca, struct client_request *request,
+                         enum err (*copy)(void *into, const struct message *reply), void *into);
+
+/* ---- read.c: fields that several requests have ---------------------------------------------- */
+
+struct span client_consistency(const struct ca *ca, uint64_t *max_lag_ms);
+bool client_query_is_valid(const struct ca_query *query);
+void client_set_tags(struct texts *texts, const char *const *tags, uint32_t count);
+
+/* ---- put_encode.c ---------------------------------------------------------------------------- */
+
+/* Appends the body of a put; `options` may be NULL. CA_USAGE, CA_NOMEM. */
+enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
+                        const struct ca_change *changes, size_t count, struct bytes *out);
+
+/* Writes the deadline into a body that was encoded with one. */
+void put_set_deadline(struct bytes *body, uint64_t deadline);
+
+/* Checks a body as the server will. CA_USAGE. */
+enum ca_code put_check(struct ca *ca, struct span body, enum change_form form);
+
+/* ---- put.c: for all kinds of writes ---------------------------------------------------------- */
+
+/* Gives a request, into whose `buffer` the caller encodes the body. `write` may be NULL. */
+enum ca_code put_open(struct ca *ca, const struct ca_write *write, struct client_request **gives);
+
+/* Checks the encoded body. After an error the request is closed. */
+enum ca_code put_set_body(struct ca *ca, struct client_request *request);
+
+/* Starts the put and polls until its outcome is known. `code`: of the calls above; if it is not
+ * CA_OK, only the result is filled. */
+enum ca_code put_wait(struct ca *ca, struct client_request *request, enum ca_code code,
+                      struct ca_result *result);
+
+/* ---- page.c -------------------------------------------------------------------------------- */
+
+/* Gives a page with a copy of the rows: an array of change maps, or one map (`single`).
+ * ERR_NOMEM, ERR_BAD_MESSAGE. */
+MUST_USE enum err page_open(struct span rows, bool single, struct ca_page **page);
+
+/* For ca_page_info. */
+void page_set_info(struct ca_page *page, const struct message_list_is *reply);
+void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply);
+
+#endif

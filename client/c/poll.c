@@ -1,0 +1,267 @@
+/* poll.c - the event loop of a handle: receives, handles timeouts, sends. */
+#include "client/c/stream.h"
+
+#include "common/clock.h"
+
+enum {
+    TICK_MS = 10,
+    START_MS = 2,    /* between ticks, until the first node has replied */
+    QUIET_MS = 1000, /* the longest wait when nothing is in progress */
+    BORN_MS = 50,    /* between hellos while a put needs the log time */
+    DENIED_COUNT = 7,
+    HELLO_DENIED_COUNT = 2, /* the second one with the file read anew */
+};
+
+/* ---- timeouts -------------------------------------------------------------------------------- */
+
+static void send_hellos(struct ca *ca, uint64_t now)
+{
+    bool waiting = ca->to_send.first != NULL || ca->pipeline.next != NULL;
+    bool put_waits = ca->pipeline.next != NULL ||
+                     (ca->to_send.first != NULL && ca->to_send.first->message.type == MESSAGE_PUT);
+    bool lacks_born = (waiting && ca->born == 0) || (put_waits && !client_has_fresh_born(ca, now));
+    bool need_born = (lacks_born || ca->needs_log_now) && now >= ca->born_due_ms;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        bool due = endpoints_hello_due(&ca->endpoints, slot, now) == slot;
+        if ((due || need_born) && requests_send_hello(ca, slot))
+            endpoints_hello_sent(&ca->endpoints, slot, now);
+    }
+    if (need_born)
+        ca->born_due_ms = now + BORN_MS;
+}
+
+static bool is_disconnected(struct ca *ca, const struct client_request *request,
+                            const bool *disconnected)
+{
+    return request->attempt.state == ATTEMPT_SENT && request->slot < ca->endpoints.count &&
+           disconnected[request->slot];
+}
+
+static void find_disconnected(struct ca *ca, bool *disconnected, uint64_t now)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        disconnected[slot] = !ca->nodes[slot].conn.up;
+        if (!disconnected[slot] || ca->endpoints.at[slot].state != ENDPOINT_READY)
+            continue;
+        endpoints_silent(&ca->endpoints, slot, now);
+        client_log(ca, "connection lost to", ca->nodes[slot].endpoint);
+    }
+}
+
+static void tick_request(struct ca *ca, struct client_request *request, const bool *disconnected,
+                         uint64_t now)
+{
+    bool was_sent = request->attempt.state == ATTEMPT_SENT;
+    if (is_disconnected(ca, request, disconnected))
+        attempt_lost(&request->attempt);
+    attempt_tick(&request->attempt, now);
+    if (request->attempt.state == ATTEMPT_READY) {
+        if (was_sent && request->slot < ca->endpoints.count) {
+            endpoints_silent(&ca->endpoints, request->slot, now);
+            pipeline_lost(ca, request);
+        }
+        requests_enqueue(ca, request);
+    } else if (request->attempt.state == ATTEMPT_FAILED) {
+        requests_finish(ca, request, NULL);
+        return;
+    }
+    wait_log_note(ca, request);
+}
+
+/* True if every node has refused so many handshakes in a row that it is no passing problem, such as
+ * a starting node that does not know its clients yet: either key must be wrong. What one node says
+ * of a certificate, the others say as well, so those that cannot be reached do not count then. */
+static bool is_denied(const struct ca *ca)
+{
+    uint32_t denying = 0, unreachable = 0;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        const struct node *node = &ca->nodes[slot];
+        if (node->denials >= HELLO_DENIED_COUNT)
+            denying++;
+        else if (node->conn.failure != NULL)
+            unreachable++;
+        else if (node->conn.refusals < DENIED_COUNT)
+            return false;
+    }
+    return ca->endpoints.count > 0 && (unreachable == 0 || denying > 0);
+}
+
+static void deny(struct ca *ca, struct client_request *request)
+{
+    struct ca_error *error = &request->result.error;
+    client_copy_text(error->name, sizeof error->name, SPAN_TEXT(err_name(ERR_DENIED)));
+    client_copy_text(
+        error->detail, sizeof error->detail,
+        SPAN_TEXT(ca->denial[0] != '\0'
+                      ? ca->denial
+                      : "no node accepts this client: check that its key is in the list of "
+                        "clients, the key of the server, and that the port is for clients with "
+                        "keys"));
+    attempt_denied(&request->attempt);
+    requests_finish(ca, request, NULL);
+}
+
+/* The table is mostly empty, so this begins where the first one was last time. */
+static void tick_requests(struct ca *ca, const bool *disconnected, uint64_t now)
+{
+    uint64_t count = ca->request_count, seen = 0, end = ca->first_place + ca->table_size;
+    for (uint64_t at = ca->first_place; at < end && seen < count; at++) {
+        struct client_request *request = ca->table[at & (ca->table_size - 1)];
+        if (request == NULL)
+            continue;
+        if (seen++ == 0)
+            ca->first_place = at;
+        if (ca->denied)
+            deny(ca, request);
+        else
+            tick_request(ca, request, disconnected, now);
+    }
+}
+
+static void tick(struct ca *ca)
+{
+    uint64_t now = clock_now_ms();
+    bool disconnected[ENDPOINTS_MAX];
+    if (now >= ca->socket.due_ms)
+        zmtp_socket_tick(&ca->socket);
+    if (now < ca->tick_due_ms)
+        return;
+    ca->tick_due_ms = now + (ca->born == 0 ? START_MS : TICK_MS);
+    credentials_renewal_tick(ca, now);
+    node_list_tick(ca, now);
+    ca->denied = is_denied(ca);
+    find_disconnected(ca, disconnected, now);
+    tick_requests(ca, disconnected, now);
+    wait_log_tick(ca, now);
+    pipeline_tick(ca);
+    send_hellos(ca, now);
+    for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
+        if (follow->tick != NULL)
+            follow->tick(follow, now);
+}
+
+/* ---- polling --------------------------------------------------------------------------------- */
+
+static uint32_t run_once(struct ca *ca)
+{
+    uint32_t found = requests_receive(ca);
+    tick(ca);
+    found += requests_send(ca);
+    zmtp_socket_flush(&ca->socket);
+    return found;
+}
+
+/* Returns how many followers have a change to return. Reading the state of a ZeroMQ socket also
+ * makes its descriptor report the next message. */
+static uint32_t ready_followers(struct ca *ca)
+{
+    uint32_t found = 0;
+    for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
+        bool readable = follow->slot != CLIENT_ANY && sub_socket_readable(&follow->socket);
+        bool has_change =
+            follow->page != NULL || (readable && follow->core.state != FOLLOW_CATCHING_UP);
+        found += has_change && !follow->is_held_back;
+    }
+    return found;
+}
+
+uint32_t client_poll(struct ca *ca, uint32_t wait_ms)
+{
+    zmtp_socket_wait(&ca->socket, 0);
+    uint32_t found = run_once(ca), longest = ca_wait_ms(ca);
+    if (found > 0 || wait_ms == 0)
+        return found;
+    zmtp_socket_wait(&ca->socket, wait_ms < longest ? wait_ms : longest);
+    ready_followers(ca);
+    return run_once(ca);
+}
+
+uint32_t ca_poll(struct ca *ca, uint32_t wait_ms)
+{
+    uint32_t found = client_poll(ca, 0) + ready_followers(ca);
+    if (found > 0 || wait_ms == 0)
+        return found;
+    return client_poll(ca, wait_ms) + ready_followers(ca);
+}
+
+/* A follower that loads a checkpoint also waits for what is not in ca_fd. */
+static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms)
+{
+    for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
+        if (follow->busy_ms > 0 && follow->busy_ms < wait_ms)
+            wait_ms = follow->busy_ms;
+    return wait_ms;
+}
+
+/* Its node replies when there is a change. Until then, or until that reply is overdue, there is
+ * nothing to do. */
+static bool is_long_polling(const struct ca_follow *follow, uint64_t now)
+{
+    const struct client_request *request = follow->request;
+    return request != NULL && request->message.type == MESSAGE_LIST &&
+           request->message.list.block_ms > 0 && request->attempt.state == ATTEMPT_SENT &&
+           request->slot < follow->ca->endpoints.count &&
+           follow->ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
+}
+
+static uint32_t longest_wait(const struct ca *ca, uint64_t now)
+{
+    uint32_t long_polls = 0;
+    bool follower_has_timers = false;
+    for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
+        bool waits = is_long_polling(follow, now);
+        long_polls += waits;
+        follower_has_timers |= !waits || follow->place != NULL || follow->tick != NULL;
+    }
+    if (ca->request_count > long_polls)
+        return ca->born == 0 ? START_MS : TICK_MS;
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN)
+            return 5 * TICK_MS;
+    return follower_has_timers ? 5 * TICK_MS : QUIET_MS;
+}
+
+uint32_t ca_wait_ms(const struct ca *ca)
+{
+    uint64_t now = clock_now_ms(), due = ca->socket.due_ms > now ? ca->socket.due_ms - now : 0;
+    uint32_t longest = shortest_wait_of_followers(ca, longest_wait(ca, now));
+    return due < longest ? (uint32_t)due : longest;
+}
+
+int ca_fd(const struct ca *ca)
+{
+    return ca->socket.epoll;
+}
+
+/* ---- blocking calls -------------------------------------------------------------------------- */
+
+struct call {
+    bool done;
+    enum ca_code code;
+    enum err (*copy)(void *into, const struct message *reply);
+    void *into;
+};
+
+static void call_done(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct call *call = request->owner;
+    call->done = true;
+    call->code = CA_OK;
+    if (reply == NULL) {
+        call->code = client_fail_as(ca, &request->result.error);
+        return;
+    }
+    enum err err = call->copy(call->into, reply);
+    if (err != ERR_NONE)
+        call->code = client_fail(ca, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
+}
+
+enum ca_code client_call(struct ca *ca, struct client_request *request,
+                         enum err (*copy)(void *, const struct message *), void *into)
+{
+    struct call call = {.copy = copy, .into = into};
+    requests_start(ca, request, call_done, &call);
+    while (!call.done)
+        client_poll(ca, 1000);
+    return call.code;
+}

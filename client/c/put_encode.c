@@ -1,0 +1,138 @@
+/* put_encode.c - the body of a put: its changes, and the terms on which they take effect. */
+#include "client/c/client.h"
+
+#include "protocol/log/change.h"
+#include "protocol/log/conditions.h"
+#include "protocol/log/limit_text.h"
+#include "protocol/wire.h"
+
+#include <stdlib.h>
+
+static bool encode_headers(const struct ca_headers *headers, struct bytes *out)
+{
+    wire_pack_map(out, headers->count);
+    for (uint32_t i = 0; i < 2 * headers->count; i++) {
+        if (headers->pairs[i] == NULL)
+            return false;
+        wire_pack_text(out, SPAN_TEXT(headers->pairs[i]));
+    }
+    return true;
+}
+
+static bool encode_change(const struct ca_change *change, struct bytes *headers, struct bytes *out)
+{
+    struct change row = {
+        .type = change->type,
+        .has_key = change->key != NULL,
+        .removes = change->removes,
+        .key = client_text(change->key),
+        .ctype = client_text(change->ctype),
+        .data = SPAN(change->data.data, change->data.size),
+    };
+    bytes_clear(headers);
+    if (change->tag_count > TEXTS_MAX)
+        return false;
+    for (uint32_t i = 0; i < change->tag_count; i++)
+        row.tags.at[row.tags.count++] = client_text(change->tags[i]);
+    if (change->headers.count > 0) {
+        if (!encode_headers(&change->headers, headers))
+            return false;
+        row.headers = bytes_span(headers);
+    }
+    change_body_add(out, &row);
+    return true;
+}
+
+/* What is wrong with a condition is found when the whole body is checked. */
+static bool encode_expect(const struct ca_put_options *options, struct bytes *out)
+{
+    conditions_encode_begin(out, options->expect_count);
+    for (uint32_t i = 0; i < options->expect_count; i++) {
+        const struct ca_expect *expect = &options->expect[i];
+        const char *name = expect->key != NULL ? expect->key : expect->tag;
+        if (expect->key != NULL && expect->tag != NULL)
+            return false;
+        const struct condition condition = {expect->tag != NULL, client_text(name), expect->id};
+        conditions_encode(out, &condition);
+    }
+    return true;
+}
+
+/* Behind the head of the map, the first key, and the type of a number with 8 bytes. */
+enum { DEADLINE_OFFSET = 1 + 1 + 8 + 1 };
+
+void put_set_deadline(struct bytes *body, uint64_t deadline)
+{
+    for (int i = 0; i < 8; i++)
+        body->data[DEADLINE_OFFSET + i] = (uint8_t)(deadline >> (56 - 8 * i));
+}
+
+static enum ca_code encode_terms(struct ca *ca, const struct ca_put_options *options,
+                                 struct bytes *expect, struct change_terms *terms)
+{
+    *terms = (struct change_terms){0};
+    if (options != NULL && options->deadline_ms > 0)
+        terms->deadline = UINT64_MAX; /* put_set_deadline */
+    if (options == NULL || options->expect_count == 0)
+        return CA_OK;
+    if (options->expect_count > CONDITIONS_MAX)
+        return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put has at most 64 conditions");
+    if (!encode_expect(options, expect))
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "a condition names a key or a tag, not both");
+    terms->expect = bytes_span(expect);
+    return expect->failed ? client_no_memory(ca) : CA_OK;
+}
+
+enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
+                        const struct ca_change *changes, size_t count, struct bytes *out)
+{
+    SCOPED(bytes) headers = {.soft = true}, expect = {.soft = true};
+    struct change_terms terms;
+    if (count == 0 || count > CHANGES_MAX)
+        return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put has 1 to 1024 changes");
+    enum ca_code code = encode_terms(ca, options, &expect, &terms);
+    if (code != CA_OK)
+        return code;
+    change_body_begin_on(out, &terms, (uint32_t)count);
+    for (size_t i = 0; i < count; i++)
+        if (!encode_change(&changes[i], &headers, out))
+            return client_fail(ca, CA_USAGE, ERR_LIMIT, "too many tags, or a header is NULL");
+    return out->failed || headers.failed ? client_no_memory(ca) : CA_OK;
+}
+
+enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
+{
+    const char *detail = NULL;
+    char text[LIMIT_TEXT_MAX];
+    uint32_t count;
+    struct change_limits limits = change_limits_default;
+    limits.conditional = limits.data_apart = true; /* the server says what its cluster can do */
+    enum err err = change_body_check(body, form, &limits, &count, &detail);
+    if (err == ERR_LIMIT && limit_text(body, &limits, text))
+        detail = text;
+    return err == ERR_NONE ? CA_OK : client_fail(ca, CA_USAGE, err, detail);
+}
+
+enum ca_code ca_body_encode(struct ca *ca, const struct ca_change *changes, size_t count,
+                            void **body, size_t *size)
+{
+    SCOPED(bytes) out = {.soft = true};
+    *body = NULL;
+    enum ca_code code = put_encode(ca, NULL, changes, count, &out);
+    if (code == CA_OK)
+        code = put_check(ca, bytes_span(&out), CHANGE_PUT);
+    if (code != CA_OK)
+        return code;
+    *body = malloc(out.size);
+    if (*body == NULL)
+        return client_no_memory(ca);
+    memcpy(*body, out.data, out.size);
+    *size = out.size;
+    return CA_OK;
+}
+
+void ca_body_free(void *body)
+{
+    free(body);
+}

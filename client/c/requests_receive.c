@@ -1,0 +1,318 @@
+/* requests_receive.c - replies: finds the request that each one belongs to, and finishes it or has
+ * it sent again. */
+#include "client/c/checkpoint_reply.h"
+#include "client/c/client.h"
+
+#include "common/clock.h"
+
+#include <stdio.h>
+
+static void note_born(struct ca *ca, uint64_t born)
+{
+    if (born > ca->born)
+        ca->born = born;
+    if (born > 0)
+        ca->born_ms = ca->received_ms;
+}
+
+/* That of an older server, which has none, counts only if no other has replied lately. */
+static void note_log_now(struct ca *ca, uint64_t log_now)
+{
+    enum { RECENT_MS = 10000 };
+    uint64_t now_ms = clock_now_ms();
+    if (log_now == 0 && ca->log_now != 0 && now_ms - ca->log_now_ms < RECENT_MS)
+        return;
+    ca->log_now = log_now;
+    ca->log_now_ms = now_ms;
+    ca->needs_log_now = false;
+}
+
+/* A stream at "tcp://0.0.0.0:7601" is on all addresses of its host: takes the one that we are
+ * connected to, and not its name, which may have others. */
+static void resolve_stream(struct node *node, struct span stream)
+{
+    char text[CLIENT_TEXT_MAX + 1], peer[ADDRESS_TEXT_MAX];
+    client_copy_text(text, sizeof text, stream);
+    conn_peer(&node->conn, peer);
+    const char *port = strrchr(text, ':'), *own_port = strrchr(peer, ':');
+    bool any = strncmp(text, "tcp://*:", 8) == 0 || strncmp(text, "tcp://0.0.0.0:", 14) == 0 ||
+               strncmp(text, "tcp://[::]:", 11) == 0;
+    if (any && strncmp(peer, "ipc://", 6) == 0)
+        snprintf(node->stream, sizeof node->stream, "tcp://127.0.0.1%s", port);
+    else if (any && own_port != NULL)
+        snprintf(node->stream, sizeof node->stream, "%.*s%s", (int)(own_port - peer), peer, port);
+    else
+        memcpy(node->stream, text, sizeof text);
+}
+
+static uint64_t *min_id_of(struct message *request)
+{
+    switch (request->type) {
+    case MESSAGE_GET:
+        return &request->get.min_id;
+    case MESSAGE_LIST:
+        return &request->list.min_id;
+    case MESSAGE_SCAN:
+        return &request->scan.min_id;
+    case MESSAGE_ESTIMATE:
+        return &request->estimate.min_id;
+    case MESSAGE_HEAD:
+        return &request->head.min_id;
+    default:
+        return NULL;
+    }
+}
+
+/* After a restore, reads must not wait for ids of the lost history. */
+static void note_history(struct ca *ca, struct span history)
+{
+    bool is_replaced = ca->history[0] != 0 && !span_is(history, ca->history);
+    client_copy_text(ca->history, sizeof ca->history, history);
+    if (!is_replaced)
+        return;
+    ca->seen = 0;
+    for (uint64_t at = 0; at < ca->table_size; at++) {
+        uint64_t *min_id = ca->table[at] != NULL ? min_id_of(&ca->table[at]->message) : NULL;
+        if (min_id != NULL)
+            *min_id = 0;
+    }
+}
+
+static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
+{
+    struct node *node = &ca->nodes[slot];
+    char cluster[sizeof ca->cluster];
+    client_copy_text(cluster, sizeof cluster, hello->cluster);
+    if (cluster[0] != 0 && ca->cluster[0] != 0 && strcmp(cluster, ca->cluster) != 0) {
+        endpoints_foreign(&ca->endpoints, slot);
+        client_log(ca, "endpoint belongs to another cluster, not used:", node->endpoint);
+        return;
+    }
+    if (cluster[0] != 0)
+        memcpy(ca->cluster, cluster, sizeof cluster);
+    if (hello->history.size > 0)
+        note_history(ca, hello->history);
+    if (hello->change_bytes_max > 0)
+        ca->change_bytes_max = (uint32_t)hello->change_bytes_max;
+    if (hello->body_bytes_max > 0)
+        ca->body_bytes_max = (uint32_t)hello->body_bytes_max;
+    resolve_stream(node, hello->stream);
+    node->denials = 0;
+    ca->reads_some = span_is(hello->role, "client") && hello->stream.size == 0;
+    for (uint32_t i = 0; i < hello->endpoints.count; i++)
+        node_list_add(ca, hello->endpoints.at[i]);
+    note_born(ca, hello->born);
+    note_log_now(ca, hello->now);
+    endpoints_ready(&ca->endpoints, slot);
+}
+
+/* The file may have a new certificate by now, which the next hello shows. */
+static void on_hello_failed(struct ca *ca, uint32_t slot, const struct message_failed *failed)
+{
+    if (!span_is(failed->error, err_name(ERR_DENIED)))
+        return;
+    ca->nodes[slot].denials++;
+    client_copy_text(ca->denial, sizeof ca->denial, failed->detail);
+    credentials_renewal_request(ca);
+}
+
+static enum err_outcome outcome_by_name(struct span name, enum err error)
+{
+    if (span_is(name, "open"))
+        return ERR_OUTCOME_OPEN;
+    if (span_is(name, "final"))
+        return ERR_OUTCOME_FINAL;
+    return span_is(name, "none") ? ERR_OUTCOME_NONE : err_outcome(error);
+}
+
+/* E_AHEAD for a position that this handle has seen only means that the node lags: a retry helps. */
+static bool is_lag(const struct ca *ca, const struct message *request, enum err err)
+{
+    bool may_not_exist = (request->type == MESSAGE_LIST &&
+                          (request->list.cursor.size > 0 || request->list.since > ca->seen)) ||
+                         (request->type == MESSAGE_ESTIMATE && request->estimate.since > ca->seen);
+    return err == ERR_AHEAD && request->type != MESSAGE_PUT && !may_not_exist;
+}
+
+/* Another node may be able to read what is damaged on the disk of this one. Each node is asked
+ * once: waiting does not help if all are damaged. */
+static bool is_damage(const struct ca *ca, const struct client_request *request, enum err err)
+{
+    return (err == ERR_CORRUPT || err == ERR_IO) && request->message.type != MESSAGE_PUT &&
+           !request->pinned && request->attempt.count < ca->endpoints.count;
+}
+
+/* Asked for an outcome, an open write is not waited for, unless it is to be aborted. Of servers
+ * that may be too old for a request, each is asked once. */
+static bool is_worth_retry(const struct ca *ca, const struct client_request *request,
+                           const struct message_failed *failed, enum err err)
+{
+    const struct message *message = &request->message;
+    if (message->type == MESSAGE_OUTCOME && err == ERR_OPEN)
+        return message->outcome.abort;
+    bool is_new = message->type == MESSAGE_OUTCOME || message->type == MESSAGE_CHECKPOINTS;
+    if (is_new && err == ERR_UNKNOWN_VERB)
+        return request->attempt.count < ca->endpoints.count;
+    return failed->retryable || is_lag(ca, message, err) || is_damage(ca, request, err);
+}
+
+/* The node was restarted, or the certificate was renewed: shows it again, once. */
+static bool can_renew(struct ca *ca, struct client_request *request, enum err err)
+{
+    if (err != ERR_DENIED || ca->renewal == NULL || request->renewed ||
+        request->slot >= ca->endpoints.count)
+        return false;
+    request->renewed = true;
+    credentials_renewal_request(ca);
+    endpoints_silent(&ca->endpoints, request->slot, clock_now_ms());
+    return true;
+}
+
+/* The key was revoked while a node that did not know it yet let the write in. So the log refuses
+ * this identity for good, although the file may have another key by now: the write gets a new
+ * identity, once. One that its caller named keeps its name. */
+static bool can_rename(const struct ca *ca, const struct client_request *request, enum err err,
+                       enum err_outcome outcome)
+{
+    return err == ERR_DENIED && outcome == ERR_OUTCOME_FINAL && ca->renewal != NULL &&
+           request->message.type == MESSAGE_PUT && !request->named && request->attempt.former == 0;
+}
+
+static void rename_write(struct ca *ca, struct client_request *request)
+{
+    uint64_t now_ms = clock_now_ms();
+    txid_draw(ca->txids, request->result.write.txid, TXID_SIZE);
+    credentials_renewal_request(ca);
+    endpoints_silent(&ca->endpoints, request->slot, now_ms);
+    attempt_rename(&request->attempt, now_ms + credentials_renewal_wait_ms(ca, now_ms));
+    pipeline_refused(ca, request);
+}
+
+/* The only send of an identity that nobody else has was rejected for its age, so the write was not
+ * done. The reply has brought a newer `born`. */
+static bool was_born_too_early(const struct client_request *request, enum err err)
+{
+    return err == ERR_OUTCOME_EXPIRED && request->message.type == MESSAGE_PUT && !request->named &&
+           request->attempt.count == 1;
+}
+
+static void renew_born(struct ca *ca, struct client_request *request)
+{
+    txid_draw(ca->txids, request->result.write.txid, TXID_SIZE);
+    request->message.put.born = 0;
+    attempt_rename(&request->attempt, clock_now_ms());
+    request->attempt.has_error = false;
+    pipeline_refused(ca, request);
+}
+
+static void on_failed(struct ca *ca, struct client_request *request, uint32_t send,
+                      const struct message_failed *failed)
+{
+    struct ca_error *error = &request->result.error;
+    enum err err = err_by_name((const char *)failed->error.data, failed->error.size);
+    if (can_rename(ca, request, err, outcome_by_name(failed->outcome, err))) {
+        rename_write(ca, request);
+        return;
+    }
+    if (was_born_too_early(request, err)) {
+        renew_born(ca, request);
+        return;
+    }
+    struct attempt_refusal refusal = {
+        .error = err == ERR_NONE ? ERR_BAD_MESSAGE : err,
+        .retryable = is_worth_retry(ca, request, failed, err) || can_renew(ca, request, err),
+        .outcome = outcome_by_name(failed->outcome, err),
+        .retry_after_ms = failed->retry_after_ms,
+    };
+    client_copy_text(error->name, sizeof error->name, failed->error);
+    client_copy_text(error->detail, sizeof error->detail, failed->detail);
+    error->first_id = failed->first_id;
+    error->unmet = (uint32_t)failed->unmet;
+    error->current = failed->current;
+    if (checkpoint_reply_copy_one(failed->checkpoint, &ca->checkpoint))
+        error->checkpoint = &ca->checkpoint;
+    if (err == ERR_DENIED) /* the next attempt has the new certificate */
+        refusal.retry_after_ms = credentials_renewal_wait_ms(ca, clock_now_ms());
+    attempt_refused(&request->attempt, send, &refusal, clock_now_ms(), (uint32_t)request->number);
+    if (request->attempt.state == ATTEMPT_FAILED)
+        requests_finish(ca, request, NULL);
+    else if (request->attempt.state == ATTEMPT_PAUSED)
+        pipeline_refused(ca, request);
+}
+
+static void note_progress(struct ca *ca, const struct message *reply)
+{
+    switch (reply->type) {
+    case MESSAGE_PUT_DONE:
+        note_born(ca, reply->put_done.born);
+        client_note_seen(ca, reply->put_done.last_id);
+        break;
+    case MESSAGE_OUTCOME_IS:
+        note_born(ca, reply->outcome_is.born);
+        client_note_seen(ca, reply->outcome_is.last_id);
+        break;
+    case MESSAGE_GET_IS:
+        note_born(ca, reply->get_is.born);
+        break;
+    case MESSAGE_LIST_IS:
+        note_born(ca, reply->list_is.born);
+        break;
+    case MESSAGE_ESTIMATE_IS:
+        note_born(ca, reply->estimate_is.born);
+        client_note_seen(ca, reply->estimate_is.scanned_to);
+        break;
+    case MESSAGE_HEAD_IS:
+        note_born(ca, reply->head_is.born);
+        client_note_seen(ca, reply->head_is.id);
+        break;
+    case MESSAGE_FAILED:
+        note_born(ca, reply->failed.born);
+        break;
+    default:
+        break;
+    }
+}
+
+static void on_message(struct ca *ca, uint32_t slot, struct span body)
+{
+    struct message reply;
+    if (message_decode_map(body, &reply, NULL) != ERR_NONE) {
+        client_log(ca, "invalid reply from", ca->nodes[slot].endpoint);
+        return;
+    }
+    note_progress(ca, &reply);
+    if (reply.type == MESSAGE_HELLO_IS)
+        on_hello(ca, slot, &reply.hello_is);
+    if (reply.type == MESSAGE_FAILED && reply.request == 0)
+        on_hello_failed(ca, slot, &reply.failed);
+    struct client_request *request = requests_find(ca, reply.request >> 8);
+    if (request == NULL)
+        return; /* it has finished; this reply was late */
+    /* The number of the send is the last one that ends with this byte. */
+    uint32_t send = (request->attempt.count & ~0xffu) | (reply.request & 0xff);
+    if (send > request->attempt.count)
+        send -= 256;
+    if (send <= request->attempt.former)
+        return;
+    if (reply.type == MESSAGE_FAILED) {
+        on_failed(ca, request, send, &reply.failed);
+    } else if (reply.type == request->message.type + 1) {
+        attempt_on_reply(&request->attempt);
+        requests_finish(ca, request, &reply);
+    }
+}
+
+uint32_t requests_receive(struct ca *ca)
+{
+    uint32_t found = 0;
+    struct conn *from;
+    struct zmtp_message message;
+    struct span body;
+    for (; zmtp_socket_receive(&ca->socket, &from, &message); found++) {
+        uint32_t slot = (uint32_t)((struct node *)from->user - ca->nodes);
+        if (rpc_receive(&message, &body))
+            on_message(ca, slot, body);
+    }
+    ca->received_ms = clock_now_ms();
+    return found;
+}

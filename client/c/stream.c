@@ -1,0 +1,355 @@
+/* stream.c - followers: reads the live stream of a node, reads pages to fill gaps, and moves to
+ * another node when this one is silent. What is returned is decided in follow.c. */
+#include "client/c/stream_place.h"
+#include "client/c/stream_state.h"
+
+#include "common/clock.h"
+
+#include <stdlib.h>
+
+enum { STEP_MS = 50, MOVE_MS = 1000 };
+
+/* ---- moving to a node ------------------------------------------------------------------------ */
+
+static bool subscribe_all(struct ca_follow *follow)
+{
+    if (sub_socket_subscribe(&follow->socket, SPAN("h", 1)) != ERR_NONE)
+        return false;
+    for (uint32_t i = 0; i < follow->topics.count; i++)
+        if (sub_socket_subscribe(&follow->socket, follow->topics.at[i]) != ERR_NONE)
+            return false;
+    return true;
+}
+
+/* Frames that are still in the old socket are lost. The next page contains their changes. */
+static bool move_to(struct ca_follow *follow, uint32_t slot, uint64_t now)
+{
+    struct ca *ca = follow->ca;
+    sub_socket_close(&follow->socket);
+    follow->slot = CLIENT_ANY;
+    follow->tried = slot;
+    follow->moved_ms = now;
+    if (ca->nodes[slot].stream[0] == 0) {
+        if (follow->core.state == FOLLOW_TRUNCATED)
+            follow->error = follow->truncated; /* no stream will tell */
+        return false;
+    }
+    struct curve_keys_text keys = ca->keys;
+    char server_key[KEY_TEXT_SIZE];
+    if (keys.server != NULL) { /* the one that this node has proved */
+        keys_print(ca->nodes[slot].conn.server_key, server_key);
+        keys.server = server_key;
+    }
+    enum err err = sub_socket_open(&follow->socket, ca->context, ca->nodes[slot].stream, &keys);
+    if (err != ERR_NONE || !subscribe_all(follow)) {
+        client_log(ca, "no stream at", ca->nodes[slot].stream);
+        sub_socket_close(&follow->socket);
+        return false;
+    }
+    zmtp_socket_watch(&ca->socket, follow->socket.fd);
+    follow->slot = slot;
+    follow_moved(&follow->core, now);
+    return true;
+}
+
+static bool should_move(const struct ca_follow *follow, uint64_t now)
+{
+    if (follow->slot == CLIENT_ANY)
+        return follow->moved_ms == 0 || now >= follow->moved_ms + STEP_MS;
+    bool gone = follow->ca->endpoints.at[follow->slot].state != ENDPOINT_READY;
+    if (gone)
+        return follow->core.state == FOLLOW_LIVE && now >= follow->moved_ms + STEP_MS;
+    return follow_is_silent(&follow->core, now) && now >= follow->moved_ms + MOVE_MS;
+}
+
+static void find_node(struct ca_follow *follow, uint64_t now)
+{
+    struct ca *ca = follow->ca;
+    uint32_t slot;
+    if (!should_move(follow, now))
+        return;
+    if (!endpoints_next(&ca->endpoints, follow->tried, &slot))
+        return;
+    if (follow->slot != CLIENT_ANY)
+        client_log(ca, "follower leaves silent node", ca->nodes[follow->slot].endpoint);
+    move_to(follow, slot, now);
+}
+
+/* ---- pages ----------------------------------------------------------------------------------- */
+
+static bool deliver(struct ca_follow *follow, const struct ca_row *row, const struct ca_row **out)
+{
+    position_move(&follow->position, row->id, SPAN(row->hash.data, row->hash.size));
+    client_note_seen(follow->ca, row->id);
+    *out = row;
+    return true;
+}
+
+/* The page is kept until the call after its last row, because its rows are lent to the caller. */
+static bool deliver_page(struct ca_follow *follow, uint64_t now, const struct ca_row **out)
+{
+    struct ca_page_info info;
+    while (follow->next_row < ca_page_count(follow->page)) {
+        const struct ca_row *row = ca_page_row(follow->page, follow->next_row++);
+        if (follow_on_row(&follow->core, row->id) == FOLLOW_DELIVER)
+            return deliver(follow, row, out);
+    }
+    ca_page_info(follow->page, &info);
+    bool live = follow_on_page_end(&follow->core, info.scanned_to, info.at_end, now);
+    if (!live && info.at_end)
+        follow->pause_ms = now + STREAM_LAG_MS; /* it lags behind the node of the stream */
+    position_move_to(&follow->position, info.next);
+    ca_page_close(follow->page);
+    follow->page = NULL;
+    return false;
+}
+
+/* ---- the stream ------------------------------------------------------------------------------ */
+
+static void fill_row(struct ca_follow *follow, const struct message_event *event)
+{
+    follow->row = (struct ca_row){
+        .id = event->id,
+        .ts = event->ts,
+        .type = event->type,
+        .has_key = event->key.size > 0,
+        .removes = event->delete,
+        .data_size = event->data.size,
+        .key = client_bytes(event->key),
+        .ctype = client_bytes(event->ctype),
+        .data = client_bytes(event->data),
+        .hash = client_bytes(event->hash),
+        .headers = client_bytes(event->headers),
+        .writer = client_bytes(event->writer),
+        .unchecked = event->unchecked,
+        .tags = follow->row_tags,
+        .tag_count = event->tags.count,
+    };
+    for (uint32_t i = 0; i < event->tags.count; i++)
+        follow->row_tags[i] = client_bytes(event->tags.at[i]);
+}
+
+static void on_progress(struct ca_follow *follow, uint32_t slot,
+                        const struct message_progress *progress, uint64_t now)
+{
+    if (!position_accepts_history(&follow->position, progress->history)) {
+        stream_fail(follow, CA_REFUSED, ERR_HISTORY);
+        return;
+    }
+    if (slot == follow->topics.count)
+        follow_on_heartbeat(&follow->core, progress->head, progress->contact_ms, now);
+    else if (follow_on_progress(&follow->core, slot, progress->head, progress->prev, now) ==
+             FOLLOW_MISSED)
+        follow->error = follow->truncated;
+}
+
+/* True: its change is to be returned. */
+static bool on_event(struct ca_follow *follow, uint32_t slot, const struct message_event *event,
+                     uint64_t now)
+{
+    if (slot == follow->topics.count)
+        return false;
+    enum follow_verdict verdict = follow_on_event(&follow->core, slot, event->id, event->prev, now);
+    if (verdict == FOLLOW_MISSED)
+        follow->error = follow->truncated;
+    return verdict == FOLLOW_DELIVER;
+}
+
+static bool deliver_stream(struct ca_follow *follow, uint64_t now, const struct ca_row **out)
+{
+    struct span topic, body;
+    struct message message;
+    while (follow->core.state != FOLLOW_CATCHING_UP && follow->error.code == CA_OK &&
+           follow->slot != CLIENT_ANY && sub_socket_receive(&follow->socket, &topic, &body)) {
+        if (message_decode_map(body, &message, NULL) != ERR_NONE)
+            continue;
+        uint32_t slot = topics_slot(&follow->topics, topic);
+        if (message.type == MESSAGE_PROGRESS) {
+            on_progress(follow, slot, &message.progress, now);
+        } else if (message.type == MESSAGE_EVENT && on_event(follow, slot, &message.event, now)) {
+            fill_row(follow, &message.event);
+            return deliver(follow, &follow->row, out);
+        }
+    }
+    return false;
+}
+
+/* ---- rights ---------------------------------------------------------------------------------- */
+
+/* Who may read only some tags gets no stream: the pages of `list` have what it may read. */
+static void use_pages(struct ca_follow *follow, uint64_t now)
+{
+    sub_socket_close(&follow->socket);
+    follow->slot = CLIENT_ANY;
+    follow->topics.by_pages = true;
+    follow->topics.count = 0;
+    follow_begin(&follow->core, 0, follow->core.position, now);
+}
+
+static void check_rights(struct ca_follow *follow, uint64_t now)
+{
+    const struct ca *ca = follow->ca;
+    if (ca->denied && follow->error.code == CA_OK) {
+        stream_fail(follow, CA_REFUSED, ERR_DENIED);
+        if (ca->denial[0] != '\0')
+            client_copy_text(follow->error.detail, sizeof follow->error.detail,
+                             SPAN_TEXT(ca->denial));
+    }
+    if (ca->reads_some && !follow->topics.by_pages)
+        use_pages(follow, now);
+}
+
+/* ---- the next change ------------------------------------------------------------------------- */
+
+static bool step(struct ca_follow *follow, const struct ca_row **row)
+{
+    uint64_t now = clock_now_ms();
+    check_rights(follow, now);
+    follow->is_held_back = stream_place_holds_back(follow, now);
+    if (!follow->is_held_back && follow->page != NULL && deliver_page(follow, now, row))
+        return true;
+    if (!follow->is_held_back && follow->page == NULL && deliver_stream(follow, now, row))
+        return true;
+    stream_place_done(follow); /* the position may have passed changes that do not match */
+    if (follow->page != NULL || follow->error.code != CA_OK || !stream_place_is_known(follow) ||
+        follow->needs_reset)
+        return false;
+    if (!follow->topics.by_pages && !follow->is_held_back) /* unread, any stream seems silent */
+        find_node(follow, now);
+    if (follow->request != NULL || now < follow->pause_ms)
+        return false;
+    if (follow->from_now)
+        stream_request_head(follow);
+    else if (follow->core.state == FOLLOW_CATCHING_UP || follow->topics.by_pages)
+        stream_request_page(follow);
+    return false;
+}
+
+static uint32_t next_wait(uint64_t end)
+{
+    uint64_t now = clock_now_ms();
+    return now >= end ? 0 : end - now < STEP_MS ? (uint32_t)(end - now) : STEP_MS;
+}
+
+static enum ca_code next(struct ca_follow *follow, uint64_t end, const struct ca_row **row)
+{
+    struct ca *ca = follow->ca;
+    for (;;) {
+        if (stream_state_is_due(follow)) {
+            enum ca_code code = stream_state_next(follow, next_wait(end), row);
+            if (code != CA_AGAIN || clock_now_ms() >= end)
+                return code;
+            continue;
+        }
+        if (follow->error.code == CA_OK && step(follow, row))
+            return CA_OK;
+        if (stream_state_is_due(follow))
+            continue;
+        if (follow->error.code != CA_OK)
+            return client_fail_as(ca, &follow->error);
+        uint64_t now = clock_now_ms();
+        if (client_poll(ca, 0) > 0 || (follow->page != NULL && !follow->is_held_back))
+            continue;
+        if (now >= end)
+            return CA_AGAIN;
+        bool live = follow->core.state != FOLLOW_CATCHING_UP && follow->slot != CLIENT_ANY;
+        if (!live || follow->is_held_back || !sub_socket_readable(&follow->socket))
+            client_poll(ca, (uint32_t)(end - now));
+    }
+}
+
+enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const struct ca_row **row)
+{
+    uint64_t now = clock_now_ms();
+    *row = NULL;
+    stream_place_enter(follow, now);
+    enum ca_code code = next(follow, now + wait_ms, row);
+    stream_place_leave(follow);
+    return code;
+}
+
+/* ---- open and close -------------------------------------------------------------------------- */
+
+static enum ca_code open_parts(struct ca_follow *follow, const struct ca_follow_options *options)
+{
+    enum ca_code code = topics_open(&follow->topics, options);
+    if (code == CA_OK)
+        code = position_open(&follow->position, options);
+    if (code == CA_OK)
+        follow_begin(&follow->core, follow->topics.count, follow->position.id, clock_now_ms());
+    return code == CA_OK ? stream_place_open(follow, options) : code;
+}
+
+enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *options,
+                            struct ca_follow **gives)
+{
+    *gives = NULL;
+    struct ca_follow *follow = calloc(1, sizeof *follow);
+    if (follow == NULL)
+        return client_fail(ca, CA_NOMEM, ERR_NOMEM, NULL);
+    follow->ca = ca;
+    follow->slot = CLIENT_ANY;
+    follow->tried = ca->endpoints.count - 1;
+    follow->from_now = options->now;
+    follow->from_oldest =
+        options->since == CA_SINCE_OLDEST && options->cursor == NULL && !options->now;
+    follow->next = ca->follows;
+    ca->follows = follow;
+    enum ca_code code = open_parts(follow, options);
+    if (code == CA_OK)
+        *gives = follow;
+    else
+        ca_follow_close(follow);
+    return code == CA_OK
+               ? CA_OK
+               : client_fail(ca, code, code == CA_NOMEM ? ERR_NOMEM : ERR_BAD_REQUEST,
+                             "at most 64 tags of 1 to 256 bytes, a cursor that is one, and a "
+                             "consumer of 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'");
+}
+
+const char *ca_follow_cursor(struct ca_follow *follow)
+{
+    if (!stream_place_is_known(follow))
+        return "";
+    return position_print(&follow->position, follow->ca->cluster, follow->ca->history);
+}
+
+void ca_follow_ack(struct ca_follow *follow)
+{
+    stream_place_done(follow);
+}
+
+uint64_t ca_follow_id(const struct ca_follow *follow)
+{
+    return follow->core.position;
+}
+
+uint64_t ca_follow_healed(const struct ca_follow *follow)
+{
+    return follow->core.gaps;
+}
+
+bool ca_follow_live(const struct ca_follow *follow)
+{
+    return follow->core.state == FOLLOW_LIVE && follow_is_joined(&follow->core) &&
+           follow->page == NULL && !follow->is_held_back;
+}
+
+void ca_follow_close(struct ca_follow *follow)
+{
+    if (follow == NULL)
+        return;
+    stream_place_close(follow);
+    for (struct ca_follow **at = &follow->ca->follows; *at != NULL; at = &(*at)->next)
+        if (*at == follow) {
+            *at = follow->next;
+            break;
+        }
+    if (follow->request != NULL)
+        requests_cancel(follow->ca, follow->request);
+    stream_state_close(follow);
+    sub_socket_close(&follow->socket);
+    ca_page_close(follow->page);
+    topics_close(&follow->topics);
+    free(follow);
+}

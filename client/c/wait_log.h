@@ -1,0 +1,27 @@
+/* wait_log.h - tells the log of the program for which nodes it waits, and why: one line when that
+ * has lasted a while, one when it is over. */
+#ifndef CLIENT_C_WAIT_LOG_H
+#define CLIENT_C_WAIT_LOG_H
+
+#include "client/changeagent.h"
+#include "common/err.h"
+
+struct client_request;
+
+struct wait_log {
+    uint64_t since_ms; /* since when nothing succeeds; 0: it does */
+    bool logged;
+    bool is_stuck;  /* since the last tick, a request was, */
+    enum err error; /* because of this */
+};
+
+/* A request is not done yet. */
+void wait_log_note(struct ca *ca, const struct client_request *request);
+
+/* After these notes: logs what is due. */
+void wait_log_tick(struct ca *ca, uint64_t now_ms);
+
+/* A request got its reply. */
+void wait_log_end(struct ca *ca);
+
+#endif

@@ -1,0 +1,17 @@
+/* private.h - functions of the client library for programs of this project that use one handle for
+ * unrelated clients. They are not exported, and this header is not installed. */
+#ifndef CLIENT_PRIVATE_H
+#define CLIENT_PRIVATE_H
+
+#include "client/changeagent.h"
+
+/* Later reads no longer wait for the changes that this handle has seen. After a restore, those may
+ * not exist any more. */
+void seen_forget(struct ca *ca);
+
+/* Takes a put out of the pipeline, so that it neither waits for other puts nor delays them while it
+ * waits for a retry. Unlike the option `spread`, this keeps the puts at one node. Call it with the
+ * number of a put that has just begun, before the next ca_poll. */
+void put_order_waive(struct ca *ca, uint64_t number);
+
+#endif

@@ -1,0 +1,282 @@
+#include "cmd/changeagent/admin/authority_folder.h"
+
+#include "cmd/changeagent/print_text.h"
+#include "common/base64url.h"
+#include "common/time_text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { ISSUED_BYTES_MAX = 64 << 20, LINE_WORDS = 6 };
+
+static bool complain(const char *path, const char *cause, const char *remedy)
+{
+    print_stderr("%s: %s%s%s", path, cause, *remedy != '\0' ? "; " : "", remedy);
+    return false;
+}
+
+static void join(const struct authority *authority, const char *name, char path[AUTHORITY_PATH_MAX])
+{
+    snprintf(path, AUTHORITY_PATH_MAX, "%.2900s/%.100s", authority->dir, name);
+}
+
+void authority_path(const struct authority *authority, struct span name,
+                    char path[AUTHORITY_PATH_MAX])
+{
+    snprintf(path, AUTHORITY_PATH_MAX, "%.2900s/%.*s.cred", authority->dir, (int)name.size,
+             (const char *)name.data);
+}
+
+void authority_print_end(uint64_t until, char text[AUTHORITY_END_SIZE])
+{
+    char whole[TIME_TEXT_SIZE];
+    time_text(until * UINT64_C(1000000000), whole);
+    memcpy(text, whole, AUTHORITY_END_SIZE - 2);
+    memcpy(text + AUTHORITY_END_SIZE - 2, "Z", 2);
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+static bool read_file(const char *path, struct bytes *text)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t got = fd < 0 ? -1 : 1;
+    while (got > 0 && text->size <= ISSUED_BYTES_MAX) {
+        got = read(fd, bytes_reserve(text, 65536), 65536);
+        text->size += got > 0 ? (size_t)got : 0;
+    }
+    if (got < 0)
+        complain(path, strerror(errno), "`changeagent authority new DIR` makes the folder");
+    if (fd >= 0)
+        close(fd);
+    return got >= 0 &&
+           (text->size <= ISSUED_BYTES_MAX || complain(path, "it has more than 64 MiB", ""));
+}
+
+/* Beside its place first: a full disk must not leave half a file. */
+static bool write_file(const char *path, struct span text, bool may_exist)
+{
+    char beside[AUTHORITY_PATH_MAX + 8];
+    snprintf(beside, sizeof beside, "%s.new", path);
+    if (!may_exist && access(path, F_OK) == 0)
+        return complain(path, "it exists", "choose another folder");
+    unlink(beside);
+    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    bool done = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && fsync(fd) == 0;
+    done = done && rename(beside, path) == 0;
+    if (!done)
+        complain(path, strerror(errno), "");
+    if (fd >= 0)
+        close(fd);
+    return done;
+}
+
+/* The first line is the key. */
+static struct span first_line(const struct bytes *text)
+{
+    size_t size = 0;
+    while (size < text->size && text->data[size] > ' ')
+        size++;
+    return SPAN(text->data, size);
+}
+
+static bool read_signing_key(struct authority *authority, const char *path)
+{
+    SCOPED(bytes) text = {0}, key = {0};
+    if (!read_file(path, &text))
+        return false;
+    if (!base64url_decode(first_line(&text), &key) || key.size != SIGNING_KEY_SIZE)
+        return complain(path, "its first line is no key of an authority", "restore the file");
+    memcpy(authority->keys.secret, key.data, SIGNING_KEY_SIZE);
+    signing_keys_complete(&authority->keys);
+    return true;
+}
+
+static bool write_signing_key(struct authority *authority, const char *path)
+{
+    static const char note[] =
+        "\n# secret: whoever has it decides who may do what; keep it offline\n";
+    SCOPED(bytes) text = {0};
+    signing_keys_new(&authority->keys);
+    base64url_encode(SPAN(authority->keys.secret, SIGNING_KEY_SIZE), &text);
+    bytes_append_span(&text, SPAN_TEXT(note));
+    return write_file(path, bytes_span(&text), false);
+}
+
+static bool read_cluster_key(struct authority *authority, const char *path)
+{
+    SCOPED(keys) keys = {0};
+    if (keys_read_file(&keys, path) != ERR_NONE)
+        return false; /* the log says why */
+    memcpy(authority->cluster_public, keys.public_key, KEY_SIZE);
+    memcpy(authority->cluster_secret, keys.secret_key, KEY_SIZE);
+    return true;
+}
+
+/* Takes it over from credentials of a server, or from a key file. */
+static bool take_cluster_key(struct authority *authority, const char *from)
+{
+    SCOPED(credentials) credentials = {0};
+    char wrong[CREDENTIALS_WRONG_MAX];
+    size_t size = strlen(from);
+    if (size < 5 || strcmp(from + size - 5, ".cred") != 0)
+        return read_cluster_key(authority, from);
+    if (credentials_read(&credentials, from, wrong) != ERR_NONE) {
+        print_stderr("%s", wrong);
+        return false;
+    }
+    if (!credentials.has_cluster_secret)
+        return complain(from, "it has no cluster-secret", "give the file of a server");
+    memcpy(authority->cluster_secret, credentials.cluster_secret, KEY_SIZE);
+    curve_keys_complete(authority->cluster_public, authority->cluster_secret);
+    return true;
+}
+
+static bool write_cluster_key(const struct authority *authority, const char *path)
+{
+    char key[KEY_TEXT_SIZE], text[2 * KEY_TEXT_SIZE + 64];
+    keys_print(authority->cluster_secret, key);
+    snprintf(text, sizeof text, "%s\n", key);
+    keys_print(authority->cluster_public, key);
+    size_t used = strlen(text);
+    snprintf(text + used, sizeof text - used, "# secret; its public key is %s\n", key);
+    bool done = write_file(path, SPAN_TEXT(text), false);
+    explicit_bzero(text, sizeof text);
+    return done;
+}
+
+bool authority_open(struct authority *authority, const char *dir)
+{
+    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX], issued[AUTHORITY_PATH_MAX];
+    *authority = (struct authority){.dir = dir};
+    join(authority, "authority.key", signing);
+    join(authority, "cluster.key", cluster);
+    join(authority, "issued", issued);
+    return read_signing_key(authority, signing) && read_cluster_key(authority, cluster) &&
+           read_file(issued, &authority->issued);
+}
+
+bool authority_make(struct authority *authority, const char *dir, const char *cluster_key)
+{
+    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX], issued[AUTHORITY_PATH_MAX];
+    *authority = (struct authority){.dir = dir};
+    join(authority, "authority.key", signing);
+    join(authority, "cluster.key", cluster);
+    join(authority, "issued", issued);
+    if (cluster_key == NULL)
+        curve_keys_new(authority->cluster_public, authority->cluster_secret);
+    else if (!take_cluster_key(authority, cluster_key))
+        return false;
+    if (mkdir(dir, 0700) != 0 && errno != EEXIST)
+        return complain(dir, strerror(errno), "");
+    return write_signing_key(authority, signing) && write_cluster_key(authority, cluster) &&
+           write_file(issued, SPAN("", 0), true);
+}
+
+void authority_close(struct authority *authority)
+{
+    signing_keys_close(&authority->keys);
+    explicit_bzero(authority->cluster_secret, KEY_SIZE);
+    bytes_close(&authority->issued);
+}
+
+/* ---- what was issued ------------------------------------------------------------------------- */
+
+static struct span take_until(struct span *rest, uint8_t end)
+{
+    const uint8_t *at = rest->size > 0 ? memchr(rest->data, end, rest->size) : NULL;
+    size_t size = at != NULL ? (size_t)(at - rest->data) : rest->size;
+    struct span taken = SPAN(rest->data, size);
+    size += at != NULL;
+    *rest = SPAN(rest->data + size, rest->size - size);
+    return taken;
+}
+
+bool authority_next(struct span *rest, struct issued *line)
+{
+    while (rest->size > 0) {
+        struct span text = take_until(rest, '\n'), words[LINE_WORDS];
+        for (uint32_t i = 0; i < LINE_WORDS; i++)
+            words[i] = take_until(&text, ' ');
+        if (words[LINE_WORDS - 1].size == 0)
+            continue;
+        *line = (struct issued){
+            span_is(words[0], "revoked"), words[1], words[2], words[3], words[LINE_WORDS - 1],
+            take_until(&text, ' ')};
+        return true;
+    }
+    return false;
+}
+
+bool authority_find(const struct authority *authority, struct span name, struct issued *line)
+{
+    struct span rest = bytes_span(&authority->issued);
+    struct issued at;
+    bool found = false;
+    while (authority_next(&rest, &at)) {
+        if (!span_equal(at.name, name))
+            continue;
+        *line = at;
+        found = true;
+    }
+    return found;
+}
+
+/* Where the line does not say, the credentials file was written when the certificate was signed. */
+uint64_t authority_lifetime_s(const struct authority *authority, const struct issued *line,
+                              uint64_t until)
+{
+    char path[AUTHORITY_PATH_MAX], digits[12] = "";
+    struct stat file;
+    if (line->lifetime.size > 0 && line->lifetime.size < sizeof digits) {
+        memcpy(digits, line->lifetime.data, line->lifetime.size);
+        return strtoull(digits, NULL, 10);
+    }
+    authority_path(authority, line->name, path);
+    bool is_known = stat(path, &file) == 0 && file.st_mtime > 0 && (uint64_t)file.st_mtime < until;
+    return is_known ? until - (uint64_t)file.st_mtime : 0;
+}
+
+static bool save_issued(const struct authority *authority)
+{
+    char path[AUTHORITY_PATH_MAX];
+    join(authority, "issued", path);
+    return write_file(path, bytes_span(&authority->issued), true);
+}
+
+bool authority_add(struct authority *authority, const struct certificate *certificate,
+                   struct span text, uint64_t lifetime_s)
+{
+    char line[256], key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
+    keys_print(certificate->key, key);
+    authority_print_end(certificate->until, end);
+    snprintf(line, sizeof line, "valid %s %.*s %s %s ", certificate_role_name(certificate->role),
+             (int)certificate->name.size, (const char *)certificate->name.data, key, end);
+    bytes_append_span(&authority->issued, SPAN_TEXT(line));
+    bytes_append_span(&authority->issued, text);
+    snprintf(line, sizeof line, " %llu\n", (unsigned long long)lifetime_s);
+    bytes_append_span(&authority->issued, SPAN_TEXT(line));
+    return save_issued(authority);
+}
+
+bool authority_mark_revoked(struct authority *authority, struct span name, struct span key)
+{
+    SCOPED(bytes) marked = {0};
+    struct span rest = bytes_span(&authority->issued);
+    struct issued at;
+    while (authority_next(&rest, &at)) {
+        bool fits = span_equal(at.name, name) && (key.size == 0 || span_equal(at.key, key));
+        struct span last = at.lifetime.size > 0 ? at.lifetime : at.certificate;
+        const uint8_t *end = last.data + last.size;
+        const char *state = at.revoked || fits ? "revoked " : "valid ";
+        bytes_append_span(&marked, SPAN_TEXT(state));
+        bytes_append(&marked, at.role.data, (size_t)(end - at.role.data));
+        bytes_append(&marked, "\n", 1);
+    }
+    bytes_clear(&authority->issued);
+    bytes_append_span(&authority->issued, bytes_span(&marked));
+    return save_issued(authority);
+}

@@ -1,0 +1,104 @@
+#include "cmd/changeagent/admin/credentials_text.h"
+
+#include "cmd/changeagent/admin/authority_folder.h"
+#include "cmd/changeagent/json_out.h"
+#include "cmd/changeagent/print_text.h"
+
+#include <sys/stat.h>
+
+bool credentials_text_is_path(const char *path)
+{
+    size_t size = strlen(path);
+    struct stat info;
+    return (size > 5 && strcmp(path + size - 5, ".cred") == 0) ||
+           (stat(path, &info) == 0 && S_ISDIR(info.st_mode));
+}
+
+/* "all", "coke/star common", "nothing" */
+static void print_terms(const char *name, const struct terms *terms)
+{
+    print_cell(name, 12);
+    for (uint32_t i = 0; !terms->all && i < terms->list.count; i++) {
+        fputs(i > 0 ? " " : "", stdout);
+        print_text(stdout, terms->list.at[i], SIZE_MAX);
+    }
+    puts(terms->all ? "everything" : terms->list.count == 0 ? "nothing" : "");
+}
+
+static void print_rate(const char *name, uint64_t rate)
+{
+    print_cell(name, 12);
+    if (rate > 0)
+        printf("%llu\n", (unsigned long long)rate);
+    else
+        puts("no limit");
+}
+
+static void print_table(const struct credentials *from, const struct certificate *certificate,
+                        const char *key, const char *end)
+{
+    printf("role        %s\nname        %s\npublic key  %s\nvalid until %s\n", from->role,
+           from->name, key, end);
+    if (!from->has_secret)
+        puts("secret key  elsewhere");
+    if (certificate->role != CERTIFICATE_CLIENT)
+        return;
+    print_terms("may read", &certificate->read);
+    print_terms("may write", &certificate->write);
+    print_rate("changes/s", certificate->changes_s);
+    print_rate("bytes/s", certificate->bytes_s);
+}
+
+static void add_terms(struct json_out *json, const char *name, const struct terms *terms)
+{
+    json_out_begin(json, name, '[');
+    if (terms->all)
+        json_out_text(json, NULL, SPAN_TEXT("*"));
+    for (uint32_t i = 0; !terms->all && i < terms->list.count; i++)
+        json_out_text(json, NULL, terms->list.at[i]);
+    json_out_end(json, ']');
+}
+
+static void print_json(const struct credentials *from, const struct certificate *certificate,
+                       const char *key, const char *end, bool indented)
+{
+    struct json_out json = {.indented = indented};
+    json_out_begin(&json, NULL, '{');
+    json_out_text(&json, "role", SPAN_TEXT(from->role));
+    json_out_text(&json, "name", SPAN_TEXT(from->name));
+    json_out_text(&json, "key", SPAN_TEXT(key));
+    json_out_text(&json, "until", SPAN_TEXT(end));
+    if (certificate->role == CERTIFICATE_CLIENT) {
+        add_terms(&json, "read", &certificate->read);
+        add_terms(&json, "write", &certificate->write);
+        json_out_number(&json, "changes_s", certificate->changes_s);
+        json_out_number(&json, "bytes_s", certificate->bytes_s);
+    }
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+int credentials_text_show(const char *path, enum output output)
+{
+    SCOPED(credentials) credentials = {0};
+    SCOPED(bytes) body = {0};
+    struct certificate certificate;
+    char wrong[CREDENTIALS_WRONG_MAX], key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
+    const char *reason;
+    if (credentials_read(&credentials, path, wrong) != ERR_NONE) {
+        print_stderr("%s", wrong);
+        return EXIT_USAGE;
+    }
+    if (certificate_read_text(SPAN_TEXT(credentials.certificate), &body, &certificate, &reason) !=
+        ERR_NONE) {
+        print_stderr("%s: certificate: %s; copy the file again", path, reason);
+        return EXIT_USAGE;
+    }
+    keys_print(credentials.public_key, key);
+    authority_print_end(certificate.until, end);
+    if (output == OUTPUT_TABLE)
+        print_table(&credentials, &certificate, key, end);
+    else
+        print_json(&credentials, &certificate, key, end, output == OUTPUT_JSON);
+    return EXIT_OK;
+}

@@ -1,0 +1,13 @@
+/* credentials_text.h - prints what credentials allow, without their secrets. */
+#ifndef CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
+#define CMD_CHANGEAGENT_ADMIN_CREDENTIALS_TEXT_H
+
+#include "cmd/changeagent/args.h"
+
+/* True if the path is that of credentials, and not of a key file. */
+bool credentials_text_is_path(const char *path);
+
+/* Returns the exit code. */
+int credentials_text_show(const char *path, enum output output);
+
+#endif

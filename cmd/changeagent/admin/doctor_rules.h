@@ -1,0 +1,42 @@
+/* doctor_rules.h - judges what is known of a cluster: what is wrong, and what to do about it.
+ *
+ * Pure: doctor.c collects the facts and prints the findings. */
+#ifndef CMD_CHANGEAGENT_ADMIN_DOCTOR_RULES_H
+#define CMD_CHANGEAGENT_ADMIN_DOCTOR_RULES_H
+
+#include "client/operate.h"
+#include "cmd/changeagent/admin/doctor_findings.h"
+
+/* One endpoint. */
+struct doctor_node {
+    const char *endpoint;
+    enum ca_code code; /* of its status; without CA_OK, there is only the error */
+    struct ca_error error;
+    struct ca_status status;
+    char hash[68]; /* of the change that all have in common, in hex; empty: not known */
+    bool is_older; /* it does not know requests of this release */
+};
+
+/* What a member can tell; NULL where nobody did. */
+struct doctor_facts {
+    const struct doctor_node *nodes;
+    uint32_t count;
+    uint64_t common_id; /* that `hash` is of */
+    const struct ca_members *members;
+    const struct ca_holders *holders;
+    const struct ca_consumers *consumers;
+    const struct ca_settings *settings;
+    const struct ca_validators *validators;
+};
+
+/* Index of the node that speaks for the cluster, and that the others are compared with: the first
+ * one that knows a leader, else the first one that replies; `count` if none does. */
+uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count);
+
+void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings);
+
+/* The part that does not look at single nodes: members, validators, holders, consumers, settings.
+ */
+void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor_findings *findings);
+
+#endif

@@ -1,0 +1,22 @@
+#include "cmd/changeagent/admin/find_node.h"
+
+#include <stdio.h>
+#include <string.h>
+
+bool find_node(struct ca *ca, const struct args *args, const char *name, struct found_node *found)
+{
+    for (uint32_t slot = 0; slot < args->endpoints.count; slot++) {
+        struct ca_status status;
+        bool answered = ca_status(ca, (int)slot, &status) == CA_OK;
+        bool matches =
+            answered && (strcmp(name, status.name) == 0 || strcmp(name, status.node) == 0 ||
+                         strcmp(name, args->endpoints.at[slot]) == 0);
+        found->slot = (int)slot;
+        snprintf(found->id, sizeof found->id, "%s", status.node);
+        snprintf(found->name, sizeof found->name, "%s", status.name);
+        ca_status_close(&status);
+        if (matches)
+            return true;
+    }
+    return false;
+}

@@ -1,0 +1,165 @@
+/* node.c - the verbs leader and node: leadership, and operations on one node. */
+#include "cmd/changeagent/exec.h"
+#include "cmd/changeagent/admin/find_node.h"
+#include "cmd/changeagent/admin/node_backup.h"
+#include "cmd/changeagent/admin/node_catchup.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/verbs.h"
+
+#include "common/clock.h"
+
+#include <stdio.h>
+#include <string.h>
+
+enum { SEARCH_TIMEOUT_MS = 2000, POLL_MS = 50 };
+
+/* With a short timeout, so that a dead endpoint does not delay the search at the others. */
+static enum ca_code open_for_search(const struct args *args, struct ca **ca)
+{
+    struct args search_args = *args;
+    search_args.timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : SEARCH_TIMEOUT_MS;
+    return args_open(&search_args, NULL, ca);
+}
+
+static bool find_or_report(struct ca *ca, const struct args *args, const char *word,
+                           struct found_node *target)
+{
+    if (find_node(ca, args, word, target))
+        return true;
+    print_stderr("no node at these endpoints has the name or id '%s'; changeagent status "
+                 "--all shows names and ids",
+                 word);
+    return false;
+}
+
+/* Returns the id of the named node. If no endpoint has this name, returns the word itself: it may
+ * be the id of a node whose endpoint was not given. */
+static const char *resolve_id(const struct args *args, const char *word, struct found_node *target)
+{
+    struct ca *ca;
+    if (word == NULL)
+        return NULL;
+    if (open_for_search(args, &ca) != CA_OK)
+        return word;
+    bool found = find_or_report(ca, args, word, target);
+    ca_close(ca);
+    return found ? target->id : word;
+}
+
+int verb_leader(const struct args *args)
+{
+    struct ca_node node;
+    struct found_node target = {0};
+    struct ca *ca;
+    const char *to = resolve_id(args, args->word_count == 2 ? args->words[1] : NULL, &target);
+    if (args_open(args, NULL, &ca) != CA_OK)
+        return EXIT_USAGE;
+    int code = EXIT_OK;
+    if (ca_transfer(ca, to, &node) == CA_OK)
+        print_node(&node, args->output);
+    else
+        code = args_fail(ca_last_error(ca));
+    ca_close(ca);
+    return print_flush() ? code : EXIT_SYSTEM;
+}
+
+/* ---- node ------------------------------------------------------------------------------------ */
+
+static int drain(struct ca *ca, const struct args *args, int slot, bool on)
+{
+    struct ca_node node;
+    if (ca_drain(ca, slot, on, &node) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    print_node(&node, args->output);
+    return EXIT_OK;
+}
+
+/* For health checks of load balancers, and for scripts that wait until a node has restarted. */
+static int is_ready(struct ca *ca, const struct args *args, int slot)
+{
+    uint64_t until_ms = clock_now_ms() + args->block_ms;
+    struct ca_status status;
+    bool ready;
+    do {
+        ready = ca_status(ca, slot, &status) == CA_OK && status.ready;
+        if (!ready && clock_now_ms() < until_ms)
+            ca_poll(ca, POLL_MS);
+        if (!ready && status.node[0] == 0 && args->block_ms == 0)
+            return args_fail(ca_last_error(ca));
+        if (!ready && clock_now_ms() >= until_ms)
+            print_stderr("not ready%s%s%s", status.drained ? ": drained" : "",
+                         status.waits_for[0] != 0 ? ": it waits for " : "", status.waits_for);
+        ca_status_close(&status);
+    } while (!ready && clock_now_ms() < until_ms);
+    return ready ? EXIT_OK : EXIT_REFUSED;
+}
+
+/* No node runs yet: the supervisor creates the cluster in the data directory, and exits. */
+static int init_node(const struct args *args)
+{
+    const char *words[8] = {"--init"};
+    uint32_t count = 1;
+    if (args->data == NULL && args->config == NULL)
+        return args_usage(args, "--data is missing, or --config with a data directory in it");
+    if (args->data != NULL) {
+        words[count++] = "--data";
+        words[count++] = args->data;
+    }
+    if (args->config != NULL) {
+        words[count++] = "--config";
+        words[count++] = args->config;
+    }
+    return exec_program("changeagentd", words);
+}
+
+/* The node must be stopped: storage changes its files. */
+static int force_new_cluster(const struct args *args)
+{
+    if (args->data == NULL)
+        return args_usage(args, "--data is missing");
+    return exec_program("changeagent-storage",
+                        (const char *const[]){"force-new-cluster", args->data,
+                                              args->assume_yes ? "yes" : NULL, NULL});
+}
+
+static int run_action(struct ca *ca, const struct args *args, int slot)
+{
+    const char *action = args->action->name;
+    if (strcmp(action, "ready") == 0)
+        return is_ready(ca, args, slot);
+    if (strcmp(action, "catchup") == 0)
+        return node_catchup(ca, args, slot);
+    return drain(ca, args, slot, strcmp(action, "drain") == 0);
+}
+
+/* Backs up the node of the first endpoint. */
+static int back_up(const struct args *args)
+{
+    struct ca *ca;
+    if (args_open(args, NULL, &ca) != CA_OK)
+        return EXIT_USAGE;
+    int code = node_backup(ca, args, 0, args->words[1]);
+    ca_close(ca);
+    return print_flush() ? code : EXIT_SYSTEM;
+}
+
+int verb_node(const struct args *args)
+{
+    struct found_node target = {0};
+    struct ca *ca;
+    if (strcmp(args->action->name, "backup") == 0)
+        return back_up(args);
+    if (strcmp(args->action->name, "init") == 0)
+        return init_node(args);
+    if (strcmp(args->action->name, "force-new-cluster") == 0)
+        return force_new_cluster(args);
+    if (args->word_count == 1 && args->endpoints.count != 1)
+        return args_usage(args, "several endpoints are given: name the node");
+    if ((args->word_count == 1 ? args_open(args, NULL, &ca) : open_for_search(args, &ca)) != CA_OK)
+        return EXIT_USAGE;
+    bool found = args->word_count == 1 || find_or_report(ca, args, args->words[1], &target);
+    int code = found ? run_action(ca, args, target.slot) : EXIT_NOT_FOUND;
+    ca_close(ca);
+    return print_flush() ? code : EXIT_SYSTEM;
+}

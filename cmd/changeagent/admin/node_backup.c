@@ -1,0 +1,259 @@
+/* node_backup.c - the verb node backup.
+ *
+ * The node sends one stream: the manifest, then the files that it lists. Hashes protect each slice
+ * of the stream, each file, and the manifest, whose hash is the id of the snapshot. MANIFEST is
+ * written last, so a directory without it is an incomplete backup. */
+#include "cmd/changeagent/admin/node_backup.h"
+
+#include "cmd/changeagent/print_text.h"
+#include "common/bytes.h"
+#include "common/digest.h"
+#include "common/progress.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { NAME_MAX_BYTES = 96, PATH_BYTES = 4096, LINE_BYTES = 256 };
+
+struct backup {
+    const char *directory;
+    struct ca_slice first; /* identifies the snapshot; its data is freed */
+    struct bytes manifest;
+    struct span lines; /* of the manifest, for files that are not received yet */
+    int fd;            /* of the file being received; 0: none */
+    char name[NAME_MAX_BYTES];
+    uint64_t left;                        /* bytes of that file still to be received */
+    char digest[2 * DIGEST_SIZE_MAX + 1]; /* of that file, according to the manifest */
+    struct digest_state state;
+    uint64_t done; /* bytes of the stream received */
+};
+
+static bool failed(const char *what, const char *about)
+{
+    print_stderr("backup: %s: %s", about, what);
+    return false;
+}
+
+static const char *path_of(const struct backup *backup, const char *name, char path[PATH_BYTES])
+{
+    snprintf(path, PATH_BYTES, "%s/%s", backup->directory, name);
+    return path;
+}
+
+static void print_hex(const struct digest *digest, char text[2 * DIGEST_SIZE_MAX + 1])
+{
+    for (size_t i = 0; i < digest->size; i++)
+        snprintf(text + 2 * i, 3, "%02x", digest->bytes[i]);
+}
+
+/* ---- the files ------------------------------------------------------------------------------- */
+
+/* A server must not be able to write outside of the directory. */
+static bool is_safe_name(const char *name)
+{
+    return name[0] != '/' && strstr(name, "..") == NULL &&
+           strspn(name, "abcdefghijklmnopqrstuvwxyz0123456789-./") == strlen(name);
+}
+
+/* The length of the digest in the manifest determines its kind. */
+static bool begin_digest(struct backup *backup)
+{
+    size_t size = strlen(backup->digest) / 2;
+    if (size != DIGEST_SIZE && size != HASH_SIZE)
+        return false;
+    digest_begin(&backup->state, size);
+    return true;
+}
+
+/* Opens the file of the next line of the manifest: "DIGEST SIZE NAME". */
+static bool begin_file(struct backup *backup)
+{
+    char line[LINE_BYTES], path[PATH_BYTES];
+    const uint8_t *end = memchr(backup->lines.data, '\n', backup->lines.size);
+    size_t size = end != NULL ? (size_t)(end - backup->lines.data) : LINE_BYTES;
+    if (size >= LINE_BYTES)
+        return failed("the manifest cannot be read", backup->directory);
+    memcpy(line, backup->lines.data, size);
+    line[size] = '\0';
+    backup->lines = SPAN(end + 1, backup->lines.size - size - 1);
+    if (sscanf(line, "%64s %" SCNu64 " %95s", backup->digest, &backup->left, backup->name) != 3 ||
+        !is_safe_name(backup->name) || backup->left == 0 || !begin_digest(backup))
+        return failed("the manifest lists a file that no snapshot contains", backup->directory);
+    backup->fd =
+        open(path_of(backup, backup->name, path), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    return backup->fd > 0 ? true : failed(strerror(errno), path);
+}
+
+static bool end_file(struct backup *backup)
+{
+    struct digest digest;
+    char text[2 * DIGEST_SIZE_MAX + 1];
+    digest_end(&backup->state, &digest);
+    print_hex(&digest, text);
+    if (strcmp(text, backup->digest) != 0)
+        return failed("its digest is not the one in the manifest; try another node", backup->name);
+    bool fine = fsync(backup->fd) == 0 || failed(strerror(errno), backup->name);
+    close(backup->fd);
+    backup->fd = 0;
+    return fine;
+}
+
+/* A disk that becomes full takes a part, and says why only when the rest is written. */
+static bool write_all(int fd, struct span bytes)
+{
+    while (bytes.size > 0) {
+        ssize_t size = write(fd, bytes.data, bytes.size);
+        if (size < 0 && errno != EINTR)
+            return false;
+        if (size > 0)
+            bytes = SPAN(bytes.data + size, bytes.size - (size_t)size);
+    }
+    return true;
+}
+
+static bool take_bytes(struct backup *backup, struct span *rest)
+{
+    size_t size = rest->size < backup->left ? rest->size : (size_t)backup->left;
+    if (!write_all(backup->fd, SPAN(rest->data, size)))
+        return failed(strerror(errno), backup->name);
+    digest_add(&backup->state, SPAN(rest->data, size));
+    backup->left -= size;
+    *rest = SPAN(rest->data + size, rest->size - size);
+    return backup->left > 0 || end_file(backup);
+}
+
+/* ---- the manifest ---------------------------------------------------------------------------- */
+
+/* Checks the complete manifest and finds its list of files. */
+static bool end_manifest(struct backup *backup)
+{
+    static const char mark[] = "\nfiles ";
+    struct digest id = {.size = HASH_SIZE};
+    memcpy(id.bytes, backup->first.id, HASH_SIZE);
+    if (!digest_matches(digest_span(&id), bytes_span(&backup->manifest)))
+        return failed("the hash of the manifest is not the id of the snapshot", backup->directory);
+    const uint8_t *at = memmem(backup->manifest.data, backup->manifest.size, mark, strlen(mark));
+    size_t left = at != NULL ? backup->manifest.size - (size_t)(at + 1 - backup->manifest.data) : 0;
+    const uint8_t *end = left > 0 ? memchr(at + 1, '\n', left) : NULL;
+    if (end == NULL)
+        return failed("the manifest cannot be read", backup->directory);
+    size_t before = (size_t)(end + 1 - backup->manifest.data);
+    backup->lines = SPAN(end + 1, backup->manifest.size - before);
+    return true;
+}
+
+static bool take_head(struct backup *backup, struct span *rest)
+{
+    size_t wanted = (size_t)backup->first.head - backup->manifest.size;
+    size_t size = rest->size < wanted ? rest->size : wanted;
+    bytes_append(&backup->manifest, rest->data, size);
+    *rest = SPAN(rest->data + size, rest->size - size);
+    return size < wanted || end_manifest(backup);
+}
+
+static bool sync_path(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    bool fine = (fd >= 0 && fsync(fd) == 0) || failed(strerror(errno), path);
+    if (fd >= 0)
+        close(fd);
+    return fine;
+}
+
+static bool write_manifest(struct backup *backup)
+{
+    char path[PATH_BYTES], temporary[PATH_BYTES];
+    path_of(backup, "MANIFEST", path);
+    path_of(backup, "MANIFEST.tmp", temporary);
+    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    bool fine = (fd >= 0 && write_all(fd, bytes_span(&backup->manifest))) ||
+                failed(strerror(errno), temporary);
+    if (fd >= 0)
+        close(fd);
+    if (!fine || !sync_path(temporary))
+        return false;
+    if (rename(temporary, path) != 0)
+        return failed(strerror(errno), temporary);
+    return sync_path(path_of(backup, "log", temporary)) && sync_path(backup->directory);
+}
+
+/* ---- the stream ------------------------------------------------------------------------------ */
+
+static bool take_slice(struct backup *backup, const struct ca_slice *slice)
+{
+    struct span rest = SPAN(slice->data, slice->data_size);
+    if (!digest_matches(SPAN(slice->hash, slice->hash_size), rest) || rest.size == 0)
+        return failed("a part of the snapshot arrived damaged", backup->directory);
+    backup->done += rest.size;
+    while (rest.size > 0) {
+        if (backup->manifest.size < backup->first.head) {
+            if (!take_head(backup, &rest))
+                return false;
+        } else if ((backup->left == 0 && !begin_file(backup)) || !take_bytes(backup, &rest)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+static bool make_directories(struct backup *backup)
+{
+    char path[PATH_BYTES];
+    if (mkdir(backup->directory, 0700) != 0)
+        return failed(errno == EEXIST ? "it exists already; name a new directory" : strerror(errno),
+                      backup->directory);
+    path_of(backup, "log", path);
+    return mkdir(path, 0700) == 0 ? true : failed(strerror(errno), path);
+}
+
+/* Nothing arrived, as from a wrong endpoint: the same directory can be named again. */
+static void remove_directories(const struct backup *backup)
+{
+    char path[PATH_BYTES];
+    rmdir(path_of(backup, "log", path));
+    rmdir(backup->directory);
+}
+
+static int receive(struct backup *backup, struct ca *ca, const struct args *args, int slot)
+{
+    struct progress progress = {0};
+    do {
+        struct ca_slice slice;
+        const uint8_t *id = backup->done > 0 ? backup->first.id : NULL;
+        if (ca_backup(ca, slot, id, backup->done, &slice) != CA_OK)
+            return args_fail(ca_last_error(ca));
+        if (backup->done == 0) {
+            backup->first = slice;
+            backup->first.data = NULL;
+        }
+        bool fine = take_slice(backup, &slice);
+        ca_slice_close(&slice);
+        if (!fine)
+            return EXIT_SYSTEM;
+        progress_show(&progress, backup->done, backup->first.size, "bytes");
+    } while (backup->done < backup->first.size);
+    progress_wipe(&progress);
+    return write_manifest(backup) ? EXIT_OK : EXIT_SYSTEM;
+}
+
+int node_backup(struct ca *ca, const struct args *args, int slot, const char *directory)
+{
+    struct backup backup = {.directory = directory};
+    if (!make_directories(&backup))
+        return EXIT_SYSTEM;
+    int code = receive(&backup, ca, args, slot);
+    if (code == EXIT_OK)
+        printf("%s: %" PRIu64 " bytes, up to log index %" PRIu64 "\n", directory, backup.done,
+               backup.first.index);
+    if (backup.fd > 0)
+        close(backup.fd);
+    if (backup.done == 0)
+        remove_directories(&backup);
+    bytes_close(&backup.manifest);
+    return code;
+}

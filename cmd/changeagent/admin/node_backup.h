@@ -1,0 +1,12 @@
+/* node_backup.h - writes a snapshot of one node as a directory of files. */
+#ifndef CMD_CHANGEAGENT_ADMIN_NODE_BACKUP_H
+#define CMD_CHANGEAGENT_ADMIN_NODE_BACKUP_H
+
+#include "cmd/changeagent/args.h"
+#include "client/operate.h"
+
+/* Backs up the node of endpoint `slot` into a new directory; one that exists is refused. Returns
+ * the exit code; errors are reported on stderr. */
+int node_backup(struct ca *ca, const struct args *args, int slot, const char *directory);
+
+#endif

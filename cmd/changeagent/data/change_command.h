@@ -1,0 +1,43 @@
+/* change_command.h - runs a command of the user for one change after the other, each again until it
+ * succeeds.
+ *
+ * There is no shell in between. The command reads the data on stdin; the rest is in its
+ * environment: CHANGEAGENT_ID, _TIME, _TYPE, _KEY, _TAGS (one a line), _CTYPE, _DELETE (1: the key
+ * is deleted), _CURSOR. A variable is missing if its text has a NUL. */
+#ifndef CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
+#define CMD_CHANGEAGENT_DATA_CHANGE_COMMAND_H
+
+#include "client/changeagent.h"
+#include "common/err.h"
+
+struct change_command {
+    const char *const *words; /* the command, up to a NULL; lent */
+    uint64_t attempts_max;    /* for one change; 0: no limit */
+    int signal_fd;            /* 0: closed */
+    bool stopped;             /* by SIGTERM or SIGINT */
+};
+
+enum change_command_result {
+    CHANGE_COMMAND_DONE,
+    CHANGE_COMMAND_FAILED,  /* as often as it may */
+    CHANGE_COMMAND_STOPPED, /* it has not succeeded for this change */
+};
+
+/* False: there is no such command, or it cannot be run. */
+bool change_command_exists(const char *name);
+
+/* From now on, SIGTERM and SIGINT are noted instead of ending us. ERR_SYSTEM. */
+MUST_USE enum err change_command_open(struct change_command *command);
+void change_command_close(struct change_command *command);
+
+/* Runs it for a change. `input` is its stdin. Meanwhile the handle keeps its connections. After a
+ * failure it waits 1 s, then twice as long each time, up to a minute. A signal lets it finish, and
+ * a second one ends it. */
+enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
+                                              const struct ca_row *row, const char *cursor,
+                                              struct ca_bytes input);
+
+/* Waits for work of the library. Notes signals. */
+void change_command_wait(struct change_command *command, struct ca *ca);
+
+#endif

@@ -1,0 +1,141 @@
+#include "cmd/changeagent/data/change_line.h"
+
+#include "protocol/log/tag.h"
+#include "protocol/wire.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static bool has_nul(struct ca_bytes text)
+{
+    return text.size > 0 && memchr(text.data, '\0', text.size) != NULL;
+}
+
+/* Only headers_base64 can hold something else. */
+static bool is_map_of_texts(struct ca_bytes headers)
+{
+    struct span rest = SPAN(headers.data, headers.size);
+    struct wire_value value;
+    if (wire_check_request(rest) != ERR_NONE || !wire_next(&rest, &value) || value.kind != WIRE_MAP)
+        return false;
+    while (wire_next(&rest, &value))
+        if (value.kind != WIRE_TEXT)
+            return false;
+    return true;
+}
+
+/* False: a text has a NUL, which the library takes for its end. */
+static bool fill_headers(struct change_line *line, struct ca_change *change)
+{
+    struct ca_bytes rest = line->record.row.headers, text[2];
+    uint32_t count = 0;
+    for (; ca_header_next(&rest, &text[0], &text[1]); count++)
+        for (int i = 0; i < 2; i++) {
+            if (has_nul(text[i]))
+                return false;
+            bytes_append(&line->headers, text[i].data, text[i].size);
+            bytes_append(&line->headers, "", 1);
+        }
+    line->pairs = bytes_zeroed(2 * (size_t)count + 1, sizeof *line->pairs);
+    const char *at = (const char *)line->headers.data;
+    for (uint32_t i = 0; i < 2 * count; i++, at += strlen(at) + 1)
+        line->pairs[i] = at;
+    change->headers = (struct ca_headers){line->pairs, count};
+    return true;
+}
+
+static bool fill_change(struct change_line *line, struct ca_change *change)
+{
+    const struct ca_row *row = &line->record.row;
+    if (has_nul(row->key) || has_nul(row->ctype))
+        return false;
+    *change = (struct ca_change){.type = row->type,
+                                 .key = row->has_key ? row->key.data : NULL,
+                                 .removes = row->removes,
+                                 .ctype = row->ctype.data,
+                                 .tags = line->tags,
+                                 .tag_count = row->tag_count,
+                                 .data = row->data};
+    for (uint32_t i = 0; i < row->tag_count; i++) {
+        if (has_nul(row->tags[i]))
+            return false;
+        line->tags[i] = row->tags[i].data;
+    }
+    return fill_headers(line, change);
+}
+
+static bool has_tag(const struct ca_change *change, const char *tag)
+{
+    for (uint32_t i = 0; i < change->tag_count; i++)
+        if (strcmp(change->tags[i], tag) == 0)
+            return true;
+    return false;
+}
+
+/* False: there are too many. */
+static bool add_tags(struct change_line *line, const struct change_line_tags *more,
+                     struct ca_change *change)
+{
+    for (uint32_t i = 0; more != NULL && i < more->count; i++) {
+        if (has_tag(change, more->at[i]))
+            continue;
+        if (change->tag_count == CHANGE_TAGS_MAX)
+            return false;
+        line->tags[change->tag_count++] = more->at[i];
+    }
+    return true;
+}
+
+/* What the cluster would refuse later. */
+static bool check_tags(const struct ca_change *change, char wrong[DUMP_PARSE_WRONG_MAX])
+{
+    const char *reason;
+    for (uint32_t i = 0; i < change->tag_count; i++)
+        if (!tag_check(SPAN_TEXT(change->tags[i]), &reason)) {
+            snprintf(wrong, DUMP_PARSE_WRONG_MAX, "the tag '%.100s': %s", change->tags[i], reason);
+            return false;
+        }
+    return true;
+}
+
+static bool measure(struct change_line *line, struct ca *ca, const struct ca_change *change,
+                    char wrong[DUMP_PARSE_WRONG_MAX])
+{
+    void *body;
+    bool fine = ca_body_encode(ca, change, 1, &body, &line->size) == CA_OK;
+    if (!fine)
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "%.250s", ca_last_error(ca)->detail);
+    ca_body_free(body);
+    return fine;
+}
+
+bool change_line_open(struct change_line *line, struct ca *ca, struct span text,
+                      const struct change_line_tags *more, struct ca_change *change,
+                      char wrong[DUMP_PARSE_WRONG_MAX])
+{
+    if (!dump_parse_open_new(&line->record, text, wrong))
+        return false;
+    if (line->record.row.headers.size > 0 && !is_map_of_texts(line->record.row.headers)) {
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "the headers must be a map of at most 64 strings");
+        return false;
+    }
+    if (!fill_change(line, change)) {
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX,
+                 "the key, ctype, a tag or a header contains a NUL character; remove or escape it");
+        return false;
+    }
+    if (!add_tags(line, more, change)) {
+        snprintf(wrong, DUMP_PARSE_WRONG_MAX, "with --tag it has more than %d tags",
+                 CHANGE_TAGS_MAX);
+        return false;
+    }
+    return check_tags(change, wrong) && measure(line, ca, change, wrong);
+}
+
+void change_line_close(struct change_line *line)
+{
+    dump_parse_close(&line->record);
+    bytes_close(&line->headers);
+    bytes_free(line->pairs);
+    line->pairs = NULL;
+}

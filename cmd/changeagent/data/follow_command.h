@@ -1,0 +1,13 @@
+/* follow_command.h - follow -- COMMAND: runs the command for each change, in order. */
+#ifndef CMD_CHANGEAGENT_DATA_FOLLOW_COMMAND_H
+#define CMD_CHANGEAGENT_DATA_FOLLOW_COMMAND_H
+
+#include "cmd/changeagent/args.h"
+
+/* Runs until --count, a signal, or an error. Returns the exit code. */
+int follow_command(struct ca *ca, struct ca_follow *follow, const struct args *args);
+
+/* EXIT_USAGE: there is no such command, which is reported. To be called before anything is sent. */
+int follow_command_check(const struct args *args);
+
+#endif

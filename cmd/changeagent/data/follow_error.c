@@ -1,0 +1,20 @@
+#include "cmd/changeagent/data/follow_error.h"
+
+#include "cmd/changeagent/print_text.h"
+
+int follow_error_report(const struct args *args, const struct ca_error *error)
+{
+    struct ca_error shown = *error;
+    if (args->word_count > 0 || args->all_tags.count > 0 || args->no_tags.count > 0)
+        shown.checkpoint = NULL; /* --checkpoint would be rejected */
+    int exit = args_fail(&shown);
+    if (error->code != CA_TRUNCATED || error->first_id == 0)
+        return exit;
+    if (args->consumer != NULL)
+        print_stderr("to continue without the trimmed changes, run this and start again: "
+                     "changeagent consumer set %s --position %llu",
+                     args->consumer, (unsigned long long)(error->first_id - 1));
+    else
+        print_stderr("to continue without the trimmed changes, start with --oldest");
+    return exit;
+}

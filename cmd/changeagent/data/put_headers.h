@@ -1,0 +1,18 @@
+/* put_headers.h - the headers of --header, NAME=VALUE each. */
+#ifndef CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
+#define CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
+
+#include "cmd/changeagent/args.h"
+
+struct put_headers {
+    char *texts[ARGS_LIST_MAX]; /* copies, split at '=' */
+    const char *pairs[2 * ARGS_LIST_MAX];
+};
+
+/* Fills zeroed headers, to which `change` then points. Returns EXIT_OK, or the exit code of an
+ * error that is reported. Close them in any case. */
+int put_headers_read(const struct args *args, struct put_headers *headers,
+                     struct ca_change *change);
+void put_headers_close(struct put_headers *headers);
+
+#endif

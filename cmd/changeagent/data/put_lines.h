@@ -1,0 +1,13 @@
+/* put_lines.h - writes each line of a file or pipe as a change, with many writes outstanding. */
+#ifndef CMD_CHANGEAGENT_DATA_PUT_LINES_H
+#define CMD_CHANGEAGENT_DATA_PUT_LINES_H
+
+#include "cmd/changeagent/data/put_terms.h"
+
+/* Reads lines from `fd` until it ends. Each is sent as soon as it is there, as the data of
+ * `change`, on these terms. A line that fails is reported with its number, and the others are
+ * written. Returns the exit code of the first failure. */
+int put_lines(struct ca *ca, const struct args *args, struct ca_change *change,
+              const struct put_terms *terms, int fd);
+
+#endif

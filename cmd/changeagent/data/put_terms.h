@@ -1,0 +1,28 @@
+/* put_terms.h - on which terms the verb put writes: conditions, deadline, and what the reply waits
+ * for. */
+#ifndef CMD_CHANGEAGENT_DATA_PUT_TERMS_H
+#define CMD_CHANGEAGENT_DATA_PUT_TERMS_H
+
+#include "cmd/changeagent/args.h"
+
+/* `options` is for the library, and points to the rest. Zeroed is closed. */
+struct put_terms {
+    struct ca_put_options options;
+    struct ca_expect expect[1 + 2 * ARGS_LIST_MAX];
+    char *texts[2 * ARGS_LIST_MAX]; /* copies of what the flags say, split at '=' */
+    uint32_t text_count;
+};
+
+/* Reads --deadline and --ack. Returns EXIT_OK, or the exit code of an error that it has reported.
+ */
+int put_terms_read_reply(const struct args *args, struct ca_put_options *options);
+
+/* Reads all terms. Returns EXIT_OK, or the exit code of an error that it has reported. The caller
+ * closes the terms in either case. */
+int put_terms_read(const struct args *args, struct put_terms *terms);
+void put_terms_close(struct put_terms *terms);
+
+/* After CA_CONFLICT: reports on stderr which condition does not hold, and what is so instead. */
+void put_terms_explain(const struct put_terms *terms, const struct ca_error *error);
+
+#endif

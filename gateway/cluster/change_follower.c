@@ -1,0 +1,129 @@
+#include "gateway/cluster/change_follower.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "protocol/export/change_json.h"
+
+#include <poll.h>
+
+enum { IDLE_MS = 250, PAUSE_MS = 200, REST_MS = 10000 };
+
+static bool stops(const struct change_follower *follower)
+{
+    return __atomic_load_n(&follower->stops, __ATOMIC_RELAXED);
+}
+
+/* The library has no cursor for a position whose hash it does not know. Zeros stand in for it. */
+static void print_cursor(const struct change_follower *follower, uint64_t id, struct ca_bytes hash,
+                         char text[CURSOR_TEXT_MAX])
+{
+    struct cursor cursor = follower->start;
+    cursor.id = id;
+    memset(cursor.hash, 0, HASH_SIZE);
+    if (hash.size == HASH_SIZE)
+        memcpy(cursor.hash, hash.data, HASH_SIZE);
+    cursor_print(&cursor, text);
+}
+
+static void add(struct change_follower *follower, const struct ca_row *row, struct bytes *json)
+{
+    struct change change;
+    struct ring_item item = {.id = row->id, .ts = row->ts};
+    cluster_access_change(row, &change);
+    bytes_clear(json);
+    change_json_write(row->id, row->ts, &change, json);
+    print_cursor(follower, row->id, row->hash, item.cursor);
+    item.tags = change.tags;
+    item.json = bytes_span(json);
+    ring_add(follower->ring, &item);
+}
+
+/* Passes the changes that the gateway may not read, so that quiet consumers outlive a trim. */
+static void advance(struct change_follower *follower, const struct ca_follow *follow)
+{
+    struct ring_position position = {.id = ca_follow_id(follow)};
+    print_cursor(follower, position.id, (struct ca_bytes){0}, position.cursor);
+    ring_advance(follower->ring, &position);
+}
+
+/* Follows until an error, the end, new credentials, or until there has been no consumer for a
+ * while. */
+static enum ca_code follow_on(struct change_follower *follower, struct ca_follow *follow)
+{
+    SCOPED(bytes) json = {0};
+    const struct ca_row *row;
+    uint64_t needed_ms = clock_now_ms(), checked_ms = needed_ms;
+    while (!stops(follower) && clock_now_ms() < needed_ms + REST_MS) {
+        enum ca_code code = ca_follow_next(follow, IDLE_MS, &row);
+        if (code == CA_OK)
+            add(follower, row, &json);
+        else if (code == CA_AGAIN)
+            advance(follower, follow);
+        else
+            return code;
+        if (ring_wait_consumers(follower->ring, 0))
+            needed_ms = clock_now_ms();
+        if (needed_ms < checked_ms + IDLE_MS)
+            continue;
+        checked_ms = needed_ms;
+        if (cluster_handle_is_outdated(&follower->handle))
+            break;
+    }
+    return CA_OK;
+}
+
+static enum ca_code run_once(struct change_follower *follower, struct ca *ca)
+{
+    struct ca_head head;
+    struct ring_position base;
+    struct ca_follow *follow;
+    enum ca_code code = ca_head(ca, &head);
+    if (code != CA_OK)
+        return code;
+    if (cursor_parse(SPAN_TEXT(head.cursor), &follower->start) != ERR_NONE)
+        return CA_REFUSED;
+    struct ca_follow_options options = {.cursor = head.cursor};
+    code = ca_follow_open(ca, &options, &follow);
+    if (code != CA_OK)
+        return code;
+    base.id = head.id;
+    ring_copy_cursor(base.cursor, head.cursor);
+    ring_begin(follower->ring, &base, follower->handle.version);
+    code = follow_on(follower, follow);
+    ring_stop(follower->ring);
+    ca_follow_close(follow);
+    return code;
+}
+
+static int run(void *self)
+{
+    struct change_follower *follower = self;
+    while (!stops(follower)) {
+        if (!ring_wait_consumers(follower->ring, IDLE_MS))
+            continue;
+        struct ca *ca = cluster_handle_get(&follower->handle);
+        if (ca != NULL && run_once(follower, ca) == CA_OK)
+            continue;
+        log_warn("follower_restarts", kv_text("reason", ca != NULL ? ca_last_error(ca)->detail
+                                                                   : "no handle can be opened"));
+        poll(NULL, 0, PAUSE_MS);
+        cluster_handle_close(&follower->handle); /* it would stay with the log that it knows */
+    }
+    cluster_handle_close(&follower->handle);
+    return 0;
+}
+
+enum err change_follower_open(struct change_follower *follower, struct ring *ring,
+                              const struct cluster_access *access)
+{
+    follower->ring = ring;
+    follower->handle =
+        (struct cluster_handle){.access = access, .options.timeout_ms = 2000, .only = -1};
+    return worker_start(&follower->worker, "follower", run, follower);
+}
+
+void change_follower_close(struct change_follower *follower)
+{
+    __atomic_store_n(&follower->stops, true, __ATOMIC_RELAXED);
+    worker_join(&follower->worker);
+}

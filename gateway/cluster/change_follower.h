@@ -1,0 +1,24 @@
+/* change_follower.h - the thread that follows the log and fills the ring.
+ *
+ * It is the only subscriber of the gateway, however many consumers there are, and rests while there
+ * are none. */
+#ifndef GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
+#define GATEWAY_CLUSTER_CHANGE_FOLLOWER_H
+
+#include "common/worker.h"
+#include "gateway/cluster/change_ring.h"
+#include "gateway/cluster/cluster_handle.h"
+
+struct change_follower {
+    struct worker worker;
+    struct ring *ring;
+    struct cluster_handle handle;
+    struct cursor start; /* where it last began */
+    bool stops;          /* atomic */
+};
+
+MUST_USE enum err change_follower_open(struct change_follower *follower, struct ring *ring,
+                                       const struct cluster_access *access);
+void change_follower_close(struct change_follower *follower);
+
+#endif

@@ -1,0 +1,358 @@
+#include "gateway/cluster/change_ring.h"
+
+#include "common/clock.h"
+
+#include <time.h>
+
+/* A change in memory: the struct, its tags, and the bytes of both. */
+struct ring_stored {
+    uint64_t id, ts;
+    size_t size; /* of the whole */
+    char cursor[CURSOR_TEXT_MAX];
+    struct span json;
+    uint32_t tag_count;
+    struct span tags[];
+};
+
+static struct ring_stored *store(const struct ring_item *item)
+{
+    size_t tags = 0, head = sizeof(struct ring_stored) + item->tags.count * sizeof(struct span);
+    for (uint32_t i = 0; i < item->tags.count; i++)
+        tags += item->tags.at[i].size;
+    size_t size = head + tags + item->json.size;
+    struct ring_stored *stored = bytes_zeroed(1, size);
+    uint8_t *at = (uint8_t *)stored + head;
+    stored->id = item->id;
+    stored->ts = item->ts;
+    stored->size = size;
+    memcpy(stored->cursor, item->cursor, sizeof stored->cursor);
+    for (uint32_t i = 0; i < item->tags.count; i++) {
+        memcpy(at, item->tags.at[i].data, item->tags.at[i].size);
+        stored->tags[stored->tag_count++] = SPAN(at, item->tags.at[i].size);
+        at += item->tags.at[i].size;
+    }
+    memcpy(at, item->json.data, item->json.size);
+    stored->json = SPAN(at, item->json.size);
+    return stored;
+}
+
+static void fill_item(struct ring_item *item, const struct ring_stored *stored)
+{
+    item->id = stored->id;
+    item->ts = stored->ts;
+    memcpy(item->cursor, stored->cursor, sizeof item->cursor);
+    item->json = stored->json;
+    item->tags.count = stored->tag_count;
+    memcpy(item->tags.at, stored->tags, stored->tag_count * sizeof *stored->tags);
+}
+
+static bool matches(const struct ring_consumer *consumer, const struct ring_item *item)
+{
+    return item->ts >= consumer->since_time &&
+           (filter_is_empty(&consumer->filter) || filter_matches(&consumer->filter, &item->tags));
+}
+
+static void set_position(struct ring_position *position, const struct ring_item *item)
+{
+    position->id = item->id;
+    memcpy(position->cursor, item->cursor, sizeof item->cursor);
+}
+
+/* What cursors of one cluster and history have in common: ca1.CLUSTER.HISTORY */
+enum { LOG_NAME_SIZE = 4 + 32 + 1 + 16 };
+
+static bool is_behind(const struct ring *ring, const struct ring_consumer *consumer)
+{
+    bool is_same_log = memcmp(consumer->position.cursor, ring->head.cursor, LOG_NAME_SIZE) == 0;
+    bool is_usable = ring->live && is_same_log && consumer->permissions == ring->permissions;
+    return !is_usable || consumer->position.id < ring->base;
+}
+
+static void wake(struct ring_consumer *consumer)
+{
+    consumer->waits = false;
+    consumer->wake(consumer->owner);
+}
+
+/* ---- for the follower ------------------------------------------------------------------------ */
+
+void ring_open(struct ring *ring)
+{
+    pthread_condattr_t attributes;
+    pthread_condattr_init(&attributes);
+    pthread_condattr_setclock(&attributes, CLOCK_MONOTONIC);
+    pthread_cond_init(&ring->has_consumers, &attributes);
+    pthread_condattr_destroy(&attributes);
+    pthread_mutex_init(&ring->lock, NULL);
+    ring->capacity = 1024;
+    ring->items = bytes_zeroed(ring->capacity, sizeof(struct ring_stored *));
+}
+
+/* Index 0 is the oldest change. */
+static struct ring_stored **slot_of(const struct ring *ring, uint64_t index)
+{
+    return &ring->items[(ring->first + index) % ring->capacity];
+}
+
+static void drop_first(struct ring *ring)
+{
+    struct ring_stored *stored = *slot_of(ring, 0);
+    ring->base = stored->id;
+    ring->bytes -= stored->size;
+    ring->first++;
+    ring->count--;
+    bytes_free(stored);
+}
+
+static void clear(struct ring *ring)
+{
+    while (ring->count > 0)
+        drop_first(ring);
+}
+
+void ring_close(struct ring *ring)
+{
+    if (ring->items == NULL)
+        return;
+    clear(ring);
+    bytes_free(ring->items);
+    ring->items = NULL;
+    pthread_cond_destroy(&ring->has_consumers);
+    pthread_mutex_destroy(&ring->lock);
+}
+
+bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms)
+{
+    uint64_t end_us = clock_now_us() + 1000ull * wait_ms;
+    struct timespec end = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
+    pthread_mutex_lock(&ring->lock);
+    if (ring->consumers == NULL)
+        pthread_cond_timedwait(&ring->has_consumers, &ring->lock, &end);
+    bool found = ring->consumers != NULL;
+    pthread_mutex_unlock(&ring->lock);
+    return found;
+}
+
+static void wake_all(struct ring *ring)
+{
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
+        if (at->waits)
+            wake(at);
+}
+
+void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions)
+{
+    pthread_mutex_lock(&ring->lock);
+    clear(ring);
+    ring->base = base->id;
+    ring->head = *base;
+    ring->permissions = permissions;
+    ring->live = true;
+    wake_all(ring);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+static void grow(struct ring *ring)
+{
+    struct ring_stored **items = bytes_zeroed(2 * ring->capacity, sizeof(struct ring_stored *));
+    for (uint64_t index = 0; index < ring->count; index++)
+        items[index] = *slot_of(ring, index);
+    bytes_free(ring->items);
+    ring->items = items;
+    ring->first = 0;
+    ring->capacity *= 2;
+}
+
+/* Moves the waiting consumers to the head, or wakes them. `item` is the change there, or NULL. */
+static void announce_head(struct ring *ring, const struct ring_item *item)
+{
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
+        if (!at->waits || at->position.id >= ring->head.id)
+            continue;
+        if (is_behind(ring, at) || (item != NULL && matches(at, item)))
+            wake(at);
+        else
+            at->position = ring->head;
+    }
+}
+
+void ring_add(struct ring *ring, const struct ring_item *item)
+{
+    struct ring_stored *stored = store(item);
+    pthread_mutex_lock(&ring->lock);
+    if (ring->count == ring->capacity)
+        grow(ring);
+    set_position(&ring->head, item);
+    ring->bytes += stored->size;
+    *slot_of(ring, ring->count++) = stored;
+    while (ring->bytes > RING_BYTES_MAX && ring->count > 1)
+        drop_first(ring);
+    announce_head(ring, item);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_advance(struct ring *ring, const struct ring_position *position)
+{
+    pthread_mutex_lock(&ring->lock);
+    if (position->id > ring->head.id) {
+        ring->head = *position;
+        announce_head(ring, NULL);
+    }
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_stop(struct ring *ring)
+{
+    pthread_mutex_lock(&ring->lock);
+    ring->live = false;
+    wake_all(ring);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+/* ---- for consumers --------------------------------------------------------------------------- */
+
+void ring_join(struct ring *ring, struct ring_consumer *consumer)
+{
+    pthread_mutex_lock(&ring->lock);
+    consumer->next = ring->consumers;
+    consumer->at = &ring->consumers;
+    if (consumer->next != NULL)
+        consumer->next->at = &consumer->next;
+    ring->consumers = consumer;
+    ring->consumer_count++;
+    pthread_cond_signal(&ring->has_consumers);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_leave(struct ring *ring, struct ring_consumer *consumer)
+{
+    if (consumer->at == NULL)
+        return;
+    pthread_mutex_lock(&ring->lock);
+    *consumer->at = consumer->next;
+    if (consumer->next != NULL)
+        consumer->next->at = consumer->at;
+    consumer->at = NULL;
+    ring->consumer_count--;
+    pthread_mutex_unlock(&ring->lock);
+}
+
+/* The index of the first change after this id, or `count` if there is none. */
+static uint64_t index_after(const struct ring *ring, uint64_t id)
+{
+    uint64_t low = 0, high = ring->count;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        if ((*slot_of(ring, middle))->id <= id)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+static enum ring_state read_items(struct ring *ring, struct ring_consumer *consumer,
+                                  bool (*take)(void *owner, const struct ring_item *item),
+                                  void *owner)
+{
+    struct ring_item item;
+    enum ring_state state = RING_AT_END;
+    for (uint64_t index = index_after(ring, consumer->position.id); index < ring->count; index++) {
+        fill_item(&item, *slot_of(ring, index));
+        set_position(&consumer->position, &item);
+        if (!matches(consumer, &item))
+            continue;
+        state = RING_READ;
+        if (!take(owner, &item))
+            return state;
+    }
+    if (consumer->position.id < ring->head.id)
+        consumer->position = ring->head;
+    return state;
+}
+
+enum ring_state ring_read(struct ring *ring, struct ring_consumer *consumer,
+                          bool (*take)(void *owner, const struct ring_item *item), void *owner)
+{
+    pthread_mutex_lock(&ring->lock);
+    enum ring_state state = consumer->ended             ? RING_ENDED
+                            : is_behind(ring, consumer) ? RING_BEHIND
+                                                        : read_items(ring, consumer, take, owner);
+    pthread_mutex_unlock(&ring->lock);
+    return state;
+}
+
+static bool begin_wait(struct ring_consumer *consumer, uint64_t due_ms)
+{
+    if (consumer->ended)
+        return false;
+    consumer->waits = true;
+    consumer->due_ms = due_ms;
+    if (consumer->suspend != NULL)
+        consumer->suspend(consumer->owner);
+    return true;
+}
+
+bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms)
+{
+    pthread_mutex_lock(&ring->lock);
+    bool has_news = is_behind(ring, consumer) || consumer->position.id < ring->head.id;
+    bool waits = !has_news && begin_wait(consumer, due_ms);
+    pthread_mutex_unlock(&ring->lock);
+    return waits;
+}
+
+bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms)
+{
+    pthread_mutex_lock(&ring->lock);
+    bool waits = is_behind(ring, consumer) && begin_wait(consumer, now_ms + RING_PAUSE_MS);
+    pthread_mutex_unlock(&ring->lock);
+    return waits;
+}
+
+void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends)
+{
+    pthread_mutex_lock(&ring->lock);
+    consumer->ended |= ends;
+    if (consumer->waits)
+        wake(consumer);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+struct ring_position ring_position(struct ring *ring, const struct ring_consumer *consumer)
+{
+    pthread_mutex_lock(&ring->lock);
+    struct ring_position position = consumer->position;
+    pthread_mutex_unlock(&ring->lock);
+    return position;
+}
+
+void ring_tick(struct ring *ring, uint64_t now_ms)
+{
+    pthread_mutex_lock(&ring->lock);
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
+        if (at->waits && at->due_ms <= now_ms)
+            wake(at);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_end(struct ring *ring, const struct tokens *tokens)
+{
+    pthread_mutex_lock(&ring->lock);
+    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
+        if (tokens != NULL && at->rights != NULL && tokens_have(tokens, at->rights))
+            continue;
+        at->ended = true;
+        if (at->waits)
+            wake(at);
+    }
+    pthread_mutex_unlock(&ring->lock);
+}
+
+uint64_t ring_consumers(struct ring *ring)
+{
+    pthread_mutex_lock(&ring->lock);
+    uint64_t count = ring->consumer_count;
+    pthread_mutex_unlock(&ring->lock);
+    return count;
+}

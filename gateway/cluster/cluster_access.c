@@ -1,0 +1,40 @@
+#include "gateway/cluster/cluster_access.h"
+
+#include "common/log.h"
+
+static void log_line(void *owner, const char *line)
+{
+    log_info("client", kv_text("line", line));
+}
+
+enum ca_code cluster_access_open(const struct cluster_access *access, const struct ca_options *base,
+                                 int only, struct ca **ca)
+{
+    struct ca_options options = *base;
+    options.log = log_line;
+    return only >= 0 ? client_config_open_one(&access->config, (uint32_t)only, &options, ca)
+                     : client_config_open(&access->config, &options, ca);
+}
+
+static struct span span_of(struct ca_bytes bytes)
+{
+    return SPAN(bytes.data, bytes.size);
+}
+
+void cluster_access_change(const struct ca_row *row, struct change *change)
+{
+    *change = (struct change){
+        .type = row->type,
+        .has_key = row->has_key,
+        .removes = row->removes,
+        .key = span_of(row->key),
+        .ctype = span_of(row->ctype),
+        .data = span_of(row->data),
+        .headers = span_of(row->headers),
+        .writer = span_of(row->writer),
+        .unchecked = row->unchecked,
+        .size = row->data_size,
+    };
+    for (uint32_t i = 0; i < row->tag_count && i < TEXTS_MAX; i++)
+        change->tags.at[change->tags.count++] = span_of(row->tags[i]);
+}

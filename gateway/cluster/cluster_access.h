@@ -1,0 +1,26 @@
+/* cluster_access.h - how the threads of the gateway reach the cluster. Each has a handle of its
+ * own.
+ */
+#ifndef GATEWAY_CLUSTER_CLUSTER_ACCESS_H
+#define GATEWAY_CLUSTER_CLUSTER_ACCESS_H
+
+#include "client/config/client_config.h"
+#include "protocol/log/change.h"
+
+enum { ACCESS_ENDPOINTS_MAX = 16 };
+
+struct cluster_access {
+    struct client_config config;
+    const char *endpoints[ACCESS_ENDPOINTS_MAX]; /* borrowed from config */
+    uint32_t count;
+};
+
+/* Gives a handle with these options, to which the keys are added. `only`: for this one endpoint; a
+ * negative number: for all of them. */
+enum ca_code cluster_access_open(const struct cluster_access *access, const struct ca_options *base,
+                                 int only, struct ca **ca);
+
+/* A row of the client library as a change, whose spans are lent by the row. */
+void cluster_access_change(const struct ca_row *row, struct change *change);
+
+#endif

@@ -1,0 +1,48 @@
+#include "gateway/cluster/cluster_handle.h"
+
+#include "client/private.h"
+
+#include <sys/stat.h>
+
+/* A number that changes with the file. */
+static uint64_t file_version(const struct cluster_handle *handle)
+{
+    const char *path = handle->access->config.credentials;
+    struct stat file;
+    if (path == NULL || stat(path, &file) != 0)
+        return handle->tried;
+    uint64_t changed_ns =
+        (uint64_t)file.st_ctim.tv_sec * 1000000000 + (uint64_t)file.st_ctim.tv_nsec;
+    return changed_ns ^ (uint64_t)file.st_ino << 32 ^ (uint64_t)file.st_size;
+}
+
+static void reopen(struct cluster_handle *handle)
+{
+    struct ca *ca;
+    handle->tried = file_version(handle);
+    if (cluster_access_open(handle->access, &handle->options, handle->only, &ca) != CA_OK)
+        return;
+    ca_close(handle->ca);
+    handle->ca = ca;
+    handle->version = handle->tried;
+}
+
+struct ca *cluster_handle_get(struct cluster_handle *handle)
+{
+    if (handle->ca == NULL || cluster_handle_is_outdated(handle))
+        reopen(handle);
+    if (handle->ca != NULL)
+        seen_forget(handle->ca);
+    return handle->ca;
+}
+
+bool cluster_handle_is_outdated(const struct cluster_handle *handle)
+{
+    return file_version(handle) != handle->tried;
+}
+
+void cluster_handle_close(struct cluster_handle *handle)
+{
+    ca_close(handle->ca);
+    handle->ca = NULL;
+}

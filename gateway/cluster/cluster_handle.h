@@ -1,0 +1,33 @@
+/* cluster_handle.h - the handle of one thread, kept usable for as long as the gateway runs.
+ *
+ * The client library reads a renewed credentials file only after a node has denied a request. The
+ * threads would then have different permissions, and the ring could lack changes that a stream was
+ * allowed to ask for. So a handle is replaced when the file changes. */
+#ifndef GATEWAY_CLUSTER_CLUSTER_HANDLE_H
+#define GATEWAY_CLUSTER_CLUSTER_HANDLE_H
+
+#include "gateway/cluster/cluster_access.h"
+
+struct cluster_handle {
+    /* Set by the owner, as for cluster_access_open. */
+    const struct cluster_access *access;
+    struct ca_options options;
+    int only;
+
+    struct ca *ca;    /* NULL: not open */
+    uint64_t version; /* of the credentials file that `ca` has read; 0: there is none */
+    uint64_t tried;   /* the version that was last tried, perhaps in vain */
+};
+
+/* Returns the handle, borrowed until the next call, or NULL if none can be opened. If a changed
+ * credentials file cannot be used, the old handle stays. Its reads do not depend on earlier ones,
+ * which may have been of a log that has since been restored. */
+struct ca *cluster_handle_get(struct cluster_handle *handle);
+
+/* True if the credentials file has changed since cluster_handle_get. */
+bool cluster_handle_is_outdated(const struct cluster_handle *handle);
+
+/* The next cluster_handle_get opens it again. */
+void cluster_handle_close(struct cluster_handle *handle);
+
+#endif

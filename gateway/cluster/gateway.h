@@ -1,0 +1,54 @@
+/* gateway.h - changeagent-gateway: a cluster over HTTP. What its parts share. */
+#ifndef GATEWAY_CLUSTER_GATEWAY_H
+#define GATEWAY_CLUSTER_GATEWAY_H
+
+#include "common/service.h"
+#include "gateway/cluster/change_follower.h"
+#include "gateway/cluster/change_ring.h"
+#include "gateway/http/http_loop.h"
+#include "gateway/cluster/node_watch.h"
+#include "gateway/cluster/put_thread.h"
+#include "gateway/cluster/read_pool.h"
+#include "gateway/http/tokens.h"
+
+/* Numbers for /metrics; atomic. */
+struct gateway_counters {
+    uint64_t requests, refused, errors; /* all; status 4xx; status 5xx */
+    uint64_t connections, events, bytes_received;
+};
+
+struct gateway {
+    struct cluster_access access;
+    struct http_loop loop;
+    struct read_pool readers, linearizable_readers;
+    struct put_thread puts;
+    struct ring ring;
+    struct change_follower follower;
+    struct node_watch watch;
+    pthread_mutex_t tokens_lock;
+    struct tokens *tokens; /* NULL: none are used */
+    struct gateway_counters counters;
+    struct option_list cors_origins;
+    const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
+    uint32_t reserve_used;       /* requests that are served above the limit of connections */
+    bool stops;                  /* atomic */
+    bool checks_host;            /* only loopback names are accepted in Host */
+    bool asks_for_token;         /* tokens are used: what needs a right needs a token */
+};
+
+static inline void gateway_count(uint64_t *counter, uint64_t more)
+{
+    __atomic_add_fetch(counter, more, __ATOMIC_RELAXED);
+}
+
+static inline uint64_t gateway_counted(const uint64_t *counter)
+{
+    return __atomic_load_n(counter, __ATOMIC_RELAXED);
+}
+
+static inline bool gateway_stops(const struct gateway *gateway)
+{
+    return __atomic_load_n(&gateway->stops, __ATOMIC_RELAXED);
+}
+
+#endif

@@ -1,0 +1,125 @@
+#include "gateway/cluster/put_thread.h"
+
+#include "gateway/cluster/cluster_handle.h"
+#include "client/operate.h"
+#include "client/private.h"
+#include "protocol/tables/settings.h"
+
+#include <poll.h>
+#include <stdio.h>
+
+enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
+
+static void fail(struct put *put, const struct ca_error *error)
+{
+    put->result.error = *error;
+    put->done(put);
+}
+
+/* The same txid with another `born` is the same write, for as long as its outcome is kept. */
+static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
+{
+    struct ca_write write;
+    struct ca_bytes body = {put->body.data, put->body.size};
+    if (!put->is_named)
+        return ca_put_body(ca, NULL, body, put, number);
+    enum ca_code code = ca_write_new(ca, &write);
+    memcpy(write.txid, put->txid, sizeof write.txid);
+    return code == CA_OK ? ca_put_body(ca, &write, body, put, number) : code;
+}
+
+/* Returns NULL if the cluster lets deletions inherit tags. The feature level never falls, so it is
+ * read only until it is high enough. */
+static const struct ca_error *check_inheritance(struct put_thread *thread, struct ca *ca)
+{
+    static const struct ca_error denied = {
+        .code = CA_REFUSED,
+        .name = "E_DENIED",
+        .detail = "this token may delete a key without naming tags only when cluster.feature_level "
+                  "is at least 3; add the tags of the key, or upgrade all servers"};
+    struct ca_settings settings;
+    if (thread->inherits)
+        return NULL;
+    if (ca_settings(ca, &settings) != CA_OK)
+        return ca_last_error(ca);
+    for (size_t i = 0; i < settings.count; i++)
+        if (strcmp(settings.at[i].name, "cluster.feature_level") == 0)
+            thread->inherits = settings.at[i].value >= SETTINGS_LEVEL_INHERITANCE;
+    return thread->inherits ? NULL : &denied;
+}
+
+static void take_puts(struct put_thread *thread, struct ca *ca)
+{
+    static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};
+    struct put *put;
+    while ((put = queue_pop(&thread->queue)) != NULL) {
+        const struct ca_error *error =
+            put->needs_inheritance ? check_inheritance(thread, ca) : NULL;
+        if (error != NULL) {
+            fail(put, error);
+            continue;
+        }
+        uint64_t number = 0;
+        enum ca_code code = start(ca, put, &number);
+        if (code == CA_OK)
+            put_order_waive(ca, number);
+        else
+            fail(put, code == CA_AGAIN ? &busy : ca_last_error(ca));
+    }
+}
+
+static void finish_puts(struct ca *ca)
+{
+    struct ca_result result;
+    while (ca_next(ca, &result) == CA_OK) {
+        struct put *put = result.token;
+        put->result = result;
+        put->done(put);
+    }
+}
+
+static int run(void *self)
+{
+    struct put_thread *thread = self;
+    struct cluster_handle handle = {
+        .access = thread->access,
+        .options = {.timeout_ms = PUT_TIMEOUT_MS, .outstanding = 16384},
+        .only = -1,
+    };
+    struct ca *ca = cluster_handle_get(&handle);
+    if (ca == NULL)
+        return 1;
+    while (!__atomic_load_n(&thread->stops, __ATOMIC_ACQUIRE) || ca_outstanding(ca) > 0) {
+        if (ca_outstanding(ca) == 0)
+            ca = cluster_handle_get(&handle);
+        struct pollfd fds[] = {{queue_fd(&thread->queue), POLLIN, 0}, {ca_fd(ca), POLLIN, 0}};
+        take_puts(thread, ca);
+        uint32_t did = ca_poll(ca, 0);
+        finish_puts(ca);
+        uint32_t wait_ms = ca_wait_ms(ca);
+        if (did == 0)
+            poll(fds, COUNT_OF(fds), (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
+    }
+    cluster_handle_close(&handle);
+    return 0;
+}
+
+enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access)
+{
+    thread->access = access;
+    TRY(queue_open(&thread->queue, QUEUE_BYTES));
+    return worker_start(&thread->worker, "puts", run, thread);
+}
+
+void put_thread_close(struct put_thread *thread)
+{
+    __atomic_store_n(&thread->stops, true, __ATOMIC_RELEASE);
+    worker_join(&thread->worker);
+    if (thread->access != NULL)
+        queue_close(&thread->queue);
+}
+
+void put_thread_submit(struct put_thread *thread, struct put *put)
+{
+    queue_push_now(&thread->queue, put, put->body.size);
+}

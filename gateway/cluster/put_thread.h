@@ -1,0 +1,36 @@
+/* put_thread.h - the thread that writes: all puts share one handle.
+ *
+ * The puts belong to unrelated requests, so they are not kept in order: one that waits for its
+ * quota must not delay the others. */
+#ifndef GATEWAY_CLUSTER_PUT_THREAD_H
+#define GATEWAY_CLUSTER_PUT_THREAD_H
+
+#include "common/worker.h"
+#include "gateway/cluster/cluster_access.h"
+
+/* A put, from put_thread_submit until `done` is called, in the thread of the puts. */
+struct put {
+    struct bytes body;      /* the encoded changes */
+    bool is_named;          /* has a txid */
+    bool needs_inheritance; /* its token may write it only if deletions inherit tags */
+    uint8_t txid[16];
+    uint64_t expected; /* the id in its condition, if it has one */
+    uint32_t tries;    /* with other ids, before this one */
+    struct ca_result result;
+    void (*done)(struct put *put);
+    void *owner;
+};
+
+struct put_thread {
+    struct worker worker;
+    struct queue queue;
+    const struct cluster_access *access;
+    bool stops;    /* atomic */
+    bool inherits; /* the cluster has the feature level at which deletions inherit tags */
+};
+
+MUST_USE enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access);
+void put_thread_close(struct put_thread *thread);
+void put_thread_submit(struct put_thread *thread, struct put *put);
+
+#endif

@@ -1,0 +1,16 @@
+/* read_job.h - hands a request to the threads that ask the cluster. */
+#ifndef GATEWAY_CLUSTER_READ_JOB_H
+#define GATEWAY_CLUSTER_READ_JOB_H
+
+#include "gateway/cluster/gateway.h"
+
+/* Suspends the request and has a thread call `job`, after which the reply is ready, unless the job
+ * sets another step. Where too many wait already, the reply is E_BUSY. */
+enum http_next read_job_submit(struct http_request *request,
+                               bool (*job)(struct http_request *request, struct reader *reader));
+
+/* Replies with the last error of the handle; NULL: there is none for lack of memory. Returns true,
+ * for jobs to pass on. */
+bool read_job_fail(struct http_request *request, struct reader *reader, const struct ca *ca);
+
+#endif

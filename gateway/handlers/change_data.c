@@ -1,0 +1,47 @@
+#include "gateway/handlers/change_data.h"
+
+#include "gateway/http/preconditions.h"
+#include "protocol/export/change_json.h"
+
+#include <stdio.h>
+
+bool change_data_allow(struct http_request *request, const struct change *change)
+{
+    if (rights_read_all(request->rights) || terms_let_read(&request->rights->read, &change->tags))
+        return true;
+    http_reply_error(&request->reply, HTTP_NOT_FOUND, ERR_NOT_FOUND, "%s",
+                     err_sentence(ERR_NOT_FOUND));
+    return false;
+}
+
+/* A content type that HTTP cannot carry is left out. */
+static bool is_header(struct ca_bytes text)
+{
+    const uint8_t *data = text.data;
+    for (size_t i = 0; i < text.size; i++)
+        if (data[i] < ' ' || data[i] > '~')
+            return false;
+    return text.size > 0 && text.size <= CHANGE_CTYPE_MAX;
+}
+
+void change_data_write(struct http_request *request, const struct ca_row *row)
+{
+    struct http_reply *reply = &request->reply;
+    const char *known = http_request_header(request, "If-None-Match");
+    const char *wanted = http_request_header(request, "If-Match");
+    struct span data = SPAN(row->data.data, row->data.size);
+    snprintf(reply->etag, sizeof reply->etag, "\"%llu\"", (unsigned long long)row->id);
+    if (is_header(row->ctype))
+        snprintf(reply->type, sizeof reply->type, "%.*s", (int)row->ctype.size,
+                 (const char *)row->ctype.data);
+    else if (!change_json_is_json((struct span){0}, data))
+        snprintf(reply->type, sizeof reply->type, "application/octet-stream");
+    if (wanted != NULL && !preconditions_list_has(wanted, row->id))
+        http_reply_error(reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
+                         "If-Match: does not name the ETag, which is \"%llu\"",
+                         (unsigned long long)row->id);
+    else if (known != NULL && preconditions_list_has(known, row->id))
+        reply->status = HTTP_NOT_MODIFIED;
+    else
+        bytes_append_span(&reply->body, data);
+}

@@ -1,0 +1,151 @@
+#include "gateway/handlers/change_encode_json.h"
+
+#include "protocol/export/change_json.h"
+#include "common/json_scan.h"
+#include "protocol/wire.h"
+
+#include <stdio.h>
+
+#define CLIENT_HEADER "http-client"
+
+/* Copies the headers without ours, and adds it for a token. Appends nothing if none are left. */
+static void set_headers(struct span headers, const struct rights *rights, struct bytes *out)
+{
+    SCOPED(bytes) pairs = {0};
+    struct wire_value map, name, value;
+    uint32_t count = 0;
+    bool has_map = headers.size > 0 && wire_next(&headers, &map);
+    while (has_map && wire_next(&headers, &name) && wire_next(&headers, &value)) {
+        if (span_is(name.bytes, CLIENT_HEADER))
+            continue;
+        wire_pack_text(&pairs, name.bytes);
+        wire_pack_text(&pairs, value.bytes);
+        count++;
+    }
+    if (rights != NULL) {
+        wire_pack_text(&pairs, SPAN_TEXT(CLIENT_HEADER));
+        wire_pack_text(&pairs, SPAN_TEXT(rights->name));
+        count++;
+    }
+    if (count == 0)
+        return;
+    wire_pack_map(out, count);
+    bytes_append_span(out, bytes_span(&pairs));
+}
+
+enum err change_encode_for(const struct change *change, const struct rights *rights,
+                           struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+{
+    SCOPED(bytes) headers = {0};
+    struct change own = *change;
+    if (rights != NULL && !terms_let_write(&rights->write, change)) {
+        snprintf(wrong, ENCODE_WRONG_MAX,
+                 "the token %s may not write this: each tag, and the key, must lie within its "
+                 "terms, and there must be a tag, except in a deletion without data",
+                 rights->name);
+        return ERR_DENIED;
+    }
+    set_headers(change->headers, rights, &headers);
+    own.headers = bytes_span(&headers);
+    change_body_add(body, &own);
+    return ERR_NONE;
+}
+
+static bool is_ignored(struct span name, struct span value)
+{
+    static const char *const names[] = {"\"_id\"", "\"_ts\"", "\"writer\"", "\"unchecked\""};
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        if (span_is(name, names[i]))
+            return true;
+    return span_is(value, "null");
+}
+
+/* An object of which change_json_read uses no field was meant as data, which would be lost. */
+static enum err check_used(struct span object, char wrong[ENCODE_WRONG_MAX])
+{
+    struct span name, value, ignored = {0};
+    while (json_next_member(&object, &name, &value)) {
+        if (!is_ignored(name, value))
+            return ERR_NONE;
+        ignored = ignored.size == 0 ? name : ignored;
+    }
+    snprintf(wrong, ENCODE_WRONG_MAX,
+             "the field %.*s is ignored in a change, and nothing else is left to store; to store "
+             "the object, send it as {\"data\":…}",
+             (int)ignored.size, ignored.data);
+    return ERR_BAD_REQUEST;
+}
+
+static enum err encode_one(struct span value, const struct rights *rights, struct bytes *body,
+                           char wrong[ENCODE_WRONG_MAX])
+{
+    SCOPED(change_json) json = {0};
+    TRY(change_json_read(&json, value, wrong));
+    if (json.change.data.size == 0)
+        TRY(check_used(value, wrong));
+    return change_encode_for(&json.change, rights, body, wrong);
+}
+
+/* Finds the array of {"changes":[…]}. An empty span: it is a single change. */
+static enum err find_list(struct span text, struct span *list, char wrong[ENCODE_WRONG_MAX])
+{
+    struct span rest = text, name, value;
+    uint32_t others = 0;
+    *list = (struct span){0};
+    while (text.data[0] == '{' && json_next_member(&rest, &name, &value)) {
+        if (span_is(name, "\"changes\"") && list->size == 0)
+            *list = value;
+        else
+            others++;
+    }
+    if (list->size == 0 || (list->data[0] == '[' && others == 0))
+        return ERR_NONE;
+    snprintf(wrong, ENCODE_WRONG_MAX, "%s",
+             others > 0 ? "changes: other fields stand beside it; put them into each change"
+                        : "changes: must be an array of changes");
+    return ERR_BAD_REQUEST;
+}
+
+static enum err encode_list(struct span list, const struct rights *rights, struct bytes *body,
+                            char wrong[ENCODE_WRONG_MAX])
+{
+    struct span rest = list, item;
+    uint32_t count = 0, at = 0;
+    while (json_next_item(&rest, &item))
+        count++;
+    if (count == 0 || count > CHANGES_MAX) {
+        snprintf(wrong, ENCODE_WRONG_MAX, "changes: must have 1 to %d, and has %u", CHANGES_MAX,
+                 count);
+        return count == 0 ? ERR_BAD_REQUEST : ERR_LIMIT;
+    }
+    change_body_begin(body, count);
+    for (rest = list; json_next_item(&rest, &item); at++) {
+        char reason[ENCODE_WRONG_MAX];
+        enum err err = encode_one(item, rights, body, reason);
+        if (err != ERR_NONE) {
+            snprintf(wrong, ENCODE_WRONG_MAX, "changes[%u]: %.480s", at, reason);
+            return err;
+        }
+    }
+    return ERR_NONE;
+}
+
+enum err change_encode_json(struct span text, const struct rights *rights, struct bytes *body,
+                            char wrong[ENCODE_WRONG_MAX])
+{
+    struct json_fault fault;
+    struct span list;
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) /* byte-order mark */
+        text = SPAN(text.data + 3, text.size - 3);
+    if (!json_check(text, &fault)) {
+        snprintf(wrong, ENCODE_WRONG_MAX, "the body is not JSON: %s (byte %zu)", fault.wrong,
+                 fault.at + 1);
+        return ERR_BAD_REQUEST;
+    }
+    text = json_trim(text);
+    TRY(find_list(text, &list, wrong));
+    if (list.size > 0)
+        return encode_list(list, rights, body, wrong);
+    change_body_begin(body, 1);
+    return encode_one(text, rights, body, wrong);
+}

@@ -1,0 +1,178 @@
+#include "gateway/handlers/change_query.h"
+
+#include "gateway/cluster/read_pool.h"
+#include "protocol/log/cursor.h"
+
+#include <stdio.h>
+
+bool change_query_allow(struct http_request *request)
+{
+    struct texts *tags = &request->params.lists[0];
+    if (rights_read_all(request->rights))
+        return true;
+    const struct terms *terms = &request->rights->read;
+    for (uint32_t i = 0; i < tags->count; i++)
+        if (!terms_cover(terms, tags->at[i])) {
+            http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                             "the token may not read the tag %s", tags->at[i].data);
+            return false;
+        }
+    if (tags->count == 0)
+        *tags = terms->list;
+    if (tags->count == 0)
+        http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                         "the token may not read anything");
+    return tags->count > 0;
+}
+
+void change_query_drop_relative_time(struct params *params)
+{
+    if (params_is_relative(params, PARAM_SINCE_TIME))
+        params_remove(params, PARAM_SINCE_TIME);
+}
+
+bool change_query_check_start(struct http_request *request)
+{
+    struct params *params = &request->params;
+    bool has_start = params_has(params, PARAM_SINCE) || params_has(params, PARAM_CURSOR) ||
+                     params_has(params, PARAM_SINCE_TIME);
+    if (params->number[PARAM_OLDEST] != 0 && has_start) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "oldest: cannot be combined with since, cursor or since-time; give only "
+                         "one start");
+        return false;
+    }
+    if (params_has(params, PARAM_CURSOR))
+        change_query_drop_relative_time(params);
+    return true;
+}
+
+void change_query_resume(struct params *params, struct span cursor)
+{
+    params_remove(params, PARAM_SINCE);
+    params_remove(params, PARAM_OLDEST);
+    params->given |= 1u << PARAM_CURSOR;
+    params->text[PARAM_CURSOR] = cursor;
+}
+
+/* The query points to its own lists, so it must not be copied. */
+struct change_query {
+    struct ca_query query;
+    const char *tags[3][TEXTS_MAX]; /* any, all, none */
+};
+
+static void fill(struct change_query *query, const struct http_request *request)
+{
+    const struct params *params = &request->params;
+    struct ca_query *out = &query->query;
+    uint32_t *const counts[] = {&out->tag_count, &out->all_count, &out->no_count};
+    const char *const **const lists[] = {&out->tags, &out->all_tags, &out->no_tags};
+    *out = (struct ca_query){
+        .since = params->number[PARAM_SINCE],
+        .cursor = (const char *)params->text[PARAM_CURSOR].data,
+        .before = (const char *)params->text[PARAM_BEFORE].data,
+        .until = params->number[PARAM_UNTIL],
+        .since_time = params->number[PARAM_SINCE_TIME],
+        .until_time = params->number[PARAM_UNTIL_TIME],
+        .last = params->number[PARAM_LAST] != 0,
+        .reverse = params->number[PARAM_REVERSE] != 0,
+    };
+    for (size_t list = 0; list < COUNT_OF(lists); list++) {
+        *lists[list] = query->tags[list];
+        *counts[list] = params->lists[list].count;
+        for (uint32_t i = 0; i < params->lists[list].count; i++)
+            query->tags[list][i] = (const char *)params->lists[list].at[i].data;
+    }
+}
+
+static bool is_zero(const uint8_t hash[HASH_SIZE])
+{
+    static const uint8_t zeros[HASH_SIZE];
+    return memcmp(hash, zeros, HASH_SIZE) == 0;
+}
+
+static enum ca_code refuse(struct ca_error *error, enum err err, const char *detail)
+{
+    *error = (struct ca_error){.code = CA_REFUSED};
+    snprintf(error->name, sizeof error->name, "%s", err_name(err));
+    snprintf(error->detail, sizeof error->detail, "%s", detail);
+    return CA_REFUSED;
+}
+
+/* A page that ends before this id: the last one up to the id before. */
+static void set_before(struct ca_query *query, uint64_t id)
+{
+    query->before = NULL;
+    query->last = true;
+    query->until = id > 1 ? id - 1 : 0;
+    query->until_time = id > 1 ? query->until_time : 1; /* nothing is older than that */
+}
+
+/* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
+ * in it must be those of the log: E_HISTORY. */
+static enum ca_code resolve(struct change_query *query, struct ca *ca, struct ca_error *error)
+{
+    struct ca_query *out = &query->query;
+    const char *text = out->before != NULL ? out->before : out->cursor;
+    struct cursor cursor, present;
+    struct ca_head head;
+    if (text == NULL)
+        return CA_OK;
+    if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
+        return refuse(error, ERR_BAD_REQUEST,
+                      "cursor, before, Last-Event-ID: not a cursor, as pages and events have it");
+    if (cursor.id == 0 || !is_zero(cursor.hash))
+        return CA_OK;
+    if (ca_head(ca, &head) != CA_OK) {
+        *error = *ca_last_error(ca);
+        return error->code;
+    }
+    if (cursor_parse(SPAN_TEXT(head.cursor), &present) != ERR_NONE ||
+        memcmp(present.cluster, cursor.cluster, sizeof cursor.cluster) != 0 ||
+        present.history != cursor.history)
+        return refuse(error, ERR_HISTORY, err_sentence(ERR_HISTORY));
+    if (out->before != NULL)
+        set_before(out, cursor.id);
+    else
+        out->since = cursor.id;
+    out->cursor = NULL;
+    return CA_OK;
+}
+
+/* Changes the query so that it may succeed after E_TRUNCATED. Returns false if the request asks for
+ * changes that are gone. */
+static bool avoid_trimmed(struct ca_query *query, const struct params *params, uint64_t first_id)
+{
+    if (params->number[PARAM_OLDEST] != 0 && first_id > query->since + 1) {
+        query->since = first_id - 1;
+        return true;
+    }
+    /* A node rejects a time before its oldest change even if nothing after the cursor was trimmed.
+     * Such a time excludes no retained change, so the cursor alone decides. */
+    if (params_has(params, PARAM_CURSOR) && query->since_time != 0) {
+        query->since_time = 0;
+        return true;
+    }
+    return false;
+}
+
+enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
+                               struct change_query_size size, struct ca_page **page,
+                               struct ca_error *error)
+{
+    struct change_query query;
+    struct ca *ca = reader_handle(reader);
+    *error = (struct ca_error){.code = CA_NOMEM};
+    fill(&query, request);
+    query.query.limit = size.changes;
+    query.query.bytes = size.bytes;
+    if (ca == NULL || resolve(&query, ca, error) != CA_OK)
+        return error->code;
+    while (ca_list(ca, &query.query, page) != CA_OK) {
+        *error = *ca_last_error(ca);
+        if (error->code != CA_TRUNCATED ||
+            !avoid_trimmed(&query.query, &request->params, error->first_id))
+            return error->code;
+    }
+    return CA_OK;
+}

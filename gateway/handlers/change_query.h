@@ -1,0 +1,32 @@
+/* change_query.h - a request for a page of changes, as a query of the client library. */
+#ifndef GATEWAY_HANDLERS_CHANGE_QUERY_H
+#define GATEWAY_HANDLERS_CHANGE_QUERY_H
+
+#include "gateway/http/http_request.h"
+
+enum { QUERY_BYTES = 1 << 20 };
+
+/* The most that a page may contain. */
+struct change_query_size {
+    uint32_t changes, bytes;
+};
+
+/* Limits the lists of tags to what the token may read. False: it may not; the reply says so. */
+bool change_query_allow(struct http_request *request);
+
+/* For a client that resumes: evaluated again, a relative `since-time` would skip changes. */
+void change_query_drop_relative_time(struct params *params);
+
+/* Returns false if the parameters name starts that exclude each other; the reply says so. */
+bool change_query_check_start(struct http_request *request);
+
+/* Makes the request continue at a cursor, which is borrowed, instead of its original start. */
+void change_query_resume(struct params *params, struct span cursor);
+
+/* Reads the page that the parameters describe. The caller closes it. A checkpoint in `error` is
+ * borrowed from the reader's handle. */
+enum ca_code change_query_read(const struct http_request *request, struct reader *reader,
+                               struct change_query_size size, struct ca_page **page,
+                               struct ca_error *error);
+
+#endif

@@ -1,0 +1,247 @@
+#include "gateway/handlers/change_write.h"
+
+#include "gateway/handlers/change_encode_json.h"
+#include "gateway/handlers/change_query.h"
+#include "gateway/http/preconditions.h"
+#include "gateway/cluster/read_job.h"
+#include "protocol/log/conditions.h"
+#include "protocol/log/inheritance.h"
+
+#include <stdio.h>
+#include <strings.h>
+
+enum { PARSED_AT_ONCE = 64 << 10, IDEMPOTENCY_KEY_MAX = 128, CONDITION_TRIES_MAX = 16 };
+
+/* ---- the result -------------------------------------------------------------------------------
+ */
+
+static void write_result(struct http_request *request, struct ca_result *result)
+{
+    if (result->error.code != CA_OK) {
+        http_request_fail(request, &result->error, true);
+        return;
+    }
+    rights_hide_hash(request->rights, result->cursor);
+    http_reply_add(&request->reply,
+                   "{\"_id\":%llu,\"_ts\":%llu,\"lastId\":%llu,\"cursor\":\"%s\"}\n",
+                   (unsigned long long)result->id, (unsigned long long)result->ts,
+                   (unsigned long long)result->last_id, result->cursor);
+}
+
+static void on_done(struct put *put)
+{
+    struct http_request *request = put->owner;
+    write_result(request, &put->result);
+    bytes_close(&put->body);
+    bytes_free(put);
+    http_request_resume(request);
+}
+
+/* ---- the put ----------------------------------------------------------------------------------
+ */
+
+/* The hash of token and key: with the name in its place, others could guess it. */
+static bool set_txid(struct http_request *request, struct put *put)
+{
+    const char *key = http_request_header(request, "Idempotency-Key");
+    static const uint8_t nobody[HASH_SIZE];
+    uint8_t hash[HASH_SIZE];
+    struct hash_state state;
+    if (key == NULL)
+        return true;
+    if (*key == '\0' || strlen(key) > IDEMPOTENCY_KEY_MAX) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "Idempotency-Key: must have 1 to %d bytes", IDEMPOTENCY_KEY_MAX);
+        return false;
+    }
+    hash_begin(&state);
+    hash_add(&state, SPAN(request->rights != NULL ? request->rights->hash : nobody, HASH_SIZE));
+    hash_add_sized(&state, SPAN_TEXT(key));
+    hash_end(&state, hash);
+    put->is_named = true;
+    memcpy(put->txid, hash, sizeof put->txid);
+    return true;
+}
+
+static struct put *open_put(struct http_request *request)
+{
+    struct put *put = bytes_zeroed(1, sizeof *put);
+    put->done = on_done;
+    put->owner = request;
+    return put;
+}
+
+/* False: the reply says why. */
+static bool check_put(struct http_request *request, struct put *put, enum err err,
+                      const char *wrong)
+{
+    bool is_limited = request->rights != NULL && !request->rights->write.all;
+    put->needs_inheritance =
+        err == ERR_NONE && is_limited && inheritance_is_needed(bytes_span(&put->body));
+    if (err == ERR_NONE && set_txid(request, put))
+        return true;
+    if (err != ERR_NONE)
+        http_reply_error(&request->reply,
+                         err == ERR_LIMIT    ? HTTP_TOO_LARGE
+                         : err == ERR_DENIED ? HTTP_FORBIDDEN
+                                             : HTTP_BAD_REQUEST,
+                         err, "%s", wrong);
+    bytes_close(&put->body);
+    bytes_free(put);
+    return false;
+}
+
+/* NULL: the reply says what is wrong. */
+static struct put *encode_body(struct http_request *request)
+{
+    char wrong[ENCODE_WRONG_MAX];
+    struct put *put = open_put(request);
+    enum err err =
+        change_encode_json(bytes_span(&request->body), request->rights, &put->body, wrong);
+    return check_put(request, put, err, wrong) ? put : NULL;
+}
+
+static bool encode_large(struct http_request *request, struct reader *reader)
+{
+    struct put *put = encode_body(request);
+    if (put != NULL)
+        put_thread_submit(&request->gateway->puts, put);
+    return put == NULL;
+}
+
+static enum http_next submit(struct http_request *request, struct put *put)
+{
+    if (put == NULL)
+        return HTTP_REPLY;
+    request->step = http_request_is_ready;
+    http_request_suspend(request);
+    put_thread_submit(&request->gateway->puts, put);
+    return HTTP_WAITS;
+}
+
+/* Other sites can have a browser send a form or text unasked, but not this type. */
+static bool is_json(const char *type)
+{
+    static const char json[] = "application/json";
+    size_t size = strlen(json);
+    return type != NULL && strncasecmp(type, json, size) == 0 &&
+           (type[size] == '\0' || type[size] == ';' || type[size] == ' ');
+}
+
+enum http_next changes_write_start(struct http_request *request)
+{
+    if (!is_json(http_request_header(request, "Content-Type"))) {
+        http_reply_error(&request->reply, HTTP_UNSUPPORTED_MEDIA_TYPE, ERR_BAD_REQUEST,
+                         "Content-Type: must be application/json; with curl add -H 'Content-Type: "
+                         "application/json'");
+        return HTTP_REPLY;
+    }
+    if (request->body.size > PARSED_AT_ONCE)
+        return read_job_submit(request, encode_large);
+    return submit(request, encode_body(request));
+}
+
+/* ---- keys --------------------------------------------------------------------------------------
+ */
+
+static struct preconditions conditions_of(const struct http_request *request)
+{
+    return (struct preconditions){http_request_header(request, "If-Match"),
+                                  http_request_header(request, "If-None-Match")};
+}
+
+static bool is_conditional(const struct preconditions *conditions)
+{
+    return conditions->match != NULL || conditions->none_match != NULL;
+}
+
+/* Finds an id for which the conditions hold. Returns false if the reply says what is wrong. */
+static bool choose_expected(struct http_request *request, uint64_t *id)
+{
+    const struct preconditions conditions = conditions_of(request);
+    const char *malformed = NULL;
+    if (conditions.none_match != NULL && !preconditions_is_list(conditions.none_match))
+        malformed = "If-None-Match";
+    if (conditions.match != NULL && !preconditions_is_list(conditions.match))
+        malformed = "If-Match";
+    if (malformed != NULL) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "%s: must be * or up to 64 ETags in quotes, as in \"17\", \"18\"",
+                         malformed);
+        return false;
+    }
+    unsigned count = preconditions_solve(&conditions, id);
+    if (count == 0)
+        http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
+                         "If-Match: no ETag of this gateway can satisfy the conditions; send the "
+                         "ETag that GET returns");
+    /* A repeated request would be tried with other ids, so the log would not recognize it. */
+    else if (count > 1 && is_conditional(&conditions) &&
+             http_request_header(request, "Idempotency-Key") != NULL)
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "Idempotency-Key: can be combined only with If-Match with one ETag, or "
+                         "with If-None-Match: *");
+    return request->reply.status == 0;
+}
+
+static enum err encode_key(const struct http_request *request, struct put *put,
+                           char wrong[ENCODE_WRONG_MAX])
+{
+    const char *type = http_request_header(request, "Content-Type");
+    const struct preconditions conditions = conditions_of(request);
+    bool removes = request->route->name == ROUTE_key_delete;
+    SCOPED(bytes) expect = {0};
+    struct change change = {
+        .has_key = true,
+        .removes = removes,
+        .key = request->params.key,
+        .tags = request->params.lists[0],
+        .ctype = type != NULL && !removes ? SPAN_TEXT(type) : (struct span){0},
+        .data = removes ? (struct span){0} : bytes_span(&request->body),
+    };
+    if (is_conditional(&conditions)) {
+        conditions_encode_begin(&expect, 1);
+        conditions_encode(&expect, &(struct condition){.name = change.key, .id = put->expected});
+    }
+    struct change_terms terms = {.expect = bytes_span(&expect)};
+    bytes_clear(&put->body);
+    change_body_begin_on(&put->body, &terms, 1);
+    return change_encode_for(&change, request->rights, &put->body, wrong);
+}
+
+/* The log compares with one id only. If it found another one for which the conditions of the
+ * request also hold, the put is tried again with that. */
+static void on_key_done(struct put *put)
+{
+    static const struct ca_error contended = {
+        .code = CA_AGAIN,
+        .name = "E_BUSY",
+        .detail = "the key changed too often while its condition was checked; try again"};
+    struct http_request *request = put->owner;
+    const struct preconditions conditions = conditions_of(request);
+    const struct ca_error *error = &put->result.error;
+    char wrong[ENCODE_WRONG_MAX];
+    if (error->code == CA_CONFLICT && !put->is_named && error->current != put->expected &&
+        is_conditional(&conditions) && preconditions_hold(&conditions, error->current)) {
+        put->expected = error->current;
+        if (++put->tries < CONDITION_TRIES_MAX && encode_key(request, put, wrong) == ERR_NONE) {
+            put_thread_submit(&request->gateway->puts, put);
+            return;
+        }
+        put->result.error = contended;
+    }
+    on_done(put);
+}
+
+enum http_next key_write_start(struct http_request *request)
+{
+    char wrong[ENCODE_WRONG_MAX];
+    uint64_t expected;
+    if (!choose_expected(request, &expected))
+        return HTTP_REPLY;
+    struct put *put = open_put(request);
+    put->done = on_key_done;
+    put->expected = expected;
+    enum err err = encode_key(request, put, wrong);
+    return submit(request, check_put(request, put, err, wrong) ? put : NULL);
+}

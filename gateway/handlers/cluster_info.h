@@ -1,0 +1,15 @@
+/* cluster_info.h - steps that tell of the cluster: health, members, diagnostics, the status page.
+ */
+#ifndef GATEWAY_HANDLERS_CLUSTER_INFO_H
+#define GATEWAY_HANDLERS_CLUSTER_INFO_H
+
+#include "gateway/http/http_request.h"
+
+http_step health_start;
+http_step ready_start;
+http_step hooks_start;
+http_step members_start;     /* GET /cluster and /cluster/members */
+http_step diagnostics_start; /* GET /diagnostics/… */
+http_step status_start;
+
+#endif

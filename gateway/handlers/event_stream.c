@@ -1,0 +1,386 @@
+#include "gateway/handlers/event_stream.h"
+
+#include "common/clock.h"
+#include "common/time_parse.h"
+#include "gateway/handlers/change_query.h"
+#include "gateway/cluster/read_job.h"
+#include "protocol/export/change_json.h"
+
+#include <stdio.h>
+
+enum {
+    ALIVE_MS = 15000, /* proxies close what is silent for longer */
+    PAGE_CHANGES = 1000,
+    PAGE_BYTES = 256 << 10,
+    OUT_KEPT = 16 << 10,
+};
+
+struct event_stream {
+    struct ring_consumer consumer;
+    struct bytes out; /* what follows, from `sent` on */
+    size_t sent;
+    uint64_t due_ms;     /* when it must say something */
+    uint64_t start_time; /* of a stream that starts at the end, until it has found the end */
+    bool has_begun;      /* the first page was read, so there is a position */
+    bool live;           /* it has reached the end of the log, and has said so */
+    bool is_stuck;       /* the last read from the cluster failed, or did not move the position */
+    bool ended;          /* after `out` */
+};
+
+void event_stream_close(struct http_request *request)
+{
+    struct event_stream *stream = request->stream;
+    if (stream == NULL)
+        return;
+    ring_leave(&request->gateway->ring, &stream->consumer);
+    bytes_close(&stream->out);
+    bytes_free(stream);
+    request->stream = NULL;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+static void add(struct event_stream *stream, const char *text)
+{
+    bytes_append_span(&stream->out, SPAN_TEXT(text));
+}
+
+static void add_id(struct http_request *request, const char *cursor)
+{
+    char text[CURSOR_TEXT_MAX];
+    ring_copy_cursor(text, cursor);
+    rights_hide_hash(request->rights, text);
+    add(request->stream, "id: ");
+    add(request->stream, text);
+    add(request->stream, "\n");
+}
+
+/* An event with nothing but an id moves the position at which the client resumes. */
+static void add_position(struct http_request *request, const char *cursor)
+{
+    add_id(request, cursor);
+    add(request->stream, "\n");
+}
+
+static void add_data(struct event_stream *stream, struct span json)
+{
+    add(stream, "data: ");
+    bytes_append_span(&stream->out, json);
+    add(stream, "\n\n");
+}
+
+static void add_error(struct http_request *request, const struct ca_error *error)
+{
+    struct http_reply *reply = &request->reply;
+    http_request_fail(request, error, false);
+    add(request->stream, "event: end\n");
+    add_data(request->stream,
+             SPAN(reply->body.data, reply->body.size - 1)); /* without its newline */
+    http_reply_close(reply);
+    request->stream->ended = true;
+}
+
+/* ---- what is in the cluster -------------------------------------------------------------------
+ */
+
+static void set_position(struct event_stream *stream, const char *cursor)
+{
+    struct ring_position *position = &stream->consumer.position;
+    struct cursor parsed = {0};
+    if (cursor_parse(SPAN_TEXT(cursor), &parsed) == ERR_NONE)
+        position->id = parsed.id;
+    ring_copy_cursor(position->cursor, cursor);
+}
+
+static void add_page(struct http_request *request, const struct ca_page *page)
+{
+    struct event_stream *stream = request->stream;
+    struct ca_page_info info;
+    struct cursor cursor = {0};
+    struct change change;
+    char text[CURSOR_TEXT_MAX];
+    SCOPED(bytes) json = {0};
+    ca_page_info(page, &info);
+    bool parsed = cursor_parse(SPAN_TEXT(info.next), &cursor) == ERR_NONE;
+    for (uint32_t i = 0; i < ca_page_count(page) && parsed; i++) {
+        const struct ca_row *row = ca_page_row(page, i);
+        cluster_access_change(row, &change);
+        bytes_clear(&json);
+        change_json_write(row->id, row->ts, &change, &json);
+        cursor.id = row->id;
+        memcpy(cursor.hash, row->hash.data, row->hash.size == HASH_SIZE ? HASH_SIZE : 0);
+        cursor_print(&cursor, text);
+        add_id(request, text);
+        add_data(stream, bytes_span(&json));
+    }
+    gateway_count(&request->gateway->counters.events, ca_page_count(page));
+    set_position(stream, info.next);
+    if (!info.at_end || stream->live)
+        return;
+    stream->live = true;
+    add(stream, "event: live\n");
+    add_id(request, info.next);
+    add(stream, "data: {}\n\n");
+}
+
+static enum ca_code read_page(struct http_request *request, struct reader *reader,
+                              struct ca_error *error)
+{
+    struct change_query_size size = {PAGE_CHANGES, PAGE_BYTES};
+    struct ca_page *page;
+    enum ca_code code = change_query_read(request, reader, size, &page, error);
+    if (code != CA_OK)
+        return code;
+    request->stream->consumer.permissions = reader_permissions(reader);
+    add_page(request, page);
+    ca_page_close(page);
+    return CA_OK;
+}
+
+/* The ring cannot serve the stream. */
+static bool catch_up(struct http_request *request, struct reader *reader)
+{
+    struct event_stream *stream = request->stream;
+    struct ca_error error;
+    uint64_t before = stream->consumer.position.id;
+    change_query_resume(&request->params, SPAN_TEXT(stream->consumer.position.cursor));
+    if (read_page(request, reader, &error) == CA_OK) {
+        stream->is_stuck = stream->consumer.position.id == before;
+    } else if (!http_status_is_temporary(http_status_of(&error))) {
+        add_error(request, &error);
+        reader_reset(reader);
+    }
+    return true;
+}
+
+/* ---- the start ------------------------------------------------------------------------------- */
+
+static bool starts_at_end(const struct params *params)
+{
+    return !params_has(params, PARAM_SINCE) && !params_has(params, PARAM_CURSOR) &&
+           !params_has(params, PARAM_SINCE_TIME) && params->number[PARAM_OLDEST] == 0;
+}
+
+static enum ca_code find_end(struct http_request *request, struct reader *reader,
+                             struct ca_error *error)
+{
+    struct ring_position *position = &request->stream->consumer.position;
+    struct ca *ca = reader_handle(reader);
+    struct ca_head head;
+    if (ca == NULL || ca_head(ca, &head) != CA_OK) {
+        *error = ca != NULL ? *ca_last_error(ca) : (struct ca_error){.code = CA_NOMEM};
+        return error->code;
+    }
+    set_position(request->stream, head.cursor);
+    change_query_resume(&request->params, SPAN_TEXT(position->cursor));
+    request->stream->start_time = 0;
+    add_position(request, position->cursor);
+    return CA_OK;
+}
+
+/* Even a stream that starts at the end reads a page, for which a node checks its tags. */
+static bool begin(struct http_request *request, struct reader *reader)
+{
+    struct ca_error error;
+    enum ca_code code = starts_at_end(&request->params) ? find_end(request, reader, &error) : CA_OK;
+    if (code == CA_OK)
+        code = read_page(request, reader, &error);
+    request->stream->has_begun = code == CA_OK;
+    /* A time from Last-Event-ID only selects the first page. */
+    request->params.number[PARAM_SINCE_TIME] = request->stream->consumer.since_time;
+    if (code == CA_OK || http_status_is_temporary(http_status_of(&error)))
+        return true;
+    event_stream_close(request);
+    http_request_fail(request, &error, false);
+    reader_reset(reader);
+    return true;
+}
+
+/* An id that stands for a time, for a client that has no cursor yet: @SECONDS.NANOSECONDS */
+static void add_time(struct event_stream *stream, uint64_t ns)
+{
+    char text[48];
+    snprintf(text, sizeof text, "id: @%llu.%09llu\n\n", (unsigned long long)(ns / 1000000000),
+             (unsigned long long)(ns % 1000000000));
+    add(stream, text);
+}
+
+/* The id is repeated, because some clients forget it when they reconnect. A wrong one is rejected
+ * as a cursor. */
+static void resume_at(struct http_request *request, const char *id)
+{
+    struct params *params = &request->params;
+    char wrong[TIME_PARSE_WRONG_MAX];
+    uint64_t ns;
+    if (id[0] == '@' && time_parse(id, 0, &ns, wrong)) {
+        params->given |= 1u << PARAM_SINCE_TIME;
+        params->number[PARAM_SINCE_TIME] = ns;
+    } else {
+        change_query_resume(params, SPAN_TEXT(id));
+    }
+    add_position(request, id);
+}
+
+/* The end of the log and a relative time will be elsewhere when the client comes back. So it gets
+ * an id for its start before anything else. */
+static void set_start(struct http_request *request)
+{
+    const char *last = http_request_header(request, "Last-Event-ID");
+    struct params *params = &request->params;
+    bool resumes = last != NULL && *last != '\0';
+    if (resumes)
+        change_query_drop_relative_time(params);
+    request->stream->consumer.since_time = params->number[PARAM_SINCE_TIME];
+    if (resumes)
+        resume_at(request, last);
+    else if (params_is_relative(params, PARAM_SINCE_TIME))
+        add_time(request->stream, params->number[PARAM_SINCE_TIME]);
+    else if (starts_at_end(params))
+        request->stream->start_time = clock_wall_ns(NULL);
+}
+
+static void wake(void *owner)
+{
+    http_request_resume(owner);
+}
+
+static void suspend(void *owner)
+{
+    http_request_suspend(owner);
+}
+
+/* The client may only have closed its sending side. Writing to it shows whether it has gone. */
+static void probe(struct http_request *request)
+{
+    request->stream->due_ms = 0;
+    ring_interrupt(&request->gateway->ring, &request->stream->consumer, false);
+}
+
+bool event_stream_is_wanted(const struct http_request *request)
+{
+    const char *accept = http_request_header(request, "Accept");
+    return request->route->name == ROUTE_changes_read &&
+           http_headers_prefer(accept, "text/event-stream", "application/json");
+}
+
+enum http_next event_stream_start(struct http_request *request)
+{
+    struct event_stream *stream = bytes_zeroed(1, sizeof *stream);
+    const struct texts *lists = request->params.lists;
+    stream->consumer.filter = (struct filter){&lists[0], &lists[1], &lists[2]};
+    stream->consumer.rights = request->rights;
+    stream->consumer.wake = wake;
+    stream->consumer.suspend = suspend;
+    stream->consumer.owner = request;
+    stream->due_ms = clock_now_ms() + ALIVE_MS;
+    request->stream = stream;
+    add(stream, "retry: 1000\n\n");
+    set_start(request);
+    ring_join(&request->gateway->ring, &stream->consumer);
+    if (request->is_over_limit || gateway_stops(request->gateway))
+        return HTTP_REPLY;
+    return read_job_submit(request, begin);
+}
+
+/* ---- the reply ---------------------------------------------------------------------------------
+ */
+
+struct taking {
+    struct http_request *request;
+    size_t max;
+};
+
+static bool take_change(void *owner, const struct ring_item *item)
+{
+    struct taking *taking = owner;
+    struct event_stream *stream = taking->request->stream;
+    add_id(taking->request, item->cursor);
+    add_data(stream, item->json);
+    gateway_count(&taking->request->gateway->counters.events, 1);
+    return stream->out.size < taking->max;
+}
+
+/* Browsers give up for good at any status but 200. So a stream that cannot begin for the moment
+ * ends with 200, and they come back. */
+static void postpone(struct http_request *request)
+{
+    struct event_stream *stream = request->stream;
+    if (stream->start_time != 0)
+        add_time(stream, stream->start_time);
+    if (request->is_over_limit)
+        add(stream, ": there are too many connections; see `connections`\n\n");
+    stream->ended = true;
+}
+
+/* Returns true if the request is suspended. */
+static bool read_cluster(struct http_request *request)
+{
+    struct event_stream *stream = request->stream;
+    struct ring *ring = &request->gateway->ring;
+    uint64_t now_ms = clock_now_ms();
+    bool pauses = stream->is_stuck;
+    stream->is_stuck = !pauses; /* until catch_up knows better */
+    if (pauses)
+        return ring_pause(ring, &stream->consumer, now_ms) ||
+               ring_wait(ring, &stream->consumer, now_ms + RING_PAUSE_MS);
+    read_job_submit(request, catch_up);
+    return true;
+}
+
+/* Takes the next changes, or waits for them. Returns true if the request is suspended. */
+static bool advance(struct http_request *request, size_t max)
+{
+    struct event_stream *stream = request->stream;
+    struct ring *ring = &request->gateway->ring;
+    struct taking taking = {request, max};
+    enum ring_state state = ring_read(ring, &stream->consumer, take_change, &taking);
+    if (state == RING_READ || state == RING_ENDED) {
+        stream->ended = state == RING_ENDED;
+        return false;
+    }
+    if (clock_now_ms() >= stream->due_ms) { /* moves the position of a quiet tag forward */
+        add_position(request, ring_position(ring, &stream->consumer).cursor);
+        return false;
+    }
+    if (state == RING_BEHIND || !stream->live) /* the ring may end before the log does */
+        return read_cluster(request);
+    return ring_wait(ring, &stream->consumer, stream->due_ms);
+}
+
+/* Fills `out`. False: there is nothing now, and the request is suspended. */
+static bool fill(struct http_request *request, size_t max)
+{
+    struct event_stream *stream = request->stream;
+    if (request->on_hangup == NULL) {
+        request->on_hangup = probe;
+        http_loop_watch(&request->gateway->loop, request);
+    }
+    while (stream->out.size == 0 && !stream->ended)
+        if (advance(request, max))
+            return false;
+    return true;
+}
+
+ssize_t event_stream_read(struct http_request *request, char *to, size_t max)
+{
+    struct event_stream *stream = request->stream;
+    if (!stream->has_begun && !stream->ended)
+        postpone(request);
+    if (stream->out.size == 0 && !fill(request, max))
+        return 0;
+    size_t size = stream->out.size - stream->sent;
+    if (size == 0)
+        return -1;
+    size = size < max ? size : max;
+    memcpy(to, stream->out.data + stream->sent, size);
+    stream->sent += size;
+    stream->due_ms = clock_now_ms() + ALIVE_MS;
+    if (stream->sent < stream->out.size)
+        return (ssize_t)size;
+    stream->sent = 0;
+    if (stream->out.capacity > OUT_KEPT)
+        bytes_close(&stream->out);
+    else
+        bytes_clear(&stream->out);
+    return (ssize_t)size;
+}

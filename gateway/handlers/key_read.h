@@ -1,0 +1,10 @@
+/* key_read.h - steps that read the collection: the newest change of each key, and of one key. */
+#ifndef GATEWAY_HANDLERS_KEY_READ_H
+#define GATEWAY_HANDLERS_KEY_READ_H
+
+#include "gateway/http/http_request.h"
+
+http_step keys_read_start; /* GET /keys */
+http_step key_read_start;  /* GET /keys/KEY */
+
+#endif

@@ -1,0 +1,46 @@
+#include "gateway/handlers/links.h"
+
+#include "gateway/cluster/gateway.h"
+#include "protocol/export/dump_json.h"
+
+#include <stdio.h>
+
+struct link {
+    const char *name, *path;
+};
+
+static enum http_next write_links(struct http_request *request, const struct link *links,
+                                  size_t count, bool are_absolute)
+{
+    const char *host = http_request_header(request, "Host");
+    char base[512] = "", url[600];
+    if (are_absolute && host != NULL)
+        snprintf(base, sizeof base, "%s://%s%s/", request->gateway->scheme, host,
+                 request->gateway->prefix);
+    else if (are_absolute)
+        snprintf(base, sizeof base, "%s/", request->gateway->prefix);
+    for (size_t i = 0; i < count; i++) {
+        snprintf(url, sizeof url, "%s%s", base, links[i].path);
+        http_reply_add(&request->reply, "%s\"%s\":", i == 0 ? "{" : ",", links[i].name);
+        dump_json_encode_text(SPAN_TEXT(url), &request->reply.body);
+    }
+    http_reply_add(&request->reply, "}\n");
+    return HTTP_REPLY;
+}
+
+enum http_next links_root_start(struct http_request *request)
+{
+    static const struct link links[] = {
+        {"changes", "changes"}, {"keys", "keys"},
+        {"cluster", "cluster"}, {"diagnostics", "diagnostics/raft"},
+        {"status", "status"},   {"metrics", "metrics"},
+        {"health", "health"},   {"ready", "ready"},
+    };
+    return write_links(request, links, COUNT_OF(links), request->path.size == 0);
+}
+
+enum http_next links_diagnostics_start(struct http_request *request)
+{
+    static const struct link links[] = {{"id", "diagnostics/id"}, {"raft", "diagnostics/raft"}};
+    return write_links(request, links, COUNT_OF(links), true);
+}

@@ -1,0 +1,46 @@
+#include "gateway/handlers/page_files.h"
+
+#include "gateway/cluster/gateway.h"
+#include "gateway/handlers/links.h"
+
+#include <stdio.h>
+
+/* The bytes of a file of gateway/ui, as an array with this name. */
+#define FILE_BYTES(name, path)                                                    \
+    __asm__(".pushsection .rodata\n.globl " #name "\n" #name ":\n.incbin \"" path \
+            "\"\n.globl " #name "_end\n" #name "_end:\n.byte 0\n.popsection\n");  \
+    extern const uint8_t name[], name##_end[]
+
+FILE_BYTES(page_html, "gateway/ui/page.html");
+FILE_BYTES(page_css, "gateway/ui/page.css");
+FILE_BYTES(page_js, "gateway/ui/page.js");
+
+static enum http_next send_file(struct http_request *request, const char *type,
+                                const uint8_t *begin, const uint8_t *end)
+{
+    snprintf(request->reply.type, sizeof request->reply.type, "%s; charset=utf-8", type);
+    request->reply.is_page = true;
+    bytes_append(&request->reply.body, begin, (size_t)(end - begin));
+    return HTTP_REPLY;
+}
+
+enum http_next root_start(struct http_request *request)
+{
+    const char *accept = http_request_header(request, "Accept");
+    if (!http_headers_prefer(accept, "text/html", "application/json"))
+        return links_root_start(request);
+    const char *last_segment = strrchr(request->gateway->prefix, '/');
+    if (request->path.size > 0 || last_segment == NULL)
+        return send_file(request, "text/html", page_html, page_html_end);
+    /* The relative links of the page need the slash after the prefix. */
+    request->reply.status = HTTP_REDIRECT;
+    snprintf(request->reply.location, sizeof request->reply.location, ".%s/", last_segment);
+    return HTTP_REPLY;
+}
+
+enum http_next page_file_start(struct http_request *request)
+{
+    return request->route->name == ROUTE_page_script
+               ? send_file(request, "text/javascript", page_js, page_js_end)
+               : send_file(request, "text/css", page_css, page_css_end);
+}

@@ -1,0 +1,42 @@
+/* http_loop.h - the thread that runs libmicrohttpd.
+ *
+ * The library's own thread is not used, for two reasons. After a full batch of 128 epoll events it
+ * waits for more before it serves any, and it does not watch the socket of a suspended request, so
+ * it does not notice that the client has gone. */
+#ifndef GATEWAY_HTTP_HTTP_LOOP_H
+#define GATEWAY_HTTP_HTTP_LOOP_H
+
+#include "common/worker.h"
+#include "gateway/http/lingering.h"
+
+struct MHD_Daemon;
+struct http_request;
+
+struct http_loop {
+    struct MHD_Daemon *daemon; /* NULL: not open */
+    struct worker worker;
+    struct lingering lingering;
+    struct queue resumed; /* requests that other threads have given back */
+    int hangups;          /* epoll descriptor with the sockets of the watched requests */
+    bool stops;           /* atomic */
+};
+
+/* Starts the thread. The daemon must use MHD_USE_EPOLL without an internal thread.
+ * ERR_SYSTEM: no descriptor or thread is left. */
+MUST_USE enum err http_loop_open(struct http_loop *loop, struct MHD_Daemon *daemon);
+
+/* Ends the thread, but not the daemon. No request may be suspended. */
+void http_loop_close(struct http_loop *loop);
+
+/* Resumes a suspended request. Any thread may call this. */
+void http_loop_resume(struct http_loop *loop, struct http_request *request);
+
+/* Until http_loop_unwatch, calls request->on_hangup when the client closes its side of the
+ * connection, and again when the connection is reset. Only the loop's thread may call these. */
+void http_loop_watch(struct http_loop *loop, struct http_request *request);
+void http_loop_unwatch(struct http_loop *loop, struct http_request *request);
+
+/* Discards what the client still sends after its connection is closed; see lingering.h. */
+void http_loop_linger(struct http_loop *loop, struct http_request *request);
+
+#endif

@@ -1,0 +1,56 @@
+#include "gateway/http/http_request.h"
+
+#include "client/operate.h"
+#include "gateway/http/http_loop.h"
+
+#include <microhttpd.h>
+#include <stdio.h>
+
+const char *http_request_header(const struct http_request *request, const char *name)
+{
+    return http_headers_get(&request->headers, name);
+}
+
+/* The advice of a node names fields of its own protocol, so it is replaced by that for HTTP. */
+static void explain_gone(const struct ca_error *error, struct ca_error *shown)
+{
+    static const char advice[] = "to start at the oldest retained change, send oldest=true instead "
+                                 "of since, since-time, cursor, before or Last-Event-ID";
+    if (error->code == CA_TRUNCATED)
+        snprintf(shown->detail, sizeof shown->detail,
+                 "the changes before %llu were trimmed from the log; %s",
+                 (unsigned long long)error->first_id, advice);
+    else
+        snprintf(shown->detail, sizeof shown->detail, "%.130s; %s", error->detail, advice);
+}
+
+void http_request_fail(struct http_request *request, const struct ca_error *error, bool is_write)
+{
+    struct ca_error shown = *error;
+    struct ca_checkpoint checkpoint;
+    if (!is_write && http_status_of(error) == HTTP_GONE)
+        explain_gone(error, &shown);
+    if (shown.checkpoint != NULL) {
+        checkpoint = *shown.checkpoint;
+        bool covered = rights_read_all(request->rights) ||
+                       terms_cover(&request->rights->read, SPAN_TEXT(checkpoint.scope));
+        rights_hide_hash(request->rights, checkpoint.cursor);
+        shown.checkpoint = covered ? &checkpoint : NULL;
+    }
+    http_reply_client_error(&request->reply, &shown, is_write);
+}
+
+void http_request_suspend(struct http_request *request)
+{
+    MHD_suspend_connection(request->connection);
+}
+
+void http_request_resume(struct http_request *request)
+{
+    http_loop_resume(request->loop, request);
+}
+
+enum http_next http_request_is_ready(struct http_request *request)
+{
+    return HTTP_REPLY;
+}

@@ -1,0 +1,70 @@
+/* http_request.h - one request, from its first line to the end of its reply.
+ *
+ * A request belongs to the thread of libmicrohttpd, which calls its `step`. A step that needs the
+ * cluster hands the request to another thread and returns HTTP_WAITS: from then on it belongs to
+ * that thread, until http_request_resume gives it back for the next step. */
+#ifndef GATEWAY_HTTP_HTTP_REQUEST_H
+#define GATEWAY_HTTP_HTTP_REQUEST_H
+
+#include "gateway/http/http_headers.h"
+#include "gateway/http/http_reply.h"
+#include "gateway/http/route.h"
+#include "gateway/http/tokens.h"
+
+struct MHD_Connection;
+struct gateway;
+struct http_loop;
+struct http_request;
+struct reader;
+struct event_stream;
+struct long_poll;
+
+enum http_next {
+    HTTP_REPLY, /* request->reply is ready */
+    HTTP_WAITS, /* somebody calls http_request_resume */
+};
+
+typedef enum http_next http_step(struct http_request *request);
+
+struct http_request {
+    struct gateway *gateway;
+    struct http_loop *loop;
+    struct MHD_Connection *connection;
+    char *uri; /* as it came */
+    struct span path, query;
+    struct http_headers headers;
+    bool began, refused, is_head;
+    bool skips_body;    /* the reply is sent without reading the body, and ends the connection */
+    bool uses_reserve;  /* it is served although there are too many connections */
+    bool closes;        /* the connection ends after the reply */
+    bool is_over_limit; /* a stream that came when there were too many connections */
+    const struct route *route;
+    struct params params;
+    struct rights *rights; /* NULL: there are no tokens */
+    struct bytes body;
+    uint64_t received, body_max; /* of the body */
+    struct http_reply reply;
+    http_step *step;
+    void (*on_hangup)(struct http_request *request); /* NULL: not watched; see http_loop.h */
+    struct http_request *next;                       /* in a queue */
+    bool (*job)(struct http_request *request, struct reader *reader);
+    struct event_stream *stream; /* NULL, unless it is one */
+    struct long_poll *poll;
+};
+
+/* Returns a borrowed header, or NULL if it is absent; see http_headers_get. */
+const char *http_request_header(const struct http_request *request, const char *name);
+
+/* Replies with an error of the client library. A checkpoint in it is shown to who may read it. */
+void http_request_fail(struct http_request *request, const struct ca_error *error, bool is_write);
+
+/* Called in the thread of libmicrohttpd before the request is handed over. */
+void http_request_suspend(struct http_request *request);
+
+/* Gives the request back to the thread of libmicrohttpd. */
+void http_request_resume(struct http_request *request);
+
+/* A step: the reply is ready. */
+enum http_next http_request_is_ready(struct http_request *request);
+
+#endif

@@ -1,0 +1,33 @@
+/* lingering.h - keeps the socket of a rejected request open until its client has stopped sending.
+ *
+ * Closing a socket with unread input resets the connection, and a client that is still sending its
+ * body then never sees the reply (RFC 9112, section 9.6). */
+#ifndef GATEWAY_HTTP_LINGERING_H
+#define GATEWAY_HTTP_LINGERING_H
+
+#include <poll.h>
+#include <stdint.h>
+
+enum { LINGERING_MAX = 64, LINGERING_MS = 30000 };
+
+/* Zeroed is empty. The oldest socket comes first. */
+struct lingering {
+    struct {
+        int fd;
+        uint64_t end_ms;
+    } at[LINGERING_MAX];
+    uint32_t count;
+};
+
+/* Keeps a duplicate of the socket. If there is no room, the oldest one is closed. */
+void lingering_add(struct lingering *lingering, int fd);
+
+/* Fills in one entry for each socket, and returns their number. */
+uint32_t lingering_fds(const struct lingering *lingering, struct pollfd fds[LINGERING_MAX]);
+
+/* Discards input, and closes the sockets that have ended or whose time is over. */
+void lingering_drain(struct lingering *lingering);
+
+void lingering_close(struct lingering *lingering);
+
+#endif

@@ -1,0 +1,75 @@
+#include "gateway/http/preconditions.h"
+
+#include <stdlib.h>
+#include <string.h>
+
+enum { TAGS_MAX = 64 }; /* of one header; evaluating both takes quadratic time */
+
+static bool is_any(const char *list)
+{
+    return list != NULL && strcmp(list, "*") == 0;
+}
+
+/* Reads the next entity tag of a list; one that is not an id gives 0. Returns false at the end of
+ * the list, and at a syntax error, where `rest` is not empty. */
+static bool next_tag(const char **rest, uint64_t *id)
+{
+    *rest += strspn(*rest, ", \t");
+    const char *open = *rest + (strncmp(*rest, "W/", 2) == 0 ? 2 : 0);
+    const char *close = *open == '"' ? strchr(open + 1, '"') : NULL;
+    if (close == NULL)
+        return false;
+    const char *after = close + 1 + strspn(close + 1, " \t");
+    if (*after != ',' && *after != '\0')
+        return false;
+    *id = open + 1 + strspn(open + 1, "0123456789") == close ? strtoull(open + 1, NULL, 10) : 0;
+    *id = *id <= INT64_MAX ? *id : 0;
+    *rest = after;
+    return true;
+}
+
+bool preconditions_is_list(const char *list)
+{
+    unsigned count = 0;
+    if (is_any(list))
+        return true;
+    for (uint64_t id; next_tag(&list, &id);)
+        count++;
+    return *list == '\0' && count > 0 && count <= TAGS_MAX;
+}
+
+bool preconditions_list_has(const char *list, uint64_t id)
+{
+    if (id == 0 || is_any(list))
+        return id != 0;
+    for (uint64_t listed; next_tag(&list, &listed);)
+        if (listed == id)
+            return true;
+    return false;
+}
+
+bool preconditions_hold(const struct preconditions *conditions, uint64_t id)
+{
+    return (conditions->match == NULL || preconditions_list_has(conditions->match, id)) &&
+           (conditions->none_match == NULL || !preconditions_list_has(conditions->none_match, id));
+}
+
+unsigned preconditions_solve(const struct preconditions *conditions, uint64_t *id)
+{
+    const char *rest = conditions->match;
+    unsigned count = 0;
+    *id = 0;
+    if (is_any(conditions->none_match))
+        return conditions->match == NULL ? 1 : 0;
+    if (rest == NULL || is_any(rest)) {
+        while (!preconditions_hold(conditions, *id))
+            ++*id;
+        return 2;
+    }
+    for (uint64_t listed; count < 2 && next_tag(&rest, &listed);)
+        if (listed != *id && preconditions_hold(conditions, listed)) {
+            *id = listed;
+            count++;
+        }
+    return count;
+}

@@ -1,0 +1,30 @@
+/* preconditions.h - PURE: If-Match and If-None-Match (RFC 9110, section 13).
+ *
+ * An entity tag is the id of a change in quotes; id 0 stands for a key that does not exist. A weak
+ * tag counts like a strong one, because proxies weaken the tags of replies that they compress, and
+ * the id still names exactly one change. */
+#ifndef GATEWAY_HTTP_PRECONDITIONS_H
+#define GATEWAY_HTTP_PRECONDITIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* The values of the two headers; NULL: absent. */
+struct preconditions {
+    const char *match, *none_match;
+};
+
+/* Returns true if the value is `*` or a list of entity tags. */
+bool preconditions_is_list(const char *list);
+
+/* Returns true if the list names this id, or is `*` and the id is not 0. */
+bool preconditions_list_has(const char *list, uint64_t id);
+
+/* Returns true if both conditions hold for a key whose newest change has this id. */
+bool preconditions_hold(const struct preconditions *conditions, uint64_t id);
+
+/* Counts the ids for which the conditions hold, as 0, 1, or 2 for several. Unless there is none,
+ * `id` gets one of them. */
+unsigned preconditions_solve(const struct preconditions *conditions, uint64_t *id);
+
+#endif

@@ -1,0 +1,254 @@
+#include "gateway/http/route.h"
+
+#include "common/time_parse.h"
+#include "common/utf8.h"
+
+#include <ctype.h>
+#include <stdarg.h>
+#include <stdio.h>
+
+enum param_kind { NUMBER, FLAG, TEXT, TIME, LIST };
+
+static const struct {
+    const char *name;
+    enum param_kind kind;
+    uint64_t max;
+} param_table[] = {
+#define PARAM(NAME, name, kind, max, sentence) {name, kind, max},
+#include "gateway/http/routes.def"
+};
+
+static const struct route routes[] = {
+#define ROUTE(name, method, path, right, params, sentence) \
+    {ROUTE_##name, #method, path, RIGHT_##right, params},
+#include "gateway/http/routes.def"
+};
+
+/* ---- finding --------------------------------------------------------------------------------- */
+
+/* True if the path fits. `part` gets what # or * stands for. */
+static bool path_fits(const char *pattern, struct span path, struct span *part)
+{
+    size_t at = 0;
+    for (; *pattern != '\0'; pattern++) {
+        if (*pattern == '*') {
+            *part = SPAN(path.data + at, path.size - at);
+            return true;
+        }
+        if (*pattern == '#') {
+            size_t from = at;
+            while (at < path.size && path.data[at] != '/')
+                at++;
+            *part = SPAN(path.data + from, at - from);
+            continue;
+        }
+        if (at == path.size || path.data[at++] != (uint8_t)*pattern)
+            return false;
+    }
+    return at == path.size;
+}
+
+const struct route *route_find(const char *method, struct span path, char allow[64])
+{
+    struct span part;
+    size_t size = 0;
+    allow[0] = '\0';
+    if (strcmp(method, "HEAD") == 0)
+        method = "GET";
+    for (size_t i = 0; i < COUNT_OF(routes); i++) {
+        if (!path_fits(routes[i].path, path, &part))
+            continue;
+        if (strcmp(routes[i].method, method) == 0)
+            return &routes[i];
+        size += (size_t)snprintf(allow + size, 64 - size, "%s%s", size > 0 ? ", " : "",
+                                 routes[i].method);
+    }
+    return NULL;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+__attribute__((format(printf, 2, 3))) static enum err refuse(char *wrong, const char *format, ...)
+{
+    va_list list;
+    va_start(list, format);
+    vsnprintf(wrong, PARAMS_WRONG_MAX, format, list);
+    va_end(list);
+    for (char *at = wrong; *at != '\0'; at++)
+        *at = isprint((unsigned char)*at) ? *at : '?';
+    return ERR_BAD_REQUEST;
+}
+
+static int hex_digit(uint8_t byte)
+{
+    if (byte >= '0' && byte <= '9')
+        return byte - '0';
+    byte |= 0x20;
+    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
+}
+
+/* Decodes %XX, in a query also + for a blank, and adds a NUL behind. The memory was reserved. */
+static enum err decode(struct params *params, struct span in, bool in_query, const char *name,
+                       struct span *text, char *wrong)
+{
+    struct bytes *out = &params->texts;
+    size_t from = out->size;
+    for (size_t at = 0; at < in.size; at++) {
+        uint8_t byte = in.data[at];
+        if (byte == '%') {
+            int high = at + 2 < in.size ? hex_digit(in.data[at + 1]) : -1;
+            int low = high >= 0 ? hex_digit(in.data[at + 2]) : -1;
+            if (low < 0)
+                return refuse(wrong, "%s: write a percent sign as %%25", name);
+            byte = (uint8_t)(high << 4 | low);
+            at += 2;
+        } else if (byte == '+' && in_query) {
+            byte = ' ';
+        }
+        if (byte == 0)
+            return refuse(wrong, "%s: has a NUL (%%00), which no tag and no key can have", name);
+        bytes_append(out, &byte, 1);
+    }
+    *text = SPAN(out->data + from, out->size - from);
+    bytes_append(out, "", 1);
+    return utf8_is_valid(*text) ? ERR_NONE : refuse(wrong, "%s: is not UTF-8", name);
+}
+
+static bool read_number(struct span text, uint64_t max, uint64_t *number)
+{
+    bool fine = text.size > 0;
+    *number = 0;
+    for (size_t i = 0; i < text.size && fine; i++)
+        fine = isdigit(text.data[i]) && !__builtin_mul_overflow(*number, 10, number) &&
+               !__builtin_add_overflow(*number, (uint64_t)(text.data[i] - '0'), number);
+    return fine && *number <= max;
+}
+
+static enum err take_value(struct params *params, enum param_name slot, struct span text,
+                           uint64_t now_ns, char *wrong)
+{
+    const char *name = param_table[slot].name;
+    uint64_t max = param_table[slot].max;
+    char reason[TIME_PARSE_WRONG_MAX];
+    struct texts *list = &params->lists[slot == PARAM_TAG ? 0 : slot == PARAM_ALL_TAG ? 1 : 2];
+    switch (param_table[slot].kind) {
+    case FLAG:
+        params->number[slot] = span_is(text, "true");
+        if (!span_is(text, "true") && !span_is(text, "false") &&
+            !read_number(text, max, &params->number[slot]))
+            return refuse(wrong, "%s: must be 1 or true, or 0 or false", name);
+        break;
+    case NUMBER:
+        if (!read_number(text, max, &params->number[slot]))
+            return refuse(wrong, "%s: must be a whole number from 0 to %llu", name,
+                          (unsigned long long)max);
+        break;
+    case TIME:
+        if (!time_parse((const char *)text.data, now_ns, &params->number[slot], reason))
+            return refuse(wrong, "%s: %s", name, reason);
+        params->text[slot] = text;
+        break;
+    case TEXT:
+    case LIST:
+        if (text.size == 0 || text.size > max)
+            return refuse(wrong, "%s: must have 1 to %llu bytes", name, (unsigned long long)max);
+        if (param_table[slot].kind == LIST && list->count == TEXTS_MAX)
+            return refuse(wrong, "%s: at most %d of them", name, TEXTS_MAX);
+        if (param_table[slot].kind == LIST)
+            list->at[list->count++] = text;
+        params->text[slot] = text;
+        break;
+    }
+    return ERR_NONE;
+}
+
+static void list_params(const struct route *route, char *out, size_t size)
+{
+    size_t at = 0;
+    out[0] = '\0';
+    for (int slot = 0; slot < PARAM_COUNT && at < size; slot++)
+        if ((route->params >> slot & 1) != 0)
+            at += (size_t)snprintf(out + at, size - at, " %s", param_table[slot].name);
+}
+
+/* One `name=value` of the query. */
+static enum err take_param(struct params *params, const struct route *route, struct span pair,
+                           uint64_t now_ns, char *wrong)
+{
+    const uint8_t *equals = pair.size > 0 ? memchr(pair.data, '=', pair.size) : NULL;
+    size_t name_size = equals != NULL ? (size_t)(equals - pair.data) : pair.size;
+    struct span value = {0}, name;
+    char known[256];
+    TRY(decode(params, SPAN(pair.data, name_size), true, "the name of a parameter", &name, wrong));
+    int slot = 0;
+    while (slot < PARAM_COUNT && ((route->params >> slot & 1) == 0 ||
+                                  strcmp((const char *)name.data, param_table[slot].name) != 0))
+        slot++;
+    if (slot == PARAM_COUNT) {
+        list_params(route, known, sizeof known);
+        return refuse(wrong, "%.64s: is no parameter of %s %s, which has%s", name.data,
+                      route->method, route->path, known[0] != '\0' ? known : " none");
+    }
+    if (params_has(params, (enum param_name)slot) && param_table[slot].kind != LIST)
+        return refuse(wrong, "%s: is given twice", param_table[slot].name);
+    if (equals != NULL)
+        value = SPAN(equals + 1, pair.size - name_size - 1);
+    TRY(decode(params, value, true, param_table[slot].name, &value, wrong));
+    params->given |= 1u << slot;
+    return take_value(params, (enum param_name)slot, value, now_ns, wrong);
+}
+
+static enum err take_path(struct params *params, const struct route *route, struct span path,
+                          char *wrong)
+{
+    struct span part = {0};
+    path_fits(route->path, path, &part);
+    if (strchr(route->path, '#') != NULL && !read_number(part, INT64_MAX, &params->id))
+        return refuse(wrong, "%.*s: must be the id of a change, a whole number",
+                      (int)(part.size < 64 ? part.size : 64), part.data);
+    if (strchr(route->path, '*') == NULL)
+        return ERR_NONE;
+    TRY(decode(params, part, false, "the key in the path", &params->key, wrong));
+    if (params->key.size == 0 || params->key.size > 1024)
+        return refuse(wrong, "the key in the path: must have 1 to 1024 bytes");
+    return ERR_NONE;
+}
+
+enum err params_read(struct params *params, const struct route *route, struct span path,
+                     struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX])
+{
+    /* Each name and value gets a NUL, and has at least a separator. */
+    bytes_reserve(&params->texts, 2 * (path.size + query.size) + 8);
+    TRY(take_path(params, route, path, wrong));
+    while (query.size > 0) {
+        const uint8_t *end = memchr(query.data, '&', query.size);
+        size_t size = end != NULL ? (size_t)(end - query.data) : query.size;
+        if (size > 0)
+            TRY(take_param(params, route, SPAN(query.data, size), now_ns, wrong));
+        query = SPAN(query.data + size + (end != NULL), query.size - size - (end != NULL));
+    }
+    return ERR_NONE;
+}
+
+bool params_is_relative(const struct params *params, enum param_name name)
+{
+    const uint64_t now_ns = UINT64_C(1) << 62;
+    const char *text = (const char *)params->text[name].data;
+    char reason[TIME_PARSE_WRONG_MAX];
+    uint64_t earlier, later;
+    return text != NULL && time_parse(text, now_ns, &earlier, reason) &&
+           time_parse(text, now_ns + 1000000000, &later, reason) && earlier != later;
+}
+
+void params_remove(struct params *params, enum param_name name)
+{
+    params->given &= ~(1u << name);
+    params->number[name] = 0;
+    params->text[name] = (struct span){0};
+}
+
+void params_close(struct params *params)
+{
+    bytes_close(&params->texts);
+    *params = (struct params){0};
+}

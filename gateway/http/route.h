@@ -1,0 +1,63 @@
+/* route.h - PURE: finds the route of a request in routes.def, and reads its parameters. */
+#ifndef GATEWAY_HTTP_ROUTE_H
+#define GATEWAY_HTTP_ROUTE_H
+
+#include "common/err.h"
+#include "protocol/message.h"
+
+enum route_name {
+#define ROUTE(name, method, path, right, params, sentence) ROUTE_##name,
+#include "gateway/http/routes.def"
+    ROUTE_COUNT
+};
+
+enum route_right { RIGHT_NONE, RIGHT_TERMS, RIGHT_ALL };
+
+enum param_name {
+#define PARAM(NAME, name, kind, max, sentence) PARAM_##NAME,
+#include "gateway/http/routes.def"
+    PARAM_COUNT
+};
+
+struct route {
+    enum route_name name;
+    const char *method, *path;
+    enum route_right right;
+    uint32_t params; /* a bit for each that it has */
+};
+
+enum { PARAMS_WRONG_MAX = 512 };
+
+/* Zeroed is empty. Each text is in `texts`, with a NUL behind it. */
+struct params {
+    uint32_t given;               /* a bit for each */
+    uint64_t number[PARAM_COUNT]; /* NUMBER, FLAG; TIME: nanoseconds since 1970 */
+    struct span text[PARAM_COUNT];
+    struct texts lists[3]; /* TAG, ALL_TAG, NO_TAG */
+    uint64_t id;           /* of the path */
+    struct span key;       /* the rest of the path */
+    struct bytes texts;
+};
+
+static inline bool params_has(const struct params *params, enum param_name name)
+{
+    return (params->given >> name & 1) != 0;
+}
+
+/* Finds the route. NULL: there is none for this path, or `allow` gets the methods that it has. */
+const struct route *route_find(const char *method, struct span path, char allow[64]);
+
+/* Reads path and query, which are still encoded. `now_ns` is for times like -2h.
+ * ERR_BAD_REQUEST: `wrong` gets a sentence that names the parameter. */
+MUST_USE enum err params_read(struct params *params, const struct route *route, struct span path,
+                              struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX]);
+
+/* True if a TIME parameter depends on when it is read, as `-2h` and `now` do. */
+bool params_is_relative(const struct params *params, enum param_name name);
+
+/* Afterwards the parameter counts as not given. Not for a LIST. */
+void params_remove(struct params *params, enum param_name name);
+
+void params_close(struct params *params);
+
+#endif

@@ -1,0 +1,240 @@
+#include "gateway/http/tokens.h"
+
+#include "common/clock.h"
+#include "common/utf8.h"
+#include "protocol/log/cursor.h"
+
+#include <stdio.h>
+
+/* ---- rights ---------------------------------------------------------------------------------- */
+
+struct rights *rights_acquire(struct rights *rights)
+{
+    if (rights != NULL)
+        __atomic_add_fetch(&rights->references, 1, __ATOMIC_RELAXED);
+    return rights;
+}
+
+void rights_release(struct rights *rights)
+{
+    if (rights == NULL || __atomic_sub_fetch(&rights->references, 1, __ATOMIC_ACQ_REL) > 0)
+        return;
+    bytes_close(&rights->text);
+    bytes_free(rights);
+}
+
+void rights_hide_hash(const struct rights *rights, char *cursor)
+{
+    size_t size = strlen(cursor);
+    if (!rights_read_all(rights) && size > 2 * HASH_SIZE)
+        memset(cursor + size - 2 * HASH_SIZE, '0', 2 * HASH_SIZE);
+}
+
+static void hash_token(struct span token, uint8_t hash[HASH_SIZE])
+{
+    struct hash_state state;
+    hash_begin(&state);
+    hash_add(&state, token);
+    hash_end(&state, hash);
+}
+
+/* ---- the file -------------------------------------------------------------------------------- */
+
+static bool is_name(struct span name)
+{
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] == 0 ||
+            strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-",
+                   name.data[i]) == NULL)
+            return false;
+    return name.size > 0 && name.size <= TOKEN_NAME_MAX;
+}
+
+static bool read_terms(struct terms *terms, struct span list, const char **reason)
+{
+    if (span_is(list, "-"))
+        return true;
+    for (;;) {
+        const uint8_t *comma = list.size > 0 ? memchr(list.data, ',', list.size) : NULL;
+        size_t size = comma != NULL ? (size_t)(comma - list.data) : list.size;
+        if (!terms_add(terms, SPAN(list.data, size), reason))
+            return false;
+        if (comma == NULL)
+            return true;
+        list = SPAN(comma + 1, list.size - size - 1);
+    }
+}
+
+static bool read_hash(struct span text, uint8_t hash[HASH_SIZE])
+{
+    static const char digits[] = "0123456789abcdef";
+    if (text.size != 2 * HASH_SIZE)
+        return false;
+    for (size_t i = 0; i < text.size; i++) {
+        uint8_t byte = text.data[i] | (text.data[i] >= 'A' ? 0x20 : 0);
+        const char *digit = byte != 0 ? strchr(digits, byte) : NULL;
+        if (digit == NULL)
+            return false;
+        hash[i / 2] = (uint8_t)(hash[i / 2] << 4 | (digit - digits));
+    }
+    return true;
+}
+
+/* Takes the next word. Empty: there is none. */
+static struct span next_word(struct span *line)
+{
+    size_t from = 0, to;
+    while (from < line->size && (line->data[from] == ' ' || line->data[from] == '\t'))
+        from++;
+    for (to = from; to < line->size && line->data[to] != ' ' && line->data[to] != '\t';)
+        to++;
+    struct span word = SPAN(line->data + from, to - from);
+    *line = SPAN(line->data + to, line->size - to);
+    return word;
+}
+
+/* NULL: the line is fine. */
+static const char *read_rights(struct rights *rights, struct span line)
+{
+    const char *reason = "";
+    struct span words[5];
+    bytes_reserve(&rights->text, 2 * line.size);
+    bytes_append_span(&rights->text, line);
+    bytes_append_span(&rights->text, line); /* as it is, for tokens_have */
+    line = SPAN(rights->text.data, line.size);
+    for (size_t i = 0; i < COUNT_OF(words); i++)
+        words[i] = next_word(&line);
+    if (words[3].size == 0 || words[4].size > 0)
+        return "a line is NAME READ WRITE HASH; changeagent-gateway --new-token prints one";
+    if (!is_name(words[0]))
+        return "a name has 1 to 32 of a-z A-Z 0-9 . _ -";
+    snprintf(rights->name, sizeof rights->name, "%.*s", (int)words[0].size, words[0].data);
+    if (!read_terms(&rights->read, words[1], &reason) ||
+        !read_terms(&rights->write, words[2], &reason))
+        return reason;
+    for (uint8_t *at = rights->text.data; at < words[3].data; at++)
+        *at = *at == ' ' || *at == '\t' || *at == ',' ? '\0' : *at; /* behind each term */
+    return read_hash(words[3], rights->hash)
+               ? NULL
+               : "the last word is the hash of the token: 64 hexadecimal digits";
+}
+
+static enum err take_line(struct tokens *tokens, struct span line, unsigned number, char *wrong)
+{
+    const char *reason = "there are more than 4096 tokens; remove some";
+    if (tokens->count < TOKENS_MAX) {
+        struct rights *rights = bytes_zeroed(1, sizeof *rights);
+        rights->references = 1;
+        tokens->at[tokens->count++] = rights;
+        reason = read_rights(rights, line);
+    }
+    if (reason != NULL)
+        snprintf(wrong, TOKENS_WRONG_MAX, "line %u: %s", number, reason);
+    return reason == NULL ? ERR_NONE : ERR_CONFIG;
+}
+
+enum err tokens_read(struct tokens *tokens, struct span text, char wrong[TOKENS_WRONG_MAX])
+{
+    if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
+        text = SPAN(text.data + 3, text.size - 3);
+    for (unsigned number = 1; text.size > 0; number++) {
+        const uint8_t *end = memchr(text.data, '\n', text.size);
+        size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
+        struct span line = SPAN(text.data, size), words = line;
+        text = SPAN(text.data + size + (end != NULL), text.size - size - (end != NULL));
+        if (line.size > 0 && line.data[line.size - 1] == '\r')
+            words = line = SPAN(line.data, line.size - 1);
+        struct span first = next_word(&words);
+        if (first.size > 0 && first.data[0] != '#')
+            TRY(take_line(tokens, line, number, wrong));
+    }
+    return ERR_NONE;
+}
+
+void tokens_close(struct tokens *tokens)
+{
+    for (uint32_t i = 0; i < tokens->count; i++)
+        rights_release(tokens->at[i]);
+    tokens->count = 0;
+}
+
+struct rights *tokens_find(const struct tokens *tokens, struct span token)
+{
+    uint8_t hash[HASH_SIZE];
+    hash_token(token, hash);
+    for (uint32_t i = 0; i < tokens->count; i++)
+        if (memcmp(tokens->at[i]->hash, hash, sizeof hash) == 0)
+            return tokens->at[i];
+    return NULL;
+}
+
+bool tokens_have(const struct tokens *tokens, const struct rights *rights)
+{
+    for (uint32_t i = 0; i < tokens->count; i++)
+        if (memcmp(tokens->at[i]->hash, rights->hash, HASH_SIZE) == 0)
+            return span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text));
+    return false;
+}
+
+/* ---- --new-token ----------------------------------------------------------------------------- */
+
+static int usage(const char *reason)
+{
+    fprintf(stderr,
+            "changeagent-gateway: %s\n"
+            "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]…\n"
+            "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n",
+            reason);
+    return 2;
+}
+
+static void add_term(struct bytes *list, const char *term)
+{
+    if (list->size > 0)
+        bytes_append(list, ",", 1);
+    bytes_append_span(list, SPAN_TEXT(term));
+}
+
+static int print_token(const char *name, struct span read, struct span write)
+{
+    uint8_t secret[32], hash[HASH_SIZE];
+    char token[2 * sizeof secret + 1], hash_text[2 * HASH_SIZE + 1], wrong[TOKENS_WRONG_MAX];
+    SCOPED(bytes) line = {0};
+    random_fill(secret, sizeof secret);
+    cursor_hex(secret, sizeof secret, token);
+    hash_token(SPAN_TEXT(token), hash);
+    cursor_hex(hash, sizeof hash, hash_text);
+    const struct span words[] = {SPAN_TEXT(name), read, write, SPAN_TEXT(hash_text)};
+    for (size_t i = 0; i < COUNT_OF(words); i++) {
+        bytes_append(&line, " ", i > 0);
+        bytes_append_span(&line, words[i].size > 0 ? words[i] : SPAN("-", 1));
+    }
+    struct tokens *check = bytes_zeroed(1, sizeof *check);
+    enum err err = tokens_read(check, bytes_span(&line), wrong);
+    tokens_close(check);
+    bytes_free(check);
+    if (err != ERR_NONE)
+        return usage(wrong + strlen("line 1: "));
+    printf("token: %s\nline for the file: %.*s\n", token, (int)line.size, line.data);
+    return 0;
+}
+
+int tokens_print_new(int argc, char **argv)
+{
+    SCOPED(bytes) read = {0}, write = {0};
+    const char *name = NULL;
+    for (int i = 1; i < argc; i += 2) {
+        const char *value = i + 1 < argc ? argv[i + 1] : NULL;
+        if (value == NULL)
+            return usage("the last flag needs a value");
+        if (strcmp(argv[i], "--new-token") == 0)
+            name = value;
+        else if (strcmp(argv[i], "--read") == 0)
+            add_term(&read, value);
+        else if (strcmp(argv[i], "--write") == 0)
+            add_term(&write, value);
+        else
+            return usage("--new-token goes together with --read and --write only");
+    }
+    return print_token(name, bytes_span(&read), bytes_span(&write));
+}

@@ -1,0 +1,59 @@
+/* tokens.h - the bearer tokens and what each of them may do.
+ *
+ * A line of the file is NAME READ WRITE HASH, as in
+ *
+ *   billing coke/star,common coke/billing/star 5f0c…
+ *
+ * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
+ * HASH is the BLAKE2b-256 of the token. Empty lines and lines that begin with # are skipped. */
+#ifndef GATEWAY_HTTP_TOKENS_H
+#define GATEWAY_HTTP_TOKENS_H
+
+#include "common/err.h"
+#include "common/hash.h"
+#include "protocol/log/terms.h"
+
+enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 256 };
+
+/* What one token may do. Shared by its requests; only the two counters change. */
+struct rights {
+    uint32_t references;
+    uint32_t requests; /* in progress; only the thread of libmicrohttpd uses this */
+    char name[TOKEN_NAME_MAX + 1];
+    uint8_t hash[HASH_SIZE];
+    struct terms read, write;
+    struct bytes text; /* of the terms */
+};
+
+struct rights *rights_acquire(struct rights *rights); /* NULL is allowed, here and below */
+void rights_release(struct rights *rights);
+
+static inline bool rights_read_all(const struct rights *rights) /* NULL: there are no tokens */
+{
+    return rights == NULL || rights->read.all;
+}
+
+/* Replaces the hash in a cursor by zeros for who may not read everything: it covers all changes. */
+void rights_hide_hash(const struct rights *rights, char *cursor);
+
+/* Zeroed is empty. */
+struct tokens {
+    struct rights *at[TOKENS_MAX];
+    uint32_t count;
+};
+
+/* Reads the text of a file. ERR_CONFIG: `wrong` gets line, cause and remedy. */
+MUST_USE enum err tokens_read(struct tokens *tokens, struct span text,
+                              char wrong[TOKENS_WRONG_MAX]);
+void tokens_close(struct tokens *tokens);
+
+/* Lends the rights of a token. NULL: it is unknown. */
+struct rights *tokens_find(const struct tokens *tokens, struct span token);
+
+/* True if the rights are still those of their token. */
+bool tokens_have(const struct tokens *tokens, const struct rights *rights);
+
+/* Prints a new token, and its line for the file, on stdout. Returns the exit code; see --help. */
+int tokens_print_new(int argc, char **argv);
+
+#endif

@@ -1,0 +1,249 @@
+#include "protocol/log/certificate.h"
+
+#include "common/base64url.h"
+#include "protocol/wire.h"
+
+static const char purpose[] = "changeagent certificate 1\n"; /* a signature counts for this alone */
+static const char form[] = "it is damaged, or was made by a newer version";
+
+static const char *const roles[] = {
+    [CERTIFICATE_SERVER] = "server",
+    [CERTIFICATE_CLIENT] = "client",
+    [CERTIFICATE_OPERATOR] = "operator",
+};
+
+static enum err fail(enum err err, const char *why, const char **reason)
+{
+    *reason = why;
+    return err;
+}
+
+const char *certificate_role_name(enum certificate_role role)
+{
+    return roles[role];
+}
+
+bool certificate_role_parse(struct span text, enum certificate_role *role)
+{
+    for (uint32_t i = 0; i < COUNT_OF(roles); i++) {
+        if (!span_is(text, roles[i]))
+            continue;
+        *role = (enum certificate_role)i;
+        return true;
+    }
+    return false;
+}
+
+bool certificate_name_is_valid(struct span name, enum certificate_role role)
+{
+    static const char letters[] =
+        ".abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
+    const char *allowed = role == CERTIFICATE_CLIENT ? letters + 1 : letters;
+    for (size_t i = 0; i < name.size; i++)
+        if (name.data[i] == 0 || strchr(allowed, name.data[i]) == NULL)
+            return false;
+    return name.size > 0 && name.size <= CERTIFICATE_NAME_MAX;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+static bool read_terms(struct span *rest, const struct wire_value *array, struct terms *terms)
+{
+    struct wire_value term;
+    const char *reason;
+    bool valid = array->kind == WIRE_ARRAY && array->number <= TERMS_MAX;
+    for (uint64_t i = 0; valid && i < array->number; i++)
+        valid = wire_next(rest, &term) && term.kind == WIRE_TEXT &&
+                terms_add(terms, term.bytes, &reason);
+    return valid;
+}
+
+static bool read_rate(const struct wire_value *value, uint64_t *rate)
+{
+    *rate = value->number;
+    return value->kind == WIRE_U64 && value->number <= CERTIFICATE_RATE_MAX;
+}
+
+static bool read_key(const struct wire_value *value, uint8_t key[KEY_SIZE])
+{
+    if (value->kind != WIRE_BIN || value->bytes.size != KEY_SIZE)
+        return false;
+    memcpy(key, value->bytes.data, KEY_SIZE);
+    return true;
+}
+
+enum field { KEY, ROLE, NAME, UNTIL, READ, WRITE, CHANGES_S, BYTES_S, FIELD_COUNT };
+
+static const char *const fields[FIELD_COUNT] = {
+    [KEY] = "key",   [ROLE] = "role",   [NAME] = "name",           [UNTIL] = "until",
+    [READ] = "read", [WRITE] = "write", [CHANGES_S] = "changes_s", [BYTES_S] = "bytes_s",
+};
+
+static enum field find_field(const struct wire_value *name)
+{
+    uint32_t field = 0;
+    while (field < FIELD_COUNT && (name->kind != WIRE_TEXT || !span_is(name->bytes, fields[field])))
+        field++;
+    return (enum field)field;
+}
+
+/* The head of the value was read; the items of an array follow in `rest`. */
+static bool read_value(enum field field, const struct wire_value *value, struct span *rest,
+                       struct certificate *to)
+{
+    switch (field) {
+    case KEY:
+        return read_key(value, to->key);
+    case ROLE:
+        return value->kind == WIRE_TEXT && certificate_role_parse(value->bytes, &to->role);
+    case NAME:
+        to->name = value->bytes;
+        return value->kind == WIRE_TEXT;
+    case UNTIL:
+        to->until = value->number;
+        return value->kind == WIRE_U64;
+    case READ:
+        return read_terms(rest, value, &to->read);
+    case WRITE:
+        return read_terms(rest, value, &to->write);
+    case CHANGES_S:
+        return read_rate(value, &to->changes_s);
+    case BYTES_S:
+        return read_rate(value, &to->bytes_s);
+    default:
+        return false;
+    }
+}
+
+static bool has_rights(const struct certificate *certificate)
+{
+    return certificate->read.all || certificate->read.list.count > 0 || certificate->write.all ||
+           certificate->write.list.count > 0 || certificate->changes_s > 0 ||
+           certificate->bytes_s > 0;
+}
+
+enum err certificate_read(struct span body, struct certificate *certificate, const char **reason)
+{
+    const uint32_t required = 1 << KEY | 1 << ROLE | 1 << NAME | 1 << UNTIL;
+    struct wire_value map, name, value;
+    uint32_t seen = 0;
+    *certificate = (struct certificate){0};
+    if (wire_check_body(body) != ERR_NONE || !wire_next(&body, &map) || map.kind != WIRE_MAP)
+        return fail(ERR_DENIED, form, reason);
+    for (uint64_t i = 0; i < map.number; i++) {
+        if (!wire_next(&body, &name) || !wire_next(&body, &value) ||
+            !read_value(find_field(&name), &value, &body, certificate))
+            return fail(ERR_DENIED, form, reason);
+        seen |= 1U << find_field(&name);
+    }
+    bool is_client = certificate->role == CERTIFICATE_CLIENT;
+    if ((seen & required) != required || (!is_client && has_rights(certificate)) ||
+        !certificate_name_is_valid(certificate->name, certificate->role))
+        return fail(ERR_DENIED, form, reason);
+    return ERR_NONE;
+}
+
+static enum err decode(struct span text, struct bytes *out, const char **reason)
+{
+    size_t before = out->size;
+    if (text.size > CERTIFICATE_TEXT_MAX)
+        return fail(ERR_DENIED, "it has more than 4096 characters", reason);
+    if (!base64url_decode(text, out) || out->size - before <= SIGNATURE_SIZE)
+        return fail(ERR_DENIED, "it is damaged or cut off", reason);
+    return ERR_NONE;
+}
+
+enum err certificate_read_text(struct span text, struct bytes *body,
+                               struct certificate *certificate, const char **reason)
+{
+    size_t at = body->size + SIGNATURE_SIZE;
+    TRY(decode(text, body, reason));
+    return certificate_read(SPAN(body->data + at, body->size - at), certificate, reason);
+}
+
+/* ---- signatures ------------------------------------------------------------------------------ */
+
+enum err certificate_verify(struct span text, const struct authorities *authorities,
+                            struct bytes *body, const char **reason)
+{
+    SCOPED(bytes) all = {0}, message = {0};
+    TRY(decode(text, &all, reason));
+    struct span signed_body = SPAN(all.data + SIGNATURE_SIZE, all.size - SIGNATURE_SIZE);
+    bytes_append(&message, purpose, strlen(purpose));
+    bytes_append_span(&message, signed_body);
+    for (uint32_t i = 0; i < authorities->count; i++) {
+        if (!signature_is_valid(authorities->at[i], bytes_span(&message), all.data))
+            continue;
+        bytes_append_span(body, signed_body);
+        return ERR_NONE;
+    }
+    return fail(ERR_DENIED, "it is damaged, or signed by another authority", reason);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void pack_name(struct bytes *out, const char *name)
+{
+    wire_pack_text(out, SPAN_TEXT(name));
+}
+
+static void pack_terms(struct bytes *out, const char *name, const struct terms *terms)
+{
+    pack_name(out, name);
+    wire_pack_array(out, terms->all ? 1 : terms->list.count);
+    if (terms->all)
+        pack_name(out, "*");
+    for (uint32_t i = 0; !terms->all && i < terms->list.count; i++)
+        wire_pack_text(out, terms->list.at[i]);
+}
+
+static void pack_rate(struct bytes *out, const char *name, uint64_t rate)
+{
+    if (rate > 0)
+        wire_pack_counter(out, name, rate);
+}
+
+static void pack(const struct certificate *from, struct bytes *out)
+{
+    bool is_client = from->role == CERTIFICATE_CLIENT;
+    wire_pack_map(out, 4 + 2 * is_client + (from->changes_s > 0) + (from->bytes_s > 0));
+    pack_name(out, "key");
+    wire_pack_bin(out, SPAN(from->key, KEY_SIZE));
+    pack_name(out, "role");
+    pack_name(out, roles[from->role]);
+    pack_name(out, "name");
+    wire_pack_text(out, from->name);
+    wire_pack_counter(out, "until", from->until);
+    if (is_client) {
+        pack_terms(out, "read", &from->read);
+        pack_terms(out, "write", &from->write);
+    }
+    pack_rate(out, "changes_s", from->changes_s);
+    pack_rate(out, "bytes_s", from->bytes_s);
+}
+
+enum err certificate_sign(const struct certificate *certificate,
+                          const struct signing_keys *authority, struct bytes *text,
+                          const char **reason)
+{
+    SCOPED(bytes) message = {0}, all = {0};
+    struct certificate same;
+    uint8_t signature[SIGNATURE_SIZE];
+    bytes_append(&message, purpose, strlen(purpose));
+    pack(certificate, &message);
+    struct span body = SPAN(message.data + strlen(purpose), message.size - strlen(purpose));
+    if (certificate_read(body, &same, reason) != ERR_NONE)
+        return fail(ERR_BAD_REQUEST,
+                    "a name has 1 to 32 of a-z A-Z 0-9 _ -, for servers and operators also dots; "
+                    "rates are at most 2^40, and only for clients",
+                    reason);
+    signature_make(authority, bytes_span(&message), signature);
+    bytes_append(&all, signature, sizeof signature);
+    bytes_append_span(&all, body);
+    size_t before = text->size;
+    base64url_encode(bytes_span(&all), text);
+    if (text->size - before > CERTIFICATE_TEXT_MAX)
+        return fail(ERR_LIMIT,
+                    "it would have more than 4096 characters: give fewer or shorter tags", reason);
+    return ERR_NONE;
+}

@@ -1,0 +1,68 @@
+/* certificate.h - PURE: what the authority of a cluster says about a CURVE key: whose it is, what
+ * it may do, and until when.
+ *
+ * 64 bytes of Ed25519 signature, then a msgpack map {key, role, name, until, read, write,
+ * changes_s, bytes_s}; as text in base64url. Rights are terms (terms.h). There is no start time, so
+ * that a slow clock refuses nobody. Whether it was revoked is known elsewhere. */
+#ifndef PROTOCOL_LOG_CERTIFICATE_H
+#define PROTOCOL_LOG_CERTIFICATE_H
+
+#include "common/keys.h"
+#include "common/signature.h"
+#include "protocol/log/terms.h"
+
+enum {
+    CERTIFICATE_TEXT_MAX = 4096,
+    CERTIFICATE_NAME_MAX = 32,
+    CERTIFICATE_AUTHORITIES_MAX = 2, /* two while the authority is replaced */
+};
+
+#define CERTIFICATE_RATE_MAX (UINT64_C(1) << 40)
+
+enum certificate_role { CERTIFICATE_SERVER, CERTIFICATE_CLIENT, CERTIFICATE_OPERATOR };
+
+/* Name and terms are lent from the body. */
+struct certificate {
+    uint8_t key[KEY_SIZE];
+    enum certificate_role role;
+    struct span name;
+    uint64_t until; /* seconds since 1970 */
+    struct terms read, write;
+    uint64_t changes_s, bytes_s; /* rates on each node; 0: no limit */
+};
+
+/* Public keys of those whose signature counts. */
+struct authorities {
+    uint8_t at[CERTIFICATE_AUTHORITIES_MAX][SIGNING_KEY_SIZE];
+    uint32_t count;
+};
+
+const char *certificate_role_name(enum certificate_role role);
+bool certificate_role_parse(struct span text, enum certificate_role *role);
+
+/* 1 to 32 of a-z A-Z 0-9 . _ -, and for clients without a dot. */
+bool certificate_name_is_valid(struct span name, enum certificate_role role);
+
+/* Appends the text. ERR_LIMIT: it would be longer than CERTIFICATE_TEXT_MAX. ERR_BAD_REQUEST: it
+ * has a name, a term or a rate that certificate_read would refuse; `*reason` gets a constant
+ * sentence. */
+MUST_USE enum err certificate_sign(const struct certificate *certificate,
+                                   const struct signing_keys *authority, struct bytes *text,
+                                   const char **reason);
+
+/* Checks the signature of a text and appends the body, which certificate_read then reads.
+ * ERR_DENIED: it is damaged, or of another authority; `*reason` gets a constant sentence. */
+MUST_USE enum err certificate_verify(struct span text, const struct authorities *authorities,
+                                     struct bytes *body, const char **reason);
+
+/* Reads a body. A field that is not known makes it invalid, because it might be a restriction.
+ * ERR_DENIED: `*reason` gets a constant sentence. */
+MUST_USE enum err certificate_read(struct span body, struct certificate *certificate,
+                                   const char **reason);
+
+/* As both above, but without the signature: to show or renew what was signed here. Errors as
+ * certificate_read. */
+MUST_USE enum err certificate_read_text(struct span text, struct bytes *body,
+                                        struct certificate *certificate, const char **reason);
+
+#endif

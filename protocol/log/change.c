@@ -1,0 +1,389 @@
+#include "protocol/log/change.h"
+
+#include "protocol/log/change_parts.h"
+#include "protocol/log/tag.h"
+#include "protocol/wire.h"
+
+#include <assert.h>
+
+/* Of id, ts and hash of an import, which do not count as written bytes. */
+enum { POSITION_BYTES_MAX = 64 };
+
+const struct change_limits change_limits_default = {
+    .change_bytes_max = 1 << 20,
+    .body_bytes_max = 4 << 20,
+    .tags_max = CHANGE_TAGS_MAX,
+    .tag_bytes_max = 256,
+    .changes_max = CHANGES_MAX,
+};
+
+/* The result of a check, with a sentence about the error. */
+struct result {
+    enum err err;
+    const char *detail;
+};
+
+#define VALID                ((struct result){ERR_NONE, NULL})
+#define INVALID(err, detail) ((struct result){err, detail})
+
+/* Repeated tags are removed, but reading them costs time. */
+enum { TAG_ITEMS_MAX = 4 * TEXTS_MAX };
+
+/* Finds a tag by binary search in `order`, the positions of `tags` in sorted order. If it is not
+ * there, returns false, and `*slot` is where it belongs. */
+static bool find_tag(const struct texts *tags, const uint8_t *order, struct span tag,
+                     uint32_t *slot)
+{
+    uint32_t low = 0, high = tags->count;
+    while (low < high) {
+        uint32_t middle = (low + high) / 2;
+        int side = span_compare(tags->at[order[middle]], tag);
+        if (side == 0)
+            return true;
+        if (side < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *slot = low;
+    return false;
+}
+
+static void insert_position(uint8_t *order, uint32_t slot, uint32_t position)
+{
+    memmove(order + slot + 1, order + slot, position - slot);
+    order[slot] = (uint8_t)position;
+}
+
+static struct result read_tags(struct span *rest, const struct wire_value *list,
+                               const struct change_limits *limits, struct texts *tags)
+{
+    uint8_t order[TEXTS_MAX];
+    uint32_t slot;
+    if (list->kind != WIRE_ARRAY)
+        return INVALID(ERR_BAD_REQUEST, "tags: an array of texts");
+    if (limits->strict && list->number > TAG_ITEMS_MAX)
+        return INVALID(ERR_LIMIT, "tags: more than 256 items, counting repeated ones; list each "
+                                  "tag once");
+    uint32_t earlier = tags->count; /* a body that is not strict may have `tags` twice */
+    for (tags->count = 0; tags->count < earlier; tags->count++)
+        if (!find_tag(tags, order, tags->at[tags->count], &slot))
+            insert_position(order, slot, tags->count);
+    for (uint64_t i = 0; i < list->number; i++) {
+        struct wire_value tag;
+        if (!wire_next(rest, &tag) || tag.kind != WIRE_TEXT || tag.bytes.size == 0 ||
+            memchr(tag.bytes.data, 0, tag.bytes.size) != NULL)
+            return INVALID(ERR_BAD_REQUEST, "tags: texts of at least one byte, without NUL");
+        if (tag.bytes.size > limits->tag_bytes_max)
+            return INVALID(ERR_LIMIT, "tags: a tag is too long; limit 256 bytes");
+        const char *reason;
+        if (limits->strict && !tag_check(tag.bytes, &reason))
+            return INVALID(ERR_BAD_REQUEST, reason);
+        if (find_tag(tags, order, tag.bytes, &slot))
+            continue;
+        if (tags->count == limits->tags_max || tags->count == TEXTS_MAX)
+            return INVALID(ERR_LIMIT, "tags: more than the setting limits.tags allows");
+        insert_position(order, slot, tags->count);
+        tags->at[tags->count++] = tag.bytes;
+    }
+    return VALID;
+}
+
+static struct result read_headers(struct span *from, struct span *headers)
+{
+    struct wire_value map, item;
+    struct span whole, rest;
+    if (!wire_take(from, &whole))
+        return INVALID(ERR_BAD_REQUEST, "a change is cut short");
+    rest = whole;
+    if (!wire_next(&rest, &map) || map.kind != WIRE_MAP)
+        return INVALID(ERR_BAD_REQUEST, "headers: a map of text to text");
+    if (whole.size > CHANGE_HEADERS_MAX)
+        return INVALID(ERR_LIMIT, "headers: too large; limit 16384 bytes");
+    for (uint64_t i = 0; i < 2 * map.number; i++)
+        if (!wire_next(&rest, &item) || item.kind != WIRE_TEXT)
+            return INVALID(ERR_BAD_REQUEST, "headers: a map of text to text");
+    *headers = map.number > 0 ? whole : (struct span){0};
+    return VALID;
+}
+
+static struct result read_type(const struct wire_value *value, uint64_t *type)
+{
+    if (value->kind == WIRE_NEGATIVE)
+        return INVALID(ERR_RESERVED_TYPE, "type: values below zero are reserved");
+    if (value->kind != WIRE_U64 || value->number > INT64_MAX)
+        return INVALID(ERR_BAD_REQUEST, "type: an integer from 0 to 2^63 - 1");
+    *type = value->number;
+    return VALID;
+}
+
+static struct result read_text(const struct wire_value *value, size_t max, struct span *out,
+                               const char *kind, const char *limit)
+{
+    if (value->kind != WIRE_TEXT)
+        return INVALID(ERR_BAD_REQUEST, kind);
+    if (value->bytes.size > max)
+        return INVALID(ERR_LIMIT, limit);
+    *out = value->bytes;
+    return VALID;
+}
+
+/* Reads id, ts or hash of an imported change. */
+static struct result read_position(struct span key, const struct wire_value *value,
+                                   struct change *change)
+{
+    if (span_is(key, "hash")) {
+        if (value->kind != WIRE_BIN || value->bytes.size != HASH_SIZE)
+            return INVALID(ERR_BAD_REQUEST, "hash: 32 bytes");
+        change->hash = value->bytes;
+        return VALID;
+    }
+    if (value->kind != WIRE_U64 || value->number == 0 || value->number > INT64_MAX)
+        return INVALID(ERR_BAD_REQUEST, "id, ts: an integer from 1 to 2^63 - 1");
+    *(span_is(key, "id") ? &change->id : &change->ts) = value->number;
+    return VALID;
+}
+
+/* Reads the value of `key` from `*rest`, which is undefined after an error. */
+static struct result read_field(struct span key, struct span *rest,
+                                const struct change_limits *limits, struct change *change)
+{
+    struct wire_value value;
+    struct span whole = *rest;
+    if (!wire_next(rest, &value))
+        return INVALID(ERR_BAD_REQUEST, "a change is cut short");
+    if (span_is(key, "data")) {
+        if (value.kind != WIRE_BIN && value.kind != WIRE_TEXT)
+            return INVALID(ERR_BAD_REQUEST, "data: bin or text");
+        change->data = value.bytes;
+        return VALID;
+    }
+    if (span_is(key, "tags"))
+        return read_tags(rest, &value, limits, &change->tags);
+    if (span_is(key, "type"))
+        return read_type(&value, &change->type);
+    if (span_is(key, "key")) {
+        change->has_key = true;
+        return read_text(&value, CHANGE_KEY_MAX, &change->key, "key: a text",
+                         "key: too long; limit 1024 bytes");
+    }
+    if (span_is(key, "delete")) {
+        change->removes = value.flag;
+        return value.kind == WIRE_BOOL ? VALID : INVALID(ERR_BAD_REQUEST, "delete: true or false");
+    }
+    if (span_is(key, "headers")) {
+        *rest = whole;
+        return read_headers(rest, &change->headers);
+    }
+    if (span_is(key, "ctype"))
+        return read_text(&value, CHANGE_CTYPE_MAX, &change->ctype, "ctype: a text",
+                         "ctype: too long; limit 128 bytes");
+    if (span_is(key, "id") || span_is(key, "ts") || span_is(key, "hash"))
+        return read_position(key, &value, change);
+    return INVALID(ERR_UNSUPPORTED, "a change has a field that this version does not know");
+}
+
+static void change_clear(struct change *change)
+{
+    change->type = 0;
+    change->has_key = change->removes = change->unchecked = false;
+    change->size = 0;
+    change->id = change->ts = 0;
+    change->key = change->ctype = change->data = change->headers = (struct span){0};
+    change->hash = change->writer = (struct span){0};
+    change->tags.count = 0;
+}
+
+/* Reads a change from `*rest`. */
+static struct result read_fields(struct span *rest, const struct change_limits *limits,
+                                 struct change *change)
+{
+    struct wire_value map, key;
+    if (!wire_next(rest, &map) || map.kind != WIRE_MAP)
+        return INVALID(ERR_BAD_REQUEST, "changes: an array of maps");
+    change_clear(change);
+    for (uint64_t i = 0; i < map.number; i++) {
+        if (!wire_next(rest, &key) || key.kind != WIRE_TEXT)
+            return INVALID(ERR_BAD_REQUEST, "a change is a map with text keys");
+        struct result result = read_field(key.bytes, rest, limits, change);
+        if (result.err != ERR_NONE)
+            return result;
+    }
+    return VALID;
+}
+
+/* Checks the size first: for a change that is too large, that is the error to report. */
+static struct result read_change(struct span *rest, const struct change_limits *limits,
+                                 struct change *change)
+{
+    struct span whole;
+    size_t others = limits->data_apart ? CHANGE_OTHERS_MAX : POSITION_BYTES_MAX;
+    if (rest->size <= limits->change_bytes_max)
+        return read_fields(rest, limits, change); /* all of them together are small enough */
+    if (!wire_take(rest, &whole))
+        return INVALID(ERR_BAD_REQUEST, "a change is cut short");
+    if (whole.size > limits->change_bytes_max + others)
+        return INVALID(ERR_LIMIT, "a change is over the setting limits.change_bytes");
+    size_t size = whole.size;
+    struct result result = read_fields(&whole, limits, change);
+    if (result.err != ERR_NONE)
+        return result;
+    if (limits->data_apart)
+        size = change->data.size;
+    else if (change->id != 0)
+        size = 0; /* an import also has its position */
+    if (size > limits->change_bytes_max)
+        return INVALID(ERR_LIMIT, "a change is over the setting limits.change_bytes");
+    return VALID;
+}
+
+static struct result check_form(enum change_form form, const struct change *change)
+{
+    bool placed = change->id != 0 && change->ts != 0 && change->hash.size > 0;
+    bool named = change->id != 0 || change->ts != 0 || change->hash.size > 0;
+    if (change->removes && !change->has_key)
+        return INVALID(ERR_BAD_REQUEST, "delete: only together with a key");
+    if (form == CHANGE_IMPORT && !placed)
+        return INVALID(ERR_BAD_REQUEST, "an imported change needs id, ts and hash");
+    if (form == CHANGE_PUT && named)
+        return INVALID(ERR_UNSUPPORTED,
+                       "id, ts, hash: the log assigns them; only an import has its own");
+    return VALID;
+}
+
+static struct result check_body(struct span body, enum change_form form,
+                                const struct change_limits *limits, uint32_t *count,
+                                struct change *change)
+{
+    struct change_parts parts;
+    if (body.size > limits->body_bytes_max)
+        return INVALID(ERR_LIMIT, "body: over the setting limits.put_bytes");
+    if ((limits->strict ? wire_check_body(body) : wire_check(body)) != ERR_NONE)
+        return INVALID(ERR_BAD_REQUEST,
+                       "body: not well-formed msgpack (UTF-8, no key twice, at most 64 in a map)");
+    struct result result = {.detail = NULL};
+    result.err = change_parts_find(body, limits->conditional, &parts, &result.detail);
+    if (result.err == ERR_NONE)
+        result.err = change_parts_check(&parts, form == CHANGE_PUT, &result.detail);
+    if (result.err != ERR_NONE)
+        return result;
+    if (parts.terms.inherit.size > 0 && !limits->inherited)
+        return INVALID(ERR_UNSUPPORTED, "body: a field that this version does not know");
+    if (parts.count == 0)
+        return INVALID(ERR_BAD_REQUEST, "body: changes, an array of at least one");
+    if (parts.count > limits->changes_max)
+        return INVALID(ERR_LIMIT, "body: more changes than the setting limits.changes allows");
+    for (uint64_t i = 0; i < parts.count && result.err == ERR_NONE; i++) {
+        result = read_change(&parts.changes, limits, change);
+        if (result.err == ERR_NONE)
+            result = check_form(form, change);
+    }
+    *count = (uint32_t)parts.count;
+    return result;
+}
+
+enum err change_body_check(struct span body, enum change_form form,
+                           const struct change_limits *limits, uint32_t *count, const char **detail)
+{
+    struct change change;
+    *count = 0;
+    struct result result = check_body(body, form, limits, count, &change);
+    if (detail != NULL)
+        *detail = result.detail;
+    return result.err;
+}
+
+enum err change_body_read(struct span body, enum change_form form,
+                          const struct change_limits *limits, uint32_t *count, struct change *last)
+{
+    *count = 0;
+    return check_body(body, form, limits, count, last).err;
+}
+
+struct change_terms change_body_terms(struct span body)
+{
+    struct change_parts parts;
+    const char *detail;
+    bool good =
+        change_may_have_terms(body) && change_parts_find(body, true, &parts, &detail) == ERR_NONE;
+    return good ? parts.terms : (struct change_terms){0};
+}
+
+void change_walk_begin(struct change_walk *walk, struct span body)
+{
+    struct change_parts parts;
+    const char *detail;
+    enum err err = change_parts_find(body, true, &parts, &detail);
+    walk->rest = parts.changes;
+    walk->left = err == ERR_NONE ? (uint32_t)parts.count : 0;
+}
+
+/* The body was checked before, so the size of a change needs no check. */
+bool change_walk_next(struct change_walk *walk, struct change *change)
+{
+    if (walk->left == 0)
+        return false;
+    walk->left--;
+    return read_fields(&walk->rest, &change_limits_default, change).err == ERR_NONE;
+}
+
+struct span change_writer(const uint8_t writer[16])
+{
+    static const uint8_t none[16];
+    return SPAN(writer, memcmp(writer, none, sizeof none) == 0 ? 0 : sizeof none);
+}
+
+void change_hash(const uint8_t previous[HASH_SIZE], uint64_t id, uint64_t ts,
+                 const struct change *change, uint8_t hash[HASH_SIZE])
+{
+    struct hash_state state;
+    hash_begin(&state);
+    hash_add(&state, SPAN(previous, HASH_SIZE));
+    hash_add_u64(&state, id);
+    hash_add_u64(&state, ts);
+    hash_add_u64(&state, change->type);
+    hash_add_u64(&state, change->removes ? 2 : change->has_key);
+    hash_add_sized(&state, change->key);
+    hash_add_u64(&state, change->tags.count);
+    for (uint32_t i = 0; i < change->tags.count; i++)
+        hash_add_sized(&state, change->tags.at[i]);
+    hash_add_sized(&state, change->headers);
+    hash_add_sized(&state, change->ctype);
+    hash_add_sized(&state, change->data);
+    hash_end(&state, hash);
+}
+
+enum err change_row_decode(struct span row, uint64_t *id, uint64_t *ts, struct span *hash,
+                           struct change *change)
+{
+    struct wire_value map, key, value;
+    TRY(wire_check(row));
+    if (!wire_next(&row, &map) || map.kind != WIRE_MAP)
+        return ERR_BAD_MESSAGE;
+    change_clear(change);
+    *id = *ts = 0;
+    *hash = (struct span){0};
+    for (uint64_t i = 0; i < map.number; i++) {
+        struct span whole, rest;
+        if (!wire_next(&row, &key) || !wire_take(&row, &whole))
+            return ERR_BAD_MESSAGE;
+        rest = whole;
+        if (key.kind != WIRE_TEXT || !wire_next(&rest, &value))
+            return ERR_BAD_MESSAGE;
+        if (span_is(key.bytes, "id"))
+            *id = value.number;
+        else if (span_is(key.bytes, "ts"))
+            *ts = value.number;
+        else if (span_is(key.bytes, "hash"))
+            *hash = value.bytes;
+        else if (span_is(key.bytes, "size"))
+            change->size = value.number;
+        else if (span_is(key.bytes, "writer"))
+            change->writer = value.bytes;
+        else if (span_is(key.bytes, "unchecked"))
+            change->unchecked = value.flag;
+        else if (read_field(key.bytes, &whole, &change_limits_default, change).err != ERR_NONE)
+            continue; /* a field of a newer server */
+    }
+    return ERR_NONE;
+}

@@ -1,0 +1,94 @@
+#include "protocol/log/conditions.h"
+
+#include "protocol/log/change.h"
+#include "protocol/log/tag.h"
+#include "protocol/wire.h"
+
+static enum err fail(enum err err, const char **detail, const char *sentence)
+{
+    *detail = sentence;
+    return err;
+}
+
+static enum err read_field(struct span key, const struct wire_value *value,
+                           struct condition *condition, const char **detail)
+{
+    if (span_is(key, "id")) {
+        condition->id = value->number;
+        return value->kind == WIRE_U64
+                   ? ERR_NONE
+                   : fail(ERR_BAD_REQUEST, detail, "expect: id is an integer, the id of a change");
+    }
+    if (!span_is(key, "key") && !span_is(key, "tag"))
+        return fail(ERR_UNSUPPORTED, detail, "expect: a condition has key or tag, and id");
+    if (value->kind != WIRE_TEXT || value->bytes.size == 0 || condition->name.size > 0)
+        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key or one tag");
+    condition->is_tag = span_is(key, "tag");
+    condition->name = value->bytes;
+    if (value->bytes.size > (condition->is_tag ? (size_t)TAG_BYTES_MAX : (size_t)CHANGE_KEY_MAX))
+        return fail(ERR_LIMIT, detail, "expect: a key has at most 1024 bytes, a tag 256");
+    return ERR_NONE;
+}
+
+static enum err read_condition(struct span *rest, struct condition *condition, const char **detail)
+{
+    struct wire_value map, key, value;
+    *condition = (struct condition){0};
+    if (!wire_next(rest, &map) || map.kind != WIRE_MAP)
+        return fail(ERR_BAD_REQUEST, detail, "expect: an array of maps");
+    for (uint64_t i = 0; i < map.number; i++) {
+        struct span whole;
+        if (!wire_next(rest, &key) || !wire_take(rest, &whole) || !wire_next(&whole, &value))
+            return fail(ERR_BAD_REQUEST, detail, "expect: an array of maps");
+        TRY(read_field(key.bytes, &value, condition, detail));
+    }
+    if (condition->name.size == 0)
+        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key or one tag");
+    return ERR_NONE;
+}
+
+enum err conditions_check(struct span expect, uint32_t *count, const char **detail)
+{
+    struct wire_value list;
+    struct condition condition;
+    *count = 0;
+    if (!wire_next(&expect, &list) || list.kind != WIRE_ARRAY || list.number == 0)
+        return fail(ERR_BAD_REQUEST, detail, "expect: an array of at least one condition");
+    if (list.number > CONDITIONS_MAX)
+        return fail(ERR_LIMIT, detail, "expect: at most 64 conditions");
+    for (uint64_t i = 0; i < list.number; i++)
+        TRY(read_condition(&expect, &condition, detail));
+    *count = (uint32_t)list.number;
+    return ERR_NONE;
+}
+
+void conditions_begin(struct conditions_walk *walk, struct span expect)
+{
+    struct wire_value list;
+    *walk = (struct conditions_walk){.rest = expect};
+    if (wire_next(&walk->rest, &list) && list.kind == WIRE_ARRAY)
+        walk->left = (uint32_t)list.number;
+}
+
+bool conditions_next(struct conditions_walk *walk, struct condition *condition)
+{
+    const char *detail;
+    if (walk->left == 0)
+        return false;
+    walk->left--;
+    return read_condition(&walk->rest, condition, &detail) == ERR_NONE;
+}
+
+void conditions_encode_begin(struct bytes *out, uint32_t count)
+{
+    wire_pack_array(out, count);
+}
+
+void conditions_encode(struct bytes *out, const struct condition *condition)
+{
+    wire_pack_map(out, 2);
+    wire_pack_text(out, condition->is_tag ? SPAN("tag", 3) : SPAN("key", 3));
+    wire_pack_text(out, condition->name);
+    wire_pack_text(out, SPAN("id", 2));
+    wire_pack_u64(out, condition->id);
+}

@@ -1,0 +1,55 @@
+/* inheritance.h - PURE: the mark of a put whose deletions inherit their tags.
+ *
+ * From feature level 3 on, a deletion that a client sends without tags gets the tags of the newest
+ * change of its key. The api writes them into the body (api/deletions.c) and adds this mark, and
+ * apply verifies them (storage/apply/apply_inheritance.h). The api rejects a body in which a client
+ * has set the mark.
+ *
+ * The mark is the field `inherit` of the body, a bin with little-endian numbers:
+ *
+ *  at size                                at size
+ *   0  8  hash of the client's body       20  1  1: `after` is set
+ *   8  8  ticket                          21 16  after
+ *  16  4  size of the client's body       37     one bit for each change: it inherits its tags */
+#ifndef PROTOCOL_LOG_INHERITANCE_H
+#define PROTOCOL_LOG_INHERITANCE_H
+
+#include "protocol/log/change.h"
+
+struct inheritance {
+    uint64_t body_hash; /* change_body_hash() of the body that the client sent */
+    uint32_t body_size; /* the size of that body */
+    uint64_t ticket;    /* lets the api recognize its own copies of the put */
+    bool has_after;
+    uint8_t after[TXID_SIZE]; /* a write that must have an outcome before this one takes effect */
+    uint8_t heirs[CHANGES_MAX / 8];
+};
+
+/* Returns true for a deletion without tags. An empty key is not in the collection, so there is
+ * nothing to inherit from it. */
+static inline bool inheritance_is_needed_by(const struct change *change)
+{
+    return change->removes && change->tags.count == 0 && change->key.size > 0;
+}
+
+/* Returns true if a valid body contains such a deletion. */
+bool inheritance_is_needed(struct span body);
+
+/* Changes are numbered from 0. */
+static inline void inheritance_add_heir(struct inheritance *inheritance, uint32_t number)
+{
+    inheritance->heirs[number / 8] |= (uint8_t)(1u << number % 8);
+}
+
+static inline bool inheritance_has_heir(const struct inheritance *inheritance, uint32_t number)
+{
+    return (inheritance->heirs[number / 8] & 1u << number % 8) != 0;
+}
+
+/* Appends the mark of a body with `count` changes, as a msgpack value. */
+void inheritance_encode(const struct inheritance *inheritance, uint32_t count, struct bytes *out);
+
+/* Reads the mark of a body, which need not be valid. Returns false if it has none. */
+bool inheritance_find(struct span body, struct inheritance *inheritance);
+
+#endif

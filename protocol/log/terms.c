@@ -1,0 +1,56 @@
+#include "protocol/log/terms.h"
+
+#include "protocol/log/filter.h"
+#include "protocol/log/tag.h"
+
+bool terms_add(struct terms *terms, struct span term, const char **reason)
+{
+    if (span_is(term, "*")) {
+        terms->all = true;
+        return true;
+    }
+    if (!tag_check_term(term, reason))
+        return false;
+    *reason = "there are more than 32 terms";
+    if (terms->list.count == TERMS_MAX)
+        return false;
+    terms->list.at[terms->list.count++] = term;
+    return true;
+}
+
+/* PATH/star as a tag begins with the path, so it lies within the same term and within those above.
+ */
+bool terms_cover(const struct terms *terms, struct span tag)
+{
+    bool covered = terms->all;
+    for (uint32_t i = 0; i < terms->list.count && !covered; i++)
+        covered = filter_term_matches(terms->list.at[i], tag);
+    return covered;
+}
+
+bool terms_cover_prefix(const struct terms *terms, struct span prefix)
+{
+    struct span path;
+    bool covered = terms->all;
+    for (uint32_t i = 0; i < terms->list.count && !covered; i++)
+        covered = filter_is_prefix(terms->list.at[i], &path) &&
+                  filter_term_matches(terms->list.at[i], prefix);
+    return covered;
+}
+
+bool terms_let_read(const struct terms *terms, const struct texts *tags)
+{
+    bool readable = terms->all;
+    for (uint32_t i = 0; i < tags->count && !readable; i++)
+        readable = terms_cover(terms, tags->at[i]);
+    return readable;
+}
+
+bool terms_let_write(const struct terms *terms, const struct change *change)
+{
+    bool is_plain_deletion = change->removes && change->data.size == 0;
+    bool fits = terms->all || change->tags.count > 0 || is_plain_deletion;
+    for (uint32_t i = 0; i < change->tags.count && fits; i++)
+        fits = terms_cover(terms, change->tags.at[i]);
+    return fits && (!change->has_key || terms_cover(terms, change->key));
+}

@@ -1,0 +1,200 @@
+#include "protocol/tables/checkpoint_record.h"
+
+#include "common/hash.h"
+#include "protocol/log/cursor.h"
+#include "protocol/tables/named_table.h"
+#include "protocol/log/tag.h"
+#include "protocol/wire.h"
+
+#define NUMBER_MAX (UINT64_C(1) << 60)
+
+enum { HISTORY_DIGITS = 16 };
+
+/* ---- values ---------------------------------------------------------------------------------- */
+
+static bool is_scope(const struct wire_value *value)
+{
+    const char *reason;
+    return value->kind == WIRE_TEXT &&
+           (span_is(value->bytes, "*") || tag_check_term(value->bytes, &reason));
+}
+
+static bool is_name(const struct wire_value *value)
+{
+    char name[CHECKPOINT_NAME_MAX];
+    return named_table_copy_name(value, name, sizeof name);
+}
+
+static bool is_history(const struct wire_value *value)
+{
+    uint64_t history;
+    return value->kind == WIRE_TEXT && cursor_parse_history(value->bytes, &history);
+}
+
+static bool begins_with(struct span text, const char *start)
+{
+    size_t size = strlen(start);
+    return text.size > size && memcmp(text.data, start, size) == 0;
+}
+
+/* The names of the files are added to it, so it has no query. It is shown to every client, so it
+ * has no password. */
+static bool is_url(const struct wire_value *value)
+{
+    struct span url = value->bytes;
+    if (value->kind != WIRE_TEXT)
+        return false;
+    for (size_t i = 0; i < url.size; i++)
+        if (url.data[i] <= ' ' || url.data[i] >= 127 || strchr("?#\"<>\\", url.data[i]) != NULL)
+            return false;
+    if (begins_with(url, "file://"))
+        return url.data[7] == '/';
+    size_t host = begins_with(url, "http://") ? 7 : begins_with(url, "https://") ? 8 : 0;
+    if (host == 0 || url.data[host] == '/')
+        return false;
+    const uint8_t *slash = memchr(url.data + host, '/', url.size - host);
+    size_t end = slash != NULL ? (size_t)(slash - url.data) : url.size;
+    return memchr(url.data + host, '@', end - host) == NULL;
+}
+
+static bool is_hash(const struct wire_value *value)
+{
+    return value->kind == WIRE_BIN && value->bytes.size == HASH_SIZE;
+}
+
+/* ---- fields ---------------------------------------------------------------------------------- */
+
+enum { OF_START = 1, OF_END = 2, OF_DROP = 4, OF_ALL = 8 };
+
+/* `max`: of a number its value, of a text its bytes. */
+struct field {
+    const char *name;
+    size_t offset;
+    uint32_t kinds; /* of records that have it */
+    uint64_t min, max;
+    bool (*is_valid)(const struct wire_value *value); /* NULL: a number */
+    const char *rule;
+};
+
+#define AT(field) #field, offsetof(struct checkpoint_record, field)
+#define ANY_KIND  (OF_START | OF_END | OF_DROP | OF_ALL)
+
+static const struct field fields[] = {
+    {AT(scope), ANY_KIND, 1, CHECKPOINT_SCOPE_MAX, is_scope,
+     "scope: *, a tag, or PATH/*; at most 64 bytes"},
+    {AT(start), OF_START, 1, NUMBER_MAX, NULL, "start: the id of a change, 1 or more"},
+    {AT(end), OF_END, 1, NUMBER_MAX, NULL, "end: the id of a change, 1 or more"},
+    {AT(drop), OF_DROP, 1, NUMBER_MAX, NULL, "drop: the id of a checkpoint, 1 or more"},
+    {AT(after), OF_START, 0, NUMBER_MAX, NULL,
+     "after: the id of the newest checkpoint of the scope; 0: there is none"},
+    {AT(by), OF_START | OF_END, 1, CHECKPOINT_NAME_MAX, is_name,
+     "by: 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'"},
+    {AT(takeover_s), OF_START, 1, CHECKPOINT_TAKEOVER_S_MAX, NULL,
+     "takeover_s: 1 to 86400 seconds (a day)"},
+    {AT(hold_s), OF_START | OF_END, 0, CHECKPOINT_HOLD_S_MAX, NULL,
+     "hold_s: at most 5184000 seconds (60 days)"},
+    {AT(history), OF_END, HISTORY_DIGITS, HISTORY_DIGITS, is_history,
+     "history: that of the log, 16 hex digits in lower case"},
+    {AT(newest), OF_END, 0, NUMBER_MAX, NULL,
+     "newest: the newest change of the scope up to `end`; 0: there is none"},
+    {AT(url), OF_END, 1, CHECKPOINT_URL_MAX, is_url,
+     "url: file:///, http:// or https://, at most 96 bytes, without password, query and fragment"},
+    {AT(bytes), OF_END, 1, NUMBER_MAX, NULL, "bytes: the size of the file"},
+    {AT(rows), OF_END, 0, NUMBER_MAX, NULL, "rows: the number of keys in the file"},
+    {AT(sha256), OF_END, HASH_SIZE, HASH_SIZE, is_hash, "sha256: of the file, 32 bytes"},
+    {AT(hash), OF_END, HASH_SIZE, HASH_SIZE, is_hash, "hash: the change hash at `end`, 32 bytes"},
+};
+
+static const char form_rule[] =
+    "body: a msgpack map with scope, and start, end, drop or none of them (docs/protocol.md)";
+
+static enum err fail(enum err err, const char *sentence, const char **detail)
+{
+    *detail = sentence;
+    return err;
+}
+
+static enum err read_value(const struct field *field, const struct wire_value *value,
+                           struct checkpoint_record *record, const char **detail)
+{
+    void *at = (uint8_t *)record + field->offset;
+    bool is_number = field->is_valid == NULL;
+    uint64_t size = is_number ? value->number : value->bytes.size;
+    if (is_number ? value->kind != WIRE_U64 : value->kind != WIRE_TEXT && value->kind != WIRE_BIN)
+        return fail(ERR_BAD_REQUEST, field->rule, detail);
+    if (size > field->max)
+        return fail(ERR_LIMIT, field->rule, detail);
+    if (size < field->min || (!is_number && !field->is_valid(value)))
+        return fail(ERR_BAD_REQUEST, field->rule, detail);
+    if (is_number)
+        *(uint64_t *)at = value->number;
+    else
+        *(struct span *)at = value->bytes;
+    return ERR_NONE;
+}
+
+/* Sets the bit of the field in `*seen`. */
+static enum err read_pair(struct span *rest, struct checkpoint_record *record, uint32_t *seen,
+                          const char **detail)
+{
+    struct wire_value key, value;
+    if (!wire_next(rest, &key) || key.kind != WIRE_TEXT || !wire_next(rest, &value))
+        return fail(ERR_BAD_REQUEST, form_rule, detail);
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        if (span_is(key.bytes, fields[i].name)) {
+            *seen |= 1u << i;
+            return read_value(&fields[i], &value, record, detail);
+        }
+    return fail(ERR_BAD_REQUEST, form_rule, detail);
+}
+
+static uint32_t kind_of(const struct checkpoint_record *record)
+{
+    return (record->start ? OF_START : 0) | (record->end ? OF_END : 0) |
+           (record->drop ? OF_DROP : 0);
+}
+
+enum err checkpoint_record_decode(struct span body, struct checkpoint_record *record,
+                                  const char **detail)
+{
+    struct span rest = body;
+    struct wire_value map;
+    uint32_t seen = 0;
+    *record = (struct checkpoint_record){0};
+    if (body.size > CHECKPOINT_BODY_MAX || wire_check(body) != ERR_NONE ||
+        !wire_next(&rest, &map) || map.kind != WIRE_MAP)
+        return fail(ERR_BAD_REQUEST, form_rule, detail);
+    for (uint64_t i = 0; i < map.number; i++)
+        TRY(read_pair(&rest, record, &seen, detail));
+    uint32_t kind = kind_of(record) != 0 ? kind_of(record) : OF_ALL;
+    if ((kind & (kind - 1)) != 0)
+        return fail(ERR_BAD_REQUEST, form_rule, detail);
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
+        bool belongs = fields[i].kinds & kind, is_there = seen & (1u << i);
+        if (is_there != belongs)
+            return fail(ERR_BAD_REQUEST, is_there ? form_rule : fields[i].rule, detail);
+    }
+    if (record->newest > record->end)
+        return fail(ERR_BAD_REQUEST, "newest: at most `end`", detail);
+    return ERR_NONE;
+}
+
+void checkpoint_record_encode(const struct checkpoint_record *record, struct bytes *out)
+{
+    uint32_t kind = kind_of(record) != 0 ? kind_of(record) : OF_ALL, pairs = 0;
+    for (size_t i = 0; i < COUNT_OF(fields); i++)
+        pairs += (fields[i].kinds & kind) != 0;
+    wire_pack_map(out, pairs);
+    for (size_t i = 0; i < COUNT_OF(fields); i++) {
+        const void *at = (const uint8_t *)record + fields[i].offset;
+        if ((fields[i].kinds & kind) == 0)
+            continue;
+        wire_pack_text(out, SPAN_TEXT(fields[i].name));
+        if (fields[i].is_valid == NULL)
+            wire_pack_u64(out, *(const uint64_t *)at);
+        else if (fields[i].is_valid == is_hash)
+            wire_pack_bin(out, *(const struct span *)at);
+        else
+            wire_pack_text(out, *(const struct span *)at);
+    }
+}

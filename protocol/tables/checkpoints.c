@@ -1,0 +1,191 @@
+#include "protocol/tables/checkpoints.h"
+
+#include "protocol/log/cursor.h"
+
+#define NS_PER_S UINT64_C(1000000000)
+
+_Static_assert(sizeof(struct checkpoint_scope) == 592, "rows have no padding");
+
+static void copy_text(char *to, size_t size, struct span text)
+{
+    memset(to, 0, size);
+    memcpy(to, text.data, text.size); /* checkpoint_record_decode has checked its size */
+}
+
+static bool is_by(const char by[CHECKPOINT_NAME_MAX], struct span name)
+{
+    return span_equal(SPAN(by, strnlen(by, CHECKPOINT_NAME_MAX)), name);
+}
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+/* The log is needed from the older checkpoint on: somebody may have begun to load it. */
+static void update_hold(struct checkpoint_scope *scope)
+{
+    const struct checkpoint *oldest = scope->older.id != 0 ? &scope->older : &scope->newest;
+    if (oldest->id != 0)
+        scope->hold_from = oldest->id + 1;
+}
+
+/* The first start of a scope holds the whole log, because it is read. Later ones do not: a store
+ * that stays broken would fill the disks. */
+static enum err start(struct checkpoints *table, const char *name, uint64_t slot, bool known,
+                      const struct checkpoint_record *record, const struct named_table_log *log)
+{
+    const struct named_table rows = NAMED_TABLE(table, name);
+    struct checkpoint_scope *scope = &table->at[slot];
+    uint64_t newest = known ? scope->newest.id : 0;
+    bool is_taken = known && scope->build_until > log->ts && !is_by(scope->by, record->by);
+    if (record->start > log->last_id)
+        return ERR_AHEAD;
+    if (is_taken || record->after != newest || record->start <= newest)
+        return ERR_PRECONDITION;
+    if (!known && table->count == CHECKPOINTS_MAX)
+        return ERR_LIMIT;
+    if (!known) {
+        named_table_insert(&rows, slot);
+        *scope = (struct checkpoint_scope){.hold_from = log->first_id,
+                                           .hold_until = log->ts + record->hold_s * NS_PER_S};
+        memcpy(scope->name, name, sizeof scope->name);
+    }
+    copy_text(scope->by, sizeof scope->by, record->by);
+    scope->build_id = record->start;
+    scope->build_until = log->ts + record->takeover_s * NS_PER_S;
+    return ERR_NONE;
+}
+
+static void list_checkpoint(struct checkpoint_scope *scope, const struct checkpoint_record *record,
+                            const struct named_table_log *log)
+{
+    scope->older = scope->newest;
+    scope->newest = (struct checkpoint){.id = record->end,
+                                        .newest = record->newest,
+                                        .time = log->ts,
+                                        .bytes = record->bytes,
+                                        .rows = record->rows};
+    copy_text(scope->newest.by, sizeof scope->newest.by, record->by);
+    copy_text(scope->newest.url, sizeof scope->newest.url, record->url);
+    memcpy(scope->newest.sha256, record->sha256.data, sizeof scope->newest.sha256);
+    memcpy(scope->newest.hash, record->hash.data, sizeof scope->newest.hash);
+    memset(scope->by, 0, sizeof scope->by);
+    scope->build_id = scope->build_until = 0;
+}
+
+/* The first end of a build closes it, whoever sends it. A slower one is refused, else two in a row
+ * would remove the older checkpoint from those who load it. */
+static enum err end(struct checkpoint_scope *scope, const struct checkpoint_record *record,
+                    const struct named_table_log *log)
+{
+    uint64_t history;
+    if (!cursor_parse_history(record->history, &history) || history != log->history)
+        return ERR_HISTORY;
+    if (record->end > log->last_id)
+        return ERR_AHEAD;
+    if (scope == NULL || record->end < scope->newest.id)
+        return ERR_PRECONDITION;
+    if (record->end > scope->newest.id) {
+        if (scope->build_id == 0)
+            return ERR_PRECONDITION;
+        list_checkpoint(scope, record, log);
+    }
+    update_hold(scope);
+    scope->hold_until = log->ts + record->hold_s * NS_PER_S;
+    return ERR_NONE;
+}
+
+static enum err drop(struct checkpoint_scope *scope, uint64_t id)
+{
+    if (scope->newest.id == id)
+        scope->newest = scope->older;
+    else if (scope->older.id != id)
+        return ERR_NOT_FOUND;
+    scope->older = (struct checkpoint){0};
+    update_hold(scope);
+    return ERR_NONE;
+}
+
+enum err checkpoints_change(struct checkpoints *table, struct span body,
+                            const struct named_table_log *log)
+{
+    struct checkpoint_record record;
+    const struct named_table rows = NAMED_TABLE(table, name);
+    char name[CHECKPOINT_SCOPE_MAX];
+    const char *detail;
+    uint64_t slot;
+    TRY(checkpoint_record_decode(body, &record, &detail));
+    copy_text(name, sizeof name, record.scope);
+    bool known = named_table_find(&rows, name, &slot);
+    if (record.start != 0)
+        return start(table, name, slot, known, &record, log);
+    if (record.end != 0)
+        return end(known ? &table->at[slot] : NULL, &record, log);
+    if (!known)
+        return ERR_NOT_FOUND;
+    if (record.drop != 0)
+        return drop(&table->at[slot], record.drop);
+    named_table_remove(&rows, slot);
+    return ERR_NONE;
+}
+
+const char *checkpoints_explain(enum err err)
+{
+    switch (err) {
+    case ERR_LIMIT:
+        return "there are 64 scopes already, the maximum; remove one of those that `checkpoint "
+               "list` shows";
+    case ERR_AHEAD:
+        return "start, end: no change has this id yet";
+    case ERR_HISTORY:
+        return "history: the checkpoint was made before the cluster was restored; make it again";
+    case ERR_PRECONDITION:
+        return "another checkpointer builds this scope, or has listed a newer checkpoint of it; "
+               "`checkpoint list` shows both";
+    case ERR_NOT_FOUND:
+        return "there is no checkpoint of this scope or change; `checkpoint list` shows them";
+    default:
+        return NULL;
+    }
+}
+
+/* ---- holds ----------------------------------------------------------------------------------- */
+
+static void lower(uint64_t *floor, uint64_t from)
+{
+    if (*floor == 0 || from < *floor)
+        *floor = from;
+}
+
+/* If retention.max_bytes has removed what the older checkpoint needs, the newest one can still be
+ * used. */
+static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope, uint64_t first_id)
+{
+    if (scope->hold_from >= first_id)
+        lower(floor, scope->hold_from);
+    else if (checkpoint_is_usable(&scope->newest, first_id))
+        lower(floor, scope->newest.id + 1);
+}
+
+uint64_t checkpoints_floor(const struct checkpoints *table, uint64_t ts, uint64_t first_id)
+{
+    uint64_t floor = 0;
+    for (uint64_t slot = 0; slot < table->count; slot++) {
+        const struct checkpoint_scope *scope = &table->at[slot];
+        if (scope->hold_until > ts)
+            lower_by_hold(&floor, scope, first_id);
+        if (scope->build_until > ts && scope->build_id + 1 >= first_id)
+            lower(&floor, scope->build_id + 1);
+    }
+    return floor;
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+struct span checkpoints_save(const struct checkpoints *table)
+{
+    return NAMED_TABLE_ROWS(table);
+}
+
+enum err checkpoints_load(struct span saved, struct checkpoints *table)
+{
+    return named_table_load(&NAMED_TABLE(table, name), saved);
+}

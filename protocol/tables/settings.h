@@ -1,0 +1,91 @@
+/* settings.h - PURE: the settings of the cluster: retention and limits.
+ *
+ * They are replicated state, not a configuration file, so all nodes apply the same values: log
+ * entries change them. The body of such an entry, and of the request for it, is a msgpack map of
+ * names and new values; settings that are missing stay as they are. */
+#ifndef PROTOCOL_TABLES_SETTINGS_H
+#define PROTOCOL_TABLES_SETTINGS_H
+
+#include "common/bytes.h"
+#include "common/err.h"
+#include "protocol/log/change.h"
+
+#define SETTINGS_MAX_BYTES_MIN (UINT64_C(1) << 26)
+#define SETTINGS_VALUE_MAX     (UINT64_C(1) << 60)
+
+/* The highest feature level that this version can apply. It stops at a log with a higher one.
+ * Level 2: puts may have a deadline and conditions (change.h).
+ * Level 3: a deletion without tags inherits the tags of its key (inheritance.h). */
+#define SETTINGS_FEATURE_LEVEL 3
+
+enum { SETTINGS_LEVEL_INHERITANCE = 3 };
+
+/* Columns: field, name, default, minimum, maximum, 1 if 0 is allowed although it is below the
+ * minimum, rule for error messages, description. New rows go to the end, because state.db stores
+ * the values in this order. */
+#define SETTINGS_TABLE(X)                                                                      \
+    X(min_records, "retention.min_records", 0, 0, SETTINGS_VALUE_MAX, 0,                       \
+      "retention.min_records: a number of changes, at most 2^60",                              \
+      "number of changes that are kept at least; 0: no such rule")                             \
+    X(min_age_s, "retention.min_age_s", 0, 0, 3153600000, 0,                                   \
+      "retention.min_age_s: seconds, at most 3153600000 (a hundred years)",                    \
+      "seconds that a change is kept at least; 0: no such rule")                               \
+    X(max_bytes, "retention.max_bytes", 0, SETTINGS_MAX_BYTES_MIN, SETTINGS_VALUE_MAX, 1,      \
+      "retention.max_bytes: 0, or at least 67108864 bytes (one segment), at most 2^60",        \
+      "size of the log above which the oldest changes are removed in any case; 0: no limit")   \
+    X(peer_records, "retention.peer_records", 1000000, 1000, SETTINGS_VALUE_MAX, 0,            \
+      "retention.peer_records: log entries, 1000 to 2^60",                                     \
+      "log entries kept for a server that is down; if it misses more, it gets a snapshot")     \
+    X(change_bytes, "limits.change_bytes", 1 << 20, 1 << 10, 1 << 20, 0,                       \
+      "limits.change_bytes: 1024 to 1048576 bytes", "maximum size of the data of a change")    \
+    X(put_bytes, "limits.put_bytes", 4 << 20, 1 << 10, 4 << 20, 0,                             \
+      "limits.put_bytes: 1024 to 4194304 bytes", "maximum size of a put with all its changes") \
+    X(changes, "limits.changes", 1024, 1, 1024, 0, "limits.changes: 1 to 1024",                \
+      "maximum number of changes in a put")                                                    \
+    X(tags, "limits.tags", 64, 0, 64, 0, "limits.tags: at most 64",                            \
+      "maximum number of tags of a change")                                                    \
+    X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                 \
+      "cluster.feature_level: cannot be lowered, and at most what this version supports (3)",  \
+      "feature level that every server must support; it can only be raised")
+
+struct settings {
+#define SETTINGS_FIELD(field, name, preset, min, max, zero, rule, sentence) uint64_t field;
+    SETTINGS_TABLE(SETTINGS_FIELD)
+#undef SETTINGS_FIELD
+};
+
+#define SETTINGS_COUNT_ONE(field, name, preset, min, max, zero, rule, sentence) +1
+enum { SETTINGS_COUNT = 0 SETTINGS_TABLE(SETTINGS_COUNT_ONE), SETTINGS_BODY_MAX = 4096 };
+#undef SETTINGS_COUNT_ONE
+
+extern const struct settings settings_default;
+
+/* Applies the body of an entry. On an error nothing changes.
+ * ERR_BAD_REQUEST: not a valid body, or an unknown name.
+ * ERR_LIMIT: a value is not allowed. `detail` (may be NULL) gets a constant sentence about the
+ * error. */
+MUST_USE enum err settings_merge(struct settings *settings, struct span body, const char **detail);
+
+/* The feature level that a body sets; 0: none, or the body is not valid. */
+uint64_t settings_feature_level(struct span body);
+
+/* Appends a map of all settings. */
+void settings_encode(const struct settings *settings, struct bytes *out);
+
+/* Gives name, value and description of a row, as constants. False: there is no such row. */
+bool settings_row(const struct settings *settings, uint32_t row, const char **name, uint64_t *value,
+                  const char **sentence);
+
+/* Finds the row with this name. */
+bool settings_find(struct span name, uint32_t *row);
+
+/* Encodes the values in the order of the table, for other processes and for disk, and back.
+ * Settings missing at the end of a shorter list get their default.
+ * ERR_BAD_MESSAGE: not such a list. */
+void settings_save(const struct settings *settings, uint8_t out[SETTINGS_COUNT * 8]);
+MUST_USE enum err settings_load(struct span saved, struct settings *settings);
+
+/* The limits that apply to puts. */
+struct change_limits settings_limits(const struct settings *settings);
+
+#endif

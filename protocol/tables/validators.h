@@ -1,0 +1,82 @@
+/* validators.h - PURE: the replicated table of validators, programs that the leader asks before it
+ * logs a put.
+ *
+ * When they are asked is decided in consensus/raft/checks.h, how in validator/. The body of an
+ * entry that changes the table, and of the request for it, is a msgpack map {name, url, tag,
+ * secret, timeout_ms, on_failure}. Fields that are missing stay as they are; a name alone removes
+ * the validator. */
+#ifndef PROTOCOL_TABLES_VALIDATORS_H
+#define PROTOCOL_TABLES_VALIDATORS_H
+
+#include "protocol/tables/named_table.h"
+
+enum {
+    VALIDATORS_MAX = 64,
+    VALIDATOR_NAME_MAX = 32,
+    VALIDATOR_URL_MAX = 255,
+    VALIDATOR_TAG_MAX = 64,
+    VALIDATOR_TIMEOUT_MS_MIN = 50,
+    VALIDATOR_TIMEOUT_MS_MAX = 3000,
+    VALIDATOR_TIMEOUT_MS_DEFAULT = 1000,
+    VALIDATORS_BODY_MAX = 640,
+};
+
+enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* on_failure */
+
+/* Texts are padded with zeros. */
+struct validator {
+    char name[VALIDATOR_NAME_MAX];
+    char url[VALIDATOR_URL_MAX + 1];
+    char tag[VALIDATOR_TAG_MAX];     /* a tag, or PATH/ and a star; empty: every change */
+    char secret[VALIDATOR_NAME_MAX]; /* name of the bearer token in the nodes' files; empty: none */
+    uint64_t timeout_ms, on_failure;
+};
+
+/* Sorted by name; unused rows are zero. */
+struct validators {
+    struct validator at[VALIDATORS_MAX];
+    uint64_t count;
+};
+
+enum { VALIDATORS_SAVED_MAX = VALIDATORS_MAX * sizeof(struct validator) };
+
+/* Lends a text without its padding. */
+static inline struct span validator_name(const struct validator *validator)
+{
+    return SPAN(validator->name, strnlen(validator->name, VALIDATOR_NAME_MAX));
+}
+static inline struct span validator_tag(const struct validator *validator)
+{
+    return SPAN(validator->tag, strnlen(validator->tag, VALIDATOR_TAG_MAX));
+}
+
+/* Applies the body of an entry. On an error nothing changes.
+ * ERR_BAD_REQUEST, ERR_LIMIT: as validators_check(); ERR_BAD_REQUEST also: a new one has no url;
+ * ERR_LIMIT also: the table is full.
+ * ERR_NOT_FOUND: no validator has this name to remove. */
+MUST_USE enum err validators_change(struct validators *table, struct span body);
+
+/* Checks a body without a table. On an error `detail` gets a constant sentence. */
+MUST_USE enum err validators_check(struct span body, const char **detail);
+
+/* A constant sentence about an error that validators_change reports but validators_check does not;
+ * NULL: there is none. */
+const char *validators_explain(enum err err);
+
+/* Encodes the table, for other processes and for disk, and back. ERR_BAD_MESSAGE: not such bytes.
+ */
+struct span validators_save(const struct validators *table); /* lends the rows */
+MUST_USE enum err validators_load(struct span saved, struct validators *table);
+
+/* Appends the table for clients: a msgpack array of maps as above. */
+void validators_encode(const struct validators *table, struct bytes *out);
+
+/* What a client sets. A text without data and a number that is VALIDATOR_UNCHANGED are left out. */
+#define VALIDATOR_UNCHANGED NAMED_TABLE_UNCHANGED
+struct validator_change {
+    struct span name, url, tag, secret;
+    uint64_t timeout_ms, on_failure;
+};
+void validators_encode_body(const struct validator_change *change, struct bytes *out);
+
+#endif

@@ -1,0 +1,336 @@
+/* conn.c - a connection: its id, its handshake, its end, and what waits to be sent. */
+#include "protocol/zmtp/conn.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "protocol/zmtp/zmtp_handshake.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <netinet/in.h>
+#include <netinet/tcp.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+enum { SETTLE_MS = 500 };
+
+/* ---- the table of connections ---------------------------------------------------------------- */
+
+struct conn_slot *conn_slots(const struct zmtp_socket *socket)
+{
+    return (struct conn_slot *)(void *)socket->slots.data;
+}
+
+/* An id is the slot and its generation: an old id does not find a new connection. */
+enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn)
+{
+    uint32_t slot = 0;
+    while (slot < socket->slot_count && conn_slots(socket)[slot].conn != NULL)
+        slot++;
+    if (slot == socket->slot_count) {
+        struct conn_slot *fresh = (void *)bytes_reserve(&socket->slots, sizeof *fresh);
+        socket->slots.failed = false;
+        if (fresh == NULL)
+            return ERR_NOMEM;
+        *fresh = (struct conn_slot){0};
+        socket->slots.size += sizeof *fresh;
+        socket->slot_count++;
+    }
+    conn_slots(socket)[slot].conn = conn;
+    conn->id = (uint64_t)++conn_slots(socket)[slot].generation << 32 | slot;
+    return ERR_NONE;
+}
+
+struct conn *conn_find(const struct zmtp_socket *socket, uint64_t id)
+{
+    uint32_t slot = (uint32_t)id;
+    if (slot >= socket->slot_count || conn_slots(socket)[slot].generation != id >> 32)
+        return NULL;
+    return conn_slots(socket)[slot].conn;
+}
+
+static void release_id(struct conn *conn)
+{
+    conn_slots(conn->socket)[(uint32_t)conn->id].conn = NULL;
+    conn->id = 0;
+}
+
+/* ---- time ------------------------------------------------------------------------------------ */
+
+void conn_schedule_tick(struct zmtp_socket *socket, uint64_t at_ms)
+{
+    if (at_ms >= socket->due_ms)
+        return;
+    socket->due_ms = at_ms;
+    uint64_t now_ms = clock_now_ms();
+    if (socket->loop != NULL)
+        loop_move_timer(socket->loop, socket->timer, at_ms > now_ms ? at_ms - now_ms : 0);
+}
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+void conn_set_ready(struct conn *conn)
+{
+    if (conn->is_ready)
+        return;
+    conn->is_ready = true;
+    conn->next_ready = NULL;
+    *conn->socket->ready_last = conn;
+    conn->socket->ready_last = &conn->next_ready;
+}
+
+void conn_clear_ready(struct conn *conn)
+{
+    struct zmtp_socket *socket = conn->socket;
+    struct conn **at = &socket->ready;
+    if (!conn->is_ready)
+        return;
+    while (*at != conn)
+        at = &(*at)->next_ready;
+    *at = conn->next_ready;
+    if (*at == NULL)
+        socket->ready_last = at;
+    conn->is_ready = false;
+}
+
+void conn_flush_later(struct conn *conn)
+{
+    if (conn->needs_flush)
+        return;
+    conn->needs_flush = true;
+    conn->next_to_flush = conn->socket->to_flush;
+    conn->socket->to_flush = conn;
+}
+
+void conn_cancel_flush(struct conn *conn)
+{
+    struct conn **at = &conn->socket->to_flush;
+    if (!conn->needs_flush)
+        return;
+    while (*at != conn)
+        at = &(*at)->next_to_flush;
+    *at = conn->next_to_flush;
+    conn->needs_flush = false;
+}
+
+/* ---- the end of a connection ----------------------------------------------------------------- */
+
+/* Also keeps the sum of all connections. */
+static void set_unsent(struct conn *conn, size_t unsent)
+{
+    conn->socket->unsent = conn->socket->unsent - conn->unsent + unsent;
+    conn->unsent = unsent;
+}
+
+/* The connection keeps its id, and may be opened again. */
+static void shut_down(struct conn *conn)
+{
+    struct zmtp_socket *socket = conn->socket;
+    assert(socket->lending != conn);
+    conn_clear_ready(conn);
+    conn_cancel_flush(conn);
+    if (conn->fd >= 0) {
+        if (socket->handlers->in_loop)
+            loop_remove_fd(socket->loop, conn->fd);
+        close(conn->fd);
+    }
+    set_unsent(conn, 0);
+    zmtp_close(&conn->zmtp);
+    address_lookup_close(conn->lookup);
+    conn->lookup = NULL;
+    conn->fd = -1;
+    conn->up = conn->ended = conn->blocked = false;
+    conn->state = CONN_CLOSED;
+}
+
+void conn_retry_later(struct conn *conn)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    conn->due_ms = clock_now_ms() + conn->retry_ms;
+    conn->retry_ms *= 2;
+    if (conn->retry_ms > handlers->retry_max_ms)
+        conn->retry_ms = handlers->retry_max_ms;
+    conn_schedule_tick(conn->socket, conn->due_ms);
+}
+
+/* They are logged together, once the handshakes that began with the first one must have ended. */
+static void note_unfinished(struct zmtp_socket *socket)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (socket->unfinished++ == socket->unfinished_reported)
+        socket->unfinished_due_ms = now_ms + socket->handlers->handshake_ms + SETTLE_MS;
+    if (socket->unfinished >= 2 * socket->unfinished_reported)
+        conn_schedule_tick(socket, socket->unfinished_due_ms);
+}
+
+void conn_peer(const struct conn *conn, char text[ADDRESS_TEXT_MAX])
+{
+    struct address peer = {.size = sizeof peer.at};
+    text[0] = '\0';
+    if (getpeername(conn->fd, (struct sockaddr *)&peer.at, &peer.size) == 0)
+        address_print(&peer, text);
+}
+
+static void note_refusal(struct conn *conn)
+{
+    char text[ADDRESS_TEXT_MAX];
+    if (conn->socket->refused++ % 100 != 0)
+        return;
+    conn_peer(conn, text);
+    log_warn("connection_refused", kv_text("address", text),
+             kv_u64("count", conn->socket->refused));
+}
+
+/* A connection that we opened ended before a key was proven. A peer that stops in the middle of a
+ * handshake causes this, too, so only repeated cases are reported. */
+static void note_unproven(struct conn *conn)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    enum zmtp_unproven key = zmtp_handshake_unproven_key(&conn->zmtp);
+    if (conn->state != CONN_OPEN || key == ZMTP_UNPROVEN_NONE)
+        return;
+    conn->unproven++;
+    bool is_due = conn->unproven >= 4 && (conn->unproven & (conn->unproven - 1)) == 0;
+    if (is_due && handlers->unproven != NULL)
+        handlers->unproven(conn->socket->owner, conn, key == ZMTP_UNPROVEN_PEER);
+}
+
+static void refuse(struct conn *conn, enum err err)
+{
+    struct zmtp_socket *socket = conn->socket;
+    if (socket->handlers->refused != NULL)
+        socket->handlers->refused(socket->owner, err);
+    else if (err == ERR_DENIED && conn->zmtp.step == ZMTP_HANDSHAKE)
+        note_refusal(conn);
+    else
+        note_unfinished(socket);
+}
+
+void conn_end(struct conn *conn, enum err err)
+{
+    struct zmtp_socket *socket = conn->socket;
+    bool accepted = conn->accepted, was_up = conn->up;
+    if (accepted && !was_up)
+        refuse(conn, err);
+    if (!accepted && err == ERR_CLOSED)
+        note_unproven(conn);
+    bool refused = conn->state == CONN_OPEN && zmtp_handshake_is_refusal(&conn->zmtp, err);
+    conn->refusals = !accepted && !was_up && refused ? conn->refusals + 1 : 0;
+    shut_down(conn);
+    if (!accepted)
+        conn_retry_later(conn);
+    if (was_up && socket->handlers->down != NULL)
+        socket->handlers->down(socket->owner, conn, err);
+    if (accepted)
+        conn_close(conn);
+}
+
+void conn_close(struct conn *conn)
+{
+    struct zmtp_socket *socket = conn->socket;
+    if (socket == NULL)
+        return;
+    shut_down(conn);
+    release_id(conn);
+    conn->socket = NULL;
+    if (!conn->accepted)
+        return;
+    socket->accepted--;
+    bytes_free(conn);
+}
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+static void watch_in_loop(struct conn *conn, int operation, uint32_t events)
+{
+    struct loop *loop = conn->socket->loop;
+    if (operation == EPOLL_CTL_ADD)
+        loop_add_fd(loop, conn->fd, conn->socket->on_readable, conn);
+    loop_watch_writable(loop, conn->fd, events & EPOLLOUT);
+}
+
+void conn_watch(struct conn *conn, int operation, uint32_t events)
+{
+    if (conn->socket->handlers->in_loop) {
+        watch_in_loop(conn, operation, events);
+        return;
+    }
+    struct epoll_event event = {.events = events, .data.u64 = conn->id};
+    int rc = epoll_ctl(conn->socket->epoll, operation, conn->fd, &event);
+    conn->ended = conn->ended || rc != 0;
+}
+
+enum err conn_check_writable(const struct conn *conn)
+{
+    if (!conn->up)
+        return ERR_CLOSED;
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    bool over_limit =
+        handlers->unsent_max > 0 && conn->socket->unsent > handlers->unsent_max && conn->unsent > 0;
+    return !over_limit && zmtp_waiting(&conn->zmtp).size < handlers->waiting_max ? ERR_NONE
+                                                                                 : ERR_BUSY;
+}
+
+/* An error of send(2) is left to recv(2): messages that arrived before it are delivered first. */
+void conn_flush(struct conn *conn)
+{
+    struct span left = zmtp_waiting(&conn->zmtp);
+    while (left.size > 0) {
+        ssize_t size = send(conn->fd, left.data, left.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+        if (size < 0 && errno == EINTR)
+            continue;
+        if (size < 0)
+            break;
+        if (conn->blocked) /* the peer reads, so it is alive: a PING would wait behind all this */
+            conn->heard_ms = clock_now_ms();
+        zmtp_sent(&conn->zmtp, (size_t)size);
+        left = zmtp_waiting(&conn->zmtp);
+    }
+    set_unsent(conn, left.size);
+    if (conn->blocked == (left.size > 0))
+        return;
+    conn->blocked = !conn->blocked;
+    conn_watch(conn, EPOLL_CTL_MOD, conn->blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
+}
+
+/* ---- the handshake --------------------------------------------------------------------------- */
+
+void conn_begin_handshake(struct conn *conn)
+{
+    struct zmtp_socket *socket = conn->socket;
+    const struct zmtp_options *options =
+        conn->accepted ? socket->handlers->accept_options : socket->handlers->connect_options;
+    struct zmtp_keys keys = {socket->keys, conn->accepted ? NULL : conn->server_key};
+    int on = 1;
+    setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* fails for ipc:// */
+    zmtp_open(&conn->zmtp, options, keys, socket->owner);
+    conn->state = CONN_OPEN;
+    conn->began_ms = conn->heard_ms = conn->pinged_ms = clock_now_ms();
+    conn_schedule_tick(socket, conn->began_ms + socket->handlers->handshake_ms);
+    conn_flush_later(conn);
+}
+
+/* These fail for ipc://, where the end of a process closes its connections. */
+void conn_keep_alive(const struct conn *conn)
+{
+    static const int on = 1, idle_s = KEEPALIVE_IDLE_S, interval_s = KEEPALIVE_INTERVAL_S,
+                     probes = KEEPALIVE_PROBES, timeout_ms = KEEPALIVE_TIMEOUT_MS;
+    setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPIDLE, &idle_s, sizeof idle_s);
+    setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPINTVL, &interval_s, sizeof interval_s);
+    setsockopt(conn->fd, IPPROTO_TCP, TCP_KEEPCNT, &probes, sizeof probes);
+    setsockopt(conn->fd, IPPROTO_TCP, TCP_USER_TIMEOUT, &timeout_ms, sizeof timeout_ms);
+    setsockopt(conn->fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
+}
+
+void conn_accept(struct zmtp_socket *socket, int fd)
+{
+    struct conn *conn = bytes_zeroed(1, sizeof *conn);
+    conn->socket = socket;
+    conn->fd = fd;
+    conn->accepted = true;
+    socket->accepted++;
+    enum err err = conn_assign_id(socket, conn);
+    assert(err == ERR_NONE); /* only a client library has soft memory, and it accepts nobody */
+    conn_watch(conn, EPOLL_CTL_ADD, EPOLLIN);
+    conn_begin_handshake(conn);
+}

@@ -1,0 +1,54 @@
+/* conn.h - the inside of a zmtp_socket: its connections and its listener.
+ *
+ * Private to this folder; others use zmtp_socket.h. */
+#ifndef PROTOCOL_ZMTP_CONN_H
+#define PROTOCOL_ZMTP_CONN_H
+
+#include "protocol/zmtp/zmtp_socket.h"
+
+/* Data of epoll events that belong to no connection. */
+#define EVENT_OTHER    0
+#define EVENT_LISTENER UINT64_MAX
+
+/* Accepts all that wait. Without a free descriptor it pauses; _again continues in time. */
+void zmtp_socket_accept(struct zmtp_socket *socket);
+void zmtp_socket_accept_again(struct zmtp_socket *socket, uint64_t now_ms);
+
+/* Binds the path of an ipc:// listener anew if it was removed, as cleaners of /tmp do. Else nobody
+ * could connect any more. Connections stay. */
+void zmtp_socket_keep_path(struct zmtp_socket *socket, uint64_t now_ms);
+
+/* Takes the descriptor of an accepted connection, and begins the handshake. */
+void conn_accept(struct zmtp_socket *socket, int fd);
+
+/* The steps of a connection that we open: when due_ms has come, while its name is looked up, and
+ * when its descriptor is writable. */
+void conn_try_connect(struct conn *conn);
+void conn_check_lookup(struct conn *conn);
+void conn_on_connected(struct conn *conn);
+void conn_retry_later(struct conn *conn);
+
+/* ERR_NOMEM. */
+MUST_USE enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn);
+/* Operation and events are those of epoll_ctl(2), also where the loop polls. */
+void conn_watch(struct conn *conn, int operation, uint32_t events);
+void conn_begin_handshake(struct conn *conn);
+
+/* The kernel notices when the peer is gone: for one that does not know PING. */
+void conn_keep_alive(const struct conn *conn);
+
+/* The connection has ended, or must end for this reason. An accepted one is freed; one that we open
+ * connects again. */
+void conn_end(struct conn *conn, enum err err);
+
+void conn_flush(struct conn *conn);
+void conn_cancel_flush(struct conn *conn);
+void conn_set_ready(struct conn *conn); /* something was received */
+void conn_clear_ready(struct conn *conn);
+
+/* The next tick of the socket is at that time, or earlier. */
+void conn_schedule_tick(struct zmtp_socket *socket, uint64_t at_ms);
+
+struct conn_slot *conn_slots(const struct zmtp_socket *socket);
+
+#endif

@@ -1,0 +1,76 @@
+/* zmtp.h - ZMTP 3.1 (rfc.zeromq.org/spec/37) for one connection, as ROUTER or DEALER.
+ *
+ * Bytes in, messages out, and the other way round. Sockets and time are in zmtp_socket.h. The
+ * mechanism is NULL, or CURVE between two keys. Every ZeroMQ library can be the peer; bytes that
+ * the protocol does not allow end the connection. Frames are written by zmtp_frame.h. */
+#ifndef PROTOCOL_ZMTP_ZMTP_H
+#define PROTOCOL_ZMTP_ZMTP_H
+
+#include "protocol/zmtp/curve.h"
+
+enum { ZMTP_FRAMES_MAX = 17, ZMTP_GREETING_SIZE = 64 };
+
+struct zmtp_options {
+    const char *type; /* "ROUTER" or "DEALER" */
+    bool listens;     /* the peer opened the connection */
+    bool soft;        /* out of memory is an error, and does not end the process */
+    size_t frame_max; /* bytes of a frame, and of a message */
+    /* With CURVE, if it listens: may the peer that proved this key connect? */
+    bool (*allow)(void *owner, const uint8_t key[KEY_SIZE]);
+};
+
+/* `own` NULL: no CURVE. `server`: the key that the peer must prove; NULL if we listen. */
+struct zmtp_keys {
+    const struct keys *own;
+    const uint8_t *server;
+};
+
+enum zmtp_step { ZMTP_GREETING, ZMTP_HANDSHAKE, ZMTP_READY };
+
+struct zmtp {
+    const struct zmtp_options *options;
+    void *owner;
+    enum zmtp_step step;
+    bool secure;     /* the mechanism is CURVE */
+    bool knows_ping; /* the peer speaks ZMTP 3.1 or later */
+    struct bytes in, out;
+    size_t sent;          /* bytes of `out` that have left */
+    size_t frame_begin;   /* in `out`: of the frame that is being written */
+    size_t message_begin; /* in `out`: of its message */
+    bool building;        /* more frames of the message follow */
+    size_t parsed;        /* bytes of `in` */
+    size_t kept_from;     /* in `in`: what is before belongs to messages already delivered */
+    struct {
+        size_t at, size;
+    } frames[ZMTP_FRAMES_MAX]; /* in `in`: of the message that is arriving */
+    uint32_t count;            /* of its frames, also of those that did not fit */
+    struct curve curve;
+};
+
+/* Frames are lent until the next call of zmtp_next or zmtp_receive_buffer. */
+struct zmtp_message {
+    struct span frames[ZMTP_FRAMES_MAX];
+    uint32_t count; /* above ZMTP_FRAMES_MAX: `frames` are not set */
+};
+
+/* Writes the greeting, which waits to be sent. The options are lent until the connection is closed.
+ */
+void zmtp_open(struct zmtp *zmtp, const struct zmtp_options *options, struct zmtp_keys keys,
+               void *owner);
+void zmtp_close(struct zmtp *zmtp);
+
+/* Lends the place to receive to; NULL: out of memory. zmtp_received says how much was received. */
+uint8_t *zmtp_receive_buffer(struct zmtp *zmtp, size_t *capacity);
+void zmtp_received(struct zmtp *zmtp, size_t size);
+
+/* Lends the next message. ERR_NOT_FOUND: more must be received first; `step` may have become
+ * ZMTP_READY. All other errors end the connection:
+ * ERR_BAD_MESSAGE: not ZMTP 3, or not allowed here.  ERR_LIMIT: a frame or message is too large.
+ * ERR_DENIED: another mechanism, or a key that is not allowed.  ERR_NOMEM. */
+MUST_USE enum err zmtp_next(struct zmtp *zmtp, struct zmtp_message *message);
+
+/* Lends the bytes that wait to be sent. zmtp_sent says how much was sent. */
+struct span zmtp_waiting(const struct zmtp *zmtp);
+void zmtp_sent(struct zmtp *zmtp, size_t size);
+
+#endif

@@ -1,0 +1,296 @@
+/* zmtp_socket.c - what arrives, heartbeats, and the turns of the loop. */
+#include "protocol/zmtp/zmtp_socket.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "protocol/zmtp/conn.h"
+#include "protocol/zmtp/zmtp_frame.h"
+
+#include <assert.h>
+#include <errno.h>
+#include <stdio.h>
+#include <sys/epoll.h>
+#include <unistd.h>
+
+enum { EVENTS_MAX = 64 };
+
+/* ---- receiving ------------------------------------------------------------------------------- */
+
+/* True: there may be more to receive. */
+static bool receive(struct conn *conn)
+{
+    size_t capacity;
+    uint8_t *at = zmtp_receive_buffer(&conn->zmtp, &capacity);
+    ssize_t size = at != NULL ? recv(conn->fd, at, capacity, MSG_DONTWAIT) : 0;
+    if (size > 0) {
+        zmtp_received(&conn->zmtp, (size_t)size);
+        conn->heard_ms = clock_now_ms();
+    } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
+        conn->ended = true;
+    }
+    conn_set_ready(conn);
+    return size == (ssize_t)capacity;
+}
+
+static void on_event(struct zmtp_socket *socket, const struct epoll_event *event)
+{
+    struct conn *conn = event->data.u64 == EVENT_OTHER ? NULL : conn_find(socket, event->data.u64);
+    if (event->data.u64 == EVENT_LISTENER)
+        zmtp_socket_accept(socket);
+    else if (conn != NULL && conn->state == CONN_CONNECTING)
+        conn_on_connected(conn);
+    else if (conn != NULL && conn->state == CONN_OPEN) {
+        if (event->events & EPOLLOUT)
+            conn_flush_later(conn);
+        if (event->events & ~(uint32_t)EPOLLOUT)
+            receive(conn);
+    }
+}
+
+void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms)
+{
+    struct epoll_event events[EVENTS_MAX];
+    int count = epoll_wait(socket->epoll, events, EVENTS_MAX, (int)wait_ms);
+    for (int i = 0; i < count; i++)
+        on_event(socket, &events[i]);
+}
+
+/* A tick visits every connection. Heartbeats are rounded up to eighths of their time, so that those
+ * of many connections share a tick. */
+static void schedule_heartbeat(struct conn *conn, uint64_t last_ms)
+{
+    uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
+    conn_schedule_tick(conn->socket, (last_ms + heartbeat_ms + grid_ms - 1) / grid_ms * grid_ms);
+}
+
+/* False: the handler closed the connection. */
+static bool report_up(struct conn *conn)
+{
+    struct zmtp_socket *socket = conn->socket;
+    uint64_t id = conn->id;
+    if (conn->up || conn->zmtp.step != ZMTP_READY)
+        return true;
+    conn->up = true;
+    conn->failure = NULL;
+    conn->retry_ms = socket->handlers->retry_ms;
+    conn->unproven = conn->refusals = 0;
+    if (!conn->zmtp.knows_ping)
+        conn_keep_alive(conn);
+    if (socket->handlers->heartbeat_ms > 0)
+        schedule_heartbeat(conn, conn->heard_ms);
+    if (socket->handlers->up != NULL)
+        socket->handlers->up(socket->owner, conn);
+    return conn_find(socket, id) == conn;
+}
+
+bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
+                         struct zmtp_message *message)
+{
+    socket->lending = NULL;
+    for (struct conn *conn; (conn = socket->ready) != NULL;) {
+        enum err err = zmtp_next(&conn->zmtp, message);
+        if (zmtp_waiting(&conn->zmtp).size > 0)
+            conn_flush_later(conn); /* a step of the handshake, or a PONG */
+        if ((err == ERR_NONE || err == ERR_NOT_FOUND) && !report_up(conn))
+            continue;
+        if (err == ERR_NONE) {
+            socket->lending = *from = conn;
+            return true;
+        }
+        conn_clear_ready(conn);
+        if (err != ERR_NOT_FOUND || conn->ended)
+            conn_end(conn, err == ERR_NOT_FOUND ? ERR_CLOSED : err);
+    }
+    return false;
+}
+
+/* ---- ticks ----------------------------------------------------------------------------------- */
+
+static void tick_up(struct conn *conn, uint64_t now_ms)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    if (handlers->heartbeat_ms == 0)
+        return;
+    if (!conn->zmtp.knows_ping && !conn->blocked)
+        conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
+    uint64_t last_ms = conn->heard_ms > conn->pinged_ms ? conn->heard_ms : conn->pinged_ms;
+    if (now_ms >= conn->heard_ms + handlers->silence_ms) {
+        conn_end(conn, ERR_TIMEOUT);
+        return;
+    }
+    if (now_ms >= last_ms + handlers->heartbeat_ms) {
+        conn->pinged_ms = last_ms = now_ms;
+        /* Else it would wait behind what the peer does not read. */
+        if (zmtp_waiting(&conn->zmtp).size == 0)
+            zmtp_ping(&conn->zmtp);
+        conn_flush_later(conn);
+    }
+    schedule_heartbeat(conn, last_ms);
+}
+
+static void tick(struct conn *conn, uint64_t now_ms)
+{
+    uint64_t until_ms = conn->began_ms + conn->socket->handlers->handshake_ms;
+    bool waits = conn->state == CONN_CLOSED || conn->state == CONN_LOOKUP;
+    if (conn->up)
+        tick_up(conn, now_ms);
+    else if (waits && now_ms < conn->due_ms)
+        conn_schedule_tick(conn->socket, conn->due_ms);
+    else if (conn->state == CONN_CLOSED)
+        conn_try_connect(conn);
+    else if (conn->state == CONN_LOOKUP)
+        conn_check_lookup(conn);
+    else if (now_ms < until_ms)
+        conn_schedule_tick(conn->socket, until_ms);
+    else
+        conn_end(conn, ERR_TIMEOUT);
+}
+
+/* Logged when the first ones are complete, and each time their number has doubled. */
+static void report_unfinished(struct zmtp_socket *socket, uint64_t now_ms)
+{
+    if (socket->unfinished == socket->unfinished_reported ||
+        socket->unfinished < 2 * socket->unfinished_reported)
+        return;
+    if (now_ms < socket->unfinished_due_ms) {
+        conn_schedule_tick(socket, socket->unfinished_due_ms);
+        return;
+    }
+    socket->unfinished_reported = socket->unfinished;
+    log_warn("strangers_refused", kv_text("port", socket->handlers->name),
+             kv_u64("count", socket->unfinished));
+}
+
+/* This process was paused or busy: time in which it received nothing is no silence of the peers. */
+static void discount_pause(struct zmtp_socket *socket, uint64_t now_ms, uint64_t late_ms)
+{
+    for (uint32_t slot = 0; slot < socket->slot_count; slot++) {
+        struct conn *conn = conn_slots(socket)[slot].conn;
+        if (conn != NULL)
+            conn->heard_ms = conn->heard_ms + late_ms < now_ms ? conn->heard_ms + late_ms : now_ms;
+    }
+}
+
+void zmtp_socket_tick(struct zmtp_socket *socket)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (now_ms > socket->due_ms && now_ms - socket->due_ms >= socket->handlers->heartbeat_ms)
+        discount_pause(socket, now_ms, now_ms - socket->due_ms);
+    socket->lending = NULL;
+    socket->due_ms = UINT64_MAX;
+    zmtp_socket_accept_again(socket, now_ms);
+    zmtp_socket_keep_path(socket, now_ms);
+    for (uint32_t slot = 0; slot < socket->slot_count; slot++)
+        if (conn_slots(socket)[slot].conn != NULL)
+            tick(conn_slots(socket)[slot].conn, now_ms);
+    report_unfinished(socket, now_ms);
+}
+
+void zmtp_socket_flush(struct zmtp_socket *socket)
+{
+    for (struct conn *conn; (conn = socket->to_flush) != NULL;) {
+        conn_cancel_flush(conn);
+        if (conn->state == CONN_OPEN)
+            conn_flush(conn);
+    }
+}
+
+/* ---- opening --------------------------------------------------------------------------------- */
+
+/* Hands over what was received. True: the time of this turn is over, and there may be more. */
+static bool deliver(struct zmtp_socket *socket)
+{
+    const struct zmtp_socket_handlers *handlers = socket->handlers;
+    struct zmtp_message message;
+    struct conn *from;
+    while (zmtp_socket_receive(socket, &from, &message)) {
+        handlers->message(socket->owner, from, &message);
+        if (handlers->turn_ms > 0 && clock_now_ms() - socket->loop->now_ms > handlers->turn_ms) {
+            socket->lending = NULL;
+            return true;
+        }
+    }
+    return false;
+}
+
+static uint32_t on_epoll(void *owner)
+{
+    zmtp_socket_wait(owner, 0);
+    return deliver(owner); /* the descriptor stays readable as long as there is more */
+}
+
+/* For a connection that the loop polls. It may have ended when its messages are delivered, and
+ * those that remain may belong to another one. */
+static uint32_t on_readable(void *owner)
+{
+    struct conn *conn = owner;
+    struct zmtp_socket *socket = conn->socket;
+    if (conn->blocked)
+        conn_flush_later(conn);
+    bool more = receive(conn);
+    if (deliver(socket))
+        loop_again(socket->loop, socket->ready);
+    return more;
+}
+
+static void on_timer(void *owner)
+{
+    zmtp_socket_tick(owner);
+}
+
+static void on_push(void *owner)
+{
+    zmtp_socket_flush(owner);
+}
+
+enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_handlers *handlers,
+                          const struct keys *keys, struct loop *loop, void *owner)
+{
+    assert(socket->handlers == NULL);
+    *socket =
+        (struct zmtp_socket){.handlers = handlers, .keys = keys, .owner = owner, .loop = loop};
+    socket->listener = -1;
+    socket->due_ms = UINT64_MAX;
+    socket->ready_last = &socket->ready;
+    socket->slots.soft =
+        (handlers->connect_options != NULL ? handlers->connect_options : handlers->accept_options)
+            ->soft;
+    socket->on_readable = on_readable;
+    socket->epoll = handlers->in_loop ? -1 : epoll_create1(EPOLL_CLOEXEC);
+    if (socket->epoll < 0 && !handlers->in_loop)
+        return ERR_SYSTEM;
+    if (loop == NULL)
+        return ERR_NONE;
+    if (!handlers->in_loop)
+        loop_add_fd(loop, socket->epoll, on_epoll, socket);
+    loop_add_push(loop, on_push, socket);
+    socket->timer = loop_add_timer(loop, 0, 0, on_timer, socket);
+    return ERR_NONE;
+}
+
+void zmtp_socket_watch(struct zmtp_socket *socket, int fd)
+{
+    struct epoll_event event = {.events = EPOLLIN, .data.u64 = EVENT_OTHER};
+    /* If this fails, zmtp_socket_wait still ends in time. */
+    epoll_ctl(socket->epoll, EPOLL_CTL_ADD, fd, &event);
+}
+
+void zmtp_socket_close(struct zmtp_socket *socket)
+{
+    if (socket->handlers == NULL)
+        return;
+    socket->lending = NULL;
+    for (uint32_t slot = 0; slot < socket->slot_count; slot++)
+        if (conn_slots(socket)[slot].conn != NULL)
+            conn_close(conn_slots(socket)[slot].conn);
+    if (socket->loop != NULL)
+        loop_remove(socket->loop, socket);
+    if (socket->listener >= 0)
+        close(socket->listener);
+    if (socket->path[0] != '\0')
+        unlink(socket->path);
+    if (socket->epoll >= 0)
+        close(socket->epoll);
+    bytes_close(&socket->slots);
+    *socket = (struct zmtp_socket){0};
+}

@@ -1,0 +1,166 @@
+/* zmtp_socket.h - a ROUTER or DEALER socket that speaks ZMTP itself, without libzmq and its
+ * threads.
+ *
+ * A socket has many connections: those that it accepts, and those that it opens and keeps open.
+ * What is sent in a turn of the loop leaves at its end, in one write for each connection. What
+ * arrives is delivered message by message, lent. A silent peer gets a PING and, if it does not
+ * answer, loses its connection. What a message means is known to the handlers. There are no
+ * threads: whoever turns the loop does all the work. */
+#ifndef PROTOCOL_ZMTP_ZMTP_SOCKET_H
+#define PROTOCOL_ZMTP_ZMTP_SOCKET_H
+
+#include "common/loop.h"
+#include "common/address.h"
+#include "protocol/zmtp/zmtp.h"
+
+/* Of TCP, for peers that get no PING: one that is gone is noticed after 30 s. */
+enum {
+    KEEPALIVE_IDLE_S = 10,
+    KEEPALIVE_INTERVAL_S = 5,
+    KEEPALIVE_PROBES = 4,
+    KEEPALIVE_TIMEOUT_MS = 30000, /* for bytes that are not acknowledged */
+};
+
+struct conn;
+
+struct zmtp_socket_handlers {
+    const char *name;                          /* for people, in the log */
+    const struct zmtp_options *accept_options; /* NULL: this socket does not listen */
+    const struct zmtp_options *connect_options;
+    size_t waiting_max; /* bytes that may wait for a peer that does not read */
+    size_t unsent_max;  /* the same for all connections together; 0: no limit */
+    /* heartbeat_ms 0: no PING is sent, and the owner notices silence itself. */
+    uint32_t handshake_ms, heartbeat_ms, silence_ms;
+    /* The pause between attempts to connect doubles up to the maximum. */
+    uint32_t retry_ms, retry_max_ms;
+
+    /* With a loop: it polls each connection itself, in place of an epoll of the socket. That is
+     * cheaper for a few local connections. */
+    bool in_loop;
+    /* Messages that take longer than this are continued in the next turn. 0: no limit. */
+    uint32_t turn_ms;
+
+    /* May this descriptor, just accepted, stay? NULL: any may. */
+    bool (*may_connect)(void *owner, int fd);
+    /* An accepted connection ended during its handshake. NULL: it is counted and logged here. */
+    void (*refused)(void *owner, enum err err);
+    /* With a loop. Must not close `from`. */
+    void (*message)(void *owner, struct conn *from, const struct zmtp_message *message);
+    /* The handshake is complete. May be NULL. */
+    void (*up)(void *owner, struct conn *conn);
+    /* A connection that was up has ended. ERR_CLOSED: by the peer.  ERR_TIMEOUT: by silence.  Else:
+     * by bytes that are no ZMTP. An accepted one is freed after this call. May be NULL. */
+    void (*down)(void *owner, struct conn *conn, enum err err);
+    /* A connection that we open has ended `conn->unproven` handshakes in a row, 4, 8, 16 …, before
+     * a key was proven. `is_theirs`: the peer does not have the key that we expect; else it does
+     * not accept ours. May be NULL. */
+    void (*unproven)(void *owner, struct conn *conn, bool is_theirs);
+};
+
+enum conn_state { CONN_CLOSED, CONN_LOOKUP, CONN_CONNECTING, CONN_OPEN };
+
+/* A connection that we open is the caller's memory, zeroed at first. The members that each message
+ * needs are in front. */
+struct conn {
+    struct zmtp_socket *socket;
+    void *user;  /* the owner's */
+    uint64_t id; /* 0: none; never given twice */
+    enum conn_state state;
+    int fd;
+    bool accepted, up;
+    bool ended;   /* the peer closed it; messages that it sent before are still to be delivered */
+    bool blocked; /* the kernel takes no more until the peer reads */
+    bool is_ready, needs_flush;
+    struct conn *next_ready, *next_to_flush;
+    size_t unsent; /* bytes left by the last flush */
+    uint64_t heard_ms;
+    struct zmtp zmtp;
+    uint64_t began_ms, pinged_ms;
+    uint64_t due_ms; /* of the next attempt to connect, or look at the name lookup */
+    uint32_t retry_ms, tries;
+    uint32_t unproven; /* handshakes in a row that ended before a key was proven */
+    uint32_t refusals; /* handshakes in a row that the peer refused */
+    char endpoint[ADDRESS_TEXT_MAX];
+    /* Why the last attempt to connect failed, in words. NULL: it is up, or there was no reply. */
+    const char *failure;
+    uint8_t server_key[KEY_SIZE];
+    struct address_lookup *lookup;
+};
+
+struct conn_slot {
+    struct conn *conn;
+    uint32_t generation;
+};
+
+struct zmtp_socket {
+    const struct zmtp_socket_handlers *handlers;
+    void *owner;
+    const struct keys *keys; /* NULL: no CURVE */
+    struct loop *loop;
+    int epoll, listener;     /* -1: none */
+    loop_drain *on_readable; /* of connections that the loop polls */
+    uint32_t timer;
+    uint64_t due_ms; /* of the next tick */
+    struct bytes slots;
+    uint32_t slot_count, accepted; /* accepted: connections that we did not open */
+    size_t unsent;
+    struct conn *ready, **ready_last, *to_flush;
+    const struct conn *lending; /* whose message the caller has */
+    uint64_t paused_until_ms;   /* no descriptor is free to accept with; 0: there is */
+    char path[108];             /* of an ipc:// listener */
+    uint64_t path_due_ms;       /* of the next check that the path exists */
+    bool path_is_lost;          /* it was removed, and cannot be made anew yet */
+    /* Accepted connections that ended during their handshake: all, those in the log, and when the
+     * next ones are logged. */
+    uint64_t unfinished, unfinished_reported, unfinished_due_ms;
+    uint64_t refused; /* keys that are not allowed */
+};
+
+/* `handlers` and `keys` are lent until the socket is closed. `loop` may be NULL: then the caller
+ * calls zmtp_socket_wait, _receive, _tick and _flush itself. ERR_SYSTEM: no descriptor is free. */
+MUST_USE enum err zmtp_socket_open(struct zmtp_socket *socket,
+                                   const struct zmtp_socket_handlers *handlers,
+                                   const struct keys *keys, struct loop *loop, void *owner);
+/* Closes every connection, too. */
+void zmtp_socket_close(struct zmtp_socket *socket);
+
+/* ERR_CONFIG: not an address of this machine.  ERR_SYSTEM: it is in use. errno has the details. */
+MUST_USE enum err zmtp_socket_listen(struct zmtp_socket *socket, const char *endpoint);
+/* Where it listens, with the port that the kernel chose. */
+void zmtp_socket_endpoint(const struct zmtp_socket *socket, char text[ADDRESS_TEXT_MAX]);
+
+/* Opens a connection, and again whenever it ends, until it is closed. `server_key` is the key that
+ * the peer must prove: given if, and only if, the socket has keys. `endpoint` must not point into
+ * `conn`. ERR_CONFIG: no endpoint.  ERR_NOMEM. */
+MUST_USE enum err conn_connect(struct zmtp_socket *socket, struct conn *conn, const char *endpoint,
+                               const uint8_t *server_key);
+/* Drops what waits to be sent, and does not call `down`. */
+void conn_close(struct conn *conn);
+
+/* NULL: it has ended. */
+/* The endpoint of the other side, in numbers; empty if it is not known. */
+void conn_peer(const struct conn *conn, char text[ADDRESS_TEXT_MAX]);
+
+struct conn *conn_find(const struct zmtp_socket *socket, uint64_t id);
+
+/* Called before a message is written by zmtp_frame_begin and _end. ERR_CLOSED: the connection is
+ * not up.  ERR_BUSY: the peer does not read. */
+MUST_USE enum err conn_check_writable(const struct conn *conn);
+/* Called after it: the message leaves with the next flush. */
+void conn_flush_later(struct conn *conn);
+
+/* ---- without a loop -------------------------------------------------------------------------- */
+
+/* Sleeps until something arrives, at most wait_ms, and receives it. */
+void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms);
+/* Lends the next message received, until the next call. False: there is none. */
+bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
+                         struct zmtp_message *message);
+/* Connects, and notices silence. To be called at due_ms; earlier calls do no harm. */
+void zmtp_socket_tick(struct zmtp_socket *socket);
+/* Sends what waits. */
+void zmtp_socket_flush(struct zmtp_socket *socket);
+/* A descriptor of something else ends zmtp_socket_wait, too. */
+void zmtp_socket_watch(struct zmtp_socket *socket, int fd);
+
+#endif

@@ -1,0 +1,85 @@
+/* endpoints_test.c - which node is asked. */
+#include "client/c/endpoints.h"
+
+#include "tests/kit/test.h"
+
+static struct endpoints three_ready(void)
+{
+    struct endpoints endpoints;
+    endpoints_begin(&endpoints, 3, 0);
+    for (uint32_t slot = 0; slot < 3; slot++)
+        endpoints_ready(&endpoints, slot);
+    return endpoints;
+}
+
+TEST(nothing_is_chosen_before_a_hello)
+{
+    struct endpoints endpoints;
+    uint32_t slot;
+    endpoints_begin(&endpoints, 2, 0);
+    CHECK(!endpoints_choose(&endpoints, false, 2, &slot));
+    CHECK(endpoints_hello_due(&endpoints, 0, 5) == 0);
+    endpoints_hello_sent(&endpoints, 0, 5);
+    CHECK(endpoints_hello_due(&endpoints, 0, 5) == 1);
+    CHECK(endpoints_hello_due(&endpoints, 0, 5 + ENDPOINTS_HELLO_MS) == 0);
+    endpoints_ready(&endpoints, 1);
+    CHECK(endpoints_choose(&endpoints, false, 2, &slot) && slot == 1);
+}
+
+TEST(one_node_stays_until_it_is_avoided)
+{
+    struct endpoints endpoints = three_ready();
+    uint32_t slot;
+    CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == 0);
+    CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == 0);
+    CHECK(endpoints_choose(&endpoints, false, 0, &slot) && slot == 1);
+    CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == 1);
+}
+
+TEST(spreading_takes_turns)
+{
+    struct endpoints endpoints = three_ready();
+    uint32_t slot, seen[3] = {0};
+    for (int i = 0; i < 30; i++) {
+        CHECK(endpoints_choose(&endpoints, true, 3, &slot));
+        seen[slot]++;
+    }
+    CHECK(seen[0] == 10 && seen[1] == 10 && seen[2] == 10);
+}
+
+TEST(a_silent_node_is_out_until_its_hello)
+{
+    struct endpoints endpoints = three_ready();
+    uint32_t slot;
+    endpoints_silent(&endpoints, 0, 100);
+    CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == 1);
+    CHECK(endpoints_hello_due(&endpoints, 0, 100) == 0);
+    endpoints_ready(&endpoints, 0);
+    endpoints_silent(&endpoints, 1, 100);
+    endpoints_silent(&endpoints, 2, 100);
+    CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == 0);
+}
+
+TEST(an_avoided_node_is_taken_if_it_is_alone)
+{
+    struct endpoints endpoints = three_ready();
+    uint32_t slot;
+    endpoints_silent(&endpoints, 1, 0);
+    endpoints_silent(&endpoints, 2, 0);
+    CHECK(endpoints_choose(&endpoints, false, 0, &slot) && slot == 0);
+}
+
+TEST(a_foreign_node_is_never_used)
+{
+    struct endpoints endpoints;
+    uint32_t slot;
+    endpoints_begin(&endpoints, 1, 0);
+    endpoints_foreign(&endpoints, 0);
+    endpoints_ready(&endpoints, 0);
+    CHECK(!endpoints_choose(&endpoints, false, 1, &slot));
+    CHECK(endpoints_hello_due(&endpoints, 0, 1000) == 1);
+}
+
+TEST_MAIN(T(nothing_is_chosen_before_a_hello), T(one_node_stays_until_it_is_avoided),
+          T(spreading_takes_turns), T(a_silent_node_is_out_until_its_hello),
+          T(an_avoided_node_is_taken_if_it_is_alone), T(a_foreign_node_is_never_used))

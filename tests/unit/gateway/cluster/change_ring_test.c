@@ -1,0 +1,212 @@
+#include "gateway/cluster/change_ring.h"
+
+#include "tests/kit/test.h"
+
+#include <stdio.h>
+
+#define LOG_A "ca1.00000000000000000000000000000001.0000000000000001."
+#define LOG_B "ca1.00000000000000000000000000000001.0000000000000002."
+
+static struct ring ring;
+static struct texts any, none;
+static int woken;
+static uint64_t taken[64], taken_count;
+
+static void wake(void *owner)
+{
+    woken++;
+}
+
+static bool take(void *owner, const struct ring_item *item)
+{
+    taken[taken_count++ % COUNT_OF(taken)] = item->id;
+    return taken_count < *(const uint64_t *)owner;
+}
+
+static enum ring_state read_some(struct ring_consumer *consumer, uint64_t max)
+{
+    taken_count = 0;
+    return ring_read(&ring, consumer, take, &max);
+}
+
+static struct ring_position at(const char *log, uint64_t id)
+{
+    struct ring_position position = {.id = id};
+    snprintf(position.cursor, sizeof position.cursor, "%s%llu.", log, (unsigned long long)id);
+    return position;
+}
+
+static void add(uint64_t id, const char *tag, size_t size)
+{
+    struct ring_position position = at(LOG_A, id);
+    struct ring_item item = {.id = id, .tags = {.at = {SPAN_TEXT(tag)}, .count = 1}};
+    uint8_t *json = bytes_zeroed(1, size);
+    memcpy(item.cursor, position.cursor, sizeof item.cursor);
+    item.json = SPAN(json, size);
+    ring_add(&ring, &item);
+    bytes_free(json);
+}
+
+static struct ring_consumer consumer_at(uint64_t id)
+{
+    return (struct ring_consumer){
+        .position = at(LOG_A, id), .filter = {&any, &none, &none}, .wake = wake};
+}
+
+static int set_up(void **state)
+{
+    struct ring_position base = at(LOG_A, 10);
+    ring = (struct ring){0};
+    any = (struct texts){0};
+    woken = 0;
+    ring_open(&ring);
+    ring_begin(&ring, &base, 0);
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    ring_close(&ring);
+    return 0;
+}
+
+TEST(a_consumer_reads_on_from_its_position)
+{
+    struct ring_consumer consumer = consumer_at(11);
+    for (uint64_t id = 11; id <= 14; id++)
+        add(id, "a", 10);
+    CHECK(read_some(&consumer, 2) == RING_READ && taken_count == 2 && taken[0] == 12);
+    CHECK(read_some(&consumer, 9) == RING_READ && taken_count == 1 && taken[0] == 14);
+    CHECK(read_some(&consumer, 9) == RING_AT_END);
+}
+
+TEST(only_what_matches_wakes_a_consumer)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    any = (struct texts){.at = {SPAN_TEXT("b")}, .count = 1};
+    ring_join(&ring, &consumer);
+    CHECK(ring_wait(&ring, &consumer, UINT64_MAX));
+    add(11, "a", 10);
+    CHECK(woken == 0 && consumer.position.id == 11); /* it need not look at this one again */
+    add(12, "b", 10);
+    CHECK(woken == 1 && read_some(&consumer, 9) == RING_READ && taken[0] == 12);
+    ring_leave(&ring, &consumer);
+}
+
+TEST(nobody_waits_while_there_is_news)
+{
+    struct ring_consumer consumer = consumer_at(10), behind = consumer_at(3);
+    add(11, "a", 10);
+    CHECK(!ring_wait(&ring, &consumer, UINT64_MAX) && !ring_wait(&ring, &behind, UINT64_MAX));
+    CHECK(read_some(&behind, 9) == RING_BEHIND);
+}
+
+TEST(the_oldest_changes_make_room)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    for (uint64_t id = 11; id <= 28; id++)
+        add(id, "a", 1 << 20);
+    CHECK(ring.bytes <= RING_BYTES_MAX && ring.base > 10);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND);
+    consumer.position.id = ring.base;
+    CHECK(read_some(&consumer, 64) == RING_READ && taken_count == 28 - ring.base);
+}
+
+TEST(more_changes_than_places_fit)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    for (uint64_t id = 11; id <= 5010; id++)
+        add(id, "a", 1);
+    CHECK(read_some(&consumer, 5000) == RING_READ && taken_count == 5000);
+    CHECK(taken[4999 % COUNT_OF(taken)] == 5010);
+}
+
+TEST(who_comes_from_another_log_reads_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(20);
+    struct ring_position restored = at(LOG_B, 15);
+    ring_join(&ring, &consumer);
+    CHECK(ring_wait(&ring, &consumer, UINT64_MAX));
+    ring_begin(&ring, &restored, 0);
+    CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND);
+    ring_leave(&ring, &consumer);
+}
+
+TEST(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    consumer.position = at(LOG_B, 10);
+    add(11, "a", 10);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
+}
+
+TEST(a_consumer_with_other_permissions_reads_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    consumer.permissions = 1;
+    add(11, "a", 10);
+    CHECK(read_some(&consumer, 9) == RING_BEHIND && taken_count == 0);
+}
+
+TEST(ids_may_have_gaps)
+{
+    struct ring_consumer consumer = consumer_at(12);
+    for (uint64_t id = 11; id <= 9011; id += 3)
+        add(id, "a", 1);
+    CHECK(read_some(&consumer, 2) == RING_READ && taken[0] == 14 && taken[1] == 17);
+    CHECK(read_some(&consumer, 5000) == RING_READ && taken_count == 2998);
+}
+
+TEST(consumers_pass_the_changes_that_the_gateway_may_not_read)
+{
+    struct ring_consumer waiting = consumer_at(10), busy = consumer_at(10);
+    struct ring_position later = at(LOG_A, 500);
+    ring_join(&ring, &waiting);
+    CHECK(ring_wait(&ring, &waiting, UINT64_MAX));
+    ring_advance(&ring, &later);
+    CHECK(woken == 0 && strcmp(waiting.position.cursor, later.cursor) == 0);
+    CHECK(read_some(&busy, 9) == RING_AT_END && busy.position.id == 500);
+    ring_leave(&ring, &waiting);
+}
+
+TEST(consumers_of_a_stopped_ring_read_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    struct ring_position base = at(LOG_A, 10);
+    ring_join(&ring, &consumer);
+    CHECK(!ring_pause(&ring, &consumer, 0) && ring_wait(&ring, &consumer, UINT64_MAX));
+    ring_stop(&ring);
+    CHECK(woken == 1 && read_some(&consumer, 9) == RING_BEHIND && ring_pause(&ring, &consumer, 0));
+    ring_begin(&ring, &base, 0);
+    CHECK(woken == 2 && read_some(&consumer, 9) == RING_AT_END);
+    ring_leave(&ring, &consumer);
+}
+
+TEST(time_and_the_end_wake_everybody)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    ring_join(&ring, &consumer);
+    CHECK(ring_wait(&ring, &consumer, 100));
+    ring_tick(&ring, 99);
+    CHECK(woken == 0);
+    ring_tick(&ring, 100);
+    CHECK(woken == 1 && ring_wait(&ring, &consumer, 200));
+    ring_end(&ring, NULL);
+    CHECK(woken == 2 && read_some(&consumer, 9) == RING_ENDED);
+    CHECK(!ring_wait(&ring, &consumer, 300));
+    ring_leave(&ring, &consumer);
+    CHECK(ring_consumers(&ring) == 0);
+}
+
+TEST_MAIN(T_FIXTURE(a_consumer_reads_on_from_its_position, set_up, tear_down),
+          T_FIXTURE(only_what_matches_wakes_a_consumer, set_up, tear_down),
+          T_FIXTURE(nobody_waits_while_there_is_news, set_up, tear_down),
+          T_FIXTURE(the_oldest_changes_make_room, set_up, tear_down),
+          T_FIXTURE(more_changes_than_places_fit, set_up, tear_down),
+          T_FIXTURE(who_comes_from_another_log_reads_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(a_consumer_of_a_newer_log_gets_nothing_of_the_old_one, set_up, tear_down),
+          T_FIXTURE(a_consumer_with_other_permissions_reads_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(ids_may_have_gaps, set_up, tear_down),
+          T_FIXTURE(consumers_pass_the_changes_that_the_gateway_may_not_read, set_up, tear_down),
+          T_FIXTURE(consumers_of_a_stopped_ring_read_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(time_and_the_end_wake_everybody, set_up, tear_down))

@@ -1,0 +1,78 @@
+#include "gateway/http/tokens.h"
+
+#include "tests/kit/test.h"
+
+#include <stdio.h>
+
+/* Of any token. */
+#define HASH "9b8e4c8f0b6d5cf9e7d2a9e2e3b0c3c1c9f4a5b6d7e8f9a0b1c2d3e4f5a6b7c8"
+
+static struct tokens tokens;
+static char wrong[TOKENS_WRONG_MAX];
+
+static enum err read_text(const char *text)
+{
+    tokens_close(&tokens);
+    return tokens_read(&tokens, SPAN_TEXT(text), wrong);
+}
+
+static void check_refused(const char *text, const char *sentence)
+{
+    CHECK(read_text(text) == ERR_CONFIG);
+    assert_string_equal(wrong, sentence);
+    tokens_close(&tokens);
+}
+
+static void hash_text(const char *token, char hex[2 * HASH_SIZE + 1])
+{
+    struct hash_state state;
+    uint8_t hash[HASH_SIZE];
+    hash_begin(&state);
+    hash_add(&state, SPAN_TEXT(token));
+    hash_end(&state, hash);
+    for (size_t i = 0; i < HASH_SIZE; i++)
+        snprintf(hex + 2 * i, 3, "%02X", hash[i]);
+}
+
+TEST(a_file_as_people_write_it_is_read)
+{
+    char text[512], hash[2 * HASH_SIZE + 1];
+    hash_text("secret", hash);
+    snprintf(text, sizeof text, "\xef\xbb\xbf# who may\r\n\r\n  billing\tcoke/*,common - %s \r\n",
+             hash);
+    CHECK(read_text(text) == ERR_NONE && tokens.count == 1);
+    const struct rights *rights = tokens_find(&tokens, SPAN_TEXT("secret"));
+    CHECK(rights != NULL && tokens_find(&tokens, SPAN_TEXT("Secret")) == NULL);
+    assert_string_equal(rights->name, "billing");
+    CHECK(rights->read.list.count == 2 && rights->write.list.count == 0 && !rights->read.all);
+    assert_string_equal((const char *)rights->read.list.at[0].data, "coke/*"); /* has its NUL */
+    assert_string_equal((const char *)rights->read.list.at[1].data, "common");
+    tokens_close(&tokens);
+}
+
+TEST(rights_that_changed_are_others)
+{
+    CHECK(read_text("a x,y z " HASH) == ERR_NONE);
+    struct rights *old = rights_acquire(tokens.at[0]);
+    CHECK(tokens_have(&tokens, old));
+    CHECK(read_text("a x y,z " HASH) == ERR_NONE);
+    CHECK(!tokens_have(&tokens, old));
+    CHECK(read_text("a x,y z " HASH) == ERR_NONE && tokens_have(&tokens, old));
+    CHECK(read_text("") == ERR_NONE && !tokens_have(&tokens, old));
+    rights_release(old);
+}
+
+TEST(mistakes_are_named_with_their_line)
+{
+    check_refused(
+        "\na * *",
+        "line 2: a line is NAME READ WRITE HASH; changeagent-gateway --new-token prints one");
+    check_refused("a/b * * " HASH, "line 1: a name has 1 to 32 of a-z A-Z 0-9 . _ -");
+    check_refused("a x* * " HASH, "line 1: * stands only behind a slash, at the end: PATH/*");
+    check_refused("a x, * " HASH, "line 1: a tag has at least one byte");
+    check_refused("a * * 5f",
+                  "line 1: the last word is the hash of the token: 64 hexadecimal digits");
+}
+
+TEST_MAIN(T(a_file_as_people_write_it_is_read), T(rights_that_changed_are_others),
+          T(mistakes_are_named_with_their_line))
