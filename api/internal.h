@@ -263,19 +263,12 @@ link_handler ack_all_on_members; /* also to the requests of admin_members.c */
 /* Log time of this moment; the own clock while no leader has reported it. */
 uint64_t log_time_now(const struct api *api);
 
-/* ---- writes.c, writes_reply.c ---------------------------------------------------------------- */
+/* ---- writes.c -------------------------------------------------------------------------------- */
 
-request_handler writes_put;
+request_handler writes_put, outcomes_request;
+link_handler outcomes_on_reply;
 void writes_on_effect(struct api *api, const struct effect *effect);
 link_handler writes_on_refused, writes_on_outcomes;
-/* Proposes an ABORT entry. The client gets the outcome of its txid. */
-void writes_abort(struct api *api, const struct frontend_route *route, uint64_t request,
-                  const struct entry *entry);
-/* Replies to OUTCOME with what became of the write. */
-void writes_answer_outcome(struct api *api, const struct frontend_route *route, uint64_t request,
-                           const struct effect *effect);
-/* For a write that has certainly not been done: all who wait for it get this error. */
-void writes_refuse(struct api *api, struct pending_write *write, enum err err, const char *detail);
 void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint64_t wait_ms);
 /* The same, except that an earlier copy that is in the log decides the reply. */
 void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
@@ -284,9 +277,6 @@ void writes_refuse_unless_done(struct api *api, struct pending_write *write, enu
 void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
 bool writes_may_propose(const struct api *api);
 void writes_propose(struct api *api, struct pending_write *write);
-/* Replies to a put that is in the log already. */
-void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
-                       const struct effect *effect);
 /* The change of a pending put, which contains the hash for the reply. */
 void writes_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
 /* After a change of leader, of the link to it, or a restart of consensus. */
@@ -301,14 +291,6 @@ void writes_flush(struct api *api); /* sends the proposals of this turn */
 
 void deletions_flush(struct api *api); /* once per turn */
 link_handler deletions_on_tags;
-
-/* ---- write_outcome.c ------------------------------------------------------------------------- */
-
-request_handler outcomes_request;
-link_handler outcomes_on_reply; /* also to the requests of writes.c */
-/* Replies to a put with this error, unless an earlier copy of it is in the log. */
-void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter,
-                              const struct entry *entry, enum err err, struct span detail);
 
 /* ---- read_barrier.c -------------------------------------------------------------------------- */
 

@@ -7,6 +7,9 @@
 #include "common/log.h"
 #include "protocol/log/inheritance.h"
 #include "protocol/log/limit_text.h"
+#include "protocol/tables/consumers.h"
+
+#include <stdio.h>
 
 enum { PROPOSE_BYTES_MAX = 1 << 20 };
 
@@ -260,8 +263,9 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         writes_propose(api, write);
 }
 
-void writes_abort(struct api *api, const struct frontend_route *route, uint64_t request,
-                  const struct entry *entry)
+/* Proposes an ABORT entry. The client gets the outcome of its txid. */
+static void writes_abort(struct api *api, const struct frontend_route *route, uint64_t request,
+                         const struct entry *entry)
 {
     struct pending_write *write;
     const struct write_waiter waiter = {.route = *route, .request = request};
@@ -294,7 +298,9 @@ void writes_propose_again(struct api *api)
     write_queues_set_all_ready(&api->write_queues);
 }
 
-void writes_refuse(struct api *api, struct pending_write *write, enum err err, const char *detail)
+/* For a write that has certainly not been done: all who wait for it get this error. */
+static void writes_refuse(struct api *api, struct pending_write *write, enum err err,
+                          const char *detail)
 {
     refund_write(api, write);
     api->counters.puts_refused += write->waiter_count;
@@ -345,4 +351,372 @@ void writes_on_removed(struct api *api)
         writes_give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
     while (api->pending_aborts.oldest != NULL)
         writes_give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+/* Replies to puts once storage has reported what became of them. */
+
+enum { TXIDS_PER_REQUEST = 4096 };
+
+static void request_outcomes(struct api *api, const struct pending_writes *writes)
+{
+    SCOPED(bytes) txids = {0};
+    struct message message = {.type = MESSAGE_OUTCOMES};
+    for (struct pending_write *at = writes->oldest; at != NULL; at = at->newer) {
+        bytes_append(&txids, at->txid, TXID_SIZE);
+        if (at->newer != NULL && txids.size < TXIDS_PER_REQUEST * TXID_SIZE)
+            continue;
+        message.outcomes.txids = bytes_span(&txids);
+        link_notify(&api->apply_thread, 0, &message);
+        bytes_clear(&txids);
+    }
+}
+
+void writes_request_outcomes(struct api *api)
+{
+    request_outcomes(api, &api->pending_writes);
+    request_outcomes(api, &api->pending_aborts);
+    write_queues_restart(&api->write_queues, &api->pending_writes);
+}
+
+/* Hash of the last change. NULL: the write was applied earlier, and outcomes are kept without. */
+static const uint8_t *last_hash(const struct effect *effect)
+{
+    struct span links = effect->links;
+    struct effect_link link;
+    const uint8_t *hash = NULL;
+    while (effect_link_next(&links, &link))
+        hash = link.hash;
+    return hash;
+}
+
+static void request_hash(struct api *api, const struct frontend_route *route, uint64_t request,
+                         enum message_type verb, const struct effect *effect)
+{
+    struct pending_read *pending;
+    struct read_query query = {.read = {.since = effect->last_id - 1, .limit = 1, .exact = true}};
+    query.read.bytes = REQUEST_BYTES_MAX;
+    if (pending_reads_add(&api->pending_reads, route, request, verb, &query, &pending) !=
+        ERR_NONE) {
+        reply_error(api, route, request, ERR_OPEN, NULL);
+        return;
+    }
+    pending->outcome = *effect;
+    pending->outcome.links = pending->outcome.body = (struct span){0};
+    reads_query_storage(api, pending);
+}
+
+/* E_TXID_REUSED is the outcome of a single request, the one with this body. */
+static bool applies_to(const struct write_waiter *waiter, const struct effect *effect)
+{
+    return effect->err != ERR_TXID_REUSED || effect->body_hash == waiter->body_hash;
+}
+
+/* A write of settings, holders, rules or clients makes no change: the reply has the head of this
+ * node. */
+static void answer_without_change(struct api *api, const struct write_waiter *waiter,
+                                  const struct effect *effect)
+{
+    struct message reply;
+    struct effect at_head = *effect;
+    at_head.last_id = api->state.last_id;
+    answer_put(&api->state, &at_head, api->state.hash, &api->texts, &reply);
+    reply_send(api, &waiter->route, waiter->request, &reply);
+}
+
+static const char *explain(const struct pending_write *write, enum err err)
+{
+    enum entry_kind kind = entry_kind_of(bytes_span(&write->record));
+    return kind == ENTRY_HOLDER       ? holders_explain(err)
+           : kind == ENTRY_RULE       ? rules_explain(err)
+           : kind == ENTRY_CLIENT     ? clients_explain(err)
+           : kind == ENTRY_CHECKPOINT ? checkpoints_explain(err)
+           : kind == ENTRY_CONSUMER   ? consumers_explain(err)
+           : kind == ENTRY_VALIDATOR  ? validators_explain(err)
+           : kind == ENTRY_REVOCATION ? revocations_explain(err)
+                                      : NULL;
+}
+
+static void answer_waiter(struct api *api, const struct pending_write *write,
+                          const struct write_waiter *waiter, const struct effect *effect)
+{
+    struct message reply;
+    const uint8_t *hash = last_hash(effect);
+    if (effect->err != ERR_NONE) {
+        api->counters.puts_refused++;
+        answer_refused(&api->state, effect, explain(write, effect->err), &reply);
+        reply_send(api, &waiter->route, waiter->request, &reply);
+    } else if (effect->body_hash != waiter->body_hash) {
+        api->counters.puts_refused++;
+        reply_error(api, &waiter->route, waiter->request, ERR_TXID_REUSED, NULL);
+    } else if (effect->change_count == 0) {
+        answer_without_change(api, waiter, effect);
+    } else if (hash == NULL) {
+        request_hash(api, &waiter->route, waiter->request, MESSAGE_PUT, effect);
+    } else {
+        api->counters.puts_done++;
+        if (waiter->until_all && ack_all_add(api, waiter, effect, hash))
+            return;
+        answer_put(&api->state, effect, hash, &api->texts, &reply);
+        reply_send(api, &waiter->route, waiter->request, &reply);
+    }
+}
+
+/* Replies to OUTCOME with what became of the write. */
+static void writes_answer_outcome(struct api *api, const struct frontend_route *route,
+                                  uint64_t request, const struct effect *effect)
+{
+    struct message reply;
+    if (effect->err == ERR_NONE && effect->change_count > 0) {
+        request_hash(api, route, request, MESSAGE_OUTCOME, effect);
+        return;
+    }
+    if (effect->err != ERR_NONE) {
+        answer_refused(&api->state, effect, NULL, &reply);
+    } else { /* settings, holders, rules and clients make no change */
+        struct effect at_head = *effect;
+        at_head.last_id = api->state.last_id;
+        answer_put(&api->state, &at_head, api->state.hash, &api->texts, &reply);
+        answer_outcome(&reply);
+    }
+    reply_send(api, route, request, &reply);
+}
+
+/* Replies to a put that is in the log already. */
+static void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
+                              const struct effect *effect)
+{
+    struct message reply;
+    if (effect->err == ERR_NONE) {
+        request_hash(api, route, request, MESSAGE_PUT, effect);
+        return;
+    }
+    answer_refused(&api->state, effect, NULL, &reply);
+    reply_send(api, route, request, &reply);
+}
+
+/* The abort or the put came first in the log: its outcome is that of both. */
+static void answer_abort(struct api *api, const struct effect *effect)
+{
+    struct pending_write *abort = pending_writes_find(&api->pending_aborts, effect->txid);
+    if (abort == NULL || effect->err == ERR_TXID_REUSED)
+        return;
+    for (uint32_t i = 0; i < abort->waiter_count; i++)
+        writes_answer_outcome(api, &abort->waiters[i].route, abort->waiters[i].request, effect);
+    pending_writes_remove(&api->pending_aborts, abort);
+}
+
+void writes_on_effect(struct api *api, const struct effect *effect)
+{
+    if (effect->err == EFFECT_STALE) {
+        struct pending_write *stale = pending_writes_find(&api->pending_writes, effect->txid);
+        if (stale != NULL)
+            write_queues_set_stale(&api->write_queues, stale, effect->first_id);
+        return;
+    }
+    if (api->pending_aborts.count > 0)
+        answer_abort(api, effect);
+    struct pending_write *write = pending_writes_find(&api->pending_writes, effect->txid);
+    if (write == NULL)
+        return;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < write->waiter_count; i++) {
+        if (applies_to(&write->waiters[i], effect))
+            answer_waiter(api, write, &write->waiters[i], effect);
+        else
+            write->waiters[kept++] = write->waiters[i];
+    }
+    write->waiter_count = kept;
+    if (kept > 0)
+        return;
+    write_queues_finish(&api->write_queues, write, ERR_NONE);
+    pending_writes_remove(&api->pending_writes, write);
+}
+
+enum err writes_on_outcomes(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct effect effect;
+    struct span rest = message->outcomes_are.effects;
+    while (effect_next(&rest, &effect))
+        writes_on_effect(owner, &effect);
+    return rest.size == 0 ? ERR_NONE : ERR_BAD_MESSAGE;
+}
+
+void writes_on_page(struct api *api, struct pending_read *pending, const struct message_page *page)
+{
+    struct message reply;
+    static const uint8_t zeros[HASH_SIZE];
+    /* The change may have been cut since. Its outcome is still known, its hash is not. */
+    const uint8_t *hash =
+        page->next_hash.size == HASH_SIZE && page->error.size == 0 ? page->next_hash.data : zeros;
+    api->counters.puts_done += pending->verb == MESSAGE_PUT;
+    answer_put(&api->state, &pending->outcome, hash, &api->texts, &reply);
+    if (pending->verb == MESSAGE_OUTCOME)
+        answer_outcome(&reply);
+    reply_send(api, &pending->route, pending->request, &reply);
+    pending_reads_remove(&api->pending_reads, pending);
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+/* What became of a write, asked by its txid at any node.
+ *
+ * A majority confirms the commit index first, and everything up to there is applied here. So a txid
+ * that is not found is not in the log; an abort makes sure that it never will be. */
+
+/* Gives the read; NULL: the client got an error. */
+static struct pending_read *begin(struct api *api, const struct frontend_route *route,
+                                  uint64_t request, const struct entry *entry)
+{
+    struct pending_read *pending;
+    const struct read_query query = {.linearizable = true};
+    enum err err =
+        pending_reads_add(&api->pending_reads, route, request, MESSAGE_OUTCOME, &query, &pending);
+    if (err != ERR_NONE) {
+        reply_error(api, route, request, err, NULL);
+        return NULL;
+    }
+    memcpy(pending->outcome.txid, entry->txid, TXID_SIZE);
+    pending->born = entry->born;
+    pending->needs_index = true;
+    pending->state = PENDING_READ_BARRIER;
+    pending->deadline_ms = api->base.loop.now_ms + PENDING_READS_BARRIER_MS;
+    return pending;
+}
+
+/* Replies to a put with this error, unless an earlier copy of it is in the log. */
+static void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter,
+                                     const struct entry *entry, enum err err, struct span detail)
+{
+    struct pending_read *pending = begin(api, &waiter->route, waiter->request, entry);
+    if (pending == NULL)
+        return;
+    pending->refused = err;
+    pending->outcome.body_hash = waiter->body_hash;
+    bytes_append_span(&pending->texts, detail);
+    bytes_append(&pending->texts, "", 1);
+}
+
+/* An earlier copy may have been committed before there was this validator. */
+static void answer_refused_put(struct api *api, const struct pending_read *pending,
+                               const struct message_outcomes_are *are)
+{
+    struct span rest = are->effects;
+    struct effect effect;
+    if (!effect_next(&rest, &effect))
+        reply_error(api, &pending->route, pending->request, pending->refused,
+                    (const char *)pending->texts.data);
+    else if (effect.err != ERR_ABORTED && effect.body_hash != pending->outcome.body_hash)
+        reply_error(api, &pending->route, pending->request, ERR_TXID_REUSED, NULL);
+    else
+        writes_answer_put(api, &pending->route, pending->request, &effect);
+}
+
+void outcomes_request(struct api *api, const struct frontend_route *route,
+                      const struct message *message)
+{
+    struct entry entry;
+    struct refusal refusal = request_outcome(&api->state, &message->outcome, &entry);
+    const uint8_t *key = frontend_peer_key(&api->frontend, route);
+    if (refusal.err != ERR_NONE) {
+        reply_error(api, route, message->request, refusal.err, refusal.detail);
+        return;
+    }
+    auth_set_writer(&api->state, key, &entry);
+    if (message->outcome.abort)
+        writes_abort(api, route, message->request, &entry);
+    else
+        begin(api, route, message->request, &entry);
+}
+
+static void on_reply(struct api *api, const struct message_outcomes_are *are)
+{
+    struct pending_read *pending = pending_reads_find(&api->pending_reads, are->ticket);
+    struct span rest = are->effects;
+    struct effect effect;
+    if (pending == NULL || pending->verb != MESSAGE_OUTCOME ||
+        pending->state != PENDING_READ_STORAGE)
+        return;
+    if (pending->refused != ERR_NONE) {
+        answer_refused_put(api, pending, are);
+        pending_reads_remove(&api->pending_reads, pending);
+        return;
+    }
+    const struct frontend_route route = pending->route;
+    uint64_t request = pending->request, born = pending->born;
+    pending_reads_remove(&api->pending_reads, pending);
+    if (effect_next(&rest, &effect))
+        writes_answer_outcome(api, &route, request, &effect);
+    else if (born < api->state.outcome_floor)
+        reply_error(api, &route, request, ERR_OUTCOME_EXPIRED, NULL);
+    else
+        reply_error(api, &route, request, ERR_OPEN, "the write is not in the log so far");
+}
+
+enum err outcomes_on_reply(void *owner, uint32_t neighbour, const struct message *message)
+{
+    if (message->outcomes_are.ticket == 0)
+        return writes_on_outcomes(owner, neighbour, message);
+    on_reply(owner, &message->outcomes_are);
+    return ERR_NONE;
+}
+
+/* ---- writes that consensus rejected ---------------------------------------------------------- */
+
+/* What consensus has refused: was that the only copy of the write? */
+
+/* Lends the put or the abort with this txid if exactly one copy of both together is under way: a
+ * refusal does not say which one it means. */
+static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid)
+{
+    struct pending_write *put = pending_writes_find(&api->pending_writes, txid);
+    if (api->pending_aborts.count == 0)
+        return put != NULL && put->copies == 1 ? put : NULL;
+    struct pending_write *abort = pending_writes_find(&api->pending_aborts, txid);
+    uint32_t puts = put != NULL ? put->copies : 0, aborts = abort != NULL ? abort->copies : 0;
+    if (puts + aborts != 1)
+        return NULL;
+    return puts == 1 ? put : abort;
+}
+
+void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
+                               struct span detail)
+{
+    struct entry entry;
+    api->counters.puts_refused += write->waiter_count;
+    if (entry_decode(bytes_span(&write->record), &entry) == ERR_NONE)
+        for (uint32_t i = 0; i < write->waiter_count; i++)
+            outcomes_look_up_refused(api, &write->waiters[i], &entry, err, detail);
+    write->waiter_count = 0;
+    writes_refuse(api, write, err, NULL);
+}
+
+/* Consensus refused one copy before it reached a log. If it was the only one, the write was not
+ * done; another copy may still succeed. Without a leader the write waits for the next one. */
+static void refuse_copy(struct api *api, const uint8_t *txid, enum err err, struct span detail)
+{
+    char text[512 + 1];
+    struct pending_write *write = find_only_copy(api, txid);
+    if (write == NULL)
+        return;
+    if (err == ERR_NO_LEADER) {
+        write->copies = 0;
+        return;
+    }
+    if (err == ERR_REJECTED) {
+        writes_refuse_unless_done(api, write, err, detail);
+        return;
+    }
+    snprintf(text, sizeof text, "%.*s", (int)detail.size, (const char *)detail.data);
+    writes_refuse(api, write, err, detail.size > 0 ? text : NULL);
+}
+
+enum err writes_on_refused(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct span txids = message->refused.txids, name = message->refused.error;
+    enum err err = err_by_name((const char *)name.data, name.size);
+    for (size_t at = 0; at + TXID_SIZE <= txids.size; at += TXID_SIZE)
+        refuse_copy(owner, txids.data + at, err, message->refused.detail);
+    return ERR_NONE;
 }

@@ -26,7 +26,7 @@ struct service_base {
     const char *join;           /* client endpoint of a node of the cluster to join; NULL: none */
     const char *credentials;    /* file with keys and certificate (credentials.h); NULL: none */
     const char *address;        /* of this server, for others; NULL: to be found */
-    struct option_list servers; /* addresses of servers, as server_address.h reads them */
+    struct option_list servers; /* addresses of servers, as endpoint.h reads them */
     const char *srv;            /* name whose DNS records list servers; NULL: none */
     const char *kubernetes;     /* label of the pods that run servers; NULL: none */
     const char *expect;   /* names of those who found the cluster; NULL: the servers in the list */

@@ -3,20 +3,79 @@
 #include "common/clock.h"
 #include "common/keys.h"
 #include "common/log.h"
-#include "consensus/checker.h"
 #include "consensus/clone_check.h"
 #include "consensus/connections.h"
 #include "consensus/hint.h"
 #include "consensus/leader_watchers.h"
 #include "consensus/log_repair.h"
+#include "consensus/raft/raft.h"
 #include "consensus/report.h"
 #include "consensus/setup.h"
 #include "consensus/storage_link.h"
 #include "consensus/trace_file.h"
 #include "consensus/transfer_requests.h"
+#include "protocol/net/link.h"
 
 #include <assert.h>
 #include <stdio.h>
+
+/* ---- validators ------------------------------------------------------------------------------ */
+
+/* The process of this node that asks validators, as a neighbour of consensus. */
+
+struct checker {
+    uint32_t neighbour; /* LINK_NEIGHBOURS_MAX: it does not run */
+    struct bytes counters;
+};
+
+static void checker_open(struct checker *checker)
+{
+    *checker = (struct checker){.neighbour = LINK_NEIGHBOURS_MAX};
+}
+
+static void checker_close(struct checker *checker)
+{
+    bytes_close(&checker->counters);
+}
+
+/* If a question is lost, the core asks again. */
+static void checker_send(const struct checker *checker, struct link *link,
+                         const struct message *message)
+{
+    if (checker->neighbour < LINK_NEIGHBOURS_MAX)
+        link_notify(link, checker->neighbour, message);
+}
+
+/* True: `input` is for the core. Else the message had the counters. */
+static bool checker_on_message(struct checker *checker, uint32_t neighbour,
+                               const struct message *message, struct raft_input *input)
+{
+    const struct message_checked *checked = &message->checked;
+    if (checked->counters.size > 0) {
+        bytes_clear(&checker->counters);
+        bytes_append_span(&checker->counters, checked->counters);
+        return false;
+    }
+    *input = (struct raft_input){.kind = INPUT_CHECKED, .message = message};
+    if (checked->ticket == 0) {
+        checker->neighbour = neighbour;
+        *input = (struct raft_input){.kind = INPUT_CHECKER, .number = 1};
+    }
+    return true;
+}
+
+/* True: that was it, and `input` is for the core. */
+static bool checker_on_down(struct checker *checker, uint32_t neighbour, struct raft_input *input)
+{
+    if (checker->neighbour != neighbour)
+        return false;
+    checker_close(checker);
+    checker_open(checker);
+    *input = (struct raft_input){.kind = INPUT_CHECKER, .number = 0};
+    return true;
+}
+
+/* ---- the process ----------------------------------------------------------------------------- */
 
 enum { STATUS_EVERY_MS = 400, WALL_ERROR_MS = 1000, FEATURE_LOG_MS = 60000, FLUSHES_MAX = 4 };
 

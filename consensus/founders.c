@@ -1,7 +1,7 @@
 #include "consensus/founders.h"
 
 #include "common/credentials.h"
-#include "common/probe.h"
+#include "common/endpoint.h"
 #include "protocol/net/server_name.h"
 
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #ifndef CONSENSUS_FOUNDERS_H
 #define CONSENSUS_FOUNDERS_H
 
-#include "common/server_address.h"
+#include "common/endpoint.h"
 #include "common/service.h"
 
 /* Finds the host by which others reach this server: node/address; else the one of node/server that

@@ -2,8 +2,7 @@
 
 #include "common/keys.h"
 #include "common/log.h"
-#include "common/probe.h"
-#include "common/server_entry.h"
+#include "common/endpoint.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 #include "consensus/setup.h"
 
 #include "common/clock.h"
-#include "common/probe.h"
+#include "common/endpoint.h"
 #include "protocol/zmtp/listener.h"
 #include "consensus/founders.h"
 #include "consensus/hint.h"

@@ -1,7 +1,7 @@
 #include "discovery/discovery.h"
 
 #include "common/log.h"
-#include "common/probe.h"
+#include "common/endpoint.h"
 #include "discovery/leader_check.h"
 #include "discovery/roster.h"
 #include "discovery/source_dns.h"

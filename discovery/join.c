@@ -1,7 +1,7 @@
 #include "discovery/join.h"
 
 #include "common/keys.h"
-#include "common/probe.h"
+#include "common/endpoint.h"
 #include "protocol/wire.h"
 
 #include <stdio.h>

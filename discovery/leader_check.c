@@ -1,7 +1,7 @@
 #include "discovery/leader_check.h"
 
 #include "common/clock.h"
-#include "common/server_address.h"
+#include "common/endpoint.h"
 
 #include <stdio.h>
 

@@ -1,6 +1,6 @@
 #include "discovery/roster.h"
 
-#include "common/server_entry.h"
+#include "common/endpoint.h"
 
 #include <assert.h>
 #include <stdlib.h>

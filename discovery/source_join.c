@@ -1,7 +1,7 @@
 #include "discovery/source_join.h"
 
 #include "common/log.h"
-#include "common/probe.h"
+#include "common/endpoint.h"
 #include "protocol/message.h"
 
 #include <stdio.h>

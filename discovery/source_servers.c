@@ -2,8 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "common/probe.h"
-#include "common/server_address.h"
+#include "common/endpoint.h"
 
 #include <stdio.h>
 

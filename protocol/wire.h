@@ -53,9 +53,6 @@ struct wire_value {
  * next values. False: the end, or not valid. */
 bool wire_next(struct span *rest, struct wire_value *value);
 
-/* False: more items are claimed than `rest` bytes can hold, since every item has at least one. */
-bool wire_count_is_possible(const struct wire_value *value, size_t rest);
-
 /* Takes a value with all its items from `*rest`, and lends its bytes. False: not valid. */
 bool wire_take(struct span *rest, struct span *whole);
 

@@ -1,6 +1,8 @@
 /* client.c - opens and closes a handle. */
 #include "client/c/client.h"
 
+#include "common/clock.h"
+
 #include <stdlib.h>
 
 enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096 };
@@ -120,4 +122,63 @@ void ca_close(struct ca *ca)
     keys_close(&ca->own_keys);
     credentials_renewal_close(ca);
     free(ca);
+}
+
+/* ---- credentials ----------------------------------------------------------------------------- */
+
+/* Opens a handle with a file of credentials. */
+
+static enum ca_code refuse(const struct ca_options *options, const char *why)
+{
+    if (options->log != NULL)
+        options->log(options->log_owner, why);
+    return CA_USAGE;
+}
+
+enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, const char *path,
+                                 const struct ca_options *options, struct ca **handle)
+{
+    struct ca_options all = options != NULL ? *options : (struct ca_options){0};
+    struct credentials_renewal *renewal = calloc(1, sizeof *renewal);
+    char wrong[CREDENTIALS_WRONG_MAX], texts[3][KEY_TEXT_SIZE];
+    *handle = NULL;
+    if (renewal == NULL)
+        return CA_NOMEM;
+    struct credentials *from = &renewal->credentials;
+    enum ca_code code = CA_OK;
+    if (path == NULL || strlen(path) >= sizeof renewal->path)
+        code = refuse(&all, "credentials: a path has at most 4095 bytes");
+    else if (credentials_read(from, path, wrong) != ERR_NONE)
+        code = refuse(&all, wrong);
+    else if (!from->has_secret)
+        code = refuse(&all, "credentials: the secret key is not in this file; use a key file");
+    if (code == CA_OK) {
+        memcpy(renewal->path, path, strlen(path) + 1);
+        keys_print(from->server_keys[0], texts[0]);
+        keys_print(from->public_key, texts[1]);
+        keys_print(from->secret_key, texts[2]);
+        all.server_key = texts[0];
+        all.public_key = texts[1];
+        all.secret_key = texts[2];
+        code = ca_open(endpoints, count, &all, handle);
+        explicit_bzero(texts, sizeof texts);
+    }
+    if (code == CA_OK)
+        (*handle)->renewal = renewal;
+    else
+        free(renewal);
+    return code;
+}
+
+/* ---- log time -------------------------------------------------------------------------------- */
+
+enum { OLD_MS = 60000 };
+
+uint64_t ca_log_time(struct ca *ca)
+{
+    uint64_t age_ms = clock_now_ms() - ca->log_now_ms;
+    if (ca->log_now == 0)
+        return clock_wall_ns(NULL);
+    ca->needs_log_now = ca->needs_log_now || age_ms > OLD_MS;
+    return ca->log_now + age_ms * 1000000;
 }

@@ -45,23 +45,19 @@ static inline bool stream_has_start(const struct ca_follow *follow)
     return !follow->from_now && !follow->from_oldest && !follow->needs_reset;
 }
 
-/* ---- stream_pages.c -------------------------------------------------------------------------- */
-
 enum { STREAM_LAG_MS = 50 }; /* between two requests to a node that lags */
-
-/* The reply fills follow->page, or `error`. */
-void stream_request_page(struct ca_follow *follow);
-
-/* The reply moves the position to the head of the log. */
-void stream_request_head(struct ca_follow *follow);
 
 /* Returns true for the first E_DENIED in a row, which `*was_denied` remembers. The request may have
  * been sent under a key that the credentials file has replaced since, so it is worth another one.
  */
-bool stream_forgives(const struct ca_follow *follow, const struct ca_error *error,
-                     bool *was_denied);
-
-/* Ends the follower. */
-void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err);
+static inline bool stream_forgives(const struct ca_follow *follow, const struct ca_error *error,
+                                   bool *was_denied)
+{
+    if (follow->ca->renewal == NULL || *was_denied ||
+        strcmp(error->name, err_name(ERR_DENIED)) != 0)
+        return false;
+    *was_denied = true;
+    return true;
+}
 
 #endif

@@ -1,7 +1,7 @@
 #include "client/config/client_config.h"
 
 #include "common/credentials.h"
-#include "common/endpoint_text.h"
+#include "common/endpoint.h"
 
 #include <assert.h>
 #include <stdarg.h>

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/args.h"
 
-#include "common/endpoint_text.h"
+#include "common/endpoint.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/suggest.h"
 #include "common/keys.h"

@@ -2,7 +2,7 @@
  *
  * Raft sections 5.2 and 5.4. Pre-vote (thesis section 9.6), followers that keep a leader they hear
  * (4.2.3) and leaders that step down without a quorum (6.2) belong together: none of them is safe
- * to leave out alone (I12). What a leader does is in replication.h. */
+ * to leave out alone (I12). What a leader does is in leader.h. */
 #ifndef CONSENSUS_RAFT_ELECTION_H
 #define CONSENSUS_RAFT_ELECTION_H
 

@@ -10,6 +10,7 @@
 #include "consensus/raft/election.h"
 #include "consensus/raft/follower.h"
 #include "consensus/raft/head_check.h"
+#include "consensus/raft/leader.h"
 #include "consensus/raft/load.h"
 #include "consensus/raft/member_requests.h"
 #include "consensus/raft/open_writes.h"
@@ -174,7 +175,7 @@ static raft_rule *const rules[ROLE_COUNT][ON_COUNT] = {
         [ON_CHECKER] = put_checks_on_checker,
     },
     [ROLE_LEADER] = {
-        [ON_TICK] = replication_on_tick,                        [ON_STORAGE_UP] = reload,
+        [ON_TICK] = leader_on_tick,                             [ON_STORAGE_UP] = reload,
         [ON_LOADED] = ignore,                                   [ON_BALLOTED] = persist_on_balloted,
         [ON_STORED] = replication_on_stored,                    [ON_FETCHED] = replication_on_fetched,
         [ON_APPLIED] = persist_on_applied,                      [ON_DISK] = persist_on_disk,
@@ -182,7 +183,7 @@ static raft_rule *const rules[ROLE_COUNT][ON_COUNT] = {
         [ON_LINK_DOWN] = replication_on_link_down,              [ON_HINT] = bootstrap_on_hint,
         [ON_TRANSFER] = transfer_on_transfer,                   [ON_DRAIN] = transfer_on_drain,
         [ON_CUT] = cut_on_cut,                                  [ON_MEMBERS] = member_requests_on_members,
-        [ON_FLUSH] = replication_on_flush,                      [ON_MEET] = bootstrap_on_meet,
+        [ON_FLUSH] = leader_on_flush,                           [ON_MEET] = bootstrap_on_meet,
         [ON_MET] = member_requests_on_met,                      [ON_NOTE] = bootstrap_repeat_note,
         [ON_NOTED] = ignore,                                    [ON_VOTE] = election_on_vote,
         [ON_VOTED] = election_on_voted,                         [ON_APPEND] = follower_on_append,

@@ -3,21 +3,12 @@
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/catchup.h"
 #include "consensus/raft/cluster_clock.h"
-#include "consensus/raft/cut.h"
-#include "consensus/raft/feature_level.h"
 #include "consensus/raft/membership.h"
 #include "consensus/raft/persist.h"
-#include "consensus/raft/put_checks.h"
-#include "consensus/raft/proposals.h"
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/read_index.h"
-#include "consensus/raft/transactions.h"
 #include "consensus/raft/transfer.h"
 #include "protocol/log/entry.h"
-
-/* How far log time may fall behind while nobody writes. Outcomes and retention expire by log
- * time. */
-static const uint64_t LOG_TIME_LAG_NS = 3600ull * 1000000000;
 
 /* Raft section 5.4.2: only entries of the current term are committed by counting (I3). */
 static void advance_commit(struct raft *raft)
@@ -35,81 +26,6 @@ static void advance_commit(struct raft *raft)
     if (raft->leader_commit < index)
         raft->leader_commit = index;
     raft->dirty = true;
-}
-
-static bool has_quorum(const struct raft *raft)
-{
-    uint32_t responsive = raft->self >= 0 ? 1u << raft->self : 0;
-    for (uint32_t i = 0; i < raft->peers.count; i++) {
-        const struct peer *peer = &raft->peers.at[i];
-        if (peer->member >= 0 && raft->now_ms < peer->heard_ms + raft->election_max_ms)
-            responsive |= 1u << peer->member;
-    }
-    return quorum_agrees(core_members(raft), responsive);
-}
-
-/* A leader with a full disk transfers leadership, which is faster than an election. It tries once,
- * and sends no heartbeats meanwhile (I13). */
-static bool leave_full_disk(struct raft *raft)
-{
-    if (raft->disk != DISK_FULL || persist_is_slow(raft))
-        return false;
-    if (!raft->disk_transfer_tried && transfer_begin(raft, 0) == ERR_NONE)
-        core_warn(raft, "leadership is handed over: the own disk is full");
-    raft->disk_transfer_tried = true;
-    return core_is_transferring(raft);
-}
-
-/* Warns of a wrong clock, and moves log time on while nobody writes. */
-static void check_clock(struct raft *raft)
-{
-    if (raft->commit < raft->term_first || core_is_transferring(raft))
-        return;
-    uint64_t now = cluster_clock_now(raft);
-    bool suspected = now != raft->wall_ns;
-    if (suspected && !raft->clock_suspected)
-        core_warn(raft, "the own clock is more than 10 s away from those of most voters: log "
-                        "time goes by theirs");
-    raft->clock_suspected = suspected;
-    uint64_t ts = cluster_clock_log_time(raft);
-    if (ts > raft->log.last_ts && ts - raft->log.last_ts > LOG_TIME_LAG_NS) {
-        proposals_append(raft, &(struct entry){.kind = ENTRY_NOOP});
-        raft->dirty = true;
-    }
-}
-
-void replication_on_tick(struct raft *raft, const struct raft_input *in)
-{
-    bool leaving = leave_full_disk(raft), blocked = persist_is_blocked(raft) && !leaving;
-    raft->check_due_ms = raft->now_ms + raft->heartbeat_ms;
-    if (blocked || !has_quorum(raft)) {
-        core_warn(raft, raft->disk == DISK_FULL ? "leadership given up: the own disk is full"
-                        : blocked               ? "leadership given up: the own disk hangs"
-                                                : "leadership given up: no quorum answers");
-        core_step_down(raft);
-        core_restart_election(raft);
-        return;
-    }
-    put_checks_tick(raft);
-    transactions_tick(raft);
-    transfer_tick(raft);
-    transfer_drain_tick(raft);
-    membership_tick(raft);
-    catchup_tick(raft);
-    if (leaving)
-        return;
-    check_clock(raft);
-    cut_tick(raft);
-    feature_level_tick(raft);
-    for (uint32_t i = 0; i < raft->peers.count; i++) {
-        struct peer *peer = &raft->peers.at[i];
-        if (!peers_is_active(peer) || raft->now_ms < peer->sent_ms + raft->heartbeat_ms)
-            continue;
-        peer->heartbeat_due = true;
-        raft->dirty = true;
-        if (peer->fetch_ticket != 0 && raft->now_ms >= peer->fetch_due_ms)
-            peers_forget_fetch(peer);
-    }
 }
 
 static void on_mismatch(struct raft *raft, struct peer *peer, const struct message_appended *reply)
@@ -380,20 +296,22 @@ static void flush_peer(struct raft *raft, uint32_t slot)
         raft->dirty = true; /* one append per flush; the next flush sends more */
 }
 
-void replication_on_flush(struct raft *raft, const struct raft_input *in)
+void replication_tick(struct raft *raft)
 {
-    raft->dirty = false;
-    membership_flush(raft);
-    if (raft->role != ROLE_LEADER)
-        return; /* it has left the configuration and stepped down */
-    feature_level_flush(raft);
-    put_checks_flush(raft);
-    transactions_flush(raft);
-    persist_flush(raft);
-    read_index_begin_round(raft);
+    for (uint32_t i = 0; i < raft->peers.count; i++) {
+        struct peer *peer = &raft->peers.at[i];
+        if (!peers_is_active(peer) || raft->now_ms < peer->sent_ms + raft->heartbeat_ms)
+            continue;
+        peer->heartbeat_due = true;
+        raft->dirty = true;
+        if (peer->fetch_ticket != 0 && raft->now_ms >= peer->fetch_due_ms)
+            peers_forget_fetch(peer);
+    }
+}
+
+void replication_flush(struct raft *raft)
+{
     for (uint32_t i = 0; i < raft->peers.count; i++)
         if (peers_is_active(&raft->peers.at[i]))
             flush_peer(raft, i);
-    catchup_flush(raft);
-    transfer_flush(raft);
 }

@@ -1,4 +1,4 @@
-/* replication.h - what a leader does: it sends its log, counts acknowledgements and commits.
+/* replication.h - the leader sends its log, counts acknowledgements and commits.
  *
  * Raft sections 5.3 and 5.4.2. What enters the log is decided in proposals.h; the follower's side
  * is in follower.h. Inputs only change the state, and a flush sends, so that messages are
@@ -8,12 +8,15 @@
 
 #include "consensus/raft/core.h"
 
-raft_rule replication_on_tick; /* heartbeats; steps down without a quorum, or if the disk hangs or
-                                  is full */
 raft_rule replication_on_appended;  /* APPENDED */
 raft_rule replication_on_stored;    /* STORED */
 raft_rule replication_on_fetched;   /* FETCHED */
 raft_rule replication_on_link_down; /* to a peer */
-raft_rule replication_on_flush;
+
+/* Marks the peers that are due for a heartbeat. */
+void replication_tick(struct raft *raft);
+
+/* Sends each peer its next entries, or a heartbeat. */
+void replication_flush(struct raft *raft);
 
 #endif

@@ -1,10 +1,115 @@
 #include "protocol/log/change.h"
 
-#include "protocol/log/change_parts.h"
+#include "common/hash.h"
+#include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
+
+/* ---- parts of a body ------------------------------------------------------------------------- */
+
+static enum err fail(enum err err, const char **detail, const char *sentence)
+{
+    *detail = sentence;
+    return err;
+}
+
+static enum err read_deadline(struct span *rest, bool is_first, uint64_t *deadline,
+                              const char **detail)
+{
+    struct wire_value value;
+    if (!is_first)
+        return fail(ERR_BAD_REQUEST, detail, "deadline: it is the first key of the body");
+    if (!wire_next(rest, &value) || value.kind != WIRE_U64 || value.number == 0)
+        return fail(ERR_BAD_REQUEST, detail, "deadline: log time in nanoseconds, above 0");
+    *deadline = value.number;
+    return ERR_NONE;
+}
+
+/* `rest` begins with the value of the key; `is_last`: there is nothing else behind it, so the value
+ * need not be skipped to find its end. */
+static enum err read_part(struct span key, bool is_last, struct span *rest,
+                          struct change_parts *parts, const char **detail)
+{
+    struct span value = *rest;
+    if (!is_last && !wire_take(rest, &value))
+        return fail(ERR_BAD_REQUEST, detail, "body: a map with text keys");
+    if (span_is(key, "changes"))
+        parts->changes = value;
+    else if (span_is(key, "inherit"))
+        parts->terms.inherit = value;
+    else
+        parts->terms.expect = value;
+    return ERR_NONE;
+}
+
+/* Finds the parts of a body that is well-formed msgpack. Without `conditional`, terms are fields
+ * that nobody knows, as they are to servers of feature level 1. ERR_BAD_REQUEST, ERR_UNSUPPORTED;
+ * `detail` lends a sentence. */
+static enum err change_parts_find(struct span body, bool conditional, struct change_parts *parts,
+                                  const char **detail)
+{
+    struct wire_value map, key, list;
+    *parts = (struct change_parts){0};
+    if (!wire_next(&body, &map) || map.kind != WIRE_MAP)
+        return fail(ERR_BAD_REQUEST, detail, "body: a msgpack map");
+    for (uint64_t i = 0; i < map.number; i++) {
+        if (!wire_next(&body, &key) || key.kind != WIRE_TEXT)
+            return fail(ERR_BAD_REQUEST, detail, "body: a map with text keys");
+        bool is_deadline = span_is(key.bytes, "deadline"), is_expect = span_is(key.bytes, "expect");
+        if ((is_deadline || is_expect) && !conditional)
+            return fail(ERR_UNSUPPORTED, detail,
+                        "deadline, expect: not before cluster.feature_level is 2 on all servers");
+        bool is_inherit = conditional && span_is(key.bytes, "inherit");
+        if (!is_deadline && !is_expect && !is_inherit && !span_is(key.bytes, "changes"))
+            return fail(ERR_UNSUPPORTED, detail, "body: a field that this version does not know");
+        if (is_deadline)
+            TRY(read_deadline(&body, i == 0, &parts->terms.deadline, detail));
+        else
+            TRY(read_part(key.bytes, i + 1 == map.number, &body, parts, detail));
+    }
+    if (parts->changes.size == 0 || !wire_next(&parts->changes, &list) || list.kind != WIRE_ARRAY)
+        return fail(ERR_BAD_REQUEST, detail, "body: changes, an array of at least one");
+    parts->count = list.number;
+    return ERR_NONE;
+}
+
+/* Finds the value of a deadline, which is the first key. */
+static bool find_deadline(struct span body, struct span *value)
+{
+    struct wire_value map, key;
+    return wire_next(&body, &map) && map.kind == WIRE_MAP && map.number > 0 &&
+           wire_next(&body, &key) && key.kind == WIRE_TEXT && span_is(key.bytes, "deadline") &&
+           wire_take(&body, value);
+}
+
+uint64_t change_body_hash(struct span body, bool conditional)
+{
+    struct span value;
+    if (!conditional || !change_may_have_terms(body) || !find_deadline(body, &value))
+        return hash_short(body);
+    SCOPED(bytes) copy = {0};
+    bytes_append_span(&copy, body);
+    memset(copy.data + (value.data - body.data), 0, value.size);
+    return hash_short(bytes_span(&copy));
+}
+
+/* Checks the terms. `is_put`: the changes are new ones. ERR_BAD_REQUEST, ERR_LIMIT,
+ * ERR_UNSUPPORTED. */
+static enum err change_parts_check(const struct change_parts *parts, bool is_put,
+                                   const char **detail)
+{
+    uint32_t count;
+    if (parts->terms.deadline == 0 && parts->terms.expect.size == 0)
+        return ERR_NONE;
+    if (!is_put)
+        return fail(ERR_BAD_REQUEST, detail, "deadline, expect: only with new changes");
+    return parts->terms.expect.size > 0 ? conditions_check(parts->terms.expect, &count, detail)
+                                        : ERR_NONE;
+}
+
+/* ---- checking and reading -------------------------------------------------------------------- */
 
 /* Of id, ts and hash of an import, which do not count as written bytes. */
 enum { POSITION_BYTES_MAX = 64 };
@@ -386,4 +491,153 @@ enum err change_row_decode(struct span row, uint64_t *id, uint64_t *ts, struct s
             continue; /* a field of a newer server */
     }
     return ERR_NONE;
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+/* The functions of change.h that write bodies and rows. */
+
+void change_body_begin(struct bytes *out, uint32_t count)
+{
+    change_body_begin_on(out, &(struct change_terms){0}, count);
+}
+
+void change_body_begin_on(struct bytes *out, const struct change_terms *terms, uint32_t count)
+{
+    bool has_deadline = terms->deadline != 0, has_expect = terms->expect.size > 0;
+    bool has_inherit = terms->inherit.size > 0;
+    wire_pack_map(out, 1u + has_deadline + has_expect + has_inherit);
+    if (has_deadline) {
+        wire_pack_text(out, SPAN("deadline", 8)); /* the first key */
+        wire_pack_u64(out, terms->deadline);
+    }
+    if (has_expect) {
+        wire_pack_text(out, SPAN("expect", 6));
+        bytes_append_span(out, terms->expect);
+    }
+    if (has_inherit) {
+        wire_pack_text(out, SPAN("inherit", 7));
+        bytes_append_span(out, terms->inherit);
+    }
+    wire_pack_text(out, SPAN("changes", 7));
+    wire_pack_array(out, count);
+}
+
+static void pack_tags(struct bytes *out, const struct texts *tags)
+{
+    wire_pack_text(out, SPAN("tags", 4));
+    wire_pack_array(out, tags->count);
+    for (uint32_t i = 0; i < tags->count; i++)
+        wire_pack_text(out, tags->at[i]);
+}
+
+static uint32_t optional_fields(const struct change *change)
+{
+    return (change->has_key ? 1u : 0u) + change->removes + (change->headers.size > 0) +
+           (change->ctype.size > 0);
+}
+
+static void pack_optional(struct bytes *out, const struct change *change)
+{
+    if (change->has_key) {
+        wire_pack_text(out, SPAN("key", 3));
+        wire_pack_text(out, change->key);
+    }
+    if (change->removes) {
+        wire_pack_text(out, SPAN("delete", 6));
+        wire_pack_bool(out, true);
+    }
+    if (change->headers.size > 0) {
+        wire_pack_text(out, SPAN("headers", 7));
+        bytes_append_span(out, change->headers);
+    }
+    if (change->ctype.size > 0) {
+        wire_pack_text(out, SPAN("ctype", 5));
+        wire_pack_text(out, change->ctype);
+    }
+}
+
+static void pack_number(struct bytes *out, const char *name, uint64_t number)
+{
+    wire_pack_text(out, SPAN_TEXT(name));
+    wire_pack_u64(out, number);
+}
+
+static void pack_hash(struct bytes *out, struct span hash)
+{
+    wire_pack_text(out, SPAN("hash", 4));
+    wire_pack_bin(out, hash);
+}
+
+static void pack_data(struct bytes *out, struct span data)
+{
+    wire_pack_text(out, SPAN("data", 4));
+    wire_pack_bin(out, data);
+}
+
+static uint32_t position_fields(const struct change *change)
+{
+    return (change->id != 0) + (change->ts != 0) + (change->hash.size > 0);
+}
+
+static void pack_position(struct bytes *out, const struct change *change)
+{
+    if (change->id != 0)
+        pack_number(out, "id", change->id);
+    if (change->ts != 0)
+        pack_number(out, "ts", change->ts);
+    if (change->hash.size > 0)
+        pack_hash(out, change->hash);
+}
+
+/* An imported change leaves out default values: its first writer may have done so too, and the
+ * largest change must still be within the limit. */
+void change_body_add(struct bytes *out, const struct change *change)
+{
+    uint32_t position = position_fields(change);
+    bool has_type = position == 0 || change->type != 0;
+    bool has_tags = position == 0 || change->tags.count > 0;
+    wire_pack_map(out, position + 1 + has_type + has_tags + optional_fields(change));
+    pack_position(out, change);
+    if (has_type)
+        pack_number(out, "type", change->type);
+    if (has_tags)
+        pack_tags(out, &change->tags);
+    pack_optional(out, change);
+    pack_data(out, change->data);
+}
+
+/* All of a row but its data. */
+static void pack_row(struct bytes *out, uint64_t id, uint64_t ts, const uint8_t hash[HASH_SIZE],
+                     const struct change *change)
+{
+    wire_pack_map(out, 6 + optional_fields(change) + (change->writer.size > 0) + change->unchecked);
+    pack_number(out, "id", id);
+    pack_number(out, "ts", ts);
+    pack_hash(out, SPAN(hash, HASH_SIZE));
+    pack_number(out, "type", change->type);
+    pack_tags(out, &change->tags);
+    pack_optional(out, change);
+    if (change->writer.size > 0) {
+        wire_pack_text(out, SPAN("writer", 6));
+        wire_pack_bin(out, change->writer);
+    }
+    if (change->unchecked) {
+        wire_pack_text(out, SPAN("unchecked", 9));
+        wire_pack_bool(out, true);
+    }
+}
+
+void change_row_encode(uint64_t id, uint64_t ts, const uint8_t hash[HASH_SIZE],
+                       const struct change *change, struct bytes *out)
+{
+    pack_row(out, id, ts, hash, change);
+    pack_data(out, change->data);
+}
+
+void change_row_encode_without_data(uint64_t id, uint64_t ts, const uint8_t hash[HASH_SIZE],
+                                    const struct change *change, struct bytes *out)
+{
+    pack_row(out, id, ts, hash, change);
+    pack_number(out, "size", change->data.size);
 }

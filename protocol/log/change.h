@@ -14,8 +14,38 @@
 #include "common/bytes.h"
 #include "common/err.h"
 #include "common/hash.h"
-#include "protocol/log/change_parts.h"
 #include "protocol/message.h"
+
+/* ---- parts of a body ------------------------------------------------------------------------- */
+
+/* The body of a put as a map: its changes, and the terms on which they take
+ * effect.
+ *
+ * What a change is made of is decided in change.h. */
+
+/* What a body says beside its changes. */
+struct change_terms {
+    uint64_t deadline;   /* log time after which it must not take effect; 0: none */
+    struct span expect;  /* lent: its conditions (conditions.h); empty: none */
+    struct span inherit; /* borrowed: the mark that the api adds (inheritance.h); empty: none */
+};
+
+struct change_parts {
+    struct span changes; /* lent: the items of the array */
+    uint64_t count;      /* of these items, as the array claims */
+    struct change_terms terms;
+};
+
+/* False for nearly every put: a map with a single key has no room for terms. */
+static inline bool change_may_have_terms(struct span body)
+{
+    enum { MAP_OF_ONE = 0x81 };
+    return body.size > 0 && body.data[0] != MAP_OF_ONE;
+}
+
+/* Tells the bodies of one txid apart. `conditional` as above: then the value of a deadline does not
+ * count, so that the same write may be sent again with a later one. The body need not be valid. */
+uint64_t change_body_hash(struct span body, bool conditional);
 
 enum {
     CHANGES_MAX = 1024,

@@ -3,7 +3,7 @@
 #define PROTOCOL_NET_SERVER_NAME_H
 
 #include "common/options.h"
-#include "common/server_address.h"
+#include "common/endpoint.h"
 #include "common/address.h"
 
 enum { SERVER_NAME_MAX = ADDRESSES_MAX };

@@ -26,13 +26,6 @@ void conn_accept(struct zmtp_socket *socket, int fd);
 void conn_try_connect(struct conn *conn);
 void conn_check_lookup(struct conn *conn);
 void conn_on_connected(struct conn *conn);
-void conn_retry_later(struct conn *conn);
-
-/* ERR_NOMEM. */
-MUST_USE enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn);
-/* Operation and events are those of epoll_ctl(2), also where the loop polls. */
-void conn_watch(struct conn *conn, int operation, uint32_t events);
-void conn_begin_handshake(struct conn *conn);
 
 /* The kernel notices when the peer is gone: for one that does not know PING. */
 void conn_keep_alive(const struct conn *conn);

@@ -1,10 +1,96 @@
 #include "storage/apply/apply.h"
 
-#include "storage/apply/apply_cut.h"
+#include "protocol/log/conditions.h"
 #include "storage/apply/apply_inheritance.h"
-#include "storage/apply/apply_terms.h"
+#include "storage/apply/retention.h"
 
 #include <assert.h>
+
+/* ---- permissions ----------------------------------------------------------------------------- */
+
+/* Does a put take effect on its terms: before its deadline, and under its
+ * conditions (protocol/log/conditions.h)? */
+
+/* The id of the newest change with this key or tag; 0: there is none. */
+static enum err find_newest(const struct apply *apply, const struct apply_source *source,
+                            const struct condition *condition, uint64_t *id)
+{
+    *id = 0;
+    if (condition->is_tag) {
+        uint32_t number = string_table_find(&apply->tags, condition->name);
+        *id = number != STRING_TABLE_NONE ? apply->heads[number] : 0;
+        return ERR_NONE;
+    }
+    if (recent_keys_find(&apply->keys, condition->name, id) || source->key == NULL)
+        return ERR_NONE;
+    return source->key(source->owner, condition->name, id, NULL);
+}
+
+/* Judges a put by the state before its entry: first the deadline, then the conditions in their
+ * order. If one does not hold, effect->err says so: ERR_ABORTED, or ERR_PRECONDITION with the
+ * number of the condition in change_count and the id found in first_id. Returns errors of the
+ * source. */
+static enum err apply_terms(const struct apply *apply, const struct entry *entry,
+                            const struct apply_source *source, struct effect *effect)
+{
+    struct change_terms terms = change_body_terms(entry->body);
+    struct conditions_walk walk;
+    struct condition condition;
+    if (entry->deadline != terms.deadline) {
+        effect->err = ERR_BAD_REQUEST;
+        return ERR_NONE;
+    }
+    if (terms.deadline != 0 && entry->ts > terms.deadline)
+        effect->err = ERR_ABORTED;
+    conditions_begin(&walk, terms.expect);
+    for (uint16_t number = 1; effect->err == ERR_NONE && conditions_next(&walk, &condition);
+         number++) {
+        uint64_t id;
+        TRY(find_newest(apply, source, &condition, &id));
+        if (id == condition.id)
+            continue;
+        effect->err = ERR_PRECONDITION;
+        effect->first_id = id;
+        effect->change_count = number;
+    }
+    return ERR_NONE;
+}
+
+/* ---- trims ----------------------------------------------------------------------------------- */
+
+/* Only the limit in bytes goes before a hold. */
+static bool passes_hold(const struct apply *apply, const struct retention_cut *cut, uint64_t ts)
+{
+    uint64_t floor = apply_tables_floor(&apply->tables, ts, apply->at.first_id);
+    return !cut->by_bytes && floor != 0 && cut->first_id > floor;
+}
+
+/* The cut was decided some entries ago, by a leader that may be gone. So it never restores what was
+ * cut before, never goes beyond the last change, and has no effect if settings, holders, rules or
+ * clients have changed since, or if it would pass a hold of the other tables (apply_tables.h). A
+ * holder that still needed what goes now is removed. A damaged body does nothing. */
+static void apply_cut(struct apply *apply, const struct entry *entry)
+{
+    struct retention_cut cut;
+    struct apply_mark *at = &apply->at;
+    if (retention_decode(entry->body, &cut) != ERR_NONE ||
+        cut.settings_index != at->settings_index || cut.first_id > at->last_id + 1 ||
+        cut.keep_index > entry->index)
+        return;
+    if (cut.by_bytes && !apply->limits.conditional)
+        return; /* to servers of feature level 1 the body is damaged */
+    if (passes_hold(apply, &cut, entry->ts))
+        return;
+    if (cut.keep_index > at->keep_index)
+        at->keep_index = cut.keep_index;
+    if (cut.first_id <= at->first_id)
+        return;
+    at->first_id = cut.first_id;
+    holders_cut(&at->holders, cut.first_id);
+    memcpy(at->cut_hash, cut.hash, HASH_SIZE);
+}
+
+/* ---- entries --------------------------------------------------------------------------------- */
 
 /* The number of a tag; apply->heads has a place for it. */
 static uint32_t tag_number(struct apply *apply, struct span tag)

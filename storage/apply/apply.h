@@ -10,9 +10,10 @@
 #ifndef STORAGE_APPLY_APPLY_H
 #define STORAGE_APPLY_APPLY_H
 
+#include "common/string_table.h"
 #include "protocol/log/change.h"
-#include "protocol/tables/clients.h"
 #include "protocol/log/entry.h"
+#include "protocol/tables/clients.h"
 #include "protocol/tables/holders.h"
 #include "protocol/tables/rules.h"
 #include "protocol/tables/settings.h"
@@ -20,7 +21,6 @@
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"
 #include "storage/apply/recent_keys.h"
-#include "common/string_table.h"
 
 /* The replicated state at one log index, but for what grows with the log: outcomes, tags and keys
  * have tables of their own. */
@@ -120,5 +120,9 @@ static inline bool effect_has_changes(const struct effect *effect)
 {
     return effect->err == ERR_NONE && effect->links.size > 0;
 }
+
+/* ---- trims ----------------------------------------------------------------------------------- */
+
+/* What an entry CUT does to the replicated state (retention.h decides it). */
 
 #endif

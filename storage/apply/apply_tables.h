@@ -2,7 +2,7 @@
  *
  * They are large, so they are not copied with each commit, as the tables in struct apply_mark are.
  * The other threads get a table as bytes after it has changed. Their records come often, so they do
- * not make a cut void that is under way (apply_cut.h). */
+ * not make a cut void that is under way (apply.h). */
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 

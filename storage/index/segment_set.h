@@ -85,8 +85,6 @@ void segment_set_remove_oldest(struct segment_set *segments);
 
 /* ---- which segment --------------------------------------------------------------------------- */
 
-/* Position in `handles` of the segment that holds a log index; segments->count: none does. */
-uint32_t segment_set_slot(const struct segment_set *segments, uint64_t index);
 /* Position of the segment that holds a change id, or would get it as its next one. */
 uint32_t segment_set_slot_of_id(const struct segment_set *segments, uint64_t id);
 

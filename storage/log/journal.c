@@ -1,10 +1,156 @@
 #include "storage/log/journal.h"
 
 #include "common/log.h"
-#include "storage/log/journal_roll.h"
+#include "storage/log/work_item.h"
 
 #include <assert.h>
 #include <unistd.h>
+
+/* ---- new segments ---------------------------------------------------------------------------- */
+
+/* How the series of segment files grows and shrinks.
+ *
+ * The order of naming, removing and syncing files keeps the log free of gaps at any crash point
+ * (I6). */
+
+/* Tells the state thread about a file. Takes `segment`, which is for WORK_SEAL only. */
+static void journal_report_file(struct journal *journal, enum work_kind kind, const char *path,
+                                uint64_t first, struct segment *segment)
+{
+    if (journal->state_queue == NULL) {
+        segment_free(segment);
+        return;
+    }
+    struct work_item *item = bytes_zeroed(1, sizeof *item);
+    item->kind = kind;
+    item->first = first;
+    item->segment = segment;
+    item->path = bytes_zeroed(1, strlen(path) + 1);
+    memcpy(item->path, path, strlen(path));
+    queue_push_now(journal->state_queue, item, sizeof *item);
+}
+
+static const char *name_of(const struct segment *segment)
+{
+    const char *slash = strrchr(segment->store.path, '/');
+    return slash ? slash + 1 : segment->store.path;
+}
+
+static uint64_t end_index(const struct journal *journal)
+{
+    for (uint32_t i = journal->writer_count; i > 0; i--)
+        if (journal->writers[i - 1]->first != 0)
+            return journal->writers[i - 1]->last;
+    return journal->base_index;
+}
+
+/* Reads the end of the log again after a truncation. */
+static enum err reload_end(struct journal *journal)
+{
+    journal->last_index = end_index(journal);
+    return journal_look_up(journal, journal->last_index, &journal->last_term, journal->last_hash);
+}
+
+static enum err remove_file(struct journal *journal, struct segment *segment)
+{
+    char *path = segment_dir_join(journal->dir, name_of(segment));
+    journal_report_file(journal, WORK_GONE, path, segment->first, NULL);
+    segment_free(segment);
+    log_info("segment_removed", kv_text("file", path));
+    enum err err = segment_remove(path);
+    bytes_free(path);
+    return err;
+}
+
+/* Removes the files after that of `writer`. The ballot names the remaining one first, then the
+ * newest file goes first, so that the log has no gap at any crash point. */
+static enum err remove_files_after(struct journal *journal, uint32_t writer)
+{
+    if (writer + 1 == journal->writer_count)
+        return ERR_NONE;
+    TRY(ballot_set_newest(journal->ballot, name_of(journal->writers[writer])));
+    while (journal->writer_count > writer + 1)
+        TRY(remove_file(journal, journal->writers[--journal->writer_count]));
+    TRY(store_sync_directory(journal->dir->path));
+    return reload_end(journal);
+}
+
+/* Lowers the mark durably, before entries that it covers are removed. */
+static enum err lower_high_water(struct journal *journal, uint64_t from)
+{
+    uint8_t hash[HASH_SIZE];
+    struct high_water mark = {.index = from - 1};
+    if (journal->high_water.index < from)
+        return ERR_NONE;
+    TRY(journal_look_up(journal, mark.index, &mark.term, hash));
+    TRY(high_water_write(journal->data_dir, &mark));
+    journal->high_water = mark;
+    return ERR_NONE;
+}
+
+/* ---- public, in header order ---------------------------------------------------------------- */
+
+/* Creates the file after the newest one as journal->spare, which must be NULL. It is not in use
+ * yet. */
+static enum err journal_create_spare(struct journal *journal)
+{
+    char name[SEGMENT_NAME_MAX];
+    assert(journal->spare == NULL);
+    segment_dir_new_name(journal_newest(journal)->number + 1, name);
+    char *path = segment_dir_join(journal->dir, name);
+    struct segment *segment = bytes_zeroed(1, sizeof *segment);
+    enum err err = segment_open(segment, path);
+    if (err == ERR_NONE) {
+        journal->spare = segment;
+    } else { /* the next attempt uses another name, so this file must not stay */
+        segment_free(segment);
+        (void)!segment_remove(path);
+    }
+    bytes_free(path);
+    return err;
+}
+
+/* Starts the next file when the newest one is full. The ballot names it before an entry in it can
+ * be acknowledged. */
+static enum err journal_next_segment(struct journal *journal)
+{
+    if (journal->spare == NULL)
+        TRY(journal_create_spare(journal));
+    TRY(ballot_set_newest(journal->ballot, name_of(journal->spare)));
+    journal->writers =
+        bytes_resize(journal->writers, journal->writer_count + 1, sizeof journal->spare);
+    journal->writers[journal->writer_count++] = journal->spare;
+    journal->spare = NULL;
+    journal->rolls++;
+    log_info("segment_begun", kv_text("file", name_of(journal_newest(journal))),
+             kv_u64("first", journal->last_index + 1));
+    journal_report_file(journal, WORK_SEGMENT, journal_newest(journal)->store.path,
+                        journal->last_index + 1, NULL);
+    return ERR_NONE;
+}
+
+/* Prepares the truncation of the log before index `from`: lowers the high-water mark, makes the
+ * segment with `from` the newest one, and removes later files; all durably. The caller then
+ * truncates that segment.
+ * ERR_BAD_REQUEST: `from` is applied. */
+static enum err journal_truncate(struct journal *journal, uint64_t from)
+{
+    uint32_t writer = journal->writer_count;
+    if (from <= journal->applied) {
+        log_error("cut_below_applied_refused", kv_u64("from", from),
+                  kv_u64("applied", journal->applied));
+        return ERR_BAD_REQUEST;
+    }
+    while (writer > 0 &&
+           (journal->writers[writer - 1]->first == 0 || journal->writers[writer - 1]->first > from))
+        writer--;
+    if (writer == 0)
+        return ERR_BAD_REQUEST;
+    log_info("log_cut", kv_u64("from", from), kv_u64("last", journal->last_index));
+    journal->truncations++;
+    TRY(lower_high_water(journal, from));
+    return remove_files_after(journal, writer - 1);
+}
 
 /* ---- one transaction ----------------------------------------------------------------------- */
 
@@ -274,5 +420,132 @@ enum err journal_sync_high_water(struct journal *journal)
         return ERR_NONE;
     TRY(high_water_sync(journal->high_water_fd));
     journal->high_water_moved = false;
+    return ERR_NONE;
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Second file of journal.h: reading. */
+
+enum { RECORD_BYTES = ENTRY_SIZE_MAX, TAIL_ROWS_MAX = 8192 };
+
+/* The writer whose segment has `index`; NULL: none. */
+static struct segment *find_writer(const struct journal *journal, uint64_t index)
+{
+    for (uint32_t i = journal->writer_count; i > 0; i--) {
+        struct segment *segment = journal->writers[i - 1];
+        if (segment->first != 0 && index >= segment->first && index <= segment->last)
+            return segment;
+    }
+    return NULL;
+}
+
+static enum err read_record(struct journal *journal, uint64_t index, struct bytes *record)
+{
+    struct segment *segment = find_writer(journal, index);
+    uint64_t last;
+    if (segment == NULL)
+        return index > journal->last_index ? ERR_GAP : ERR_TRUNCATED;
+    return segment_read(segment, index, index, RECORD_BYTES, record, &last);
+}
+
+/* Appends the newest configurations up to `index`, newest first: those of the writers, then those
+ * of segments that were handed over. */
+static enum err newest_configs(struct journal *journal, uint64_t index, struct bytes *out,
+                               uint32_t *count)
+{
+    *count = 0;
+    for (uint32_t i = journal->writer_count; i > 0 && *count < SEGMENT_CONFIGS_MAX; i--) {
+        uint32_t here;
+        TRY(segment_configs(journal->writers[i - 1], index, SEGMENT_CONFIGS_MAX - *count, out,
+                            &here));
+        *count += here;
+    }
+    struct span rest = bytes_span(&journal->old_configs), record;
+    for (; *count < SEGMENT_CONFIGS_MAX && entry_next(&rest, &record); ++*count)
+        bytes_append_span(out, record);
+    return ERR_NONE;
+}
+
+/* ---- public, in header order ---------------------------------------------------------------- */
+
+enum err journal_look_up(struct journal *journal, uint64_t index, uint64_t *term,
+                         uint8_t hash[HASH_SIZE])
+{
+    SCOPED(bytes) record = {0};
+    if (index == journal->base_index) {
+        *term = journal->base_term;
+        memcpy(hash, journal->base_hash, HASH_SIZE);
+        return ERR_NONE;
+    }
+    TRY(read_record(journal, index, &record));
+    *term = entry_term_of(bytes_span(&record));
+    memcpy(hash, entry_hash_of(bytes_span(&record)), HASH_SIZE);
+    return ERR_NONE;
+}
+
+enum err journal_write_base(struct journal *journal, uint64_t index, struct segment *segment)
+{
+    SCOPED(segment_base) base = {.index = index};
+    uint32_t count;
+    TRY(journal_look_up(journal, index, &base.term, base.hash));
+    TRY(newest_configs(journal, index, &base.configs, &count));
+    return segment_write_base(segment, &base);
+}
+
+enum err journal_read(struct journal *journal, uint64_t from, size_t bytes_max, struct bytes *out)
+{
+    struct segment *segment = find_writer(journal, from);
+    uint64_t last;
+    if (segment == NULL)
+        return from > journal->last_index ? ERR_GAP : ERR_TRUNCATED;
+    return segment_read(segment, from, segment->last, bytes_max, out, &last);
+}
+
+enum err journal_hash_at(struct journal *journal, uint64_t index, uint8_t hash[HASH_SIZE])
+{
+    uint64_t term;
+    if (index > journal->last_index)
+        return ERR_GAP;
+    if (index != journal->last_index)
+        return journal_look_up(journal, index, &term, hash);
+    memcpy(hash, journal->last_hash, HASH_SIZE);
+    return ERR_NONE;
+}
+
+/* Doubles the number of rows as long as they fit, so that little more is read than is returned. */
+enum err journal_tail(struct journal *journal, size_t bytes_max, struct bytes *out)
+{
+    struct segment *segment = find_writer(journal, journal->last_index);
+    SCOPED(bytes) fits = {0};
+    if (segment == NULL)
+        return ERR_NONE;
+    uint64_t available = segment->last - segment->first + 1, last;
+    for (uint64_t rows = 1; rows <= TAIL_ROWS_MAX; rows *= 2) {
+        SCOPED(bytes) records = {0};
+        uint64_t from = segment->last + 1 - (rows < available ? rows : available);
+        TRY(segment_read(segment, from, segment->last, bytes_max, &records, &last));
+        if (last != segment->last)
+            break;
+        bytes_clear(&fits);
+        bytes_append_span(&fits, bytes_span(&records));
+        if (rows >= available || fits.size > bytes_max / 2)
+            break;
+    }
+    bytes_append_span(out, bytes_span(&fits));
+    return ERR_NONE;
+}
+
+enum err journal_configs(struct journal *journal, struct bytes *out)
+{
+    SCOPED(bytes) found = {0};
+    struct span records[SEGMENT_CONFIGS_MAX];
+    uint32_t total, count = 0;
+    TRY(newest_configs(journal, UINT64_MAX, &found, &total));
+    struct span rest = bytes_span(&found);
+    while (count < total && entry_next(&rest, &records[count]))
+        count++;
+    while (count > 0)
+        bytes_append_span(out, records[--count]);
     return ERR_NONE;
 }

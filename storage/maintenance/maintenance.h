@@ -2,7 +2,7 @@
  * were cut, checks all stored bytes again and again, and repairs damaged segments.
  *
  * Each call is one short step, so that reads are served in between. Nothing is sent from here: see
- * state_replies.h. */
+ * state_thread.c. */
 #ifndef STORAGE_MAINTENANCE_MAINTENANCE_H
 #define STORAGE_MAINTENANCE_MAINTENANCE_H
 

@@ -45,20 +45,14 @@ struct verify {
  * directory. */
 int verify_main(int argc, char **argv);
 
-/* verify_report.c: prints a fault of `file`, and counts it. */
+/* Prints a fault of `file`, and counts it. */
 void verify_report_damage(struct verify *verify, const char *file, enum err err, const char *format,
                           ...) __attribute__((format(printf, 4, 5)));
 
-/* verify_report.c: prints that an earlier version wrote the file, which is no fault. */
-void verify_report_older(struct verify *verify, const char *file);
-
-/* verify_report.c: checks the -wal of the database at `path`. */
-void verify_wal(struct verify *verify, const char *path);
-
-/* verify_log.c: checks all segments, in order. */
+/* Checks all segments, in order. */
 void verify_log(struct verify *verify);
 
-/* verify_state.c: opens state.db; compares its mark when `apply` has reached it; after the log,
+/* Opens state.db; compares its mark when `apply` has reached it; after the log,
  * checks the rest. */
 void verify_open_state(struct verify *verify);
 void verify_state_mark(struct verify *verify);

@@ -5,7 +5,35 @@
 #define CMD_CHANGEAGENT_ADMIN_DOCTOR_RULES_H
 
 #include "client/operate.h"
-#include "cmd/changeagent/admin/doctor_findings.h"
+
+#include <stdint.h>
+
+/* ---- findings -------------------------------------------------------------------------------- */
+
+/* What the verb doctor has found, for the files that judge. */
+
+enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
+
+struct doctor_finding {
+    enum doctor_level level;
+    char subject[160]; /* a node, or "cluster" */
+    char text[600];
+    const char *remedy; /* empty with DOCTOR_OK */
+};
+
+enum { DOCTOR_FINDINGS_MAX = 128 };
+
+/* Zeroed at first. What does not fit is left out, but counts for the worst level. */
+struct doctor_findings {
+    struct doctor_finding at[DOCTOR_FINDINGS_MAX];
+    uint32_t count;
+    enum doctor_level worst;
+};
+
+/* Keeps the pointer to the remedy. */
+void doctor_findings_add(struct doctor_findings *findings, enum doctor_level level,
+                         const char *subject, const char *remedy, const char *format, ...)
+    __attribute__((format(printf, 5, 6)));
 
 /* One endpoint. */
 struct doctor_node {
@@ -34,9 +62,5 @@ struct doctor_facts {
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count);
 
 void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings);
-
-/* The part that does not look at single nodes: members, validators, holders, consumers, settings.
- */
-void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor_findings *findings);
 
 #endif

@@ -1,5 +1,5 @@
 /* endpoint_text_test.c - what is added to an endpoint as people type it. */
-#include "common/endpoint_text.h"
+#include "common/endpoint.h"
 
 #include "common/bytes.h"
 #include "tests/kit/test.h"

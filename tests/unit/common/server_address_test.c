@@ -1,5 +1,5 @@
 /* server_address_test.c - addresses of servers as people write them. */
-#include "common/server_address.h"
+#include "common/endpoint.h"
 
 #include "tests/kit/test.h"
 

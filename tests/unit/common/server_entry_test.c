@@ -1,5 +1,5 @@
 /* server_entry_test.c - servers as people write them in lists. */
-#include "common/server_entry.h"
+#include "common/endpoint.h"
 #include "tests/kit/test.h"
 
 #include <string.h>

@@ -3,7 +3,7 @@
 #include "storage/apply/apply_tables.h"
 
 #include "protocol/wire.h"
-#include "storage/apply/apply_cut.h"
+#include "storage/apply/apply.h"
 #include "storage/apply/retention.h"
 #include "tests/kit/apply_kit.h"
 #include "tests/kit/checkpoints_kit.h"

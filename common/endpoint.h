@@ -1,0 +1,80 @@
+/* endpoint.h - endpoints as people write them, and whether something listens at one. */
+#ifndef COMMON_ENDPOINT_H
+#define COMMON_ENDPOINT_H
+
+#include "common/bytes.h"
+#include "common/err.h"
+
+#include <stdint.h>
+
+/* ---- endpoints of clients -------------------------------------------------------------------- */
+
+/* Endpoints as people type them: a host is enough. */
+
+/* Gives a copy, for bytes_free, in which tcp:// and the port 7600 are added if they are missing:
+ * 10.0.0.1, localhost:7600, [::1], ::1. Whether it is an endpoint then is not checked. */
+char *endpoint_text_complete(const char *given, size_t size);
+
+/* Appends those of a list, which commas or blanks separate, with commas between them and a NUL. */
+void endpoint_text_complete_list(const char *list, struct bytes *out);
+
+/* ---- probes ---------------------------------------------------------------------------------- */
+
+/* Endpoints tcp://HOST:PORT: their parts, what kind of address they have, and whether a
+ * server listens there. Nothing is sent. */
+
+/* True if the endpoint accepts a connection within wait_ms. False also if the host is unknown or
+ * the endpoint is not valid. */
+bool probe_is_listening(const char *endpoint, uint32_t wait_ms);
+
+/* True if only this machine can reach the address: 127.x, [::1], localhost, ipc. */
+bool probe_is_loopback(const char *endpoint);
+
+/* True if the host means all addresses of the machine: *, 0.0.0.0, [::]. */
+bool probe_is_wildcard(const char *endpoint);
+
+/* Copies the address that this machine uses to reach the endpoint, as text without port.
+ * ERR_SYSTEM: there is no route to it. */
+MUST_USE enum err probe_local_address(const char *endpoint, char *text, size_t size);
+
+/* Copies host and port, without the brackets of an IPv6 address. False: not tcp://HOST:PORT. */
+bool probe_split(const char *endpoint, char host[128], char port[8]);
+
+/* ---- addresses of servers -------------------------------------------------------------------- */
+
+/* Where a server is found, as people write it: HOST or HOST:PORT; and which of
+ * the addresses are those of this machine. */
+
+enum { SERVER_ADDRESS_MAX = 256, SERVER_ADDRESS_LIST_MAX = 512 };
+
+/* Makes tcp://HOST:PORT of HOST, HOST:PORT, an IPv6 address, or an endpoint. Without a port it is
+ * 7603, where clients with keys connect. False: `*reason` gets a constant sentence. */
+bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], const char **reason);
+
+/* True if this machine has the address of the endpoint; a name is looked up. */
+bool server_address_is_own(const char *endpoint);
+
+/* Finds the only address of this machine that others can use: neither loopback nor link-local.
+ * ERR_CONFIG: there is none, or `all` lists several. */
+MUST_USE enum err server_address_find_own(char host[SERVER_ADDRESS_MAX],
+                                          char all[SERVER_ADDRESS_LIST_MAX]);
+
+/* Prints tcp://HOST:PORT, with brackets around an IPv6 address. */
+void server_address_print(const char *host, const char *port, char endpoint[SERVER_ADDRESS_MAX]);
+
+/* ---- entries of a list of servers ------------------------------------------------------------ */
+
+/* Reads a line that names a server: its endpoint, and optionally its public key
+ * and a comment, separated by blanks or tabs.
+ *
+ *   tcp://10.0.0.1:7602   rq:rM>}U?@Lns47E1%kR.o@n%FcmmsL/@{H8]yf7   # first rack */
+
+/* Lent from the line. The key can be empty. */
+struct server_entry {
+    struct span endpoint, key;
+};
+
+/* False: the line is not valid, and `*reason` gets a constant sentence. */
+bool server_entry_parse(struct span line, struct server_entry *entry, const char **reason);
+
+#endif
