@@ -3,6 +3,7 @@
 
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
+#include "protocol/log/client_limits.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -61,6 +62,18 @@ static void print_wrapped(const char *text, size_t indent)
     printf("\n");
 }
 
+static void print_client_limits(void)
+{
+    for (enum client_limit limit = 0; limit < CLIENT_LIMIT_COUNT; limit++) {
+        const struct client_limit_info *info = client_limit_info(limit);
+        char text[512];
+        snprintf(text, sizeof text, "%s; default %llu", info->sentence,
+                 (unsigned long long)info->preset);
+        printf("    %-22s ", info->name);
+        print_wrapped(text, FLAG_INDENT);
+    }
+}
+
 static void print_flag(const struct verb_row *flag)
 {
     char name[64];
@@ -68,6 +81,8 @@ static void print_flag(const struct verb_row *flag)
              flag->name, flag->value);
     printf("  %-24s ", name);
     print_wrapped(flag->sentence, FLAG_INDENT);
+    if (flag->offset == offsetof(struct args, limits))
+        print_client_limits();
 }
 
 /* The flags of a verb or of an action, under a title if there are any. */

@@ -72,11 +72,12 @@ static bool read_key(const struct wire_value *value, uint8_t key[KEY_SIZE])
     return true;
 }
 
-enum field { KEY, ROLE, NAME, UNTIL, READ, WRITE, CHANGES_S, BYTES_S, FIELD_COUNT };
+enum field { KEY, ROLE, NAME, UNTIL, READ, WRITE, CHANGES_S, BYTES_S, LIMITS, FIELD_COUNT };
 
 static const char *const fields[FIELD_COUNT] = {
-    [KEY] = "key",   [ROLE] = "role",   [NAME] = "name",           [UNTIL] = "until",
-    [READ] = "read", [WRITE] = "write", [CHANGES_S] = "changes_s", [BYTES_S] = "bytes_s",
+    [KEY] = "key",       [ROLE] = "role",   [NAME] = "name",           [UNTIL] = "until",
+    [READ] = "read",     [WRITE] = "write", [CHANGES_S] = "changes_s", [BYTES_S] = "bytes_s",
+    [LIMITS] = "limits",
 };
 
 static enum field find_field(const struct wire_value *name)
@@ -87,7 +88,7 @@ static enum field find_field(const struct wire_value *name)
     return (enum field)field;
 }
 
-/* The head of the value was read; the items of an array follow in `rest`. */
+/* The head of the value was read; the items of an array or map follow in `rest`. */
 static bool read_value(enum field field, const struct wire_value *value, struct span *rest,
                        struct certificate *to)
 {
@@ -110,6 +111,8 @@ static bool read_value(enum field field, const struct wire_value *value, struct 
         return read_rate(value, &to->changes_s);
     case BYTES_S:
         return read_rate(value, &to->bytes_s);
+    case LIMITS:
+        return client_limits_decode(value, rest, &to->limits);
     default:
         return false;
     }
@@ -119,7 +122,7 @@ static bool has_rights(const struct certificate *certificate)
 {
     return certificate->read.all || certificate->read.list.count > 0 || certificate->write.all ||
            certificate->write.list.count > 0 || certificate->changes_s > 0 ||
-           certificate->bytes_s > 0;
+           certificate->bytes_s > 0 || client_limits_count(&certificate->limits) > 0;
 }
 
 enum err certificate_read(struct span body, struct certificate *certificate, const char **reason)
@@ -206,7 +209,9 @@ static void pack_rate(struct bytes *out, const char *name, uint64_t rate)
 static void pack(const struct certificate *from, struct bytes *out)
 {
     bool is_client = from->role == CERTIFICATE_CLIENT;
-    wire_pack_map(out, 4 + 2 * is_client + (from->changes_s > 0) + (from->bytes_s > 0));
+    bool has_limits = client_limits_count(&from->limits) > 0;
+    wire_pack_map(out,
+                  4 + 2 * is_client + (from->changes_s > 0) + (from->bytes_s > 0) + has_limits);
     pack_name(out, "key");
     wire_pack_bin(out, SPAN(from->key, KEY_SIZE));
     pack_name(out, "role");
@@ -220,6 +225,10 @@ static void pack(const struct certificate *from, struct bytes *out)
     }
     pack_rate(out, "changes_s", from->changes_s);
     pack_rate(out, "bytes_s", from->bytes_s);
+    if (has_limits) {
+        pack_name(out, "limits");
+        client_limits_encode(&from->limits, out);
+    }
 }
 
 enum err certificate_sign(const struct certificate *certificate,

@@ -2,13 +2,15 @@
  * it may do, and until when.
  *
  * 64 bytes of Ed25519 signature, then a msgpack map {key, role, name, until, read, write,
- * changes_s, bytes_s}; as text in base64url. Rights are terms (terms.h). There is no start time, so
+ * changes_s, bytes_s, limits}; as text in base64url. Rights are terms (terms.h). `limits` is left
+ * out unless one is set, because older servers reject it. There is no start time, so
  * that a slow clock refuses nobody. Whether it was revoked is known elsewhere. */
 #ifndef PROTOCOL_LOG_CERTIFICATE_H
 #define PROTOCOL_LOG_CERTIFICATE_H
 
 #include "common/keys.h"
 #include "common/signature.h"
+#include "protocol/log/client_limits.h"
 #include "protocol/log/terms.h"
 
 enum {
@@ -29,6 +31,7 @@ struct certificate {
     uint64_t until; /* seconds since 1970 */
     struct terms read, write;
     uint64_t changes_s, bytes_s; /* rates on each node; 0: no limit */
+    struct client_limits limits;
 };
 
 /* Public keys of those whose signature counts. */

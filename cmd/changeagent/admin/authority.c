@@ -53,6 +53,18 @@ static bool set_terms(const struct args *args, const struct args_list *list, str
     return true;
 }
 
+static bool set_limits(const struct args *args, struct client_limits *limits)
+{
+    const char *reason;
+    for (uint32_t i = 0; i < args->limits.count; i++) {
+        if (client_limits_parse(limits, SPAN_TEXT(args->limits.at[i]), &reason))
+            continue;
+        args_usage(args, "--limit '%s': %s", args->limits.at[i], reason);
+        return false;
+    }
+    return true;
+}
+
 /* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
  * it keeps its terms only if none are given. */
 static bool set_rights(const struct args *args, bool revoked, struct certificate *certificate)
@@ -60,7 +72,8 @@ static bool set_rights(const struct args *args, bool revoked, struct certificate
     if (revoked && args->read_terms.count + args->write_terms.count > 0)
         certificate->read = certificate->write = (struct terms){0};
     if (!set_terms(args, &args->read_terms, &certificate->read) ||
-        !set_terms(args, &args->write_terms, &certificate->write))
+        !set_terms(args, &args->write_terms, &certificate->write) ||
+        !set_limits(args, &certificate->limits))
         return false;
     certificate->changes_s = args->has_changes_s ? args->changes_s : certificate->changes_s;
     certificate->bytes_s = args->has_bytes_s ? args->bytes_s : certificate->bytes_s;
@@ -253,6 +266,8 @@ static int sign_names(const struct signing *signing)
         return args_usage(args, "say for whom: DIR server n1 n2 n3, DIR client NAME, or DIR --all");
     if (args->public_key != NULL && args->word_count > 4)
         return args_usage(args, "--public-key is for one name");
+    if (args->limits.count > 0 && role != CERTIFICATE_CLIENT)
+        return args_usage(args, "--limit is for clients; servers and operators have no limits");
     for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++) {
         struct span name = SPAN_TEXT(args->words[i]);
         struct issued former;

@@ -34,6 +34,17 @@ static void print_rate(const char *name, uint64_t rate)
         puts("no limit");
 }
 
+static void print_limits(const struct client_limits *limits)
+{
+    for (enum client_limit limit = 0; limit < CLIENT_LIMIT_COUNT; limit++) {
+        const char *name = client_limit_info(limit)->name;
+        if (limits->at[limit] == CLIENT_LIMIT_UNLIMITED)
+            printf("limit       %s=unlimited\n", name);
+        else if (limits->at[limit] > 0)
+            printf("limit       %s=%llu\n", name, (unsigned long long)limits->at[limit]);
+    }
+}
+
 static void print_table(const struct credentials *from, const struct certificate *certificate,
                         const char *key, const char *end)
 {
@@ -47,6 +58,7 @@ static void print_table(const struct credentials *from, const struct certificate
     print_terms("may write", &certificate->write);
     print_rate("changes/s", certificate->changes_s);
     print_rate("bytes/s", certificate->bytes_s);
+    print_limits(&certificate->limits);
 }
 
 static void add_terms(struct json_out *json, const char *name, const struct terms *terms)
@@ -57,6 +69,17 @@ static void add_terms(struct json_out *json, const char *name, const struct term
     for (uint32_t i = 0; !terms->all && i < terms->list.count; i++)
         json_out_text(json, NULL, terms->list.at[i]);
     json_out_end(json, ']');
+}
+
+static void add_limits(struct json_out *json, const struct client_limits *limits)
+{
+    if (client_limits_count(limits) == 0)
+        return;
+    json_out_begin(json, "limits", '{');
+    for (enum client_limit limit = 0; limit < CLIENT_LIMIT_COUNT; limit++)
+        if (limits->at[limit] > 0)
+            json_out_number(json, client_limit_info(limit)->name, limits->at[limit]);
+    json_out_end(json, '}');
 }
 
 static void print_json(const struct credentials *from, const struct certificate *certificate,
@@ -73,6 +96,7 @@ static void print_json(const struct credentials *from, const struct certificate 
         add_terms(&json, "write", &certificate->write);
         json_out_number(&json, "changes_s", certificate->changes_s);
         json_out_number(&json, "bytes_s", certificate->bytes_s);
+        add_limits(&json, &certificate->limits);
     }
     json_out_end(&json, '}');
     json_out_print(&json);
