@@ -14,4 +14,9 @@ void seen_forget(struct ca *ca);
  * number of a put that has just begun, before the next ca_poll. */
 void put_order_waive(struct ca *ca, uint64_t number);
 
+/* Ends a put at this time of clock_now_ms, which is before its timeout. If a quota would delay it
+ * until then, it fails immediately with E_QUOTA, and *retry_after_ms, which must stay valid until
+ * the put has finished, gets the delay. Call it as put_order_waive. */
+void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
+
 #endif

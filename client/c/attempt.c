@@ -146,6 +146,17 @@ void attempt_refused(struct attempt *attempt, uint32_t send, const struct attemp
                                      : pause_ms(attempt, refusal->retry_after_ms, jitter));
 }
 
+bool attempt_skip_futile_wait(struct attempt *attempt)
+{
+    enum { REPLY_MS = 100 }; /* a later send would leave the outcome unknown */
+    bool is_futile = attempt->state == ATTEMPT_PAUSED && attempt->error == ERR_QUOTA &&
+                     attempt->settled == attempt->count &&
+                     attempt->due_ms + REPLY_MS >= attempt->deadline_ms;
+    if (is_futile)
+        fail(attempt, ERR_QUOTA, attempt_is_open(attempt) ? ERR_OUTCOME_OPEN : ERR_OUTCOME_NONE);
+    return is_futile;
+}
+
 void attempt_rename(struct attempt *attempt, uint64_t due_ms)
 {
     attempt->former = attempt->settled = attempt->count;

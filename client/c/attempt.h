@@ -68,6 +68,10 @@ void attempt_on_reply(struct attempt *attempt);
 void attempt_refused(struct attempt *attempt, uint32_t send, const struct attempt_refusal *refusal,
                      uint64_t now_ms, uint32_t jitter);
 
+/* Ends it if all sends were rejected and a quota delays the next one beyond the deadline. Returns
+ * true if it did. */
+bool attempt_skip_futile_wait(struct attempt *attempt);
+
 /* The log has refused the identity of the write for good. It gets another one, and is sent again at
  * `due_ms`. */
 void attempt_rename(struct attempt *attempt, uint64_t due_ms);

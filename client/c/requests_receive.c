@@ -234,6 +234,8 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
     if (err == ERR_DENIED) /* the next attempt has the new certificate */
         refusal.retry_after_ms = credentials_renewal_wait_ms(ca, clock_now_ms());
     attempt_refused(&request->attempt, send, &refusal, clock_now_ms(), (uint32_t)request->number);
+    if (request->retry_after_ms != NULL && attempt_skip_futile_wait(&request->attempt))
+        *request->retry_after_ms = failed->retry_after_ms;
     if (request->attempt.state == ATTEMPT_FAILED)
         requests_finish(ca, request, NULL);
     else if (request->attempt.state == ATTEMPT_PAUSED)

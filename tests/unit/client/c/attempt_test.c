@@ -231,6 +231,24 @@ TEST(a_quota_is_waited_for_at_the_same_node)
     CHECK(attempt.outcome == ERR_OUTCOME_NONE);
 }
 
+TEST(a_wait_for_a_quota_is_futile_only_if_every_send_was_rejected)
+{
+    static const struct attempt_refusal soon = {ERR_QUOTA, true, ERR_OUTCOME_NONE, 200};
+    static const struct attempt_refusal late = {ERR_QUOTA, true, ERR_OUTCOME_NONE, 30000};
+    struct attempt attempt = a_write(), unanswered = a_write();
+    attempt_sent(&attempt, 1000, 1500);
+    attempt_refused(&attempt, 1, &soon, 1001, 0);
+    CHECK(!attempt_skip_futile_wait(&attempt));
+    attempt_sent(&attempt, 1201, 1500);
+    attempt_refused(&attempt, 2, &late, 1202, 0);
+    CHECK(attempt_skip_futile_wait(&attempt));
+    CHECK(attempt.state == ATTEMPT_FAILED && attempt.outcome == ERR_OUTCOME_NONE);
+    attempt_sent(&unanswered, 1000, 1500);
+    attempt_sent(&unanswered, 2500, 1500);
+    attempt_refused(&unanswered, 2, &late, 2501, 0);
+    CHECK(!attempt_skip_futile_wait(&unanswered));
+}
+
 static const struct attempt_refusal aborted = {ERR_ABORTED, false, ERR_OUTCOME_NONE, 0};
 static const struct attempt_refusal never = {ERR_ABORTED, false, ERR_OUTCOME_FINAL, 0};
 
@@ -327,6 +345,7 @@ TEST_MAIN(T(silence_asks_another_node_under_the_same_name),
           T(who_is_let_in_no_more_knows_nothing_of_earlier_sends),
           T(a_lost_connection_is_not_an_answer), T(more_sends_than_are_tracked_stay_open),
           T(what_every_server_refused_is_not_open), T(a_quota_is_waited_for_at_the_same_node),
+          T(a_wait_for_a_quota_is_futile_only_if_every_send_was_rejected),
           T(one_node_is_asked_until_the_write_has_ended),
           T(an_aborted_send_says_nothing_of_another_one),
           T(what_is_not_under_way_ends_with_the_write))
