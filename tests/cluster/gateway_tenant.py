@@ -9,11 +9,20 @@ from harness import check, wait_for
 OWN, OTHER = {"tags": ["shop/eu"]}, {"tags": ["bank"]}
 
 
-def test_gateway_of_a_tenant_delivers_changes_whose_ids_have_gaps(sandbox):
+def start(sandbox):
     tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
-    stream = Stream([gateway], "/changes")
+    return tenant, Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+
+
+def live_stream(gateway, path="/changes"):
+    stream = Stream([gateway], path)
     stream.wait_event("live")
+    return stream
+
+
+def test_gateway_of_a_tenant_delivers_changes_whose_ids_have_gaps(sandbox):
+    tenant, gateway = start(sandbox)
+    stream = live_stream(gateway)
     wanted = [write(tenant.node, OWN)]
     wait_for("the first change", 10, lambda: stream.ids == wanted)
     with send(gateway, "/changes?since=1&block=20") as line:
@@ -31,18 +40,15 @@ def test_gateway_of_a_tenant_delivers_changes_whose_ids_have_gaps(sandbox):
 
 
 def test_gateway_of_a_tenant_rejects_a_stream_that_it_may_not_read(sandbox):
-    tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    tenant, gateway = start(sandbox)
     with send(gateway, "/changes?tag=bank", EVENTS) as line:
         reply = read_until(line, "\r\n\r\n")
     check(" 403 " in reply, "it would wait for ever: %s" % reply)
 
 
 def test_gateway_of_a_tenant_keeps_quiet_consumers_across_a_trim(sandbox):
-    tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
-    stream = Stream([gateway], "/changes")
-    stream.wait_event("live")
+    tenant, gateway = start(sandbox)
+    stream = live_stream(gateway)
     with send(gateway, "/changes?block=60") as line:
         wait_consumers(gateway, 2)
         trim(tenant.node, write(tenant.node, OTHER))
@@ -54,15 +60,12 @@ def test_gateway_of_a_tenant_keeps_quiet_consumers_across_a_trim(sandbox):
 
 
 def test_gateway_follows_the_permissions_of_a_renewed_certificate(sandbox):
-    tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
-    shop = Stream([gateway], "/changes?tag=shop/eu")
-    shop.wait_event("live")
+    tenant, gateway = start(sandbox)
+    shop = live_stream(gateway, "/changes?tag=shop/eu")
     own = write(tenant.node, OWN)
     wait_for("a change", 10, lambda: shop.ids == [own])
     tenant.sign("shop/*", "bank")
-    bank = Stream([gateway], "/changes?tag=bank&since=%d" % own)
-    bank.wait_event("live")
+    bank = live_stream(gateway, "/changes?tag=bank&since=%d" % own)
     last = write(tenant.node, OTHER, OWN)
     wait_for("both changes", 5, lambda: (bank.ids, shop.ids) == ([last - 1], [own, last]))
     tenant.sign("bank")
@@ -73,10 +76,8 @@ def test_gateway_follows_the_permissions_of_a_renewed_certificate(sandbox):
 
 
 def test_gateway_ends_its_consumers_when_its_key_is_revoked(sandbox):
-    tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
-    stream = Stream([gateway], "/changes")
-    stream.wait_event("live")
+    tenant, gateway = start(sandbox)
+    stream = live_stream(gateway)
     with send(gateway, "/changes?block=60") as line:
         wait_consumers(gateway, 2)
         tenant.run("authority", "revoke", "ca", "web", "--endpoints", tenant.api)
@@ -85,13 +86,11 @@ def test_gateway_ends_its_consumers_when_its_key_is_revoked(sandbox):
 
 
 def test_gateway_delivers_although_its_follower_cannot_start(sandbox):
-    tenant = Tenant(sandbox)
-    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    tenant, gateway = start(sandbox)
     for _ in range(2 * READ_THREADS):  # these threads connect; the follower does so only for the first consumer
         gateway.json("GET", "/changes")
     os.remove(tenant.flags[1])
-    stream = Stream([gateway], "/changes")
-    stream.wait_event("live")
+    stream = live_stream(gateway)
     with send(gateway, "/changes?block=60") as line:
         wait_for("the failure of the follower", 10, lambda: "follower_restarts" in gateway.said())
         wanted = [write(tenant.node, OWN)]
