@@ -1,6 +1,7 @@
 #include "gateway/http_dispatch.h"
 
 #include "common/clock.h"
+#include "gateway/admission.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/cluster_info.h"
@@ -124,7 +125,7 @@ static bool check_conditions(struct http_request *request)
     static const char *const never[] = {"Content-Range", "If-Range", "If"};
     const char *match = http_request_header(request, "If-Match"), *name = NULL;
     enum route_name route = request->route->name;
-    if (strcmp(request->route->method, "GET") == 0) {
+    if (!route_is_write(request->route)) {
         if (match != NULL && strcmp(match, "*") != 0 && route != ROUTE_key_read &&
             route != ROUTE_change_data)
             http_reply_error(&request->reply, HTTP_PRECONDITION_FAILED, ERR_PRECONDITION,
@@ -217,8 +218,6 @@ static bool check_token(struct http_request *request)
         request->rights = rights_acquire(tokens_find(gateway->tokens, token));
         pthread_mutex_unlock(&gateway->tokens_lock);
     }
-    if (request->rights != NULL)
-        request->rights->requests++;
     if (request->rights == NULL)
         http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
                          given == NULL
@@ -231,28 +230,29 @@ static bool check_token(struct http_request *request)
     return request->reply.status == 0;
 }
 
-/* One token can take all connections, so tokens with few requests get a reserve above the limit. */
-static bool take_reserve(struct http_request *request, const struct http_peer *peer)
+/* A stream is not rejected with 503, after which a browser would not come back. */
+static bool check_running(struct http_request *request)
 {
-    request->uses_reserve = request->rights != NULL &&
-                            request->rights->requests <= (peer->reserve + 1) / 2 &&
-                            request->gateway->reserve_used < peer->reserve;
-    request->gateway->reserve_used += request->uses_reserve;
-    return request->uses_reserve;
+    if (gateway_stops(request->gateway) && request->route->name != ROUTE_health &&
+        !event_stream_is_wanted(request))
+        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY, "the gateway stops");
+    return request->reply.status == 0;
 }
 
-/* A stream is not rejected with 503, after which a browser would not come back. */
-static bool check_capacity(struct http_request *request, const struct http_peer *peer)
+/* Where clients must identify themselves, the routes that are open to all count for none of them.
+ * They hold no thread, and their connections remain idle ones. */
+static bool check_limits(struct http_request *request, const struct http_peer *peer)
 {
-    bool is_over_limit = peer->is_over_limit && !take_reserve(request, peer);
-    if (event_stream_is_wanted(request))
-        request->is_over_limit = is_over_limit;
-    else if (gateway_stops(request->gateway) && request->route->name != ROUTE_health)
-        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY, "the gateway stops");
-    else if (is_over_limit)
-        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_BUSY,
-                         "there are too many connections; see `connections`");
-    return request->reply.status == 0;
+    const char *length = http_request_header(request, "Content-Length");
+    bool identifies =
+        request->gateway->asks_for_token || peer->has_certificate || peer->has_no_certificate;
+    if (identifies && request->route->right == RIGHT_NONE)
+        return true;
+    if (!admission_begin(request, peer->has_certificate))
+        return false;
+    if (length != NULL && route_is_write(request->route))
+        request->skips_body = !admission_count_body(request, strtoull(length, NULL, 10));
+    return !request->skips_body;
 }
 
 static bool check_peer(struct http_request *request, const struct http_peer *peer)
@@ -308,19 +308,18 @@ static bool pass_preflight(struct http_request *request, const char *method)
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer)
 {
-    bool accepted = read_headers(request) && check_size(request) &&
-                    pass_preflight(request, method) && find_route(request, method, prefix) &&
-                    check_peer(request, peer) && check_host(request) && check_token(request) &&
-                    check_capacity(request, peer) && read_params(request) &&
-                    check_length(request, method) && check_conditions(request);
+    bool accepted =
+        read_headers(request) && check_size(request) && pass_preflight(request, method) &&
+        find_route(request, method, prefix) && check_peer(request, peer) && check_host(request) &&
+        check_token(request) && check_running(request) && read_params(request) &&
+        check_length(request, method) && check_conditions(request) && check_limits(request, peer);
     request->refused = !accepted;
     request->step = accepted ? steps[request->route->name] : http_request_is_ready;
 }
 
 void http_dispatch_end(struct http_request *request)
 {
-    request->gateway->reserve_used -= request->uses_reserve;
-    if (request->rights != NULL)
-        request->rights->requests--;
+    admission_end(request);
+    bytes_close(&request->over_limit);
     rights_release(request->rights);
 }

@@ -1,5 +1,5 @@
 /* http_dispatch.h - what is checked before a request is served: address, size, host, token,
- * parameters. */
+ * parameters, limits. */
 #ifndef GATEWAY_HTTP_DISPATCH_H
 #define GATEWAY_HTTP_DISPATCH_H
 
@@ -9,8 +9,7 @@ enum { URI_MAX = 8 << 10, HEADERS_MAX = 16 << 10, POST_MAX = 6 << 20, PUT_MAX = 
 
 /* What the connection has shown. */
 struct http_peer {
-    uint32_t reserve;        /* requests that may be served above the limit of connections */
-    bool is_over_limit;      /* there are too many connections */
+    bool has_certificate;    /* a valid client certificate */
     bool has_no_certificate; /* one of a client is asked for */
 };
 

@@ -1,8 +1,10 @@
 #include "gateway/http_server.h"
 
 #include "common/log.h"
+#include "gateway/admission.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/http/client_certificate.h"
+#include "gateway/http/client_id.h"
 #include "gateway/handlers/cors.h"
 #include "gateway/handlers/event_stream.h"
 #include "gateway/http_dispatch.h"
@@ -10,11 +12,13 @@
 
 #include <microhttpd.h>
 #include <stdio.h>
+#include <sys/socket.h>
 
 enum {
     IDLE_S = 30,                  /* without progress */
     CONNECTION_MEMORY = 48 << 10, /* for headers of the allowed size, and a little more */
-    SPARE_CONNECTIONS = 64,       /* above the limit, to tell clients of it */
+    SPARE_CONNECTIONS = 64,       /* above the capacity, to tell clients of it */
+    CLOSING_CONNECTIONS = 64,     /* shut down, but not yet closed by libmicrohttpd */
     DISCARDED_MAX = 1 << 30,      /* of a body that is too large */
 };
 
@@ -102,6 +106,8 @@ static void *on_uri(void *owner, const char *uri, struct MHD_Connection *connect
     request->gateway = server->gateway;
     request->loop = &server->gateway->loop;
     request->connection = connection;
+    request->socket =
+        MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
     request->uri = memcpy(bytes_zeroed(1, size), uri, size);
     __atomic_add_fetch(&server->active, 1, __ATOMIC_RELAXED);
     gateway_count(&server->gateway->counters.requests, 1);
@@ -137,32 +143,32 @@ static bool take_body(struct http_request *request, const char *data, size_t siz
 {
     request->received += size;
     gateway_count(&request->gateway->counters.bytes_received, size);
-    if (request->received <= request->body_max && !request->refused)
+    bool is_kept = !request->refused && request->received <= request->body_max &&
+                   route_is_write(request->route);
+    if (is_kept && !admission_count_body(request, request->received)) {
+        request->refused = true;
+        request->step = http_request_is_ready;
+    }
+    if (is_kept && !request->refused)
         bytes_append(&request->body, data, size);
     else
         bytes_close(&request->body);
     return request->received < DISCARDED_MAX;
 }
 
-static uint32_t reserve_of(const struct http_server_options *options)
-{
-    return options->connections / 4 + 1;
-}
-
 static enum MHD_Result begin(struct http_server *server, struct http_request *request,
                              const char *method)
 {
-    const struct http_peer peer = {
-        .is_over_limit =
-            gateway_counted(&server->gateway->counters.connections) > server->options.connections,
-        .reserve = reserve_of(&server->options),
-        .has_no_certificate =
-            server->options.client_ca != NULL && !client_certificate_is_valid(request->connection),
-    };
+    if (request->socket->client == NULL) /* it was shut down, so no reply could be sent */
+        return MHD_NO;
+    bool needs_certificate = server->options.client_ca != NULL;
+    bool is_valid = needs_certificate && client_certificate_is_valid(request->connection);
+    const struct http_peer peer = {.has_certificate = is_valid,
+                                   .has_no_certificate = needs_certificate && !is_valid};
     request->began = true;
     request->is_head = strcmp(method, "HEAD") == 0;
     http_dispatch(request, method, server->options.prefix, &peer);
-    request->closes = request->skips_body || peer.is_over_limit;
+    request->closes |= request->skips_body;
     return request->skips_body ? send_reply(request) : MHD_YES;
 }
 
@@ -188,12 +194,31 @@ static enum MHD_Result on_request(void *owner, struct MHD_Connection *connection
     return request->step(request) == HTTP_REPLY ? send_reply(request) : MHD_YES;
 }
 
+/* Idle connections give way to new ones. libmicrohttpd closes a socket that was shut down. */
+static void make_room(struct gateway *gateway)
+{
+    if (gateway->clients.connections < admission_capacity(gateway) + SPARE_CONNECTIONS)
+        return;
+    struct http_connection *idle = http_clients_choose_idle(&gateway->clients);
+    shutdown(idle->fd, SHUT_RDWR);
+    http_clients_remove(&gateway->clients, idle);
+}
+
 static void on_connection(void *owner, struct MHD_Connection *connection, void **context,
                           enum MHD_ConnectionNotificationCode code)
 {
-    struct http_server *server = owner;
-    gateway_count(&server->gateway->counters.connections,
-                  code == MHD_CONNECTION_NOTIFY_STARTED ? 1 : UINT64_MAX);
+    struct gateway *gateway = ((struct http_server *)owner)->gateway;
+    if (code != MHD_CONNECTION_NOTIFY_STARTED) {
+        gateway_count(&gateway->counters.connections, UINT64_MAX);
+        http_clients_remove(&gateway->clients, *context);
+        bytes_free(*context);
+        return;
+    }
+    struct http_connection *socket = *context = bytes_zeroed(1, sizeof *socket);
+    socket->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    gateway_count(&gateway->counters.connections, 1);
+    make_room(gateway);
+    http_clients_assign(&gateway->clients, socket, client_id_of_address(connection));
 }
 
 /* Keys and paths are decoded by params_read: this library would end them at %00. */
@@ -234,7 +259,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
     };
     unsigned flags = MHD_USE_EPOLL | MHD_ALLOW_SUSPEND_RESUME | MHD_USE_ERROR_LOG |
                      (options->certificate != NULL ? MHD_USE_TLS : 0);
-    unsigned limit = options->connections + reserve_of(options) + SPARE_CONNECTIONS;
+    unsigned limit = admission_capacity(gateway) + SPARE_CONNECTIONS + CLOSING_CONNECTIONS;
     server->daemon =
         MHD_start_daemon(flags, 0, NULL, NULL, on_request, server,                       /* */
                          MHD_OPTION_EXTERNAL_LOGGER, log_message, NULL,                  /* */

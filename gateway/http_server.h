@@ -9,7 +9,6 @@ struct MHD_Daemon;
 
 struct http_server_options {
     const char *listen, *prefix;               /* HOST:PORT; NULL or /PATH */
-    uint32_t connections;                      /* at most */
     const char *certificate, *key, *client_ca; /* PEM texts; NULL: none */
 };
 

@@ -23,7 +23,7 @@ enum {
 struct process {
     struct service_base base;
     const char *listen, *node_endpoint, *tls_cert, *tls_key, *tls_client_ca, *prefix;
-    uint64_t connections;
+    uint64_t read_threads;
     bool plain;
     struct token_file tokens;
     struct bytes certificate, key, client_ca;
@@ -51,8 +51,17 @@ static const struct option options[] = {
     {"gateway", "cors_origins", OPTION_LIST, offsetof(struct process, gateway.cors_origins), NULL,
      0, 0,
      "origins whose pages may use the gateway, as in https://app.example.com; * needs tokens"},
-    OPTION(connections, OPTION_U64, "1024", 1, 20000,
-           "the limit, streams included; tokens with few requests share a quarter more"),
+    {"gateway", "connections", OPTION_U64, offsetof(struct process, gateway.connections), "1024", 1,
+     20000, "requests in progress, streams included, of one client; twice as many of all clients"},
+    OPTION(
+        read_threads, OPTION_U64, "24", 1, 256,
+        "threads that read from the cluster; linearizable reads have twice as many of their own"),
+#define HTTP_LIMIT(NAME, name, preset, what)                                         \
+    {"gateway",      "client_" #name,                                                \
+     OPTION_U64,     offsetof(struct process, gateway.limits.at[HTTP_LIMIT_##NAME]), \
+     preset,         1,                                                              \
+     HTTP_LIMIT_MAX, "limit per client: " what},
+#include "gateway/http/http_limits.def"
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
            "yes: a proxy in front cares for TLS, access and host names"),
     OPTION_END,
@@ -185,7 +194,6 @@ static enum err open_server(struct process *process)
     const struct http_server_options server = {
         .listen = process->listen,
         .prefix = process->prefix,
-        .connections = (uint32_t)process->connections,
         .certificate = (const char *)process->certificate.data,
         .key = (const char *)process->key.data,
         .client_ca = (const char *)process->client_ca.data,
@@ -211,8 +219,10 @@ static enum err open_gateway(void *self)
     gateway->scheme = process->tls_cert != NULL ? "https" : "http";
     gateway->prefix = process->prefix != NULL ? process->prefix : "";
     ring_open(&gateway->ring);
-    TRY(read_pool_open(&gateway->readers, &gateway->access, false));
-    TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access, true));
+    TRY(read_pool_open(&gateway->readers, &gateway->access, (uint32_t)process->read_threads,
+                       false));
+    TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access,
+                       (uint32_t)process->read_threads, true));
     TRY(put_thread_open(&gateway->puts, &gateway->access));
     TRY(node_watch_open(&gateway->watch, &gateway->access));
     TRY(change_follower_open(&gateway->follower, &gateway->ring, &gateway->access));

@@ -30,7 +30,9 @@ struct gateway {
     struct gateway_counters counters;
     struct option_list cors_origins;
     const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
-    uint32_t reserve_used;       /* requests that are served above the limit of connections */
+    uint64_t connections;        /* the option; see admission_capacity */
+    struct http_limits limits;   /* of each client, unless its token has its own */
+    struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
     bool checks_host;            /* only loopback names are accepted in Host */
     bool asks_for_token;         /* tokens are used: what needs a right needs a token */

@@ -3,6 +3,7 @@
 #include "gateway/cluster/cluster_handle.h"
 #include "client/operate.h"
 #include "client/private.h"
+#include "common/clock.h"
 #include "protocol/tables/settings.h"
 
 #include <poll.h>
@@ -10,9 +11,12 @@
 
 enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
 
-static void fail(struct put *put, const struct ca_error *error)
+/* A put that has less time left is not sent: its outcome would probably be unknown. */
+enum { PUT_TIME_MIN_MS = 1000 };
+
+static void finish(struct put_thread *thread, struct put *put)
 {
-    put->result.error = *error;
+    fair_queue_finish(&thread->turns, &put->turn);
     put->done(put);
 }
 
@@ -48,33 +52,49 @@ static const struct ca_error *check_inheritance(struct put_thread *thread, struc
     return thread->inherits ? NULL : &denied;
 }
 
-static void take_puts(struct put_thread *thread, struct ca *ca)
+/* Returns NULL if the put is on its way. */
+static const struct ca_error *send_put(struct put_thread *thread, struct ca *ca, struct put *put)
 {
     static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};
+    put->missed_turn = clock_now_ms() + PUT_TIME_MIN_MS > put->deadline_ms;
+    if (put->missed_turn)
+        return &busy;
+    const struct ca_error *error = put->needs_inheritance ? check_inheritance(thread, ca) : NULL;
+    if (error != NULL)
+        return error;
+    uint64_t number = 0;
+    enum ca_code code = start(ca, put, &number);
+    if (code != CA_OK)
+        return code == CA_AGAIN ? &busy : ca_last_error(ca);
+    put_order_waive(ca, number);
+    put_limit_wait(ca, number, put->deadline_ms, &put->retry_after_ms);
+    return NULL;
+}
+
+static void take_puts(struct put_thread *thread, struct ca *ca)
+{
     struct put *put;
     while ((put = queue_pop(&thread->queue)) != NULL) {
-        const struct ca_error *error =
-            put->needs_inheritance ? check_inheritance(thread, ca) : NULL;
+        put->deadline_ms = clock_now_ms() + PUT_TIMEOUT_MS;
+        fair_queue_add(&thread->turns, &put->turn);
+    }
+    for (struct fair_item turn; fair_queue_start(&thread->turns, &turn);) {
+        put = turn.owner;
+        const struct ca_error *error = send_put(thread, ca, put);
         if (error != NULL) {
-            fail(put, error);
-            continue;
+            put->result.error = *error;
+            finish(thread, put);
         }
-        uint64_t number = 0;
-        enum ca_code code = start(ca, put, &number);
-        if (code == CA_OK)
-            put_order_waive(ca, number);
-        else
-            fail(put, code == CA_AGAIN ? &busy : ca_last_error(ca));
     }
 }
 
-static void finish_puts(struct ca *ca)
+static void finish_puts(struct put_thread *thread, struct ca *ca)
 {
     struct ca_result result;
     while (ca_next(ca, &result) == CA_OK) {
         struct put *put = result.token;
         put->result = result;
-        put->done(put);
+        finish(thread, put);
     }
 }
 
@@ -95,9 +115,9 @@ static int run(void *self)
         struct pollfd fds[] = {{queue_fd(&thread->queue), POLLIN, 0}, {ca_fd(ca), POLLIN, 0}};
         take_puts(thread, ca);
         uint32_t did = ca_poll(ca, 0);
-        finish_puts(ca);
+        finish_puts(thread, ca);
         uint32_t wait_ms = ca_wait_ms(ca);
-        if (did == 0)
+        if (did == 0 && !fair_queue_is_ready(&thread->turns))
             poll(fds, COUNT_OF(fds), (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
     }
     cluster_handle_close(&handle);
@@ -121,5 +141,7 @@ void put_thread_close(struct put_thread *thread)
 
 void put_thread_submit(struct put_thread *thread, struct put *put)
 {
+    put->turn.bytes = put->body.size;
+    put->turn.owner = put;
     queue_push_now(&thread->queue, put, put->body.size);
 }

@@ -1,12 +1,15 @@
 /* put_thread.h - the thread that writes: all puts share one handle.
  *
  * The puts belong to unrelated requests, so they are not kept in order: one that waits for its
- * quota must not delay the others. */
+ * quota must not delay the others. A node sees all of them as puts of one key. So that no client
+ * uses up the limits of that key, each has only a limited number in flight; its others wait here.
+ */
 #ifndef GATEWAY_CLUSTER_PUT_THREAD_H
 #define GATEWAY_CLUSTER_PUT_THREAD_H
 
 #include "common/worker.h"
 #include "gateway/cluster/cluster_access.h"
+#include "gateway/cluster/fair_queue.h"
 
 /* A put, from put_thread_submit until `done` is called, in the thread of the puts. */
 struct put {
@@ -14,8 +17,12 @@ struct put {
     bool is_named;          /* has a txid */
     bool needs_inheritance; /* its token may write it only if deletions inherit tags */
     uint8_t txid[16];
-    uint64_t expected; /* the id in its condition, if it has one */
-    uint32_t tries;    /* with other ids, before this one */
+    uint64_t expected;     /* the id in its condition, if it has one */
+    uint32_t tries;        /* with other ids, before this one */
+    struct fair_item turn; /* the caller sets the client and its limits */
+    uint64_t deadline_ms;
+    bool missed_turn; /* it was not sent, because its client had too much in flight for too long */
+    uint64_t retry_after_ms; /* if it failed because of a quota */
     struct ca_result result;
     void (*done)(struct put *put);
     void *owner;
@@ -24,6 +31,7 @@ struct put {
 struct put_thread {
     struct worker worker;
     struct queue queue;
+    struct fair_queue turns;
     const struct cluster_access *access;
     bool stops;    /* atomic */
     bool inherits; /* the cluster has the feature level at which deletions inherit tags */

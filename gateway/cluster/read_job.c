@@ -7,11 +7,8 @@ enum http_next read_job_submit(struct http_request *request,
     bool linearizable = request->params.number[PARAM_LINEARIZABLE] != 0;
     request->step = http_request_is_ready;
     http_request_suspend(request);
-    if (!read_pool_submit(linearizable ? &gateway->linearizable_readers : &gateway->readers,
-                          request, job)) {
-        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_BUSY, "%s", err_sentence(ERR_BUSY));
-        http_request_resume(request);
-    }
+    read_pool_submit(linearizable ? &gateway->linearizable_readers : &gateway->readers, request,
+                     job);
     return HTTP_WAITS;
 }
 

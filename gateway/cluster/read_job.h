@@ -5,7 +5,7 @@
 #include "gateway/cluster/gateway.h"
 
 /* Suspends the request and has a thread call `job`, after which the reply is ready, unless the job
- * sets another step. Where too many wait already, the reply is E_BUSY. */
+ * sets another step. */
 enum http_next read_job_submit(struct http_request *request,
                                bool (*job)(struct http_request *request, struct reader *reader));
 

@@ -17,41 +17,40 @@ uint64_t reader_permissions(const struct reader *reader)
     return cluster_handle_is_outdated(&reader->handle) ? UINT64_MAX : reader->handle.version;
 }
 
-/* NULL: the end. */
-static struct http_request *take(struct read_pool *pool)
+/* Replaces the finished item, if there is one, by the next. Returns false when the pool stops. */
+static bool take(struct read_pool *pool, struct fair_item *item)
 {
     pthread_mutex_lock(&pool->lock);
-    while (pool->first == NULL && !pool->stops)
+    if (item->owner != NULL)
+        fair_queue_finish(&pool->queue, item);
+    while (!fair_queue_is_ready(&pool->queue) && !pool->stops)
         pthread_cond_wait(&pool->has_work, &pool->lock);
-    struct http_request *request = pool->first;
-    if (request != NULL) {
-        pool->first = request->next;
-        pool->waiting--;
-        if (pool->first == NULL)
-            pool->last = &pool->first;
-    }
+    bool found = fair_queue_start(&pool->queue, item);
     pthread_mutex_unlock(&pool->lock);
-    return request;
+    return found;
 }
 
 static int run(void *self)
 {
     struct reader *reader = self;
-    struct http_request *request;
-    while ((request = take(reader->pool)) != NULL)
+    struct fair_item item = {0};
+    while (take(reader->pool, &item)) {
+        struct http_request *request = item.owner;
         if (request->job(request, reader))
             http_request_resume(request);
+    }
     reader_reset(reader);
     return 0;
 }
 
 enum err read_pool_open(struct read_pool *pool, const struct cluster_access *access,
-                        bool linearizable)
+                        uint32_t threads, bool linearizable)
 {
-    uint32_t count = linearizable ? LINEARIZABLE_THREADS : READ_THREADS;
+    pool->factor = linearizable ? 2 : 1;
+    uint32_t count = pool->factor * threads;
     pthread_mutex_init(&pool->lock, NULL);
     pthread_cond_init(&pool->has_work, NULL);
-    pool->last = &pool->first;
+    pool->readers = bytes_zeroed(count, sizeof *pool->readers);
     for (uint32_t i = 0; i < count; i++, pool->count++) {
         pool->readers[i].pool = pool;
         pool->readers[i].handle = (struct cluster_handle){
@@ -66,7 +65,7 @@ enum err read_pool_open(struct read_pool *pool, const struct cluster_access *acc
 
 void read_pool_close(struct read_pool *pool)
 {
-    if (pool->last == NULL)
+    if (pool->readers == NULL)
         return;
     pthread_mutex_lock(&pool->lock);
     pool->stops = true;
@@ -76,21 +75,23 @@ void read_pool_close(struct read_pool *pool)
         worker_join(&pool->readers[i].worker);
     pthread_cond_destroy(&pool->has_work);
     pthread_mutex_destroy(&pool->lock);
+    bytes_free(pool->readers);
+    pool->readers = NULL;
 }
 
-bool read_pool_submit(struct read_pool *pool, struct http_request *request,
+void read_pool_submit(struct read_pool *pool, struct http_request *request,
                       bool (*job)(struct http_request *request, struct reader *reader))
 {
+    const struct fair_item item = {
+        .client = request->client,
+        .running_max = pool->factor * request->limits.at[HTTP_LIMIT_READ_THREADS],
+        .bytes_max = UINT64_MAX,
+        .owner = request,
+    };
+    request->job = job;
     pthread_mutex_lock(&pool->lock);
-    bool accepted = pool->waiting < READ_QUEUE_MAX && !pool->stops;
-    if (accepted) {
-        request->job = job;
-        request->next = NULL;
-        *pool->last = request;
-        pool->last = &request->next;
-        pool->waiting++;
+    fair_queue_add(&pool->queue, &item);
+    if (fair_queue_is_ready(&pool->queue))
         pthread_cond_signal(&pool->has_work);
-    }
     pthread_mutex_unlock(&pool->lock);
-    return accepted;
 }

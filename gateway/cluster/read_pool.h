@@ -1,15 +1,15 @@
 /* read_pool.h - threads that ask the cluster for requests, each with a handle of its own.
  *
  * Linearizable reads have a pool of their own: they take longer, and without a majority they hold
- * their threads for seconds, while other reads go on. */
+ * their threads for seconds, while other reads go on. Clients take turns, and none gets more
+ * threads than its limit. */
 #ifndef GATEWAY_CLUSTER_READ_POOL_H
 #define GATEWAY_CLUSTER_READ_POOL_H
 
 #include "common/worker.h"
 #include "gateway/cluster/cluster_handle.h"
+#include "gateway/cluster/fair_queue.h"
 #include "gateway/http/http_request.h"
-
-enum { READ_THREADS = 16, LINEARIZABLE_THREADS = 32, READ_QUEUE_MAX = 20000 };
 
 struct read_pool;
 
@@ -22,20 +22,21 @@ struct reader {
 struct read_pool {
     pthread_mutex_t lock;
     pthread_cond_t has_work;
-    struct http_request *first, **last;
-    uint32_t waiting;
+    struct fair_queue queue;
     bool stops;
-    struct reader readers[LINEARIZABLE_THREADS];
+    uint32_t factor; /* applies to the number of threads and to the limits of clients */
+    struct reader *readers;
     uint32_t count; /* of them */
 };
 
+/* A pool for linearizable reads starts twice as many threads. */
 MUST_USE enum err read_pool_open(struct read_pool *pool, const struct cluster_access *access,
-                                 bool linearizable);
+                                 uint32_t threads, bool linearizable);
 void read_pool_close(struct read_pool *pool);
 
 /* Takes a request that is suspended. A thread calls `job`; if that returns true, the request is
- * resumed with its next step. False: the queue is full, and the request is still the caller's. */
-bool read_pool_submit(struct read_pool *pool, struct http_request *request,
+ * resumed with its next step. */
+void read_pool_submit(struct read_pool *pool, struct http_request *request,
                       bool (*job)(struct http_request *request, struct reader *reader));
 
 /* Lends a handle. NULL: there is no memory or no socket. */

@@ -28,10 +28,25 @@ static void write_result(struct http_request *request, struct ca_result *result)
                    (unsigned long long)result->last_id, result->cursor);
 }
 
+static void write_missed_turn(struct http_request *request)
+{
+    http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
+                     "the write was not sent, because earlier writes of this client are still "
+                     "waiting for the cluster; try again later, or raise its limits "
+                     "writes_in_flight (%llu) and bytes_in_flight (%llu)",
+                     (unsigned long long)request->limits.at[HTTP_LIMIT_WRITES_IN_FLIGHT],
+                     (unsigned long long)request->limits.at[HTTP_LIMIT_BYTES_IN_FLIGHT]);
+}
+
 static void on_done(struct put *put)
 {
     struct http_request *request = put->owner;
-    write_result(request, &put->result);
+    if (put->missed_turn)
+        write_missed_turn(request);
+    else
+        write_result(request, &put->result);
+    if (put->retry_after_ms > 0)
+        request->reply.retry_after = (uint32_t)((put->retry_after_ms + 999) / 1000);
     bytes_close(&put->body);
     bytes_free(put);
     http_request_resume(request);
@@ -68,6 +83,11 @@ static struct put *open_put(struct http_request *request)
     struct put *put = bytes_zeroed(1, sizeof *put);
     put->done = on_done;
     put->owner = request;
+    put->turn = (struct fair_item){
+        .client = request->client,
+        .running_max = request->limits.at[HTTP_LIMIT_WRITES_IN_FLIGHT],
+        .bytes_max = request->limits.at[HTTP_LIMIT_BYTES_IN_FLIGHT],
+    };
     return put;
 }
 

@@ -277,7 +277,7 @@ enum http_next event_stream_start(struct http_request *request)
     add(stream, "retry: 1000\n\n");
     set_start(request);
     ring_join(&request->gateway->ring, &stream->consumer);
-    if (request->is_over_limit || gateway_stops(request->gateway))
+    if (request->over_limit.size > 0 || gateway_stops(request->gateway))
         return HTTP_REPLY;
     return read_job_submit(request, begin);
 }
@@ -307,8 +307,11 @@ static void postpone(struct http_request *request)
     struct event_stream *stream = request->stream;
     if (stream->start_time != 0)
         add_time(stream, stream->start_time);
-    if (request->is_over_limit)
-        add(stream, ": there are too many connections; see `connections`\n\n");
+    if (request->over_limit.size > 0) {
+        add(stream, ": ");
+        bytes_append_span(&stream->out, bytes_span(&request->over_limit));
+        add(stream, "\n\n");
+    }
     stream->ended = true;
 }
 

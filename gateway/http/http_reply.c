@@ -70,7 +70,7 @@ static const struct {
 /* Names are compared, not numbers: later servers may have others. */
 enum http_status http_status_of(const struct ca_error *error)
 {
-    if (error->code == CA_OPEN)
+    if (error->code == CA_OPEN && strcmp(error->name, err_name(ERR_QUOTA)) != 0)
         return HTTP_TIMEOUT;
     if (strcmp(error->name, "E_REJECTED") == 0)
         return HTTP_REJECTED;
@@ -143,7 +143,7 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
              error->code == CA_OPEN     ? open_sentence
              : error->detail[0] != '\0' ? error->detail
                                         : ca_code_name(error->code));
-    if (error->code == CA_OPEN && err == ERR_REJECTED)
+    if (error->code == CA_OPEN && (err == ERR_REJECTED || err == ERR_QUOTA))
         snprintf(sentence, sizeof sentence,
                  "%s (this attempt was rejected, but an earlier attempt of the same write may "
                  "still be in flight)",

@@ -6,6 +6,7 @@
 #ifndef GATEWAY_HTTP_HTTP_REQUEST_H
 #define GATEWAY_HTTP_HTTP_REQUEST_H
 
+#include "gateway/http/http_clients.h"
 #include "gateway/http/http_headers.h"
 #include "gateway/http/http_reply.h"
 #include "gateway/http/route.h"
@@ -34,10 +35,13 @@ struct http_request {
     struct span path, query;
     struct http_headers headers;
     bool began, refused, is_head;
-    bool skips_body;    /* the reply is sent without reading the body, and ends the connection */
-    bool uses_reserve;  /* it is served although there are too many connections */
-    bool closes;        /* the connection ends after the reply */
-    bool is_over_limit; /* a stream that came when there were too many connections */
+    bool skips_body; /* the reply is sent without reading the body, and ends the connection */
+    bool closes;     /* the connection ends after the reply */
+    struct http_connection *socket; /* only for the thread of libmicrohttpd */
+    uint64_t client;                /* its id; this and the next three are set by admission.h */
+    struct http_limits limits;
+    uint64_t used[HTTP_LIMIT_COUNT];
+    struct bytes over_limit; /* why a stream cannot begin; empty: it can */
     const struct route *route;
     struct params params;
     struct rights *rights; /* NULL: there are no tokens */

@@ -44,6 +44,11 @@ static inline bool params_has(const struct params *params, enum param_name name)
     return (params->given >> name & 1) != 0;
 }
 
+static inline bool route_is_write(const struct route *route)
+{
+    return strcmp(route->method, "GET") != 0;
+}
+
 /* Finds the route. NULL: there is none for this path, or `allow` gets the methods that it has. */
 const struct route *route_find(const char *method, struct span path, char allow[64]);
 

@@ -93,18 +93,37 @@ static struct span next_word(struct span *line)
     return word;
 }
 
+/* Reads the words after the first four, and removes them from the line. */
+static bool take_limits(struct http_limits *limits, struct span *line)
+{
+    struct span rest = *line, word;
+    for (int i = 0; i < 4; i++)
+        next_word(&rest);
+    line->size -= rest.size;
+    while ((word = next_word(&rest)).size > 0)
+        if (!http_limits_parse(limits, word))
+            return false;
+    return true;
+}
+
 /* NULL: the line is fine. */
 static const char *read_rights(struct rights *rights, struct span line)
 {
     const char *reason = "";
-    struct span words[5];
+    struct span words[4];
+    if (!take_limits(&rights->limits, &line))
+        return "only limits can follow NAME READ WRITE HASH, as NAME=N with N above 0 and a NAME "
+               "of:"
+#define HTTP_LIMIT(NAME, name, preset, what) " " #name
+#include "gateway/http/http_limits.def"
+            ;
     bytes_reserve(&rights->text, 2 * line.size);
     bytes_append_span(&rights->text, line);
     bytes_append_span(&rights->text, line); /* as it is, for tokens_have */
     line = SPAN(rights->text.data, line.size);
     for (size_t i = 0; i < COUNT_OF(words); i++)
         words[i] = next_word(&line);
-    if (words[3].size == 0 || words[4].size > 0)
+    if (words[3].size == 0)
         return "a line is NAME READ WRITE HASH; changeagent-gateway --new-token prints one";
     if (!is_name(words[0]))
         return "a name has 1 to 32 of a-z A-Z 0-9 . _ -";
@@ -182,7 +201,8 @@ static int usage(const char *reason)
 {
     fprintf(stderr,
             "changeagent-gateway: %s\n"
-            "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]…\n"
+            "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]… "
+            "[--limit NAME=N]…\n"
             "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n",
             reason);
     return 2;
@@ -195,7 +215,13 @@ static void add_term(struct bytes *list, const char *term)
     bytes_append_span(list, SPAN_TEXT(term));
 }
 
-static int print_token(const char *name, struct span read, struct span write)
+static void add_limit(struct bytes *list, const char *limit)
+{
+    bytes_append(list, " ", 1);
+    bytes_append_span(list, SPAN_TEXT(limit));
+}
+
+static int print_token(const char *name, struct span read, struct span write, struct span limits)
 {
     uint8_t secret[32], hash[HASH_SIZE];
     char token[2 * sizeof secret + 1], hash_text[2 * HASH_SIZE + 1], wrong[TOKENS_WRONG_MAX];
@@ -209,6 +235,7 @@ static int print_token(const char *name, struct span read, struct span write)
         bytes_append(&line, " ", i > 0);
         bytes_append_span(&line, words[i].size > 0 ? words[i] : SPAN("-", 1));
     }
+    bytes_append_span(&line, limits);
     struct tokens *check = bytes_zeroed(1, sizeof *check);
     enum err err = tokens_read(check, bytes_span(&line), wrong);
     tokens_close(check);
@@ -221,7 +248,7 @@ static int print_token(const char *name, struct span read, struct span write)
 
 int tokens_print_new(int argc, char **argv)
 {
-    SCOPED(bytes) read = {0}, write = {0};
+    SCOPED(bytes) read = {0}, write = {0}, limits = {0};
     const char *name = NULL;
     for (int i = 1; i < argc; i += 2) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
@@ -233,8 +260,10 @@ int tokens_print_new(int argc, char **argv)
             add_term(&read, value);
         else if (strcmp(argv[i], "--write") == 0)
             add_term(&write, value);
+        else if (strcmp(argv[i], "--limit") == 0)
+            add_limit(&limits, value);
         else
-            return usage("--new-token goes together with --read and --write only");
+            return usage("--new-token goes together with --read, --write and --limit only");
     }
-    return print_token(name, bytes_span(&read), bytes_span(&write));
+    return print_token(name, bytes_span(&read), bytes_span(&write), bytes_span(&limits));
 }

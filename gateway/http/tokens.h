@@ -5,23 +5,25 @@
  *   billing coke/star,common coke/billing/star 5f0c…
  *
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
- * HASH is the BLAKE2b-256 of the token. Empty lines and lines that begin with # are skipped. */
+ * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
+ * Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
 
 #include "common/err.h"
 #include "common/hash.h"
+#include "gateway/http/http_limits.h"
 #include "protocol/log/terms.h"
 
 enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 256 };
 
-/* What one token may do. Shared by its requests; only the two counters change. */
+/* What one token may do. Shared by its requests; only `references` changes. */
 struct rights {
     uint32_t references;
-    uint32_t requests; /* in progress; only the thread of libmicrohttpd uses this */
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
     struct terms read, write;
+    struct http_limits limits;
     struct bytes text; /* of the terms */
 };
 
@@ -50,7 +52,7 @@ void tokens_close(struct tokens *tokens);
 /* Lends the rights of a token. NULL: it is unknown. */
 struct rights *tokens_find(const struct tokens *tokens, struct span token);
 
-/* True if the rights are still those of their token. */
+/* True if the rights are still those of their token. Its limits may have changed. */
 bool tokens_have(const struct tokens *tokens, const struct rights *rights);
 
 /* Prints a new token, and its line for the file, on stdout. Returns the exit code; see --help. */

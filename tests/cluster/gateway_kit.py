@@ -11,7 +11,8 @@ from restoring import launch, wait_history
 from retention import configure
 
 EVENTS = {"Accept": "text/event-stream"}
-READ_THREADS = 16  # of the gateway; each has a connection of its own
+READ_THREADS = 24  # of the gateway; each has a connection of its own
+WRK_CONNECTIONS = (1, 127, 128, 129, 256, 1000)  # libmicrohttpd takes 128 events from the kernel at a time
 
 
 def examples(language):
@@ -107,6 +108,22 @@ def gauge(gateway, name, headers=None):
     text = gateway.ask("GET", "/metrics", None, headers)[2].decode()
     found = re.search(r"^changeagent_gateway_%s (\d+)" % name, text, re.M)
     return found and int(found.group(1))
+
+
+def wrk(sandbox, url, request, seconds, connections):
+    """Repeats (method, path, body) with wrk. Returns the requests a second, and what went wrong, if anything."""
+    method, path, body = request
+    script = os.path.join(sandbox.dir, "wrk.lua")
+    with open(script, "w") as file:
+        file.write("wrk.method = %s\nwrk.headers['Content-Type'] = 'application/json'\n" % json.dumps(method))
+        file.write("wrk.body = [[%s]]\n" % body if body else "")
+    argv = ["wrk", "-t", str(min(2, connections)), "-c", str(connections), "-d", "%ds" % seconds, "-s", script]
+    text = subprocess.run([*argv, url + path], capture_output=True, text=True, check=True).stdout
+    trouble = re.findall(r"(?:Non-2xx|Socket errors).*", text)
+    replies = int(re.search(r"(\d+) requests in", text).group(1))
+    if replies <= connections:  # wrk reports no error for a request that is never answered
+        trouble.append("stalled after %d replies" % replies)
+    return float(re.search(r"Requests/sec:\s+([\d.]+)", text).group(1)), "; ".join(trouble)
 
 
 class Tenant:

@@ -62,6 +62,25 @@ TEST(rights_that_changed_are_others)
     rights_release(old);
 }
 
+TEST(limits_follow_the_hash_and_are_not_permissions)
+{
+    static const char *const invalid[] = {"streams",  "streams=",   "streams=0",
+                                          "stream=1", "streams=1k", "streams=18446744073709551617"};
+    char text[256];
+    CHECK(read_text("a x z " HASH) == ERR_NONE);
+    struct rights *old = rights_acquire(tokens.at[0]);
+    CHECK(read_text("a x z " HASH " writes_in_flight=7\twrites=5000 ") == ERR_NONE);
+    const uint64_t *limits = tokens.at[0]->limits.at;
+    CHECK(limits[HTTP_LIMIT_WRITES] == 5000 && limits[HTTP_LIMIT_WRITES_IN_FLIGHT] == 7);
+    CHECK(limits[HTTP_LIMIT_STREAMS] == 0 && tokens_have(&tokens, old));
+    rights_release(old);
+    for (size_t i = 0; i < COUNT_OF(invalid); i++) {
+        snprintf(text, sizeof text, "a x z " HASH " %s", invalid[i]);
+        CHECK(read_text(text) == ERR_CONFIG && strstr(wrong, " read_threads") != NULL);
+    }
+    tokens_close(&tokens);
+}
+
 TEST(mistakes_are_named_with_their_line)
 {
     check_refused(
@@ -75,4 +94,4 @@ TEST(mistakes_are_named_with_their_line)
 }
 
 TEST_MAIN(T(a_file_as_people_write_it_is_read), T(rights_that_changed_are_others),
-          T(mistakes_are_named_with_their_line))
+          T(limits_follow_the_hash_and_are_not_permissions), T(mistakes_are_named_with_their_line))

@@ -1,0 +1,114 @@
+#include "gateway/admission.h"
+
+#include "gateway/handlers/event_stream.h"
+#include "gateway/http/client_id.h"
+
+/* A client gets no more than this many times the capacity that is still free, so that even several
+ * clients at their limits leave room for the others. */
+enum { FREE_FACTOR = 4 };
+
+static void set_limits(struct http_request *request)
+{
+    for (size_t i = 0; i < HTTP_LIMIT_COUNT; i++) {
+        uint64_t own = request->rights != NULL ? request->rights->limits.at[i] : 0;
+        request->limits.at[i] = own != 0 ? own : request->gateway->limits.at[i];
+    }
+    if (request->limits.at[HTTP_LIMIT_CONNECTIONS] == 0)
+        request->limits.at[HTTP_LIMIT_CONNECTIONS] = request->gateway->connections;
+}
+
+/* A browser's EventSource does not come back after any status but 200. It cannot send a token. */
+static bool reject(struct http_request *request, enum http_status status, const char *sentence)
+{
+    if (event_stream_is_wanted(request) && (request->rights == NULL || status == HTTP_UNAVAILABLE))
+        bytes_append_span(&request->over_limit, SPAN_TEXT(sentence));
+    else
+        http_reply_error(&request->reply, status, status == HTTP_UNAVAILABLE ? ERR_BUSY : ERR_QUOTA,
+                         "%s", sentence);
+    return false;
+}
+
+/* What a client's only request uses is always granted: it could never succeed otherwise. */
+static bool take(struct http_request *request, enum http_limit limit, uint64_t amount)
+{
+    uint64_t *used = &request->socket->client->used[limit], max = request->limits.at[limit];
+    char sentence[HTTP_LIMIT_SENTENCE_MAX];
+    if (max == 0 || *used + amount <= max || *used == request->used[limit]) {
+        *used += amount;
+        request->used[limit] += amount;
+        return true;
+    }
+    http_limits_explain(limit, max, request->rights != NULL ? request->rights->name : NULL,
+                        sentence);
+    return reject(request, HTTP_TOO_MANY_REQUESTS, sentence);
+}
+
+/* An address may be that of a proxy with all clients behind it. So unless there is a limit per
+ * client, an address that has all `connections` is told that the gateway is full. */
+static bool take_connection(struct http_request *request, bool is_address)
+{
+    const struct gateway *gateway = request->gateway;
+    uint64_t used = request->socket->client->used[HTTP_LIMIT_CONNECTIONS];
+    uint64_t free = admission_capacity(gateway) - gateway->clients.busy;
+    bool is_full = used >= request->limits.at[HTTP_LIMIT_CONNECTIONS]
+                       ? is_address && gateway->limits.at[HTTP_LIMIT_CONNECTIONS] == 0
+                       : used >= FREE_FACTOR * free;
+    request->closes = is_full;
+    if (is_full)
+        return reject(request, HTTP_UNAVAILABLE,
+                      "there are too many connections; try again later, or raise the gateway's "
+                      "option `connections`");
+    return take(request, HTTP_LIMIT_CONNECTIONS, 1);
+}
+
+static bool take_by_kind(struct http_request *request)
+{
+    if (route_is_write(request->route))
+        return take(request, HTTP_LIMIT_WRITES, 1);
+    if (event_stream_is_wanted(request))
+        return take(request, HTTP_LIMIT_STREAMS, 1);
+    return request->params.number[PARAM_BLOCK] == 0 || take(request, HTTP_LIMIT_LONG_POLLS, 1);
+}
+
+uint32_t admission_capacity(const struct gateway *gateway)
+{
+    return 2 * (uint32_t)gateway->connections;
+}
+
+bool admission_begin(struct http_request *request, bool has_certificate)
+{
+    struct http_clients *clients = &request->gateway->clients;
+    if (request->rights != NULL)
+        http_clients_assign(clients, request->socket, client_id_of_token(request->rights));
+    else if (has_certificate)
+        http_clients_assign(clients, request->socket,
+                            client_id_of_certificate(request->connection));
+    request->client = request->socket->client->id;
+    set_limits(request);
+    if (take_connection(request, request->rights == NULL && !has_certificate) &&
+        take_by_kind(request))
+        http_clients_set_busy(clients, request->socket, true);
+    else
+        admission_end(request);
+    return request->reply.status == 0;
+}
+
+bool admission_count_body(struct http_request *request, uint64_t size)
+{
+    uint64_t counted = request->used[HTTP_LIMIT_BODY_BYTES];
+    if (size <= counted || take(request, HTTP_LIMIT_BODY_BYTES, size - counted))
+        return true;
+    admission_end(request);
+    return false;
+}
+
+void admission_end(struct http_request *request)
+{
+    if (request->used[HTTP_LIMIT_CONNECTIONS] == 0)
+        return;
+    for (size_t i = 0; i < HTTP_LIMIT_COUNT; i++) {
+        request->socket->client->used[i] -= request->used[i];
+        request->used[i] = 0;
+    }
+    http_clients_set_busy(&request->gateway->clients, request->socket, false);
+}

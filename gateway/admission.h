@@ -1,0 +1,26 @@
+/* admission.h - counts requests against the limits of their client and the capacity of the gateway.
+ *
+ * Only the thread of libmicrohttpd calls these functions. The limits on read threads and on writes
+ * in flight make a request wait instead; see read_pool.h and put_thread.h. */
+#ifndef GATEWAY_ADMISSION_H
+#define GATEWAY_ADMISSION_H
+
+#include "gateway/cluster/gateway.h"
+
+/* The number of requests that the gateway serves at a time. It is twice the option `connections`,
+ * so that a client that has that many leaves as many to the others. */
+uint32_t admission_capacity(const struct gateway *gateway);
+
+/* Counts a request whose route, token and parameters are known. Returns false if the reply says
+ * which limit was reached. A stream that may belong to a browser gets request->over_limit
+ * instead. */
+bool admission_begin(struct http_request *request, bool has_certificate);
+
+/* Counts the body of an admitted write, which has at least this size. Returns false if the reply
+ * says that the limit was reached. */
+bool admission_count_body(struct http_request *request, uint64_t size);
+
+/* Releases what the request has used. It need not have been admitted. */
+void admission_end(struct http_request *request);
+
+#endif

@@ -1,0 +1,86 @@
+#include "gateway/cluster/fair_queue.h"
+
+#include <assert.h>
+
+struct fair_node {
+    struct fair_item item;
+    struct fair_node *next;
+};
+
+struct fair_lane {
+    uint64_t client;
+    uint64_t running, running_bytes;
+    struct fair_node *first, *last;
+    struct fair_lane *chain, *next_ready;
+    bool is_ready;
+};
+
+static struct fair_lane **slot_of(struct fair_queue *queue, uint64_t client)
+{
+    struct fair_lane **slot = &queue->buckets[client % FAIR_QUEUE_BUCKETS];
+    while (*slot != NULL && (*slot)->client != client)
+        slot = &(*slot)->chain;
+    return slot;
+}
+
+/* Puts the lane last in line if its next item may start. */
+static void line_up(struct fair_queue *queue, struct fair_lane *lane)
+{
+    if (lane->is_ready || lane->first == NULL || lane->running >= lane->first->item.running_max ||
+        lane->running_bytes >= lane->first->item.bytes_max)
+        return;
+    lane->is_ready = true;
+    lane->next_ready = NULL;
+    *(queue->first != NULL ? &queue->last->next_ready : &queue->first) = lane;
+    queue->last = lane;
+}
+
+void fair_queue_add(struct fair_queue *queue, const struct fair_item *item)
+{
+    struct fair_lane **slot = slot_of(queue, item->client);
+    if (*slot == NULL) {
+        *slot = bytes_zeroed(1, sizeof **slot);
+        (*slot)->client = item->client;
+    }
+    struct fair_lane *lane = *slot;
+    struct fair_node *node = bytes_zeroed(1, sizeof *node);
+    node->item = *item;
+    *(lane->first != NULL ? &lane->last->next : &lane->first) = node;
+    lane->last = node;
+    line_up(queue, lane);
+}
+
+bool fair_queue_is_ready(const struct fair_queue *queue)
+{
+    return queue->first != NULL;
+}
+
+bool fair_queue_start(struct fair_queue *queue, struct fair_item *item)
+{
+    struct fair_lane *lane = queue->first;
+    if (lane == NULL)
+        return false;
+    struct fair_node *node = lane->first;
+    *item = node->item;
+    lane->first = node->next;
+    bytes_free(node);
+    lane->running++;
+    lane->running_bytes += item->bytes;
+    queue->first = lane->next_ready;
+    lane->is_ready = false;
+    line_up(queue, lane);
+    return true;
+}
+
+void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item)
+{
+    struct fair_lane **slot = slot_of(queue, item->client), *lane = *slot;
+    assert(lane != NULL);
+    lane->running--;
+    lane->running_bytes -= item->bytes;
+    line_up(queue, lane);
+    if (lane->running > 0 || lane->first != NULL)
+        return;
+    *slot = lane->chain;
+    bytes_free(lane);
+}

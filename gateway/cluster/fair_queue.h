@@ -1,0 +1,37 @@
+/* fair_queue.h - PURE: work that waits for a shared resource, in one lane per client.
+ *
+ * The lanes take turns, and each has a limit on the work that it has running. Within a lane, items
+ * start in the order in which they were added. The caller does any locking. */
+#ifndef GATEWAY_CLUSTER_FAIR_QUEUE_H
+#define GATEWAY_CLUSTER_FAIR_QUEUE_H
+
+#include "common/bytes.h"
+
+enum { FAIR_QUEUE_BUCKETS = 256 };
+
+struct fair_item {
+    uint64_t client;
+    uint64_t bytes;
+    uint64_t running_max, bytes_max; /* it waits while its lane has this much running */
+    void *owner;
+};
+
+struct fair_lane;
+
+/* Zeroed is empty. It holds no memory while nothing waits or runs. */
+struct fair_queue {
+    struct fair_lane *buckets[FAIR_QUEUE_BUCKETS];
+    struct fair_lane *first, *last; /* the lanes whose next item may start */
+};
+
+void fair_queue_add(struct fair_queue *queue, const struct fair_item *item);
+
+/* Returns true if fair_queue_start would return an item. */
+bool fair_queue_is_ready(const struct fair_queue *queue);
+
+/* Takes the next item, which counts as running until fair_queue_finish. Returns false if no item
+ * may start. */
+bool fair_queue_start(struct fair_queue *queue, struct fair_item *item);
+void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item);
+
+#endif

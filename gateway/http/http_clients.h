@@ -1,0 +1,49 @@
+/* http_clients.h - PURE: the open connections, by client, and what each client uses.
+ *
+ * A client is a token, a client certificate or a source address; client_id.h gives it a number. It
+ * exists for as long as it has a connection. A connection is busy while it has an admitted request,
+ * and idle otherwise, even if it is sending headers. Limits are applied in admission.h. */
+#ifndef GATEWAY_HTTP_HTTP_CLIENTS_H
+#define GATEWAY_HTTP_HTTP_CLIENTS_H
+
+#include "gateway/http/http_limits.h"
+
+enum { HTTP_CLIENTS_BUCKETS = 1024 };
+
+/* Zeroed, it belongs to no client. The caller owns the memory. */
+struct http_connection {
+    struct http_client *client;
+    struct http_connection *older, *newer; /* among the idle ones of its client */
+    bool is_busy;
+    int fd;
+};
+
+struct http_client {
+    uint64_t id;
+    uint64_t used[HTTP_LIMIT_COUNT]; /* by its admitted requests */
+    uint32_t connections, idle;
+    struct http_connection *oldest, *newest; /* of the idle ones */
+    struct http_client *chain;
+};
+
+/* Zeroed is empty. */
+struct http_clients {
+    struct http_client *buckets[HTTP_CLIENTS_BUCKETS];
+    uint32_t connections, busy;
+};
+
+/* Gives a new or idle connection to the client with this id. */
+void http_clients_assign(struct http_clients *clients, struct http_connection *connection,
+                         uint64_t id);
+
+/* Does nothing if the connection belongs to no client. */
+void http_clients_remove(struct http_clients *clients, struct http_connection *connection);
+
+void http_clients_set_busy(struct http_clients *clients, struct http_connection *connection,
+                           bool is_busy);
+
+/* Returns the connection to close when there are too many: the one that has been idle longest, of
+ * the client with the most idle connections. Returns NULL if all are busy. */
+struct http_connection *http_clients_choose_idle(const struct http_clients *clients);
+
+#endif
