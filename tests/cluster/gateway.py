@@ -29,10 +29,10 @@ JSON = {"Content-Type": "application/json"}
 class Gateway:
     """One process of changeagent-gateway, on a port of its own."""
 
-    def __init__(self, sandbox, nodes, *flags, name="gateway", listen="127.0.0.1:0", api=None):
+    def __init__(self, sandbox, nodes, *flags, name="gateway", listen="127.0.0.1:0", api=None, programs=None):
         self.log = os.path.join(sandbox.dir, name + ".txt")
         endpoints = api or ",".join(node.places()["api"] for node in nodes)
-        program = os.path.join(tool.BIN, "changeagent-gateway")
+        program = os.path.join(programs or tool.BIN, "changeagent-gateway")
         self.argv = [program, "--listen", listen, "--endpoints", endpoints, *flags]
         self.sandbox, self.url = sandbox, ""
         self.start()
@@ -368,8 +368,8 @@ def test_gateway_streams_are_exact_while_gateways_and_nodes_die(sandbox):
     sandbox.say("%d streams, each had every change once and in order, of %d" % (len(streams), len(rows)))
 
 
-def new_token(*words):
-    done = subprocess.run([os.path.join(tool.BIN, "changeagent-gateway"), "--new-token", *words],
+def new_token(*words, programs=None):
+    done = subprocess.run([os.path.join(programs or tool.BIN, "changeagent-gateway"), "--new-token", *words],
                           capture_output=True, text=True, check=True)
     token, line = done.stdout.splitlines()
     return {"Authorization": "Bearer " + token.partition(": ")[2]}, line.partition(": ")[2]
