@@ -1,5 +1,6 @@
 """The gateway before a cluster of three, beside three nodes of etcd with their own JSON gateway: writes, reads of a
-key, and how late events come. The same wrk drives both, in turns. Prints a line for each; needs wrk and etcd-server."""
+key, and how late events come. The same wrk drives both, in turns. Then the gateway alone, with 1 to 1000
+connections. Prints a line for each; needs wrk and etcd-server. CHANGEAGENT_BIN names another build to measure."""
 import argparse
 import base64
 import json
@@ -18,6 +19,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file__))), "cluster"))
 import harness  # noqa: E402
 from gateway import Gateway  # noqa: E402
+from gateway_kit import WRK_CONNECTIONS, wrk  # noqa: E402
 
 VALUE = '{"color":"blue","price":%s}' % ("1" * 200)
 
@@ -47,16 +49,23 @@ def coded(text):
     return base64.b64encode(text.encode()).decode()
 
 
-def wrk(sandbox, url, method, body, seconds):
+def rate_of(sandbox, url, request, seconds):
     """Requests a second over 64 connections."""
-    path = os.path.join(sandbox.dir, "wrk.lua")
-    with open(path, "w") as file:
-        file.write("wrk.method = %s\nwrk.headers['Content-Type'] = 'application/json'\n" % json.dumps(method))
-        file.write("wrk.body = [[%s]]\n" % body if body else "")
-    done = subprocess.run(["wrk", "-t", "2", "-c", "64", "-d", "%ds" % seconds, "-s", path, url], capture_output=True,
-                          text=True, check=True)
-    harness.check("Non-2xx" not in done.stdout, done.stdout)
-    return float(re.search(r"Requests/sec:\s+([\d.]+)", done.stdout).group(1))
+    rate, trouble = wrk(sandbox, url, request, seconds, 64)
+    harness.check(not trouble, trouble)
+    return rate
+
+
+def vary_connections(sandbox, url, requests, seconds):
+    """Returns false if a run stalled or had errors."""
+    is_clean = True
+    for connections in WRK_CONNECTIONS:
+        results = {name: wrk(sandbox, url, request, seconds, connections) for name, request in requests.items()}
+        cells = ["%s %7.0f/s%s" % (name, rate, trouble and " (%s)" % trouble)
+                 for name, (rate, trouble) in results.items()]
+        print("%4d connections:    %s" % (connections, ", ".join(cells)), flush=True)
+        is_clean = is_clean and not any(trouble for _, trouble in results.values())
+    return is_clean
 
 
 class Watchers(threading.Thread):
@@ -141,14 +150,15 @@ def main():
             rates = []
             for turn in range(flags.pairs):
                 both = [(ours, mine), (theirs, other)]
-                got = [wrk(sandbox, url + path, method, body, flags.seconds)
-                       for url, (method, path, body) in (both if turn % 2 == 0 else both[::-1])]
+                got = [rate_of(sandbox, *each, flags.seconds) for each in (both if turn % 2 == 0 else both[::-1])]
                 rates.append(got if turn % 2 == 0 else got[::-1])
             middle = [statistics.median(column) for column in zip(*rates)]
             ratio = statistics.median(first / second for first, second in rates)
             print("%-20s %8.0f/s, etcd %8.0f/s: %.2f times" % (name, *middle, ratio), flush=True)
         late = [lateness(*watch(url), flags.seconds) for watch, url in ((watch_ours, ours), (watch_etcd, theirs))]
         print("100 streams at 1000 writes/s: p99 %.0f ms, etcd %.0f ms" % tuple(late), flush=True)
+        requests = {"health": ("GET", "/health", ""), "reads": rows[2][1], "writes": rows[0][1]}
+        harness.check(vary_connections(sandbox, ours, requests, min(flags.seconds, 3)), "a run stalled or had errors")
     finally:
         sandbox.close(False)
 

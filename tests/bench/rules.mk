@@ -75,6 +75,7 @@ bench-validators: all $(OUT)/tests/bench/validator_server
 	@/usr/bin/python3 tests/bench/validators_bench.py $(VALIDATORS)
 
 # make bench-gateway      the gateway beside etcd's own; GATEWAY="--seconds 2 --pairs 1" for less; wrk and etcd-server
+#                         CHANGEAGENT_BIN=DIR/build/bin measures the programs of another build
 .PHONY: bench-gateway
 bench-gateway: all
 	@/usr/bin/python3 tests/bench/gateway_bench.py $(GATEWAY)

@@ -1,11 +1,13 @@
 """The gateway with many connections, and with clients that have gone."""
 import os
+import shutil
 import signal
 import socket
 
 from gateway import Gateway
-from gateway_kit import EVENTS, gauge, ids_until_live, last_event_id, read_until, send, wait_consumers, write
-from harness import check, wait_for
+from gateway_kit import (EVENTS, WRK_CONNECTIONS, gauge, ids_until_live, last_event_id, read_until, send,
+                         wait_consumers, write, wrk)
+from harness import Skipped, check, wait_for
 
 
 def is_stopped(pid):
@@ -34,6 +36,18 @@ def test_gateway_serves_a_full_batch_of_connections(sandbox):
                 check(False, "%d simultaneous requests get no reply" % count)
     for line in lines:
         line.close()
+
+
+def test_gateway_does_not_stall_under_wrk(sandbox):
+    sandbox.only_long("the test of a full batch of connections")
+    if shutil.which("wrk") is None:
+        raise Skipped("wrk is not installed")
+    gateway = Gateway(sandbox, sandbox.cluster(1).nodes)
+    gateway.write({"key": "k", "data": 1})
+    for connections in WRK_CONNECTIONS:
+        for request in (("GET", "/health", ""), ("GET", "/keys/k", ""), ("POST", "/changes", "1")):
+            _, trouble = wrk(sandbox, gateway.url, request, 1, connections)
+            check(not trouble, "%s %s with %d connections: %s" % (*request[:2], connections, trouble))
 
 
 def test_gateway_notices_clients_that_have_gone(sandbox):
