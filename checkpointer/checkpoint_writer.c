@@ -1,6 +1,7 @@
 #include "checkpointer/checkpoint_writer.h"
 
 #include "checkpointer/local_file.h"
+#include "common/json_out.h"
 #include "common/log.h"
 #include "common/utf8.h"
 #include "common/worker.h"
@@ -141,14 +142,12 @@ static struct span span_of(struct ca_bytes bytes)
 
 static void encode_tags(const struct ca_row *row, struct bytes *out)
 {
+    struct json_out json = {.to = out};
     bytes_clear(out);
-    bytes_append(out, "[", 1);
-    for (uint32_t i = 0; i < row->tag_count; i++) {
-        if (i > 0)
-            bytes_append(out, ",", 1);
-        dump_json_encode_text(span_of(row->tags[i]), out);
-    }
-    bytes_append(out, "]", 1);
+    json_out_begin(&json, NULL, '[');
+    for (uint32_t i = 0; i < row->tag_count; i++)
+        json_out_text(&json, NULL, span_of(row->tags[i]));
+    json_out_end(&json, ']');
 }
 
 static int bind_text(sqlite3_stmt *statement, int at, struct span text)

@@ -1,9 +1,9 @@
 #include "common/credentials.h"
 
-#include "common/base64url.h"
 #include "common/clock.h"
 #include "common/config_text.h"
 #include "common/file.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>

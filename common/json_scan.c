@@ -1,5 +1,6 @@
 #include "common/json_scan.h"
 
+#include "common/text.h"
 #include "common/utf8.h"
 
 #include <assert.h>
@@ -69,14 +70,6 @@ static bool scan_number(struct scan *scan)
         return scan_digits(scan);
     }
     return true;
-}
-
-static int hex_digit(uint8_t byte)
-{
-    if (is_digit(byte))
-        return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
 static bool scan_escape(struct scan *scan)

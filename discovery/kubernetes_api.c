@@ -1,5 +1,7 @@
 #include "discovery/kubernetes_api.h"
 
+#include "common/json_out.h"
+
 #include <curl/curl.h>
 #include <fcntl.h>
 #include <jansson.h>
@@ -215,18 +217,24 @@ enum err kubernetes_annotate(const struct kubernetes_api *api, const char *node,
 {
     SCOPED(call) call = {0};
     SCOPED(bytes) url = {0};
-    char host[256] = "", body[256];
+    SCOPED(bytes) body = {0};
+    struct json_out json = {.to = &body};
+    char host[256] = "";
     if (!begin(api, &call, reason) || gethostname(host, sizeof host - 1) != 0)
         return ERR_CONFIG;
     call.headers = curl_slist_append(call.headers, "Content-Type: application/merge-patch+json");
     add_url(api, &url);
     add_escaped(&call, &url, "/", SPAN_TEXT(host));
     bytes_append(&url, "", 1);
-    snprintf(body, sizeof body,
-             "{\"metadata\":{\"annotations\":{\"changeagent/node-id\":\"%.32s\","
-             "\"changeagent/cluster\":\"%.32s\"}}}",
-             node, cluster);
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "metadata", '{');
+    json_out_begin(&json, "annotations", '{');
+    json_out_text(&json, "changeagent/node-id", SPAN(node, strnlen(node, 32)));
+    json_out_text(&json, "changeagent/cluster", SPAN(cluster, strnlen(cluster, 32)));
+    while (json.depth > 0)
+        json_out_end(&json, '}');
+    bytes_append(&body, "", 1);
     curl_easy_setopt(call.curl, CURLOPT_CUSTOMREQUEST, "PATCH");
-    curl_easy_setopt(call.curl, CURLOPT_POSTFIELDS, body);
+    curl_easy_setopt(call.curl, CURLOPT_POSTFIELDS, (const char *)body.data);
     return perform(&call, (const char *)url.data, reason);
 }

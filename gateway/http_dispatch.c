@@ -1,6 +1,7 @@
 #include "gateway/http_dispatch.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 #include "gateway/admission.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/handlers/change_write.h"
@@ -11,7 +12,6 @@
 #include "gateway/handlers/metrics.h"
 #include "gateway/handlers/links.h"
 #include "gateway/handlers/page_files.h"
-#include "protocol/export/dump_json.h"
 
 #include <ctype.h>
 #include <microhttpd.h>
@@ -197,7 +197,7 @@ static struct span read_token(const char *header, struct bytes *decoded)
     if (strncasecmp(header, "Bearer ", strlen("Bearer ")) == 0)
         return SPAN_TEXT(value);
     if (strncasecmp(header, "Basic ", strlen("Basic ")) != 0 ||
-        !dump_json_decode_base64(SPAN_TEXT(value), decoded))
+        !base64_decode(SPAN_TEXT(value), decoded))
         return (struct span){0};
     for (size_t at = 0; at < decoded->size; at++)
         if (decoded->data[at] == ':')

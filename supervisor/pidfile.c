@@ -1,6 +1,7 @@
 #include "supervisor/pidfile.h"
 
 #include "common/bytes.h"
+#include "common/json_out.h"
 #include "common/log.h"
 
 #include <errno.h>
@@ -12,61 +13,41 @@
 
 enum { STAT_START_FIELD = 22, FILE_MAX = 16384 };
 
-static void append(struct bytes *out, const char *text)
+static void append_pair(struct json_out *json, const char *key, const char *value)
 {
-    bytes_append(out, text, strlen(text));
+    json->gap = "\n ";
+    json_out_string(json, key, value);
 }
 
-static void append_string(struct bytes *out, const char *text)
+/* pidfile_read, also that of earlier releases, depends on this exact layout. */
+static void append_process(struct json_out *json, const struct pidfile_process *process)
 {
-    char escaped[8];
-    append(out, "\"");
-    for (; *text; text++) {
-        unsigned char c = (unsigned char)*text;
-        if (c < ' ' || c == '"' || c == '\\')
-            snprintf(escaped, sizeof escaped, "\\u%04x", c);
-        else
-            snprintf(escaped, sizeof escaped, "%c", c);
-        append(out, escaped);
-    }
-    append(out, "\"");
-}
-
-static void append_pair(struct bytes *out, const char *key, const char *value)
-{
-    append(out, ",\n ");
-    append_string(out, key);
-    append(out, ": ");
-    append_string(out, value);
-}
-
-static void append_process(struct bytes *out, const struct pidfile_process *process)
-{
-    char numbers[80];
-    snprintf(numbers, sizeof numbers, ": {\"pid\": %ld, \"start\": %llu}", (long)process->pid,
-             (unsigned long long)process->start);
-    append_string(out, process->name);
-    append(out, numbers);
+    json_out_begin(json, process->name, '{');
+    json_out_number(json, "pid", (uint64_t)process->pid);
+    json_out_number(json, "start", process->start);
+    json_out_end(json, '}');
 }
 
 static void append_all(struct bytes *out, const struct pidfile *pidfile)
 {
-    append(out, "{");
-    append_process(out, &pidfile->supervisor);
-    append(out, ",\n \"pids\": {");
-    for (uint32_t i = 0, written = 0; i < pidfile->child_count; i++) {
+    struct json_out json = {.to = out, .spaced = true, .minimal_escapes = true};
+    json_out_begin(&json, NULL, '{');
+    append_process(&json, &pidfile->supervisor);
+    json.gap = "\n ";
+    json_out_begin(&json, "pids", '{');
+    for (uint32_t i = 0; i < pidfile->child_count; i++) {
         if (pidfile->children[i].pid == 0)
             continue;
-        append(out, written++ ? ",\n  " : "\n  ");
-        append_process(out, &pidfile->children[i]);
+        json.gap = "\n  ";
+        append_process(&json, &pidfile->children[i]);
     }
-    append(out, "}");
-    append_pair(out, "name", pidfile->name);
-    append_pair(out, "data", pidfile->data);
-    append_pair(out, "run_dir", pidfile->run_dir);
+    json_out_end(&json, '}');
+    append_pair(&json, "name", pidfile->name);
+    append_pair(&json, "data", pidfile->data);
+    append_pair(&json, "run_dir", pidfile->run_dir);
     for (uint32_t i = 0; i < pidfile->value_count; i++)
-        append_pair(out, pidfile->values[i].key, pidfile->values[i].value);
-    append(out, "}\n");
+        append_pair(&json, pidfile->values[i].key, pidfile->values[i].value);
+    json_out_end_line(&json, '}');
 }
 
 static enum err failed(struct pidfile *pidfile, const char *path)

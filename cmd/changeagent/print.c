@@ -1,9 +1,9 @@
 /* print.c - changes and results, as tables and as JSON. */
 #include "cmd/changeagent/print.h"
 
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/write_name.h"
+#include "common/json_out.h"
 #include "common/keys.h"
 #include "common/utf8.h"
 
@@ -49,10 +49,8 @@ static void write_data(struct json_out *json, const struct ca_row *row)
     struct span data = span_of(row->data);
     if (row->data.size == 0 && row->data_size > 0)
         json_out_number(json, "size", row->data_size);
-    else if (utf8_is_valid(data))
-        json_out_text(json, "data", data);
     else
-        json_out_base64(json, "data_base64", data);
+        json_out_data(json, "data", "data_base64", data);
 }
 
 /* `cursor` is the position behind the change, NULL or empty if it is not known. */
@@ -172,11 +170,9 @@ void print_followed(const struct ca_row *row, const char *cursor, enum output ou
 
 void print_line(const struct ca_row *row, const char *cursor, struct bytes *line)
 {
-    struct json_out json = {0};
+    struct json_out json = {.to = line};
     write_row(&json, row, cursor);
-    bytes_append_span(line, bytes_span(&json.text));
     bytes_append(line, "\n", 1);
-    bytes_close(&json.text);
 }
 
 void print_row(const struct ca_row *row, enum output output)
@@ -283,19 +279,21 @@ void print_count(const struct ca_count *count, enum output output)
 
 void print_numbers(const struct print_number *numbers, size_t count, enum output output)
 {
-    bool first = true;
-    printf("%s", output == OUTPUT_TABLE ? "" : "{");
+    SCOPED(bytes) line = {0};
+    struct json_out json = {.to = &line};
+    json_out_begin(&json, NULL, '{');
     for (size_t i = 0; i < count; i++) {
+        char text[64];
         if (isnan(numbers[i].value))
             continue;
+        snprintf(text, sizeof text, "%.*f", numbers[i].decimals, numbers[i].value);
         if (output == OUTPUT_TABLE)
-            printf("%-24s %.*f\n", numbers[i].name, numbers[i].decimals, numbers[i].value);
-        else
-            printf("%s\"%s\":%.*f", first ? "" : ",", numbers[i].name, numbers[i].decimals,
-                   numbers[i].value);
-        first = false;
+            printf("%-24s %s\n", numbers[i].name, text);
+        json_out_literal(&json, numbers[i].name, text);
     }
-    printf("%s", output == OUTPUT_TABLE ? "" : "}\n");
+    json_out_end_line(&json, '}');
+    if (output != OUTPUT_TABLE)
+        fwrite(line.data, 1, line.size, stdout);
 }
 
 bool print_flush(void)

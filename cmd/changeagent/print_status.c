@@ -1,7 +1,7 @@
 /* print_status.c - the state of nodes and the leader, as tables and as JSON. */
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
+#include "common/json_out.h"
 #include "protocol/wire.h"
 
 #include <inttypes.h>

@@ -1,6 +1,7 @@
 #include "gateway/handlers/change_page.h"
 
 #include "common/clock.h"
+#include "common/json_out.h"
 #include "gateway/handlers/change_data.h"
 #include "gateway/handlers/change_query.h"
 #include "gateway/handlers/event_stream.h"
@@ -29,30 +30,40 @@ void long_poll_close(struct http_request *request)
 
 /* ---- pages from the cluster ------------------------------------------------------------------ */
 
+static struct json_out begin_page(struct http_request *request)
+{
+    struct json_out json = {.to = &request->reply.body};
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "changes", '[');
+    return json;
+}
+
 static void add_end(struct http_request *request, const struct ca_page_info *info)
 {
+    struct json_out json = {.to = &request->reply.body};
     char next[CURSOR_TEXT_MAX], prev[CURSOR_TEXT_MAX];
     ring_copy_cursor(next, info->next);
     ring_copy_cursor(prev, info->prev);
     rights_hide_hash(request->rights, next);
     rights_hide_hash(request->rights, prev);
-    http_reply_add(&request->reply,
-                   "],\"atStart\":%s,\"atEnd\":%s,\"next\":\"%s\",\"prev\":\"%s\","
-                   "\"firstId\":%llu}\n",
-                   info->at_start ? "true" : "false", info->at_end ? "true" : "false", next, prev,
-                   (unsigned long long)info->first_id);
+    json_out_end(&json, ']');
+    json_out_flag(&json, "atStart", info->at_start);
+    json_out_flag(&json, "atEnd", info->at_end);
+    json_out_string(&json, "next", next);
+    json_out_string(&json, "prev", prev);
+    json_out_number(&json, "firstId", info->first_id);
+    json_out_end_line(&json, '}');
 }
 
 static void write_page(struct http_request *request, const struct ca_page *page,
                        const struct ca_page_info *info)
 {
     struct change change;
-    http_reply_add(&request->reply, "{\"changes\":[");
+    struct json_out json = begin_page(request);
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         cluster_access_change(row, &change);
-        bytes_append(&request->reply.body, ",", i > 0);
-        change_json_write(row->id, row->ts, &change, &request->reply.body);
+        change_json_write(row->id, row->ts, &change, json_out_value(&json, NULL));
     }
     add_end(request, info);
 }
@@ -146,7 +157,7 @@ static enum http_next poll_again(struct http_request *request)
     struct ring *ring = &request->gateway->ring;
     request->step = http_request_is_ready;
     http_reply_close(&request->reply);
-    http_reply_add(&request->reply, "{\"changes\":[");
+    begin_page(request);
     enum ring_state state = ring_read(ring, &poll->consumer, take_change, request);
     if (state == RING_BEHIND) {
         http_reply_close(&request->reply);

@@ -1,5 +1,6 @@
 #include "gateway/handlers/change_write.h"
 
+#include "common/json_out.h"
 #include "gateway/handlers/change_encode_json.h"
 #include "gateway/handlers/change_query.h"
 #include "gateway/http/preconditions.h"
@@ -22,10 +23,13 @@ static void write_result(struct http_request *request, struct ca_result *result)
         return;
     }
     rights_hide_hash(request->rights, result->cursor);
-    http_reply_add(&request->reply,
-                   "{\"_id\":%llu,\"_ts\":%llu,\"lastId\":%llu,\"cursor\":\"%s\"}\n",
-                   (unsigned long long)result->id, (unsigned long long)result->ts,
-                   (unsigned long long)result->last_id, result->cursor);
+    struct json_out json = {.to = &request->reply.body};
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "_id", result->id);
+    json_out_number(&json, "_ts", result->ts);
+    json_out_number(&json, "lastId", result->last_id);
+    json_out_string(&json, "cursor", result->cursor);
+    json_out_end_line(&json, '}');
 }
 
 static void write_missed_turn(struct http_request *request)

@@ -1,16 +1,10 @@
 #include "gateway/handlers/cluster_info.h"
 
 #include "client/operate.h"
+#include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
-#include "protocol/export/dump_json.h"
 
 #include <stdio.h>
-
-static void add_text(struct http_reply *reply, const char *before, const char *text)
-{
-    http_reply_add(reply, "%s", before);
-    dump_json_encode_text(SPAN_TEXT(text), &reply->body);
-}
 
 /* ---- health ------------------------------------------------------------------------------------
  */
@@ -56,23 +50,23 @@ static bool read_validators(struct http_request *request, struct reader *reader)
 {
     struct ca *ca = reader_handle(reader);
     struct ca_validators *validators = bytes_zeroed(1, sizeof *validators);
-    const char *before = "[";
+    struct json_out json = {.to = &request->reply.body};
     if (ca == NULL || ca_validators(ca, validators) != CA_OK) {
         bytes_free(validators);
         return read_job_fail(request, reader, ca);
     }
+    json_out_begin(&json, NULL, '[');
     for (uint32_t i = 0; i < validators->count; i++) {
         const struct ca_validator *row = &validators->at[i];
-        http_reply_add(&request->reply, "%s", before);
-        add_text(&request->reply, "{\"name\":", row->name);
-        add_text(&request->reply, ",\"uri\":", row->url);
-        add_text(&request->reply, ",\"tag\":", row->tag);
-        http_reply_add(&request->reply, ",\"timeoutMs\":%llu,\"onFailure\":\"%s\"}",
-                       (unsigned long long)row->timeout_ms,
-                       row->accepts_on_failure ? "accept" : "refuse");
-        before = ",";
+        json_out_begin(&json, NULL, '{');
+        json_out_string(&json, "name", row->name);
+        json_out_string(&json, "uri", row->url);
+        json_out_string(&json, "tag", row->tag);
+        json_out_number(&json, "timeoutMs", row->timeout_ms);
+        json_out_string(&json, "onFailure", row->accepts_on_failure ? "accept" : "refuse");
+        json_out_end(&json, '}');
     }
-    http_reply_add(&request->reply, "%s]\n", *before == '[' ? "[" : "");
+    json_out_end_line(&json, ']');
     bytes_free(validators);
     return true;
 }
@@ -101,24 +95,18 @@ static void add_member(struct http_reply *reply, const struct ca_members *member
                      "no member has this id; /cluster/members lists them");
 }
 
-static void add_members(struct http_reply *reply, const struct ca_members *members)
+static void add_members(struct json_out *json, const struct ca_members *members)
 {
-    const char *before = "{";
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct ca_member *member = &members->at[i];
-        if (strcmp(member->role, "none") == 0)
-            continue;
-        add_text(reply, before, member->node);
-        add_text(reply, ":", address_of(member));
-        before = ",";
-    }
-    http_reply_add(reply, "%s}", *before == '{' ? "{" : "");
+    for (uint32_t i = 0; i < members->count; i++)
+        if (strcmp(members->at[i].role, "none") != 0)
+            json_out_string(json, members->at[i].node, address_of(&members->at[i]));
 }
 
 static bool read_members(struct http_request *request, struct reader *reader)
 {
     struct ca *ca = reader_handle(reader);
     struct ca_members *members = bytes_zeroed(1, sizeof *members);
+    struct json_out json = {.to = &request->reply.body};
     struct ca_head head;
     bool fine = ca != NULL && ca_head(ca, &head) == CA_OK &&
                 ca_members(ca, NULL, 0, 0, 0, members) == CA_OK;
@@ -127,13 +115,17 @@ static bool read_members(struct http_request *request, struct reader *reader)
     } else if (request->route->name == ROUTE_member) {
         add_member(&request->reply, members, request->params.key);
     } else if (request->route->name == ROUTE_cluster) {
-        http_reply_add(&request->reply,
-                       "{\"clusterId\":\"%.32s\",\"members\":", head.cursor + strlen("ca1."));
-        add_members(&request->reply, members);
-        http_reply_add(&request->reply, "}\n");
+        const char *cluster = head.cursor + strlen("ca1.");
+        json_out_begin(&json, NULL, '{');
+        json_out_text(&json, "clusterId", SPAN(cluster, strnlen(cluster, 32)));
+        json_out_begin(&json, "members", '{');
+        add_members(&json, members);
+        json_out_end(&json, '}');
+        json_out_end_line(&json, '}');
     } else {
-        add_members(&request->reply, members);
-        http_reply_add(&request->reply, "\n");
+        json_out_begin(&json, NULL, '{');
+        add_members(&json, members);
+        json_out_end_line(&json, '}');
     }
     bytes_free(members);
     return true;
@@ -165,35 +157,40 @@ static const struct ca_status *find_node(const struct http_request *request)
  * object is closed by add_node_config. */
 static void add_raft(struct http_reply *reply, const struct ca_status *state)
 {
-    unsigned long long last_id = state->last_id;
-    add_text(reply, "{\"state\":", state->role);
-    add_text(reply, ",\"leader\":", state->leader);
-    add_text(reply, ",\"id\":", state->node);
-    http_reply_add(reply,
-                   ",\"term\":%llu,\"firstIndex\":%llu,\"lastIndex\":%llu,\"appliedIndex\":%llu,"
-                   "\"committedIndex\":%llu",
-                   (unsigned long long)state->term, (unsigned long long)state->first_id, last_id,
-                   last_id, last_id);
+    struct json_out json = {.to = &reply->body};
+    json_out_begin(&json, NULL, '{');
+    json_out_string(&json, "state", state->role);
+    json_out_string(&json, "leader", state->leader);
+    json_out_string(&json, "id", state->node);
+    json_out_number(&json, "term", state->term);
+    json_out_number(&json, "firstIndex", state->first_id);
+    json_out_number(&json, "lastIndex", state->last_id);
+    json_out_number(&json, "appliedIndex", state->last_id);
+    json_out_number(&json, "committedIndex", state->last_id);
 }
 
 /* If the members cannot be read, the state of the node is still returned. */
 static bool add_node_config(struct http_request *request, struct reader *reader)
 {
-    struct http_reply *reply = &request->reply;
+    struct json_out json = {.to = &request->reply.body, .has_items = true};
     struct ca *ca = reader_handle(reader);
     struct ca_members *members = bytes_zeroed(1, sizeof *members);
     if (ca != NULL && ca_members(ca, NULL, 0, 0, 0, members) == CA_OK) {
-        http_reply_add(reply, ",\"nodeConfig\":{\"current\":[");
-        for (uint32_t i = 0, shown = 0; i < members->count; i++) {
+        json_out_begin(&json, "nodeConfig", '{');
+        json_out_begin(&json, "current", '[');
+        for (uint32_t i = 0; i < members->count; i++) {
             if (strcmp(members->at[i].role, "none") == 0)
                 continue;
-            add_text(reply, shown++ > 0 ? ",{\"NodeID\":" : "{\"NodeID\":", members->at[i].node);
-            add_text(reply, ",\"Address\":", address_of(&members->at[i]));
-            http_reply_add(reply, "}");
+            json_out_begin(&json, NULL, '{');
+            json_out_string(&json, "NodeID", members->at[i].node);
+            json_out_string(&json, "Address", address_of(&members->at[i]));
+            json_out_end(&json, '}');
         }
-        http_reply_add(reply, "],\"next\":null}");
+        json_out_end(&json, ']');
+        json_out_literal(&json, "next", "null");
+        json_out_end(&json, '}');
     }
-    http_reply_add(reply, "}\n");
+    json_out_end_line(&json, '}');
     bytes_free(members);
     return true;
 }
@@ -239,46 +236,48 @@ enum http_next diagnostics_start(struct http_request *request)
 /* ---- the status page
  * ------------------------------------------------------------------------------ */
 
-static void add_node(struct http_reply *reply, const struct watched_node *node, uint64_t head)
+static void add_node(struct json_out *json, const struct watched_node *node, uint64_t head)
 {
     const struct ca_status *state = &node->state;
-    add_text(reply, "{\"endpoint\":", node->watch->access->endpoints[node->slot]);
-    add_text(reply, ",\"name\":", node->name);
-    http_reply_add(reply, ",\"replied\":%s", node->replied ? "true" : "false");
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "endpoint", node->watch->access->endpoints[node->slot]);
+    json_out_string(json, "name", node->name);
+    json_out_flag(json, "replied", node->replied);
     if (node->replied) {
-        add_text(reply, ",\"node\":", state->node);
-        add_text(reply, ",\"role\":", state->role);
-        add_text(reply, ",\"leader\":", state->leader);
-        add_text(reply, ",\"waitsFor\":", state->waits_for);
-        http_reply_add(reply, ",\"ready\":%s,\"lastId\":%llu,\"firstId\":%llu,\"lag\":%llu",
-                       state->ready ? "true" : "false", (unsigned long long)state->last_id,
-                       (unsigned long long)state->first_id,
-                       (unsigned long long)(head - state->last_id));
+        json_out_string(json, "node", state->node);
+        json_out_string(json, "role", state->role);
+        json_out_string(json, "leader", state->leader);
+        json_out_string(json, "waitsFor", state->waits_for);
+        json_out_flag(json, "ready", state->ready);
+        json_out_number(json, "lastId", state->last_id);
+        json_out_number(json, "firstId", state->first_id);
+        json_out_number(json, "lag", head - state->last_id);
     }
-    http_reply_add(reply, "}");
+    json_out_end(json, '}');
 }
 
 static enum http_next status_step(struct http_request *request)
 {
     struct node_watch *watch = &request->gateway->watch;
-    struct http_reply *reply = &request->reply;
+    struct json_out json = {.to = &request->reply.body};
     const struct watched_node *newest = &watch->nodes[0];
     request->step = http_request_is_ready;
     node_watch_lock(watch);
     for (uint32_t i = 1; i < watch->access->count; i++)
         if (watch->nodes[i].state.last_id > newest->state.last_id)
             newest = &watch->nodes[i];
-    http_reply_add(reply, "{\"timeMs\":%llu,\"lastId\":%llu,\"streams\":%llu,\"nodes\":[",
-                   (unsigned long long)watch->finished_ms,
-                   (unsigned long long)newest->state.last_id,
-                   (unsigned long long)ring_consumers(&request->gateway->ring));
-    for (uint32_t i = 0; i < watch->access->count; i++) {
-        http_reply_add(reply, "%s", i > 0 ? "," : "");
-        add_node(reply, &watch->nodes[i], newest->state.last_id);
-    }
-    http_reply_add(reply, "],\"changes\":[");
-    bytes_append_span(&reply->body, bytes_span(&newest->changes));
-    http_reply_add(reply, "]}\n");
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "timeMs", watch->finished_ms);
+    json_out_number(&json, "lastId", newest->state.last_id);
+    json_out_number(&json, "streams", ring_consumers(&request->gateway->ring));
+    json_out_begin(&json, "nodes", '[');
+    for (uint32_t i = 0; i < watch->access->count; i++)
+        add_node(&json, &watch->nodes[i], newest->state.last_id);
+    json_out_end(&json, ']');
+    json_out_begin(&json, "changes", '[');
+    bytes_append_span(json.to, bytes_span(&newest->changes));
+    json_out_end(&json, ']');
+    json_out_end_line(&json, '}');
     node_watch_unlock(watch);
     return HTTP_REPLY;
 }

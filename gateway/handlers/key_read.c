@@ -1,31 +1,31 @@
 #include "gateway/handlers/key_read.h"
 
+#include "common/json_out.h"
 #include "gateway/handlers/change_data.h"
 #include "gateway/cluster/read_job.h"
 #include "protocol/export/change_json.h"
-#include "protocol/export/dump_json.h"
 
 static void write_keys(struct http_request *request, const struct ca_page *page)
 {
-    struct http_reply *reply = &request->reply;
+    struct json_out json = {.to = &request->reply.body};
     struct ca_page_info info;
     struct change change;
-    const char *before = "";
-    http_reply_add(reply, "{\"changes\":[");
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "changes", '[');
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         cluster_access_change(row, &change);
         if (!rights_read_all(request->rights) &&
             !terms_let_read(&request->rights->read, &change.tags))
             continue;
-        http_reply_add(reply, "%s", before);
-        change_json_write(row->id, row->ts, &change, &reply->body);
-        before = ",";
+        change_json_write(row->id, row->ts, &change, json_out_value(&json, NULL));
     }
+    json_out_end(&json, ']');
     ca_page_info(page, &info);
-    http_reply_add(reply, "],\"atEnd\":%s,\"next\":", info.at_end ? "true" : "false");
-    dump_json_encode_text(SPAN(info.next_key, info.next_key_size), &reply->body);
-    http_reply_add(reply, ",\"lastId\":%llu}\n", (unsigned long long)info.last_id);
+    json_out_flag(&json, "atEnd", info.at_end);
+    json_out_text(&json, "next", SPAN(info.next_key, info.next_key_size));
+    json_out_number(&json, "lastId", info.last_id);
+    json_out_end_line(&json, '}');
 }
 
 static bool read_keys(struct http_request *request, struct reader *reader)

@@ -1,7 +1,7 @@
 #include "gateway/handlers/links.h"
 
+#include "common/json_out.h"
 #include "gateway/cluster/gateway.h"
-#include "protocol/export/dump_json.h"
 
 #include <stdio.h>
 
@@ -13,18 +13,19 @@ static enum http_next write_links(struct http_request *request, const struct lin
                                   size_t count, bool are_absolute)
 {
     const char *host = http_request_header(request, "Host");
+    struct json_out json = {.to = &request->reply.body};
     char base[512] = "", url[600];
     if (are_absolute && host != NULL)
         snprintf(base, sizeof base, "%s://%s%s/", request->gateway->scheme, host,
                  request->gateway->prefix);
     else if (are_absolute)
         snprintf(base, sizeof base, "%s/", request->gateway->prefix);
+    json_out_begin(&json, NULL, '{');
     for (size_t i = 0; i < count; i++) {
         snprintf(url, sizeof url, "%s%s", base, links[i].path);
-        http_reply_add(&request->reply, "%s\"%s\":", i == 0 ? "{" : ",", links[i].name);
-        dump_json_encode_text(SPAN_TEXT(url), &request->reply.body);
+        json_out_string(&json, links[i].name, url);
     }
-    http_reply_add(&request->reply, "}\n");
+    json_out_end_line(&json, '}');
     return HTTP_REPLY;
 }
 

@@ -1,8 +1,7 @@
 #include "gateway/http/http_reply.h"
 
 #include "client/operate.h"
-#include "protocol/log/cursor.h"
-#include "protocol/export/dump_json.h"
+#include "common/json_out.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -25,15 +24,19 @@ void http_reply_add(struct http_reply *reply, const char *format, ...)
     bytes_append(&reply->body, text, (size_t)size < sizeof text ? (size_t)size : sizeof text - 1);
 }
 
-static void set_error(struct http_reply *reply, enum http_status status, const char *sentence,
-                      const char *code, const char *outcome)
+/* Returns the writer of the body. The caller ends the object. */
+static struct json_out begin_error(struct http_reply *reply, enum http_status status,
+                                   const char *sentence, const char *code, const char *outcome)
 {
+    struct json_out json = {.to = &reply->body};
     http_reply_close(reply);
     reply->status = status;
     reply->retry_after = status == HTTP_TOO_MANY_REQUESTS || status == HTTP_UNAVAILABLE ? 1 : 0;
-    http_reply_add(reply, "{\"error\":");
-    dump_json_encode_text(SPAN_TEXT(sentence), &reply->body);
-    http_reply_add(reply, ",\"code\":\"%s\",\"outcome\":\"%s\"}\n", code, outcome);
+    json_out_begin(&json, NULL, '{');
+    json_out_string(&json, "error", sentence);
+    json_out_string(&json, "code", code);
+    json_out_string(&json, "outcome", outcome);
+    return json;
 }
 
 void http_reply_error(struct http_reply *reply, enum http_status status, enum err err,
@@ -44,7 +47,8 @@ void http_reply_error(struct http_reply *reply, enum http_status status, enum er
     va_start(list, format);
     vsnprintf(sentence, sizeof sentence, format, list);
     va_end(list);
-    set_error(reply, status, sentence, err_name(err), "none");
+    struct json_out json = begin_error(reply, status, sentence, err_name(err), "none");
+    json_out_end_line(&json, '}');
 }
 
 static const struct {
@@ -85,43 +89,22 @@ bool http_status_is_temporary(enum http_status status)
     return status == HTTP_UNAVAILABLE || status == HTTP_TIMEOUT || status == HTTP_TOO_MANY_REQUESTS;
 }
 
-static void add_text(struct http_reply *reply, const char *name, const char *text)
-{
-    http_reply_add(reply, "\"%s\":", name);
-    dump_json_encode_text(SPAN_TEXT(text), &reply->body);
-    http_reply_add(reply, ",");
-}
-
 /* The fields are those of `changeagent checkpoint list -o json`. */
-static void add_checkpoint(struct http_reply *reply, const struct ca_checkpoint *checkpoint)
+static void add_checkpoint(struct json_out *json, const struct ca_checkpoint *checkpoint)
 {
-    char sha256[2 * sizeof checkpoint->sha256 + 1];
-    cursor_hex(checkpoint->sha256, sizeof checkpoint->sha256, sha256);
-    http_reply_add(reply, ",\"checkpoint\":{");
-    add_text(reply, "scope", checkpoint->scope);
-    add_text(reply, "by", checkpoint->by);
-    add_text(reply, "url", checkpoint->url);
-    add_text(reply, "cursor", checkpoint->cursor);
-    http_reply_add(reply,
-                   "\"id\":%llu,\"newest\":%llu,\"time\":%llu,\"bytes\":%llu,\"rows\":%llu,"
-                   "\"sha256\":\"%s\",\"usable\":%s}",
-                   (unsigned long long)checkpoint->id, (unsigned long long)checkpoint->newest,
-                   (unsigned long long)checkpoint->time, (unsigned long long)checkpoint->bytes,
-                   (unsigned long long)checkpoint->rows, sha256,
-                   checkpoint->usable ? "true" : "false");
-}
-
-/* Adds to the object that ends the body. */
-static void add_details(struct http_reply *reply, const struct ca_error *error)
-{
-    reply->body.size -= strlen("}\n");
-    if (error->code == CA_TRUNCATED)
-        http_reply_add(reply, ",\"firstId\":%llu", (unsigned long long)error->first_id);
-    if (error->code == CA_CONFLICT)
-        http_reply_add(reply, ",\"current\":%llu", (unsigned long long)error->current);
-    if (error->checkpoint != NULL)
-        add_checkpoint(reply, error->checkpoint);
-    http_reply_add(reply, "}\n");
+    json_out_begin(json, "checkpoint", '{');
+    json_out_string(json, "scope", checkpoint->scope);
+    json_out_string(json, "by", checkpoint->by);
+    json_out_string(json, "url", checkpoint->url);
+    json_out_string(json, "cursor", checkpoint->cursor);
+    json_out_number(json, "id", checkpoint->id);
+    json_out_number(json, "newest", checkpoint->newest);
+    json_out_number(json, "time", checkpoint->time);
+    json_out_number(json, "bytes", checkpoint->bytes);
+    json_out_number(json, "rows", checkpoint->rows);
+    json_out_hex(json, "sha256", SPAN(checkpoint->sha256, sizeof checkpoint->sha256));
+    json_out_flag(json, "usable", checkpoint->usable);
+    json_out_end(json, '}');
 }
 
 void http_reply_client_error(struct http_reply *reply, const struct ca_error *error, bool is_write)
@@ -148,6 +131,12 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
                  "%s (this attempt was rejected, but an earlier attempt of the same write may "
                  "still be in flight)",
                  error->detail);
-    set_error(reply, status, sentence, name, outcomes[outcome]);
-    add_details(reply, error);
+    struct json_out json = begin_error(reply, status, sentence, name, outcomes[outcome]);
+    if (error->code == CA_TRUNCATED)
+        json_out_number(&json, "firstId", error->first_id);
+    if (error->code == CA_CONFLICT)
+        json_out_number(&json, "current", error->current);
+    if (error->checkpoint != NULL)
+        add_checkpoint(&json, error->checkpoint);
+    json_out_end_line(&json, '}');
 }

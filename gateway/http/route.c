@@ -1,5 +1,6 @@
 #include "gateway/http/route.h"
 
+#include "common/text.h"
 #include "common/time_parse.h"
 #include "common/utf8.h"
 
@@ -77,14 +78,6 @@ __attribute__((format(printf, 2, 3))) static enum err refuse(char *wrong, const 
     for (char *at = wrong; *at != '\0'; at++)
         *at = isprint((unsigned char)*at) ? *at : '?';
     return ERR_BAD_REQUEST;
-}
-
-static int hex_digit(uint8_t byte)
-{
-    if (byte >= '0' && byte <= '9')
-        return byte - '0';
-    byte |= 0x20;
-    return byte >= 'a' && byte <= 'f' ? byte - 'a' + 10 : -1;
 }
 
 /* Decodes %XX, in a query also + for a blank, and adds a NUL behind. The memory was reserved. */

@@ -1,75 +1,39 @@
 #include "protocol/export/change_json.h"
 
-#include "common/utf8.h"
-#include "protocol/log/cursor.h"
+#include "common/text.h"
 #include "protocol/export/dump_json.h"
 #include "common/json_scan.h"
 #include "protocol/wire.h"
 
-#include <ctype.h>
 #include <stdarg.h>
 #include <stdio.h>
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void add(struct bytes *out, const char *text)
+void change_json_tags(struct json_out *json, const struct texts *tags)
 {
-    bytes_append(out, text, strlen(text));
+    json_out_begin(json, "tags", '[');
+    for (uint32_t i = 0; i < tags->count; i++)
+        json_out_text(json, NULL, tags->at[i]);
+    json_out_end(json, ']');
 }
 
-/* Begins a member; the first one has no comma. */
-static void add_name(struct bytes *out, const char *name)
+void change_json_headers(struct json_out *json, const char *name, struct span headers)
 {
-    if (out->data[out->size - 1] != '{')
-        add(out, ",");
-    add(out, "\"");
-    add(out, name);
-    add(out, "\":");
-}
-
-static void add_number(struct bytes *out, const char *name, uint64_t number)
-{
-    char text[24];
-    if (number == 0)
-        return;
-    snprintf(text, sizeof text, "%llu", (unsigned long long)number);
-    add_name(out, name);
-    add(out, text);
-}
-
-static void add_text(struct bytes *out, const char *name, struct span text)
-{
-    add_name(out, name);
-    dump_json_encode_text(text, out);
-}
-
-static void add_tags(struct bytes *out, const struct texts *tags)
-{
-    if (tags->count == 0)
-        return;
-    add_name(out, "tags");
-    for (uint32_t i = 0; i < tags->count; i++) {
-        add(out, i > 0 ? "," : "[");
-        dump_json_encode_text(tags->at[i], out);
+    struct wire_value map, header, value;
+    bool has_map = wire_next(&headers, &map);
+    json_out_begin(json, name, '{');
+    while (has_map && wire_next(&headers, &header) && wire_next(&headers, &value)) {
+        json_out_name(json, header.bytes);
+        json_out_text(json, NULL, value.bytes);
     }
-    add(out, "]");
+    json_out_end(json, '}');
 }
 
-static void add_headers(struct bytes *out, struct span headers)
+static bool has_headers(struct span headers)
 {
-    struct wire_value map, name, value;
-    if (headers.size == 0 || !wire_next(&headers, &map) || map.number == 0)
-        return;
-    add_name(out, "headers");
-    add(out, "{");
-    for (const char *before = ""; wire_next(&headers, &name) && wire_next(&headers, &value);
-         before = ",") {
-        add(out, before);
-        dump_json_encode_text(name.bytes, out);
-        add(out, ":");
-        dump_json_encode_text(value.bytes, out);
-    }
-    add(out, "}");
+    struct wire_value map;
+    return headers.size > 0 && wire_next(&headers, &map) && map.number > 0;
 }
 
 static bool ends_with(struct span text, const char *end)
@@ -104,48 +68,35 @@ static void add_json(struct bytes *out, struct span data)
             out->data[at] = ' ';
 }
 
-static void add_data(struct bytes *out, const struct change *change)
-{
-    if (change_json_is_json(change->ctype, change->data)) {
-        add_name(out, "data");
-        add_json(out, change->data);
-    } else if (change->data.size == 0 || utf8_is_valid(change->data)) {
-        add_text(out, "data_text", change->data);
-    } else {
-        add_name(out, "data_base64");
-        add(out, "\"");
-        dump_json_encode_base64(change->data, out);
-        add(out, "\"");
-    }
-}
-
 void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out)
 {
-    char writer[2 * 16 + 1];
-    add(out, "{");
-    add_number(out, "_id", id);
-    add_number(out, "_ts", ts);
-    add_number(out, "type", change->type);
+    struct json_out json = {.to = out};
+    json_out_begin(&json, NULL, '{');
+    if (id != 0)
+        json_out_number(&json, "_id", id);
+    if (ts != 0)
+        json_out_number(&json, "_ts", ts);
+    if (change->type != 0)
+        json_out_number(&json, "type", change->type);
     if (change->has_key)
-        add_text(out, "key", change->key);
-    if (change->removes) {
-        add_name(out, "delete");
-        add(out, "true");
-    }
-    add_tags(out, &change->tags);
-    add_headers(out, change->headers);
+        json_out_text(&json, "key", change->key);
+    if (change->removes)
+        json_out_flag(&json, "delete", true);
+    if (change->tags.count > 0)
+        change_json_tags(&json, &change->tags);
+    if (has_headers(change->headers))
+        change_json_headers(&json, "headers", change->headers);
     if (change->ctype.size > 0)
-        add_text(out, "ctype", change->ctype);
-    if (change->writer.size == 16) {
-        cursor_hex(change->writer.data, change->writer.size, writer);
-        add_text(out, "writer", SPAN_TEXT(writer));
-    }
-    if (change->unchecked) {
-        add_name(out, "unchecked");
-        add(out, "true");
-    }
-    add_data(out, change);
-    add(out, "}");
+        json_out_text(&json, "ctype", change->ctype);
+    if (change->writer.size == 16)
+        json_out_hex(&json, "writer", change->writer);
+    if (change->unchecked)
+        json_out_flag(&json, "unchecked", true);
+    if (change_json_is_json(change->ctype, change->data))
+        add_json(json_out_value(&json, "data"), change->data);
+    else
+        json_out_data(&json, "data_text", "data_base64", change->data);
+    json_out_end(&json, '}');
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -184,12 +135,8 @@ static enum err take_text(struct reader *reader, const char *name, struct span v
 
 static enum err take_type(struct reader *reader, struct span value)
 {
-    uint64_t type = 0;
-    bool fits = true;
-    for (size_t i = 0; i < value.size && fits; i++)
-        fits = isdigit(value.data[i]) && !__builtin_mul_overflow(type, 10, &type) &&
-               !__builtin_add_overflow(type, (uint64_t)(value.data[i] - '0'), &type);
-    if (!fits || type > INT64_MAX)
+    uint64_t type;
+    if (!parse_u64(value, &type) || type > INT64_MAX)
         return refuse(reader, ERR_BAD_REQUEST,
                       "type must be a whole number from 0 to 9223372036854775807");
     reader->json->change.type = type;
@@ -270,7 +217,7 @@ static enum err take_data_base64(struct reader *reader, struct span value)
     struct span text;
     TRY(take_text(reader, "data_base64", value, &text));
     size_t from = texts->size;
-    if (!dump_json_decode_base64(text, texts))
+    if (!base64_decode(text, texts))
         return refuse(reader, ERR_BAD_REQUEST,
                       "data_base64 must be Base64 with padding, as in \"aGVsbG8=\"");
     reader->json->change.data = SPAN(texts->data + from, texts->size - from);

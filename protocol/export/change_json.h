@@ -10,10 +10,15 @@
 #ifndef PROTOCOL_EXPORT_CHANGE_JSON_H
 #define PROTOCOL_EXPORT_CHANGE_JSON_H
 
+#include "common/json_out.h"
 #include "protocol/log/change.h"
 
 /* Appends the object, without line breaks. An id or time of 0 is left out. */
 void change_json_write(uint64_t id, uint64_t ts, const struct change *change, struct bytes *out);
+
+/* Write the member "tags", and the headers, a msgpack map of strings, as an object. */
+void change_json_tags(struct json_out *json, const struct texts *tags);
+void change_json_headers(struct json_out *json, const char *name, struct span headers);
 
 /* True if data with this content type (may be empty) is JSON. */
 bool change_json_is_json(struct span ctype, struct span data);

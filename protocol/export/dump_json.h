@@ -23,15 +23,8 @@ struct dump_position {
 void dump_json_append(const struct dump_position *position, const struct change *change,
                       struct bytes *out);
 
-/* Appends a text, which is valid UTF-8, in quotes and with control characters escaped. */
-void dump_json_encode_text(struct span text, struct bytes *out);
-
 /* Appends the headers of a change, a msgpack map, as a JSON object. False, and nothing is appended:
  * the same bytes could not be made of it again. */
 bool dump_json_encode_headers(struct span headers, struct bytes *out);
-
-/* Base64 (RFC 4648, padded). Decoding returns false if the text is not valid. */
-void dump_json_encode_base64(struct span bytes, struct bytes *out);
-bool dump_json_decode_base64(struct span text, struct bytes *out);
 
 #endif

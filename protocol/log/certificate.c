@@ -1,6 +1,6 @@
 #include "protocol/log/certificate.h"
 
-#include "common/base64url.h"
+#include "common/text.h"
 #include "protocol/wire.h"
 
 static const char purpose[] = "changeagent certificate 1\n"; /* a signature counts for this alone */

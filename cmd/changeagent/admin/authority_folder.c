@@ -1,7 +1,7 @@
 #include "cmd/changeagent/admin/authority_folder.h"
 
 #include "cmd/changeagent/print_text.h"
-#include "common/base64url.h"
+#include "common/text.h"
 #include "common/time_text.h"
 
 #include <errno.h>

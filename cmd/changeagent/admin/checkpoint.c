@@ -2,10 +2,10 @@
  * key. */
 #include "client/checkpoint.h"
 
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/json_out.h"
 
 #include <inttypes.h>
 #include <time.h>

@@ -2,7 +2,7 @@
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
-#include "protocol/export/dump_json.h"
+#include "common/json_out.h"
 #include "protocol/tables/settings.h"
 
 #include <errno.h>
@@ -34,25 +34,25 @@ static const char *description_of(const char *name)
     return description;
 }
 
-static void print_setting(const struct ca_setting *setting, enum output output, bool is_first)
+static void print_setting(const struct ca_setting *setting)
 {
-    SCOPED(bytes) name = {0};
-    if (output == OUTPUT_TABLE) {
-        print_cell(setting->name, 24);
-        printf(" %12" PRIu64 "  %s\n", setting->value, description_of(setting->name));
-        return;
-    }
-    dump_json_encode_text(SPAN_TEXT(setting->name), &name);
-    printf("%s%.*s: %" PRIu64, is_first ? "" : ", ", (int)name.size, (char *)name.data,
-           setting->value);
+    print_cell(setting->name, 24);
+    printf(" %12" PRIu64 "  %s\n", setting->value, description_of(setting->name));
 }
 
 static void print_settings(const struct ca_settings *settings, enum output output)
 {
-    printf("%s", output == OUTPUT_TABLE ? "" : "{");
+    struct json_out json = {.spaced = true};
+    if (output == OUTPUT_TABLE) {
+        for (uint32_t i = 0; i < settings->count; i++)
+            print_setting(&settings->at[i]);
+        return;
+    }
+    json_out_begin(&json, NULL, '{');
     for (uint32_t i = 0; i < settings->count; i++)
-        print_setting(&settings->at[i], output, i == 0);
-    printf("%s", output == OUTPUT_TABLE ? "" : "}\n");
+        json_out_number(&json, settings->at[i].name, settings->at[i].value);
+    json_out_end(&json, '}');
+    json_out_print(&json);
 }
 
 static int show(struct ca *ca, const struct args *args)

@@ -1,11 +1,11 @@
 /* consumer.c - the verb consumer: the places that programs keep in the cluster. */
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/admin/subcommands.h"
 #include "cmd/changeagent/time_parse.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
+#include "common/json_out.h"
 #include "common/time_text.h"
 
 #include <stdio.h>

@@ -1,8 +1,8 @@
 #include "cmd/changeagent/admin/credentials_text.h"
 
 #include "cmd/changeagent/admin/authority_folder.h"
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print_text.h"
+#include "common/json_out.h"
 
 #include <sys/stat.h>
 

@@ -1,10 +1,10 @@
 /* doctor.c - the verb doctor: asks every endpoint, and prints what is wrong and what to do. It only
  * reads. */
 #include "cmd/changeagent/admin/doctor_rules.h"
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/json_out.h"
 #include "protocol/log/cursor.h"
 
 #include <stdio.h>

@@ -1,9 +1,9 @@
 /* print_config.c - holders, rules and clients, as tables and as JSON. */
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/status_counter.h"
 #include "common/clock.h"
+#include "common/json_out.h"
 #include "common/time_text.h"
 
 #include <inttypes.h>

@@ -1,7 +1,7 @@
 /* print_members.c - the members of the cluster, as a table and as JSON. */
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
+#include "common/json_out.h"
 
 #include <inttypes.h>
 

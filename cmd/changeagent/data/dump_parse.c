@@ -1,7 +1,7 @@
 #include "cmd/changeagent/data/dump_parse.h"
 
 #include "cmd/changeagent/time_parse.h"
-#include "protocol/export/dump_json.h"
+#include "common/text.h"
 #include "common/json_scan.h"
 #include "protocol/wire.h"
 
@@ -40,23 +40,12 @@ static const char *take_time(struct dump_record *record, const json_t *root)
     return NULL;
 }
 
-static int hex_digit(char c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
-}
-
 static bool take_hash(struct dump_record *record, const json_t *root)
 {
     const json_t *value = json_object_get(root, "hash");
-    if (json_string_length(value) != 2 * sizeof record->hash)
+    struct span hex = SPAN(json_string_value(value), json_string_length(value));
+    if (!hex_decode_lowercase(hex, record->hash, sizeof record->hash))
         return false;
-    const char *hex = json_string_value(value);
-    for (size_t i = 0; i < sizeof record->hash; i++) {
-        int high = hex_digit(hex[2 * i]), low = hex_digit(hex[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return false;
-        record->hash[i] = (uint8_t)(high << 4 | low);
-    }
     record->row.hash = (struct ca_bytes){record->hash, sizeof record->hash};
     return true;
 }
@@ -90,7 +79,7 @@ static bool take_bytes(const json_t *root, const char *name, const char *base64,
     if (coded == NULL)
         return false;
     struct span text = SPAN(json_string_value(coded), json_string_length(coded));
-    if (!json_is_string(coded) || !dump_json_decode_base64(text, decoded))
+    if (!json_is_string(coded) || !base64_decode(text, decoded))
         return false;
     *value = (struct ca_bytes){decoded->data, decoded->size};
     return true;

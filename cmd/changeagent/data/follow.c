@@ -1,12 +1,12 @@
 /* follow.c - the verb follow: prints changes as they are committed. */
 #include "client/checkpoint.h"
-#include "cmd/changeagent/json_out.h"
 #include "cmd/changeagent/data/follow_command.h"
 #include "cmd/changeagent/data/follow_error.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/time_parse.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
+#include "common/json_out.h"
 
 #include <poll.h>
 #include <signal.h>

@@ -1,7 +1,7 @@
 /* credentials_test.c - credentials as people bring them, and what is said of wrong ones. */
 #include "common/credentials.h"
 
-#include "common/base64url.h"
+#include "common/text.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

@@ -51,11 +51,13 @@ TEST(values_are_escaped)
 {
     struct pidfile written = example();
     char text[2048] = "";
+    written.data = "/\xff";
     CHECK(pidfile_write(&written, path) == ERR_NONE);
     FILE *in = fopen(path, "r");
     size_t size = fread(text, 1, sizeof text - 1, in);
     fclose(in);
     CHECK(size > 0);
+    CHECK(strstr(text, "\"data\": \"/\ufffd\"") != NULL);
     CHECK(strstr(text, "\"name\": \"n\\u00221\\u005c\"") != NULL);
 }
 

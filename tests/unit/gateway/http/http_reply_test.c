@@ -29,6 +29,12 @@ TEST(a_sentence_with_words_of_a_user_stays_json)
         "{\"error\":\"tag: \\\"a\\\"\\n\\\"\",\"code\":\"E_BAD_REQUEST\",\"outcome\":\"none\"}\n");
 }
 
+TEST(a_sentence_that_is_truncated_inside_a_character_stays_json)
+{
+    http_reply_error(&reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST, "%.3s", "\u00e4\u00f6");
+    check_body("{\"error\":\"\u00e4\ufffd\",\"code\":\"E_BAD_REQUEST\",\"outcome\":\"none\"}\n");
+}
+
 TEST(errors_of_the_cluster_have_their_status)
 {
     static const struct {
@@ -97,6 +103,8 @@ TEST(a_cut_log_names_a_checkpoint_to_start_from)
     http_reply_close(&reply);
 }
 
-TEST_MAIN(T(a_cut_log_names_a_checkpoint_to_start_from),
-          T(a_sentence_with_words_of_a_user_stays_json), T(errors_of_the_cluster_have_their_status),
-          T(an_open_write_says_so_and_what_to_do), T(what_passes_by_itself_says_when_to_try_again))
+TEST_MAIN(T(a_sentence_with_words_of_a_user_stays_json),
+          T(a_sentence_that_is_truncated_inside_a_character_stays_json),
+          T(errors_of_the_cluster_have_their_status), T(an_open_write_says_so_and_what_to_do),
+          T(what_passes_by_itself_says_when_to_try_again),
+          T(a_cut_log_names_a_checkpoint_to_start_from))

@@ -2,6 +2,7 @@
  */
 #include "protocol/export/dump_json.h"
 
+#include "common/text.h"
 #include "protocol/wire.h"
 #include "tests/kit/test.h"
 
@@ -74,7 +75,7 @@ TEST(what_is_not_text_goes_as_base64_and_comes_back)
         CHECK(says(&line, "\"data_base64\":\""));
         const uint8_t *from = memmem(line.data, line.size, "64\":\"", 5);
         const uint8_t *end = memrchr(line.data, '"', line.size);
-        CHECK(dump_json_decode_base64(SPAN(from + 5, (size_t)(end - from - 5)), &back));
+        CHECK(base64_decode(SPAN(from + 5, (size_t)(end - from - 5)), &back));
         CHECK(span_equal(bytes_span(&back), change.data));
     }
 }
@@ -84,7 +85,7 @@ TEST(what_is_not_base64_is_refused)
     static const char *const wrong[] = {"a", "ab", "abc", "ab=c", "====", "a===", "ab\n=", "a-b_"};
     for (size_t i = 0; i < COUNT_OF(wrong); i++) {
         SCOPED(bytes) out = {0};
-        CHECK(!dump_json_decode_base64(SPAN_TEXT(wrong[i]), &out));
+        CHECK(!base64_decode(SPAN_TEXT(wrong[i]), &out));
     }
 }
 

@@ -1,7 +1,7 @@
 /* certificate_test.c - what a certificate says, and each way in which it can be wrong. */
 #include "protocol/log/certificate.h"
 
-#include "common/base64url.h"
+#include "common/text.h"
 #include "protocol/wire.h"
 #include "tests/kit/test.h"
 

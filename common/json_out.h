@@ -1,0 +1,56 @@
+/* json_out.h - writes JSON: one line, or an indented document.
+ *
+ * Every string in the output is valid UTF-8: a byte that is not becomes U+FFFD. Control characters
+ * are escaped, including U+007F to U+009F, which terminals obey. Numbers are unsigned, up to
+ * 2^64 - 1. The caller is responsible for matching brackets. JSON is read in json_scan.h. */
+#ifndef COMMON_JSON_OUT_H
+#define COMMON_JSON_OUT_H
+
+#include "common/bytes.h"
+
+/* A zeroed writer collects one line without whitespace for json_out_print. */
+struct json_out {
+    struct bytes *to; /* the buffer to append to; NULL: `text` */
+    struct bytes text;
+    bool indented;        /* one item per line */
+    bool spaced;          /* a space after each colon and comma */
+    bool minimal_escapes; /* escape only what JSON requires, and always as \u00XX */
+    const char *gap;      /* if set, the whitespace before the next item only */
+    bool has_items;       /* the next item needs a comma; set it to continue an object or array */
+    bool has_name;        /* json_out_name has begun the next item */
+    uint32_t depth;
+};
+
+/* Begin and end an object or an array: '{' and '}', or '[' and ']'. */
+void json_out_begin(struct json_out *json, const char *name, char bracket);
+void json_out_end(struct json_out *json, char bracket);
+
+/* Items. `name` is NULL in an array, at the top level, and after json_out_name. */
+void json_out_number(struct json_out *json, const char *name, uint64_t number);
+void json_out_flag(struct json_out *json, const char *name, bool flag);
+void json_out_literal(struct json_out *json, const char *name, const char *literal); /* null, -7 */
+void json_out_text(struct json_out *json, const char *name, struct span text);
+void json_out_string(struct json_out *json, const char *name, const char *text);
+void json_out_base64(struct json_out *json, const char *name, struct span bytes);
+void json_out_hex(struct json_out *json, const char *name, struct span bytes);
+
+/* Writes valid UTF-8 as a string under `name`, and anything else in Base64 under `base64_name`. */
+void json_out_data(struct json_out *json, const char *name, const char *base64_name,
+                   struct span data);
+
+/* A time in nanoseconds since 1970: as a number, and as a text for programs that round it. */
+void json_out_time(struct json_out *json, const char *name, const char *text_name, uint64_t ns);
+
+/* Writes the name of the next item, for a name that is not a C string. */
+void json_out_name(struct json_out *json, struct span name);
+
+/* Begins an item and returns the buffer, to which the caller appends one JSON value. */
+struct bytes *json_out_value(struct json_out *json, const char *name);
+
+/* Ends the outermost object or array, and the line. */
+void json_out_end_line(struct json_out *json, char bracket);
+
+/* Writes `text` and a newline to stdout, and frees it. The writer can then be used again. */
+void json_out_print(struct json_out *json);
+
+#endif
