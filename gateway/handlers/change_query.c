@@ -109,8 +109,10 @@ static void set_before(struct ca_query *query, uint64_t id)
 }
 
 /* Replaces a cursor without a hash, which tokens with terms get, by its id. The cluster and history
- * in it must be those of the log: E_HISTORY. */
-static enum ca_code resolve(struct change_query *query, struct ca *ca, struct ca_error *error)
+ * in it must be those of the log: E_HISTORY. A hash that such a token sends is ignored, because
+ * the reply would confirm a guess of the changes that it covers. */
+static enum ca_code resolve(struct change_query *query, const struct rights *rights, struct ca *ca,
+                            struct ca_error *error)
 {
     struct ca_query *out = &query->query;
     const char *text = out->before != NULL ? out->before : out->cursor;
@@ -121,7 +123,7 @@ static enum ca_code resolve(struct change_query *query, struct ca *ca, struct ca
     if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
         return refuse(error, ERR_BAD_REQUEST,
                       "cursor, before, Last-Event-ID: not a cursor, as pages and events have it");
-    if (cursor.id == 0 || !is_zero(cursor.hash))
+    if (cursor.id == 0 || (!is_zero(cursor.hash) && rights_read_all(rights)))
         return CA_OK;
     if (ca_head(ca, &head) != CA_OK) {
         *error = *ca_last_error(ca);
@@ -166,7 +168,7 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
     fill(&query, request);
     query.query.limit = size.changes;
     query.query.bytes = size.bytes;
-    if (ca == NULL || resolve(&query, ca, error) != CA_OK)
+    if (ca == NULL || resolve(&query, request->rights, ca, error) != CA_OK)
         return error->code;
     while (ca_list(ca, &query.query, page) != CA_OK) {
         *error = *ca_last_error(ca);

@@ -30,6 +30,9 @@ void http_request_fail(struct http_request *request, const struct ca_error *erro
     struct ca_checkpoint checkpoint;
     if (!is_write && http_status_of(error) == HTTP_GONE)
         explain_gone(error, &shown);
+    /* The node's text would tell an absent key from one that the token may not read. */
+    if (error->code == CA_NOT_FOUND && !rights_read_all(request->rights))
+        snprintf(shown.detail, sizeof shown.detail, "%s", err_sentence(ERR_NOT_FOUND));
     if (shown.checkpoint != NULL) {
         checkpoint = *shown.checkpoint;
         bool covered = rights_read_all(request->rights) ||

@@ -1,10 +1,10 @@
-"""A gateway whose credentials permit it to read only a part of the log."""
+"""A gateway whose credentials, or a token whose terms, permit reading only a part of the log."""
 import os
 
-from gateway import Gateway, Stream
-from gateway_kit import (EVENTS, READ_THREADS, Tenant, body_of, ids_of, ids_until_live, read_until, send, trim,
-                         wait_consumers, write)
-from harness import check, wait_for
+from gateway import Gateway, Stream, new_token
+from gateway_kit import (EVENTS, READ_THREADS, Tenant, body_of, ids_of, ids_until_live, read_until, send,
+                         token_flags, trim, wait_consumers, write)
+from harness import ask_until, check, wait_for
 
 OWN, OTHER = {"tags": ["shop/eu"]}, {"tags": ["bank"]}
 
@@ -96,3 +96,33 @@ def test_gateway_delivers_although_its_follower_cannot_start(sandbox):
         wanted = [write(tenant.node, OWN)]
         wait_for("the change", 5, lambda: stream.ids == wanted)
         check(ids_of(body_of(line)) == wanted, "the long poll")
+
+
+def gateway_with_token(sandbox):
+    """Returns a node, a gateway with all permissions, and the header of a token for `south/*`."""
+    node = sandbox.cluster(1).nodes[0]
+    south, line = new_token("south", "--read", "south/*")
+    return node, Gateway(sandbox, [node], *token_flags(sandbox, line)), south
+
+
+def test_a_scan_with_a_token_names_no_key_outside_its_prefix(sandbox):
+    node, gateway, south = gateway_with_token(sandbox)
+    write(node, *[{"key": name + "/SECRET", "tags": [name + "/a"]} for name in ("north", "west")])
+    for after in ("", "&after=a", "&after=south/"):
+        page = gateway.json("GET", "/keys?prefix=south/" + after, None, south)
+        check(page["atEnd"] and "SECRET" not in repr(page), "%r: %r" % (after, page))
+
+
+def test_a_token_cannot_tell_a_foreign_key_from_an_absent_one(sandbox):
+    node, gateway, south = gateway_with_token(sandbox)
+    write(node, {"key": "north/present", "tags": ["north/a"]})
+    errors = [gateway.json("GET", "/keys/north/" + key, None, south, 404) for key in ("present", "absent")]
+    check(errors[0] == errors[1], "%r" % errors)
+
+
+def test_a_token_cannot_test_a_guess_of_a_change_hash(sandbox):
+    node, gateway, south = gateway_with_token(sandbox)
+    write(node, {"tags": ["north/a"]})
+    right = ask_until(node.places()["api"], "head", "head_is")["cursor"]
+    pages = [gateway.json("GET", "/changes?cursor=" + guess, None, south) for guess in (right, right[:-64] + "1" * 64)]
+    check(pages[0] == pages[1], "%r" % pages)
