@@ -154,6 +154,22 @@ static enum err count_clear(struct store *store, const struct texts *terms, uint
     return err;
 }
 
+/* The terms of `all` that lie within a term of `any`, or all of them if `any` is empty. A tenant
+ * may name any tag in `all`, but only its own in `any`. A proof from the others would tell it
+ * whether, and up to which id, another tenant has used a tag. */
+static struct texts own_terms(const struct filter *filter)
+{
+    struct texts own = {0};
+    for (uint32_t i = 0; i < filter->all->count; i++) {
+        bool is_own = filter->any->count == 0;
+        for (uint32_t j = 0; j < filter->any->count && !is_own; j++)
+            is_own = filter_term_matches(filter->any->at[j], filter->all->at[i]);
+        if (is_own)
+            own.at[own.count++] = filter->all->at[i];
+    }
+    return own;
+}
+
 /* ---- public ---------------------------------------------------------------------------------- */
 
 enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store)
@@ -205,12 +221,13 @@ void trimmed_tags_skip(struct trimmed_tags *trimmed, const struct segment_set *s
 enum err trimmed_tags_prove(const struct trimmed_tags *trimmed, struct store *store,
                             const struct filter *filter, uint64_t since, uint64_t *clear_to)
 {
+    const struct texts required = own_terms(filter);
     uint32_t any, all;
     *clear_to = since;
     if (since + 1 < trimmed->from || since + 1 >= trimmed->to)
         return ERR_NONE;
     TRY(count_clear(store, filter->any, since, &any));
-    TRY(count_clear(store, filter->all, since, &all));
+    TRY(count_clear(store, &required, since, &all));
     if ((any > 0 && any == filter->any->count) || all > 0)
         *clear_to = trimmed->to - 1;
     return ERR_NONE;

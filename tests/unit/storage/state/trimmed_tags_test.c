@@ -96,7 +96,14 @@ TEST(a_proof_is_exact_after_each_trim_and_after_a_restart)
     CHECK(trimmed_tags_open(&trimmed, &node.state.store) == ERR_NONE);
     CHECK(!trimmed_tags_due(&trimmed, &node.segments));
     check_positions();
-    CHECK(is_proved("all", "all never", 0) && !is_proved("", "all", 0));
+    CHECK(is_proved("", "all never", 0) && !is_proved("", "all", 0));
+}
+
+TEST(a_proof_reveals_nothing_about_tags_outside_of_any)
+{
+    trim(400);
+    CHECK(!is_proved("all", "rare", 0) && !is_proved("all", "never", 0));
+    CHECK(!is_proved("odd/*", "odd/one", 0) && is_proved("odd/*", "odd/never", 0));
 }
 
 TEST(nothing_is_proved_about_a_trim_that_was_not_recorded)
@@ -133,5 +140,6 @@ TEST(a_corrupt_row_proves_nothing)
 #define F(name) T_FIXTURE(name, set_up, tear_down)
 
 TEST_MAIN(F(a_proof_is_exact_after_each_trim_and_after_a_restart),
+          F(a_proof_reveals_nothing_about_tags_outside_of_any),
           F(nothing_is_proved_about_a_trim_that_was_not_recorded),
           F(a_trim_that_the_log_has_lost_is_recorded_again), F(a_corrupt_row_proves_nothing))
