@@ -1,11 +1,14 @@
-# make            programs into build/bin/
-# make install    as scripts/install.mk says
-# make test       unit tests, transcripts, short simulation, under sanitizers
-# make tidy       format, lengths, layers, cycles, words
-# make analyze    clang-tidy, flake8, mypy and eslint on files that scripts/analyze.skip does not list
-# make docs       docs/{protocol-inner,metrics,gateway-routes}.md from their tables
-# make format     clang-format in place
-# make clean
+# make              build the programs into build/bin/
+# make help         list the targets
+# make check T=NAME  build and run one unit test, such as T=holders or T=storage/log/journal
+# make unit         all unit tests, with sanitizers
+# make test         unit tests, transcripts and a short simulation; scripts/test runs every quick test
+# make tidy         check format, function lengths, layers, call cycles and words
+# make analyze      clang-tidy, flake8, mypy and eslint on the files that scripts/analyze.skip does not list
+# make format       format the C files in place
+# make docs         generate docs/{protocol-inner,metrics,gateway-routes}.md from their tables
+# make docs-check   fail if those pages are out of date
+# make clean        remove build/
 # A variant (san, tsan, cov, rig) is the same tree built elsewhere with other flags.
 
 VARIANT ?= plain
@@ -47,7 +50,7 @@ PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-a
 	changeagent-checkpointer changeagent-gateway changeagent-outbox changeagent-validator
 objects  = $(patsubst %.c,$(OUT)/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
-.PHONY: all programs test unit clean tidy analyze format docs docs-check
+.PHONY: all programs help check test unit clean tidy analyze format docs docs-check
 all: programs
 	@mkdir -p build/bin && cp -u --remove-destination $(PROGRAMS:%=$(OUT)/bin/%) build/bin/
 	@ln -sf ../../cmd/changeagent-convert build/bin/
@@ -94,6 +97,11 @@ unit-programs: $(UNIT_TESTS:%=$(OUT)/%)
 -include $(wildcard tests/*/rules.mk)
 include scripts/install.mk
 
+# What several suites of scripts/test need. It is built first, because they run at the same time.
+.PHONY: test-programs
+test-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a node-library rig-programs \
+	$(addprefix $(OUT)/tests/,cluster/bank cluster/clock.so conformance/driver)
+
 test:
 	@$(MAKE) --no-print-directory unit
 	@$(MAKE) --no-print-directory transcripts
@@ -102,6 +110,16 @@ test:
 unit:
 	@$(MAKE) --no-print-directory VARIANT=san unit-programs
 	@scripts/run-tests $(UNIT_TESTS:%=build/san/%)
+
+CHECKED = $(filter %/$(T)_test,$(UNIT_TESTS))
+check:
+	@[ -n "$(CHECKED)" ] || { echo "make check T=NAME: there is no NAME_test.c in tests/unit/ for T=$(T)"; exit 2; }
+	@$(MAKE) --no-print-directory -s VARIANT=san $(CHECKED:%=build/san/%)
+	@for test in $(CHECKED:%=build/san/%); do $$test || exit; done
+
+# Prints the comments of the form "# make TARGET  text" from this file and those that it includes.
+help:
+	@awk -F '  +' '/^# make/ { printf "%-34s %s\n", substr($$1, 3), $$2 }' Makefile scripts/install.mk tests/*/rules.mk
 
 $(OUT)/protocol-inner: $(OUT)/scripts/protocol-inner.o $(call objects,protocol) $(call objects,common)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@

@@ -1,4 +1,4 @@
-# make journal-bench: rows a second and commit latency of the journal alone, on this disk
+# make journal-bench      rows a second and commit latency of the journal alone, on this disk
 $(OUT)/tests/bench/journal_bench: $(OUT)/tests/bench/journal_bench.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
@@ -9,7 +9,7 @@ journal-bench: $(OUT)/tests/bench/journal_bench
 		$(OUT)/tests/bench/journal_bench $(OUT)/bench-data $$rows 3 || exit 1; \
 	done; rm -rf $(OUT)/bench-data
 
-# make threads-bench: CPU of the apply and state threads per change, late writing and sealing included
+# make threads-bench      CPU of the apply and state threads per change, late writing and sealing included
 $(OUT)/tests/bench/threads_bench: $(OUT)/tests/bench/threads_bench.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
@@ -38,7 +38,7 @@ bench-table: all $(OUT)/tests/bench/fanout_bench $(OUT)/tests/bench/steady_bench
 $(OUT)/tests/bench/steady_bench: $(OUT)/tests/bench/steady_bench.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
-# make query-bench N=1000000: what a query costs in a log of N changes, and how many pages it reads, cold and warm
+# make query-bench N=1000000  what a query costs in a log of N changes, and how many pages it reads, cold and warm
 $(OUT)/tests/bench/query_bench: $(OUT)/tests/bench/query_bench.o $(OUT)/libinternal.a
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
@@ -90,7 +90,7 @@ bench-checkpoint: all
 bench-pairs: all $(OUT)/tests/bench/fanout_bench
 	@FANOUT=$(OUT)/tests/bench/fanout_bench /usr/bin/python3 tests/bench/pairs.py $(PAIRS)
 
-# make bench-freeing GB=n the longest write while n GB of the log are removed
+# make bench-freeing GB=n  the longest write while n GB of the log are removed
 .PHONY: bench-freeing
 bench-freeing: all
 	@/usr/bin/python3 tests/bench/freeing.py --gb $(or $(GB),1)

@@ -1,5 +1,5 @@
 # make cluster        real processes: kill, stop, damage (six minutes)
-# make cluster-long   the full counts
+# make cluster-long   the same with the full counts
 $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank: %: %.o \
 		$(foreach f,client/c protocol common,$(call objects,$(f)))
 	@mkdir -p $(@D)

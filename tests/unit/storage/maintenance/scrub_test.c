@@ -92,6 +92,7 @@ TEST(a_file_of_an_earlier_build_is_checked_by_its_longer_digest)
     KIT_WAIT(&threads, can_read(&threads, 700));
     CHECK(stat(threads.paths[0], &after) == 0 && after.st_ino == before.st_ino); /* not made anew */
     CHECK(is_there(threads.paths[0], ".index"));
+    CHECK(!is_there(threads.paths[0], ".damaged"));
     kit_stop(&threads);
     close_node(&threads, &kit);
 }
