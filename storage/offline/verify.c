@@ -194,6 +194,27 @@ static bool is_same_index(const struct segment_index *a, const struct segment_in
                       SPAN(b->runs, b->run_count * sizeof *b->runs));
 }
 
+static bool ends_with(struct span whole, struct span end)
+{
+    return end.size <= whole.size &&
+           span_equal(SPAN(whole.data + whole.size - end.size, end.size), end);
+}
+
+/* An index that was rebuilt after a trim begins with the first change that the trim kept. */
+static bool agrees_with_log(const struct verify *verify, const struct segment_index *stored)
+{
+    const struct segment_index *log = &verify->index;
+    if (stored->first_id <= log->first_id)
+        return is_same_index(stored, log);
+    bool was_trimmed =
+        stored->first_id <= verify->apply.at.first_id || stored->first_id <= verify->mark.first_id;
+    return was_trimmed && stored->next_id == log->next_id &&
+           stored->tags.count <= log->tags.count &&
+           ends_with(bytes_span(&log->hashes), bytes_span(&stored->hashes)) &&
+           ends_with(SPAN(log->runs, log->run_count * sizeof *log->runs),
+                     SPAN(stored->runs, stored->run_count * sizeof *stored->runs));
+}
+
 static enum err load_index(const char *file, const struct index_summary *summary,
                            struct segment_index *index)
 {
@@ -219,7 +240,7 @@ static void check_index(struct verify *verify, const char *file, const struct se
         verify_report_damage(verify, name, ERR_CORRUPT, "the times in it are damaged");
     else if (summary.first_index != segment->first || summary.last_index != segment->last)
         verify_report_damage(verify, name, ERR_CORRUPT, "it belongs to other log entries");
-    else if (verify->exact && verify->has_index && !is_same_index(&index, &verify->index))
+    else if (verify->exact && verify->has_index && !agrees_with_log(verify, &index))
         verify_report_damage(verify, name, ERR_CORRUPT, "it differs from the log");
     if (err == ERR_NONE)
         check_digest(verify, file, &summary);
