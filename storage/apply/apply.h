@@ -121,8 +121,4 @@ static inline bool effect_has_changes(const struct effect *effect)
     return effect->err == ERR_NONE && effect->links.size > 0;
 }
 
-/* ---- trims ----------------------------------------------------------------------------------- */
-
-/* What an entry CUT does to the replicated state (retention.h decides it). */
-
 #endif

@@ -20,17 +20,21 @@ def set_clock(node, ahead):
     os.rename(path + ".new", path)
 
 
-def cluster_with_clocks(sandbox, ahead=0):
+def start_with_clock(node, ahead):
     check(os.path.exists(SHIM), "%s is not built" % SHIM)
+    set_clock(node, ahead)
+    os.environ.update(LD_PRELOAD=SHIM, CLOCK_FILE=os.path.join(node.dir, "clock"))
+    try:
+        node.start()
+    finally:
+        for name in ("LD_PRELOAD", "CLOCK_FILE"):
+            os.environ.pop(name)
+
+
+def cluster_with_clocks(sandbox, ahead=0):
     cluster = sandbox.cluster(start=False)
     for node in cluster.nodes:
-        set_clock(node, ahead)
-        os.environ.update(LD_PRELOAD=SHIM, CLOCK_FILE=os.path.join(node.dir, "clock"))
-        try:
-            node.start()
-        finally:
-            for name in ("LD_PRELOAD", "CLOCK_FILE"):
-                os.environ.pop(name)
+        start_with_clock(node, ahead)
     return cluster.nodes
 
 

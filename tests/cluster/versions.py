@@ -5,8 +5,11 @@ import os
 import shutil
 import sqlite3
 import subprocess
+import time
 
+from clocks import start_with_clock
 from harness import HERE, ask_until, check, dump, log_of, put_until_done, status, tool, wait_for, wait_leader
+from stored_state import check_contains, read_state
 
 FIXTURES = os.path.join(os.path.dirname(HERE), "fixtures")
 
@@ -40,14 +43,18 @@ def test_the_files_of_every_release_open(sandbox):
         done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "verify", node.data], capture_output=True, text=True,
                               check=False)
         check(done.returncode == 0, "%s: verify says %s" % (archive, done.stdout[-400:]))
-        node.start()
+        # Outcomes, holders and revocations expire, so the clock shows the time at which the fixture was written.
+        start_with_clock(node, int(wanted.get("time", time.time()) - time.time()) + 10)
         wait_leader([node])
         # a state of an older form is made anew from the log
         state = wait_for("all to be applied", 20, lambda: (lambda s: s if s and s["last_id"] >= wanted["last_id"]
                                                            else None)(status(node)))
         check(state["last_id"] == wanted["last_id"] and state["chain"] == wanted["chain"],
               "%s: %r, not %r" % (archive, state, wanted))
-        check(len(dump(node)) == wanted["last_id"], "%s: not every change can be read" % archive)
+        if "state" in wanted:
+            check_contains(read_state(node.places()["api"], wanted["writes"]), wanted["state"])
+        else:
+            check(len(dump(node)) == wanted["last_id"], "%s: not every change can be read" % archive)
         settings = ask_until(node.places()["api"], "settings", "settings_are")["settings"]
         del wanted["settings"]["cluster.feature_level"]  # it rises by itself
         check(wanted["settings"].items() <= settings.items(), "%s: %r" % (archive, settings))
