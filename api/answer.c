@@ -2,6 +2,7 @@
 #include "api/answer.h"
 
 #include "common/keys.h"
+#include "common/text.h"
 #include "common/version.h"
 #include "protocol/wire.h"
 
@@ -36,7 +37,7 @@ static struct span print_history(const struct node_state *state, struct reply_te
 
 static struct span print_cluster(const struct node_state *state, struct reply_texts *texts)
 {
-    cursor_hex(state->cluster, CLUSTER_ID_SIZE, texts->cluster);
+    hex_encode(state->cluster, CLUSTER_ID_SIZE, texts->cluster);
     return state->founded ? SPAN_TEXT(texts->cluster) : (struct span){0};
 }
 
@@ -209,7 +210,7 @@ void answer_status(const struct node_state *state, const char *name, struct repl
 {
     *out = (struct message){.type = MESSAGE_STATUS_IS};
     struct message_status_is *is = &out->status_is;
-    cursor_hex(state->hash, HASH_SIZE, texts->hash);
+    hex_encode(state->hash, HASH_SIZE, texts->hash);
     is->node = print_node(state->node, texts->node);
     is->name = SPAN_TEXT(name);
     is->role = SPAN_TEXT(state->role);

@@ -1,6 +1,8 @@
 /* node_state.c - updates the state of the node from what consensus and storage report. */
 #include "api/internal.h"
 
+#include "common/text.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 
@@ -17,14 +19,6 @@ void node_state_update(struct api *api)
     else if (api->behind_since_ms == 0)
         api->behind_since_ms = now;
     state->behind_ms = api->behind_since_ms > 0 ? now - api->behind_since_ms : 0;
-}
-
-static void copy_text(char *to, size_t capacity, struct span text)
-{
-    size_t size = text.size < capacity ? text.size : capacity - 1;
-    if (size > 0)
-        memcpy(to, text.data, size);
-    to[size] = '\0';
 }
 
 enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct message *message)
@@ -49,10 +43,10 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     api->log_now_ms = api->base.loop.now_ms;
     state->disk_full = is->disk > 1;
     admin_set_drained(api, is->drained);
-    copy_text(state->role, sizeof state->role, is->role);
+    span_to_string(state->role, sizeof state->role, is->role);
     state->removed = strcmp(state->role, "removed") == 0;
-    copy_text(state->waits_for, sizeof state->waits_for, is->waits_for);
-    copy_text(state->self, sizeof state->self, is->self);
+    span_to_string(state->waits_for, sizeof state->waits_for, is->waits_for);
+    span_to_string(state->self, sizeof state->self, is->self);
     if (is->leader != 0)
         api->contact_ms = api->base.loop.now_ms;
     node_state_update(api);
@@ -188,7 +182,7 @@ void node_state_on_consensus_lost(void *owner, uint32_t neighbour)
     api->state.leader = 0;
     admin_on_consensus_lost(api);
     status_on_consensus_lost(api);
-    copy_text(api->state.role, sizeof api->state.role, SPAN("unknown", 7));
+    span_to_string(api->state.role, sizeof api->state.role, SPAN("unknown", 7));
 }
 
 void node_state_on_storage_lost(void *owner, uint32_t neighbour)
@@ -202,5 +196,5 @@ void node_state_on_storage_lost(void *owner, uint32_t neighbour)
 void node_state_open(struct api *api)
 {
     api->state.settings = settings_default;
-    copy_text(api->state.role, sizeof api->state.role, SPAN("unknown", 7));
+    span_to_string(api->state.role, sizeof api->state.role, SPAN("unknown", 7));
 }

@@ -3,6 +3,7 @@
 #include "checkpointer/local_file.h"
 #include "common/json_out.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "common/utf8.h"
 #include "common/worker.h"
 #include "protocol/log/cursor.h"
@@ -270,8 +271,8 @@ static enum err fill_about(struct checkpoint_writer *file, const struct checkpoi
     memcpy(cursor.cluster, about->cluster, sizeof cursor.cluster);
     memcpy(cursor.hash, about->hash, sizeof cursor.hash);
     cursor_print(&cursor, text);
-    cursor_hex(about->cluster, sizeof about->cluster, cluster);
-    cursor_hex(about->hash, sizeof about->hash, hash);
+    hex_encode(about->cluster, sizeof about->cluster, cluster);
+    hex_encode(about->hash, sizeof about->hash, hash);
     snprintf(history, sizeof history, "%016llx", (unsigned long long)about->history);
     TRY(run(file, "DELETE FROM about"));
     TRY(put_about(file, "cluster", cluster, 0));

@@ -1,6 +1,7 @@
 #include "checkpointer/checkpointer_context.h"
 
 #include "common/log.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -133,7 +134,7 @@ enum err checkpointer_context_set_cluster(struct checkpointer_context *context, 
     struct cursor cursor;
     TRY(cursor_parse(SPAN_TEXT(text), &cursor));
     memcpy(context->cluster, cursor.cluster, sizeof context->cluster);
-    cursor_hex(cursor.cluster, sizeof cursor.cluster, context->prefix);
+    hex_encode(cursor.cluster, sizeof cursor.cluster, context->prefix);
     memcpy(context->prefix + 2 * sizeof cursor.cluster, "/", 2);
     return ERR_NONE;
 }

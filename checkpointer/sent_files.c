@@ -1,5 +1,7 @@
 #include "checkpointer/sent_files.h"
 
+#include "common/text.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -102,10 +104,8 @@ void sent_files_save(struct sent_files *files, struct bytes *out)
 static bool load_line(struct sent_files *files, struct span line)
 {
     char text[CHECKPOINT_PATH_MAX + 32], *path;
-    if (line.size >= sizeof text)
+    if (!span_to_string(text, sizeof text, line))
         return false;
-    memcpy(text, line.data, line.size);
-    text[line.size] = '\0';
     uint64_t since = strtoull(text, &path, 10);
     if (path == text || *path++ != ' ' || *path == '\0' || *path == '/' ||
         strstr(path, "..") != NULL || sent_files_add(files, path, since) != ERR_NONE)

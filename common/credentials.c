@@ -35,11 +35,7 @@ static enum err fail(const struct place *place, enum err err, const char *cause,
 
 static bool copy_text(char *to, size_t capacity, struct span value)
 {
-    if (value.size == 0 || value.size >= capacity || to[0] != '\0')
-        return false;
-    memcpy(to, value.data, value.size);
-    to[value.size] = '\0';
-    return true;
+    return value.size > 0 && to[0] == '\0' && span_to_string(to, capacity, value);
 }
 
 static bool read_secret(struct span value, uint8_t key[KEY_SIZE], bool *has)

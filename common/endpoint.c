@@ -2,6 +2,7 @@
 
 #include "common/bytes.h"
 #include "common/keys.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <ifaddrs.h>
@@ -313,15 +314,9 @@ static struct span take_word(struct span *rest)
 
 static bool is_port(struct span port)
 {
-    uint32_t number = 0;
-    if (port.size == 0 || port.size > PORT_DIGITS_MAX)
-        return false;
-    for (size_t i = 0; i < port.size; i++) {
-        if (port.data[i] < '0' || port.data[i] > '9')
-            return false;
-        number = number * 10 + (port.data[i] - (uint32_t)'0');
-    }
-    return number > 0 && number <= PORT_MAX;
+    uint64_t number;
+    return port.size <= PORT_DIGITS_MAX && parse_u64(port, &number) && number > 0 &&
+           number <= PORT_MAX;
 }
 
 static bool begins_with(struct span text, const char *prefix)

@@ -4,6 +4,7 @@
 #include "common/file.h"
 #include "common/hash.h"
 #include "common/log.h"
+#include "common/text.h"
 
 #include <assert.h>
 #include <czmq.h>
@@ -76,9 +77,7 @@ static enum err read_secret(const char *path, char text[KEY_TEXT_SIZE + 1])
     const char *reason;
     enum err err =
         file_read(path, KEY_TEXT_SIZE - 1, FILE_SECRET | FILE_REPAIR_MODE, &start, &reason);
-    if (start.size > 0)
-        memcpy(text, start.data, start.size);
-    text[start.size] = '\0';
+    span_to_string(text, KEY_TEXT_SIZE + 1, bytes_span(&start));
     file_wipe(&start);
     if (err == ERR_NONE || err == ERR_LIMIT)
         return ERR_NONE;

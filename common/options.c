@@ -5,6 +5,7 @@
 #include "common/bytes.h"
 #include "common/config_text.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "common/utf8.h"
 #include "common/version.h"
 
@@ -26,9 +27,7 @@ static size_t text_count;
 
 static const char *copy_text(const char *text)
 {
-    size_t size = strlen(text) + 1;
-    char *copy = bytes_zeroed(1, size);
-    memcpy(copy, text, size);
+    char *copy = string_copy(text);
     texts = bytes_resize(texts, text_count + 1, sizeof *texts);
     texts[text_count++] = copy;
     return copy;
@@ -43,23 +42,13 @@ void options_release(void)
     text_count = 0;
 }
 
-static bool parse_u64(const char *text, uint64_t *value)
-{
-    char *end;
-    if (*text < '0' || *text > '9')
-        return false;
-    errno = 0;
-    *value = strtoull(text, &end, 10);
-    return errno == 0 && *end == '\0';
-}
-
 /* libzmq accepts port 99999 and listens on another one. */
 static bool has_port(const char *address)
 {
     const char *colon = strrchr(address, ':');
     uint64_t port;
-    return colon != NULL && colon > address && parse_u64(colon + 1, &port) && port >= 1 &&
-           port <= UINT16_MAX;
+    return colon != NULL && colon > address && parse_u64(SPAN_TEXT(colon + 1), &port) &&
+           port >= 1 && port <= UINT16_MAX;
 }
 
 static bool is_endpoint(const char *text)
@@ -72,7 +61,7 @@ static bool set_number(const struct option *option, void *at, const char *text, 
                        size_t size)
 {
     uint64_t value;
-    if (!parse_u64(text, &value) || value < option->min || value > option->max) {
+    if (!parse_u64(SPAN_TEXT(text), &value) || value < option->min || value > option->max) {
         snprintf(advice, size, "'%.64s' is not a whole number from %llu to %llu", text,
                  (unsigned long long)option->min, (unsigned long long)option->max);
         return false;

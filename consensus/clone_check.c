@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/keys.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 
 #include <stdio.h>
@@ -159,8 +160,8 @@ static void log_foreign_cluster(struct clone_check *check, uint32_t slot,
     if ((check->foreign_reported >> slot & 1) != 0)
         return;
     check->foreign_reported |= 1u << slot;
-    cursor_hex(status->cluster, CLUSTER_ID_SIZE, ours);
-    cursor_hex(message->peer.cluster, CLUSTER_ID_SIZE, theirs);
+    hex_encode(status->cluster, CLUSTER_ID_SIZE, ours);
+    hex_encode(message->peer.cluster, CLUSTER_ID_SIZE, theirs);
     log_error("foreign_cluster", kv_err(ERR_CLUSTER), kv_text("here", check->endpoint),
               kv_text("cluster", ours), kv_span("other", message->claim.endpoint),
               kv_text("others_cluster", theirs),

@@ -1,5 +1,6 @@
 #include "consensus/report.h"
 
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "protocol/wire.h"
 
@@ -10,7 +11,7 @@ void report_leader(const struct raft_status *status, char cluster[REPORT_CLUSTER
     struct message_leader_is *is = &out->leader_is;
     cluster[0] = '\0';
     if (status->has_cluster)
-        cursor_hex(status->cluster, CLUSTER_ID_SIZE, cluster);
+        hex_encode(status->cluster, CLUSTER_ID_SIZE, cluster);
     is->epoch = status->epoch;
     is->term = status->term;
     is->leader = status->leader;

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/endpoint.h"
+#include "common/text.h"
 #include "protocol/zmtp/listener.h"
 #include "consensus/founders.h"
 #include "consensus/hint.h"
@@ -179,7 +180,7 @@ void setup_announce(struct setup_head *head, const struct raft *raft)
     raft_status(raft, &status);
     if (status.role != ROLE_LEADER || status.commit_index == 0)
         return;
-    cursor_hex(status.cluster, CLUSTER_ID_SIZE, cluster);
+    hex_encode(status.cluster, CLUSTER_ID_SIZE, cluster);
     service_announce(&head->base, "founded", cluster);
     head->setup.announced = true;
 }

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "outbox/statements.h"
 
 #include <endian.h>
@@ -268,8 +269,7 @@ static enum err write_note(struct database *database, const struct noted_put *pu
 {
     char txid[2 + 2 * sizeof put->write.txid + 1] = "\\x", born[ID_TEXT_MAX],
                                                unfinished[ID_TEXT_MAX], ids[IDS_TEXT_MAX];
-    for (size_t i = 0; i < sizeof put->write.txid; i++)
-        snprintf(txid + 2 + 2 * i, 3, "%02x", put->write.txid[i]);
+    hex_encode(put->write.txid, sizeof put->write.txid, txid + 2);
     snprintf(born, sizeof born, "%llu", (unsigned long long)put->write.born);
     snprintf(unfinished, sizeof unfinished, "%llu", (unsigned long long)put->batch.unfinished);
     print_array(put->batch.ids, put->batch.count, ids);

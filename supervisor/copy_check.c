@@ -1,6 +1,7 @@
 #include "supervisor/copy_check.h"
 
 #include "common/log.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -23,12 +24,6 @@ struct inodes {
     struct file_id self, ballot;
 };
 
-static const char *path_in(char path[PATH_BYTES_MAX], const char *data, const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", data, name);
-    return path;
-}
-
 /* File systems on which a file keeps its inode number. On others (FUSE, 9p) a mount can change
  * it. */
 static bool has_stable_inodes(const char *path)
@@ -50,7 +45,7 @@ static struct file_id file_id_of(const char *data, const char *name)
     char path[PATH_BYTES_MAX];
     struct statx found;
     struct file_id file_id = {0};
-    path_in(path, data, name);
+    path_join(path, sizeof path, data, name);
     if (!has_stable_inodes(path) ||
         statx(AT_FDCWD, path, AT_SYMLINK_NOFOLLOW, STATX_INO | STATX_BTIME, &found) != 0)
         return file_id;
@@ -69,7 +64,7 @@ static struct inodes current_inodes(const char *data)
 static bool read_record(const char *data, struct inodes *inodes)
 {
     char path[PATH_BYTES_MAX];
-    FILE *file = fopen(path_in(path, data, "identity/place"), "re");
+    FILE *file = fopen(path_join(path, sizeof path, data, "identity/place"), "re");
     if (file == NULL)
         return false;
     int count =
@@ -90,8 +85,8 @@ static bool is_different(const struct file_id *recorded, const struct file_id *f
 static enum err invalidate_incarnation(const char *data)
 {
     char path[PATH_BYTES_MAX];
-    int fd =
-        open(path_in(path, data, "identity/incarnation"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open(path_join(path, sizeof path, data, "identity/incarnation"),
+                  O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     bool done = fd >= 0 && ftruncate(fd, 0) == 0 && fsync(fd) == 0;
     if (!done)
         log_error("witness_not_voided", kv_text("path", path), kv_text("reason", strerror(errno)));
@@ -128,7 +123,8 @@ void copy_check_record(const char *data)
 {
     char path[PATH_BYTES_MAX];
     struct inodes recorded = {0}, found;
-    int fd = open(path_in(path, data, "identity/place"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open(path_join(path, sizeof path, data, "identity/place"),
+                  O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     found = current_inodes(data);
     bool same = read_record(data, &recorded) && memcmp(&recorded, &found, sizeof recorded) == 0;
     if (fd < 0 || (!same && !write_record(fd, &found)))

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
+#include "common/text.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -13,16 +14,10 @@
 
 enum { TIMEOUT_MS = 30000, PATH_BYTES_MAX = 4200 };
 
-static const char *path_in(char path[PATH_BYTES_MAX], const char *data, const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", data, name);
-    return path;
-}
-
 static bool exists(const char *data, const char *name)
 {
     char path[PATH_BYTES_MAX];
-    return access(path_in(path, data, name), F_OK) == 0;
+    return access(path_join(path, sizeof path, data, name), F_OK) == 0;
 }
 
 /* True: a start has created the log, but nothing was ever stored in it. */
@@ -64,7 +59,7 @@ static bool is_empty(const char *path)
 static enum err remember(const char *data)
 {
     char path[PATH_BYTES_MAX];
-    int fd = open(path_in(path, data, "init"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+    int fd = open(path_join(path, sizeof path, data, "init"), O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     bool done = fd >= 0 && fsync(fd) == 0;
     if (!done)
         log_error("init_failed", kv_text("path", path), kv_text("reason", strerror(errno)));
@@ -77,7 +72,7 @@ enum err init_begin(struct init *init, const char *data)
 {
     char identity[PATH_BYTES_MAX];
     if (!exists(data, "init") && !has_unused_log(data) &&
-        (!is_empty(data) || !is_empty(path_in(identity, data, "identity"))))
+        (!is_empty(data) || !is_empty(path_join(identity, sizeof identity, data, "identity"))))
         return ERR_CONFIG;
     TRY(remember(data));
     init->wanted = true;
@@ -89,7 +84,7 @@ enum err init_begin(struct init *init, const char *data)
 void init_forget(const char *data)
 {
     char path[PATH_BYTES_MAX];
-    unlink(path_in(path, data, "init")); /* left behind, it harms nobody */
+    unlink(path_join(path, sizeof path, data, "init")); /* left behind, it harms nobody */
 }
 
 bool init_on_message(struct init *init, const char *key, const char *value)

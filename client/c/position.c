@@ -1,6 +1,8 @@
 /* position.c - makes cursors from what a follower has received. */
 #include "client/c/position.h"
 
+#include "common/text.h"
+
 #include <stdio.h>
 #include <string.h>
 
@@ -37,29 +39,13 @@ void position_move_to(struct position *position, const char *next)
         position_move(position, cursor.id, SPAN(cursor.hash, HASH_SIZE));
 }
 
-static bool read_hex(const char *text, size_t digits, uint8_t *out)
-{
-    static const char alphabet[] = "0123456789abcdef";
-    if (strlen(text) != digits)
-        return false;
-    for (size_t i = 0; i < digits; i++) {
-        const char *at = strchr(alphabet, text[i]);
-        if (at == NULL)
-            return false;
-        out[i / 2] = (uint8_t)(out[i / 2] << 4 | (at - alphabet));
-    }
-    return true;
-}
-
 bool position_accepts_history(struct position *position, struct span history)
 {
     if (history.size == 0 || span_is(history, position->history))
         return true;
     if (position->history[0] != 0 || history.size >= sizeof position->history)
         return false;
-    memcpy(position->history, history.data, history.size);
-    position->history[history.size] = 0;
-    return true;
+    return span_to_string(position->history, sizeof position->history, history);
 }
 
 bool position_accepts_page(struct position *position, struct span next)
@@ -86,17 +72,15 @@ void position_copy_history(const struct position *position, const char *reported
 const char *position_print(struct position *position, const char *cluster, const char *history)
 {
     struct cursor cursor = {.id = position->id};
-    uint8_t number[8] = {0};
     position->text[0] = 0;
     if (position->history[0] == 0 && position->start[0] != 0)
         return position->start; /* no node has confirmed that it is of the reported history */
     if (position->history[0] != 0)
         history = position->history;
-    if (!position->has_hash || !read_hex(cluster, 32, cursor.cluster) ||
-        !read_hex(history, 16, number))
+    if (!position->has_hash ||
+        !hex_decode_lowercase(SPAN_TEXT(cluster), cursor.cluster, sizeof cursor.cluster) ||
+        !cursor_parse_history(SPAN_TEXT(history), &cursor.history))
         return position->text;
-    for (int i = 0; i < 8; i++)
-        cursor.history = cursor.history << 8 | number[i];
     memcpy(cursor.hash, position->hash, HASH_SIZE);
     cursor_print(&cursor, position->text);
     return position->text;

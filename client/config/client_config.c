@@ -2,6 +2,7 @@
 
 #include "common/credentials.h"
 #include "common/endpoint.h"
+#include "common/text.h"
 
 #include <assert.h>
 #include <stdarg.h>
@@ -27,9 +28,8 @@ static bool starts_with(const char *text, const char *prefix)
 
 static bool is_port(const char *text)
 {
-    char *end;
-    unsigned long number = strtoul(text, &end, 10);
-    return *text >= '0' && *text <= '9' && *end == '\0' && number > 0 && number <= UINT16_MAX;
+    uint64_t number;
+    return parse_u64(SPAN_TEXT(text), &number) && number > 0 && number <= UINT16_MAX;
 }
 
 /* Returns why a completed endpoint is invalid, or NULL if it is valid. */

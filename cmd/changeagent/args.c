@@ -4,9 +4,9 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/suggest.h"
 #include "common/keys.h"
+#include "common/text.h"
 #include "protocol/log/tag.h"
 
-#include <errno.h>
 #include <stdarg.h>
 #include <stdlib.h>
 
@@ -65,10 +65,7 @@ static const char *describe_number(const struct verb_row *flag)
 static bool read_number(const struct args *args, const struct verb_row *flag, const char *text,
                         uint64_t *number)
 {
-    char *end;
-    errno = 0;
-    *number = strtoull(text, &end, 10);
-    if (errno != 0 || *text < '0' || *text > '9' || *end != '\0')
+    if (!parse_u64(SPAN_TEXT(text), number))
         return refuse(args, "%s takes %s, not '%s'", flag->name, describe_number(flag), text);
     if (flag->kind == ROW_COUNT && *number == 0)
         return refuse(args, "%s takes %s, from 1 on", flag->name, describe_number(flag));

@@ -3,36 +3,24 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "common/err.h"
+#include "common/text.h"
 
-#include <errno.h>
 #include <stdio.h>
-#include <stdlib.h>
 
 enum { TXID_DIGITS = 2 * sizeof((struct ca_write *)0)->txid };
 
 void write_name_print(const struct ca_write *write, char text[WRITE_NAME_MAX])
 {
-    for (size_t i = 0; i < sizeof write->txid; i++)
-        snprintf(text + 2 * i, 3, "%02x", write->txid[i]);
+    hex_encode(write->txid, sizeof write->txid, text);
     snprintf(text + TXID_DIGITS, WRITE_NAME_MAX - TXID_DIGITS, ".%llu",
              (unsigned long long)write->born);
 }
 
 bool write_name_parse(const char *text, struct ca_write *write)
 {
-    char *end;
-    if (strspn(text, "0123456789abcdefABCDEF") != TXID_DIGITS || text[TXID_DIGITS] != '.')
-        return false;
-    const char *born = text + TXID_DIGITS + 1;
-    if (*born < '0' || *born > '9')
-        return false;
-    for (size_t i = 0; i < sizeof write->txid; i++) {
-        const char digits[] = {text[2 * i], text[2 * i + 1], '\0'};
-        write->txid[i] = (uint8_t)strtoul(digits, NULL, 16);
-    }
-    errno = 0;
-    write->born = strtoull(born, &end, 10);
-    return errno == 0 && *end == '\0' && write->born > 0;
+    size_t digits = strcspn(text, ".");
+    return text[digits] == '.' && hex_decode(SPAN(text, digits), write->txid, sizeof write->txid) &&
+           parse_u64(SPAN_TEXT(text + digits + 1), &write->born) && write->born > 0;
 }
 
 /* An outcome that has expired stays unknown, and what was never sent needs no name. */

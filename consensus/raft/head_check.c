@@ -1,16 +1,11 @@
 #include "consensus/raft/head_check.h"
 
+#include "common/text.h"
 #include "consensus/raft/follower.h"
 
 #include <stdio.h>
 
 enum { HISTORY_TEXT_SIZE = 17 };
-
-static void hex(const uint8_t id[CLUSTER_ID_SIZE], char text[2 * CLUSTER_ID_SIZE + 1])
-{
-    for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
-        snprintf(text + 2 * i, 3, "%02x", id[i]);
-}
 
 static bool is_zero(const uint8_t id[CLUSTER_ID_SIZE])
 {
@@ -26,8 +21,8 @@ static void warn_cluster(struct raft *raft, struct peer *peer, const uint8_t *ow
     if (peer->warned)
         return;
     peer->warned = true;
-    hex(own, ours);
-    hex(other, theirs);
+    hex_encode(own, CLUSTER_ID_SIZE, ours);
+    hex_encode(other, CLUSTER_ID_SIZE, theirs);
     core_warn(raft,
               "E_CLUSTER: the server at %s belongs to cluster %s, this node at %s to %s; "
               "refused. One of them lists the other by mistake: correct `member` there, or "

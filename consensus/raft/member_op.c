@@ -1,6 +1,7 @@
 #include "consensus/raft/member_op.h"
 
 #include "common/keys.h"
+#include "common/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -32,11 +33,7 @@ static enum err refuse(char why[MEMBER_OP_WHY_MAX], struct span word, const char
 
 static bool copy_text(struct span value, char *to, size_t capacity)
 {
-    if (value.size == 0 || value.size >= capacity)
-        return false;
-    memcpy(to, value.data, value.size);
-    to[value.size] = 0;
-    return true;
+    return value.size > 0 && span_to_string(to, capacity, value);
 }
 
 /* tcp://HOST:PORT, with a port to connect to. */
@@ -45,11 +42,10 @@ static bool copy_endpoint(struct span value, char to[MEMBERS_ENDPOINT_MAX])
     if (!copy_text(value, to, MEMBERS_ENDPOINT_MAX) || strncmp(to, "tcp://", 6) != 0)
         return false;
     const char *colon = strrchr(to, ':');
-    size_t digits = strspn(colon + 1, "0123456789");
-    if (digits == 0 || digits > 5 || colon[1 + digits] != 0)
-        return false;
-    unsigned long port = strtoul(colon + 1, NULL, 10);
-    return colon > to + 6 && port > 0 && port < 65536;
+    struct span digits = SPAN_TEXT(colon + 1);
+    uint64_t port;
+    return digits.size <= 5 && parse_u64(digits, &port) && colon > to + 6 && port > 0 &&
+           port < 65536;
 }
 
 static enum err parse_pair(struct span word, struct member_op *op, char why[MEMBER_OP_WHY_MAX])

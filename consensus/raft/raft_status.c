@@ -1,4 +1,5 @@
 /* raft_status.c - what raft.h reports: timers, peers, status. */
+#include "common/text.h"
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/bootstrap.h"
 #include "consensus/raft/catchup.h"
@@ -112,9 +113,8 @@ static uint64_t leader_node(const struct raft *raft)
 static void describe_outside(const struct raft *raft, char *text, size_t size)
 {
     static const uint8_t none[CLUSTER_ID_SIZE];
-    char cluster[2 * CLUSTER_ID_SIZE + 1] = "";
-    for (size_t i = 0; i < CLUSTER_ID_SIZE; i++)
-        snprintf(cluster + 2 * i, 3, "%02x", raft->outside_cluster[i]);
+    char cluster[2 * CLUSTER_ID_SIZE + 1];
+    hex_encode(raft->outside_cluster, CLUSTER_ID_SIZE, cluster);
     if (active_config_removed(raft))
         snprintf(text, size, "nothing: %s (cluster id %s)", raft->outside_reason, cluster);
     else if (memcmp(raft->outside_cluster, none, CLUSTER_ID_SIZE) == 0)

@@ -1,5 +1,6 @@
 #include "consensus/raft/trace.h"
 
+#include "common/text.h"
 #include "consensus/raft/core.h"
 #include "protocol/log/entry.h"
 
@@ -68,15 +69,6 @@ static void put_u64(struct bytes *line, const char *name, uint64_t number)
     print(line, ",\"%s\":%llu", name, (unsigned long long)number);
 }
 
-static void put_hex(struct bytes *line, const uint8_t *bytes, size_t size)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        char pair[] = {digits[bytes[i] >> 4], digits[bytes[i] & 15]};
-        bytes_append(line, pair, sizeof pair);
-    }
-}
-
 /* Bytes that JSON would escape become dots. */
 static void put_text(struct bytes *line, struct span text)
 {
@@ -114,7 +106,7 @@ static void put_runs(struct bytes *line, struct span records)
                   (unsigned long long)entry_term_of(record));
             term = entry_term_of(record);
         }
-        put_hex(line, entry_hash_of(record), HASH_SHOWN);
+        hex_append(SPAN(entry_hash_of(record), HASH_SHOWN), line);
         next = index + 1;
     }
     put(line, next == 0 ? "]" : "\"]]");
@@ -156,7 +148,7 @@ static void put_field(struct bytes *line, const struct message_field *field, con
         put_records(line, *span);
     } else {
         put(line, "\"");
-        put_hex(line, span->data, span->size < HASH_SHOWN ? span->size : HASH_SHOWN);
+        hex_append(SPAN(span->data, span->size < HASH_SHOWN ? span->size : HASH_SHOWN), line);
         put(line, "\"");
     }
 }

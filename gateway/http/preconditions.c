@@ -1,5 +1,7 @@
 #include "gateway/http/preconditions.h"
 
+#include "common/text.h"
+
 #include <stdlib.h>
 #include <string.h>
 
@@ -22,8 +24,8 @@ static bool next_tag(const char **rest, uint64_t *id)
     const char *after = close + 1 + strspn(close + 1, " \t");
     if (*after != ',' && *after != '\0')
         return false;
-    *id = open + 1 + strspn(open + 1, "0123456789") == close ? strtoull(open + 1, NULL, 10) : 0;
-    *id = *id <= INT64_MAX ? *id : 0;
+    if (!parse_u64(SPAN(open + 1, close - open - 1), id) || *id > INT64_MAX)
+        *id = 0;
     *rest = after;
     return true;
 }

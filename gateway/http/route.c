@@ -109,12 +109,7 @@ static enum err decode(struct params *params, struct span in, bool in_query, con
 
 static bool read_number(struct span text, uint64_t max, uint64_t *number)
 {
-    bool fine = text.size > 0;
-    *number = 0;
-    for (size_t i = 0; i < text.size && fine; i++)
-        fine = isdigit(text.data[i]) && !__builtin_mul_overflow(*number, 10, number) &&
-               !__builtin_add_overflow(*number, (uint64_t)(text.data[i] - '0'), number);
-    return fine && *number <= max;
+    return parse_u64(text, number) && *number <= max;
 }
 
 static enum err take_value(struct params *params, enum param_name slot, struct span text,

@@ -1,6 +1,7 @@
 #include "gateway/http/tokens.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 #include "common/utf8.h"
 #include "protocol/log/cursor.h"
 
@@ -65,21 +66,6 @@ static bool read_terms(struct terms *terms, struct span list, const char **reaso
     }
 }
 
-static bool read_hash(struct span text, uint8_t hash[HASH_SIZE])
-{
-    static const char digits[] = "0123456789abcdef";
-    if (text.size != 2 * HASH_SIZE)
-        return false;
-    for (size_t i = 0; i < text.size; i++) {
-        uint8_t byte = text.data[i] | (text.data[i] >= 'A' ? 0x20 : 0);
-        const char *digit = byte != 0 ? strchr(digits, byte) : NULL;
-        if (digit == NULL)
-            return false;
-        hash[i / 2] = (uint8_t)(hash[i / 2] << 4 | (digit - digits));
-    }
-    return true;
-}
-
 /* Takes the next word. Empty: there is none. */
 static struct span next_word(struct span *line)
 {
@@ -133,7 +119,7 @@ static const char *read_rights(struct rights *rights, struct span line)
         return reason;
     for (uint8_t *at = rights->text.data; at < words[3].data; at++)
         *at = *at == ' ' || *at == '\t' || *at == ',' ? '\0' : *at; /* behind each term */
-    return read_hash(words[3], rights->hash)
+    return hex_decode(words[3], rights->hash, HASH_SIZE)
                ? NULL
                : "the last word is the hash of the token: 64 hexadecimal digits";
 }
@@ -227,9 +213,9 @@ static int print_token(const char *name, struct span read, struct span write, st
     char token[2 * sizeof secret + 1], hash_text[2 * HASH_SIZE + 1], wrong[TOKENS_WRONG_MAX];
     SCOPED(bytes) line = {0};
     random_fill(secret, sizeof secret);
-    cursor_hex(secret, sizeof secret, token);
+    hex_encode(secret, sizeof secret, token);
     hash_token(SPAN_TEXT(token), hash);
-    cursor_hex(hash, sizeof hash, hash_text);
+    hex_encode(hash, sizeof hash, hash_text);
     const struct span words[] = {SPAN_TEXT(name), read, write, SPAN_TEXT(hash_text)};
     for (size_t i = 0; i < COUNT_OF(words); i++) {
         bytes_append(&line, " ", i > 0);

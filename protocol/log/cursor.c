@@ -1,44 +1,27 @@
 #include "protocol/log/cursor.h"
 
-enum { CLUSTER_HEX = 32, HISTORY_HEX = 16, HASH_HEX = 64 };
+#include "common/text.h"
 
-void cursor_hex(const uint8_t *data, size_t size, char *text)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        text[2 * i] = digits[data[i] >> 4];
-        text[2 * i + 1] = digits[data[i] & 15];
-    }
-    text[2 * size] = '\0';
-}
+enum { CLUSTER_HEX = 32, HISTORY_HEX = 16, HASH_HEX = 64 };
 
 /* Without snprintf, because the reply to every write has a cursor. */
 size_t cursor_print(const struct cursor *cursor, char text[CURSOR_TEXT_MAX])
 {
-    char number[20];
     uint8_t history[8];
-    size_t digits = 0, at = 4;
+    size_t at = 4;
     memcpy(text, "ca1.", at);
-    cursor_hex(cursor->cluster, sizeof cursor->cluster, text + at);
+    hex_encode(cursor->cluster, sizeof cursor->cluster, text + at);
     at += CLUSTER_HEX;
     text[at++] = '.';
     for (size_t i = 0; i < sizeof history; i++)
         history[i] = (uint8_t)(cursor->history >> 8 * (sizeof history - 1 - i));
-    cursor_hex(history, sizeof history, text + at);
+    hex_encode(history, sizeof history, text + at);
     at += HISTORY_HEX;
     text[at++] = '.';
-    for (uint64_t rest = cursor->id; rest > 0 || digits == 0; rest /= 10)
-        number[digits++] = (char)('0' + rest % 10);
-    while (digits > 0)
-        text[at++] = number[--digits];
+    at += format_u64(cursor->id, text + at);
     text[at++] = '.';
-    cursor_hex(cursor->hash, sizeof cursor->hash, text + at);
+    hex_encode(cursor->hash, sizeof cursor->hash, text + at);
     return at + HASH_HEX;
-}
-
-static int hex_digit(uint8_t c)
-{
-    return c >= '0' && c <= '9' ? c - '0' : c >= 'a' && c <= 'f' ? c - 'a' + 10 : -1;
 }
 
 /* Reads 2 * size hex digits, and the byte `end` behind them; 0: the end of the text. */
@@ -47,12 +30,8 @@ static bool take_hex(struct span *rest, size_t size, uint8_t *out, char end)
     size_t need = 2 * size + (end != 0);
     if (rest->size < need || (end == 0 && rest->size != need))
         return false;
-    for (size_t i = 0; i < size; i++) {
-        int high = hex_digit(rest->data[2 * i]), low = hex_digit(rest->data[2 * i + 1]);
-        if (high < 0 || low < 0)
-            return false;
-        out[i] = (uint8_t)(high << 4 | low);
-    }
+    if (!hex_decode_lowercase(SPAN(rest->data, 2 * size), out, size))
+        return false;
     if (end != 0 && rest->data[2 * size] != (uint8_t)end)
         return false;
     *rest = SPAN(rest->data + need, rest->size - need);
@@ -61,17 +40,11 @@ static bool take_hex(struct span *rest, size_t size, uint8_t *out, char end)
 
 static bool take_number(struct span *rest, uint64_t *number)
 {
-    size_t i = 0;
-    *number = 0;
-    for (; i < rest->size && rest->data[i] != '.'; i++) {
-        uint8_t digit = (uint8_t)(rest->data[i] - '0');
-        if (digit > 9 || __builtin_mul_overflow(*number, 10u, number) ||
-            __builtin_add_overflow(*number, digit, number))
-            return false;
-    }
-    if (i == 0 || i == rest->size)
+    const uint8_t *dot = memchr(rest->data, '.', rest->size);
+    size_t size = dot != NULL ? (size_t)(dot - rest->data) : 0;
+    if (!parse_u64(SPAN(rest->data, size), number))
         return false;
-    *rest = SPAN(rest->data + i + 1, rest->size - i - 1);
+    *rest = SPAN(rest->data + size + 1, rest->size - size - 1);
     return true;
 }
 

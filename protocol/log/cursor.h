@@ -28,7 +28,4 @@ MUST_USE enum err cursor_parse(struct span text, struct cursor *cursor);
 /* Reads a history from the 16 hex digits of a reply. False: it is none. */
 bool cursor_parse_history(struct span text, uint64_t *history);
 
-/* Writes lower-case hex digits and a NUL: 2 * size + 1 bytes. */
-void cursor_hex(const uint8_t *data, size_t size, char *text);
-
 #endif

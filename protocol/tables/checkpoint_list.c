@@ -1,5 +1,6 @@
 #include "protocol/tables/checkpoint_list.h"
 
+#include "common/text.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
@@ -28,7 +29,7 @@ static size_t print_folder(struct span scope, char *out)
             continue;
         }
         out[size] = '.';
-        cursor_hex(&scope.data[i], 1, out + size + 1);
+        hex_encode(&scope.data[i], 1, out + size + 1);
         size += 3;
     }
     return size;
@@ -39,11 +40,11 @@ size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope
 {
     char digest[17];
     assert(scope.size <= CHECKPOINT_SCOPE_MAX);
-    cursor_hex(cluster, CLUSTER_ID_SIZE, path);
+    hex_encode(cluster, CLUSTER_ID_SIZE, path);
     size_t size = 2 * CLUSTER_ID_SIZE;
     path[size++] = '/';
     size += print_folder(scope, path + size);
-    cursor_hex(sha256, 8, digest);
+    hex_encode(sha256, 8, digest);
     return size + (size_t)snprintf(path + size, CHECKPOINT_PATH_MAX - size,
                                    "/%020" PRIu64 "-%s.sqlite", newest, digest);
 }

@@ -1,6 +1,7 @@
 #include "storage/index/segment_set.h"
 
 #include "common/log.h"
+#include "common/text.h"
 
 #include <assert.h>
 
@@ -37,12 +38,6 @@ static bool same_file(const char *a, const char *b)
     return strcmp(name_a ? name_a + 1 : a, name_b ? name_b + 1 : b) == 0;
 }
 
-static char *copy_text(const char *text)
-{
-    size_t size = strlen(text) + 1;
-    return memcpy(bytes_resize(NULL, size, 1), text, size);
-}
-
 static struct segment_handle *append_handle(struct segment_set *segments, const char *path,
                                             uint64_t first)
 {
@@ -52,7 +47,7 @@ static struct segment_handle *append_handle(struct segment_set *segments, const 
             bytes_resize(segments->handles, segments->capacity, sizeof(struct segment_handle *));
     }
     struct segment_handle *handle = bytes_zeroed(1, sizeof *handle);
-    handle->path = copy_text(path);
+    handle->path = string_copy(path);
     handle->first = first;
     handle->last = UINT64_MAX;
     segments->handles[segments->count++] = handle;

@@ -1,6 +1,7 @@
 #include "storage/maintenance/segment_repair.h"
 
 #include "common/log.h"
+#include "common/text.h"
 #include "storage/file/disk_space.h"
 #include "storage/file/generation.h"
 #include "storage/file/small_file.h"
@@ -14,13 +15,6 @@
 enum { PATH_BYTES_MAX = 4096, ROWS_BYTES = 256 << 10 };
 
 /* ---- begin and end --------------------------------------------------------------------------- */
-
-static char *copy_text(const char *text)
-{
-    char *copy = bytes_zeroed(1, strlen(text) + 1);
-    memcpy(copy, text, strlen(text));
-    return copy;
-}
 
 static void reset(struct segment_repair *repair)
 {
@@ -124,7 +118,7 @@ static enum err open_copy(struct segment_repair *repair)
     TRY(small_file_directory(path));
     TRY(check_free_space(repair, path));
     snprintf(path + strlen(path), sizeof path - strlen(path), "%s", repair->path + (name - path));
-    repair->copy_path = copy_text(path);
+    repair->copy_path = string_copy(path);
     repair->copy = bytes_zeroed(1, sizeof *repair->copy);
     return segment_open(repair->copy, path);
 }
@@ -153,7 +147,7 @@ static enum err begin(struct segment_repair *repair, struct segment_set *segment
 {
     SCOPED(segment_base) base = {0};
     struct segment_handle *handle = find_damaged(repair, segments);
-    repair->path = copy_text(handle->path);
+    repair->path = string_copy(handle->path);
     repair->first = repair->next = handle->first;
     repair->last = handle->last;
     enum err err = find_base(segments, handle, &base);

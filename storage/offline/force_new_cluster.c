@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "common/service.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "storage/offline/new_history.h"
 
@@ -54,8 +55,8 @@ static void print_log(const struct new_history *new_history)
     const struct apply_mark *mark = &new_history->mark;
     const struct journal *journal = &new_history->journal;
     char cluster[2 * CLUSTER_ID_SIZE + 1], hash[2 * HASH_SIZE + 1];
-    cursor_hex(new_history->members.cluster, CLUSTER_ID_SIZE, cluster);
-    cursor_hex(mark->hash, HASH_SIZE, hash);
+    hex_encode(new_history->members.cluster, CLUSTER_ID_SIZE, cluster);
+    hex_encode(mark->hash, HASH_SIZE, hash);
     printf("cluster %s, history %016" PRIx64 "\n", cluster, new_history->members.history);
     printf("log: entries %" PRIu64 " to %" PRIu64 ", the last one of term %" PRIu64 "\n",
            new_history->recovery.found.first_index, journal->last_index, journal->last_term);

@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "common/progress.h"
 #include "common/service.h"
+#include "common/text.h"
 #include "storage/file/generation.h"
 #include "storage/file/small_file.h"
 #include "storage/offline/new_history.h"
@@ -54,12 +55,6 @@ static enum err refuse(enum err err, const char *what, const char *path, const c
     return err;
 }
 
-static const char *path_in(char path[PATH_BYTES_MAX], const char *directory, const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", directory, name);
-    return path;
-}
-
 /* ---- identity/restored ----------------------------------------------------------------------- */
 
 static enum err read_stage(struct restore *restore)
@@ -67,8 +62,8 @@ static enum err read_stage(struct restore *restore)
     char path[PATH_BYTES_MAX];
     uint8_t content[SMALL_FILE_MAX];
     size_t size;
-    enum err err =
-        small_file_read(path_in(path, restore->data_dir, "identity/restored"), content, &size);
+    enum err err = small_file_read(
+        path_join(path, sizeof path, restore->data_dir, "identity/restored"), content, &size);
     if (err == ERR_NOT_FOUND)
         return ERR_NONE;
     TRY(err);
@@ -86,7 +81,7 @@ static enum err write_stage(struct restore *restore, enum stage stage)
     uint8_t content[STAGE_FILE_SIZE];
     memcpy(content, restore->snapshot.id, HASH_SIZE);
     content[HASH_SIZE] = (uint8_t)stage;
-    TRY(small_file_write(path_in(path, restore->data_dir, "identity/restored"),
+    TRY(small_file_write(path_join(path, sizeof path, restore->data_dir, "identity/restored"),
                          SPAN(content, sizeof content)));
     memcpy(restore->snapshot_id, restore->snapshot.id, HASH_SIZE);
     restore->stage = stage;
@@ -200,7 +195,8 @@ static enum err write_ballot(struct restore *restore, const char *newest)
     TRY(location_forget(restore->data_dir));
     TRY(high_water_write(restore->data_dir, &none));
     TRY(incarnation_write(restore->data_dir, incarnation));
-    TRY(ballot_open(&ballot, path_in(path, restore->data_dir, "ballot.db"), incarnation));
+    TRY(ballot_open(&ballot, path_join(path, sizeof path, restore->data_dir, "ballot.db"),
+                    incarnation));
     TRY(ballot_renew(&ballot, restore->snapshot.manifest.term, incarnation, GENERATION, newest));
     return store_sync_directory(restore->data_dir);
 }
@@ -210,7 +206,7 @@ static bool is_installed(const struct restore *restore)
 {
     char path[PATH_BYTES_MAX];
     SCOPED(ballot) ballot = {0};
-    path_in(path, restore->data_dir, "ballot.db");
+    path_join(path, sizeof path, restore->data_dir, "ballot.db");
     return access(path, F_OK) == 0 && ballot_open_reader(&ballot, path) == ERR_NONE &&
            ballot.generation == GENERATION && ballot.newest[0] != '\0';
 }
@@ -221,7 +217,7 @@ static enum err remove_files(const struct restore *restore)
     char path[PATH_BYTES_MAX];
     enum err err = ERR_NONE;
     for (size_t i = 0; i < COUNT_OF(ballot_files) && err == ERR_NONE; i++)
-        err = generation_remove(path_in(path, restore->data_dir, ballot_files[i]));
+        err = generation_remove(path_join(path, sizeof path, restore->data_dir, ballot_files[i]));
     TRY(err);
     char *home = generation_home(restore->data_dir, GENERATION);
     err = generation_remove(home);

@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "common/progress.h"
 #include "common/service.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "storage/file/slow_delete.h"
 #include "storage/offline/salvage_dump.h"
@@ -187,7 +188,7 @@ static int report(const struct salvage *salvage, const struct salvage_dump *dump
     bool complete = dump->missing_records == 0 && dump->missing_changes == 0 &&
                     dump->without_id == 0 && salvage->unread_bytes == 0 &&
                     salvage->failed_files == 0 && dump->records > 0;
-    cursor_hex(dump->hash, HASH_SIZE, hash);
+    hex_encode(dump->hash, HASH_SIZE, hash);
     fprintf(stderr, "%u files, %" PRIu64 " log entries, %" PRIu64 " changes", salvage->file_count,
             dump->records, dump->changes);
     if (dump->first_id > 0)

@@ -1,15 +1,9 @@
 #include "storage/offline/salvage_ids.h"
 
+#include "common/text.h"
+
 #include <stdio.h>
 #include <unistd.h>
-
-static char *copy_text(const char *text)
-{
-    size_t size = strlen(text) + 1;
-    char *copy = bytes_zeroed(1, size);
-    memcpy(copy, text, size);
-    return copy;
-}
 
 static void drop_index(struct salvage_ids *ids)
 {
@@ -39,7 +33,7 @@ void salvage_ids_add_index(struct salvage_ids *ids, const char *segment_path)
         return;
     }
     ids->indexes = bytes_resize(ids->indexes, ids->count + 1, sizeof *ids->indexes);
-    ids->indexes[ids->count++] = (struct salvage_index){copy_text(segment_path), summary};
+    ids->indexes[ids->count++] = (struct salvage_index){string_copy(segment_path), summary};
 }
 
 void salvage_ids_add_state(struct salvage_ids *ids, const char *home)
@@ -58,7 +52,7 @@ void salvage_ids_add_state(struct salvage_ids *ids, const char *home)
     bytes_free(ids->home);
     ids->state = state;
     ids->mark = mark;
-    ids->home = copy_text(home);
+    ids->home = string_copy(home);
 }
 
 /* ---- find ------------------------------------------------------------------------------------ */

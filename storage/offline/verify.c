@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "storage/file/file_digest.h"
 #include "storage/file/generation.h"
@@ -515,17 +516,12 @@ static void verify_close(struct verify *verify)
     *verify = (struct verify){0};
 }
 
-static void join_path(char path[4096], const char *directory, const char *name)
-{
-    snprintf(path, 4096, "%s/%s", directory, name);
-}
-
 /* ---- ballot and identity --------------------------------------------------------------------- */
 
 static void open_ballot(struct verify *verify)
 {
     char path[4096];
-    join_path(path, verify->data, "ballot.db");
+    path_join(path, sizeof path, verify->data, "ballot.db");
     verify_wal(verify, path);
     enum err err =
         access(path, F_OK) == 0 ? ballot_open_reader(&verify->ballot, path) : ERR_NOT_FOUND;
@@ -580,7 +576,7 @@ static int print_result(const struct verify *verify)
     }
     printf("sound: log entries %" PRIu64 " to %" PRIu64, verify->first_index, verify->last_index);
     if (verify->exact) {
-        cursor_hex(verify->apply.at.hash, HASH_SIZE, hash);
+        hex_encode(verify->apply.at.hash, HASH_SIZE, hash);
         printf(", change %" PRIu64 ", hash %s", verify->apply.at.last_id, hash);
     }
     printf("\n");
@@ -620,7 +616,7 @@ int verify_main(int argc, char **argv)
         fprintf(stderr, "usage: changeagent verify DIR\n");
         return EXIT_CONFIG;
     }
-    join_path(identity, argv[2], "identity");
+    path_join(identity, sizeof identity, argv[2], "identity");
     if (access(identity, F_OK) != 0) {
         fprintf(stderr, "changeagent: verify: %s is not the data directory of a node\n", argv[2]);
         return EXIT_CONFIG;

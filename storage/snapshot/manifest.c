@@ -1,5 +1,6 @@
 #include "storage/snapshot/manifest.h"
 
+#include "common/text.h"
 #include "storage/log/segment.h"
 
 #include <inttypes.h>
@@ -32,15 +33,6 @@ struct manifest_file *manifest_add(struct manifest *manifest, const char *name)
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
-static void put_hex(const uint8_t *bytes, size_t size, struct bytes *out)
-{
-    static const char digits[] = "0123456789abcdef";
-    for (size_t i = 0; i < size; i++) {
-        bytes_append(out, &digits[bytes[i] >> 4], 1);
-        bytes_append(out, &digits[bytes[i] & 15], 1);
-    }
-}
-
 static void put_text(const char *text, struct bytes *out)
 {
     bytes_append(out, text, strlen(text));
@@ -57,7 +49,7 @@ static void put_hash(const char *name, const uint8_t *hash, size_t size, struct 
 {
     put_text(name, out);
     put_text(" ", out);
-    put_hex(hash, size, out);
+    hex_append(SPAN(hash, size), out);
     put_text("\n", out);
 }
 
@@ -77,7 +69,7 @@ void manifest_encode(const struct manifest *manifest, struct bytes *out)
     put_number("files", manifest->count, out);
     for (uint32_t i = 0; i < manifest->count; i++) {
         const struct manifest_file *file = &manifest->files[i];
-        put_hex(file->digest.bytes, file->digest.size, out);
+        hex_append(SPAN(file->digest.bytes, file->digest.size), out);
         snprintf(line, sizeof line, " %" PRIu64 " %s\n", file->size, file->name);
         put_text(line, out);
     }
@@ -90,22 +82,9 @@ static bool take_line(struct span *rest, char line[LINE_MAX_BYTES])
 {
     const uint8_t *end = memchr(rest->data, '\n', rest->size);
     size_t size = end ? (size_t)(end - rest->data) : 0;
-    if (end == NULL || size >= LINE_MAX_BYTES)
+    if (end == NULL || !span_to_string(line, LINE_MAX_BYTES, SPAN(rest->data, size)))
         return false;
-    memcpy(line, rest->data, size);
-    line[size] = '\0';
     *rest = SPAN(end + 1, rest->size - size - 1);
-    return true;
-}
-
-static bool from_hex(const char *text, uint8_t *bytes, size_t size)
-{
-    for (size_t i = 0; i < size; i++) {
-        unsigned value;
-        if (sscanf(text + 2 * i, "%2x", &value) != 1)
-            return false;
-        bytes[i] = (uint8_t)value;
-    }
     return true;
 }
 
@@ -129,8 +108,7 @@ static bool take_number(struct span *rest, const char *name, uint64_t *number)
 static bool take_hash(struct span *rest, const char *name, uint8_t *hash, size_t size)
 {
     char value[LINE_MAX_BYTES];
-    return take_value(rest, name, value) && strlen(value) == 2 * size &&
-           from_hex(value, hash, size);
+    return take_value(rest, name, value) && hex_decode(SPAN_TEXT(value), hash, size);
 }
 
 /* Only the names that a snapshot has, so that no path leads out of its directory. */
@@ -158,7 +136,7 @@ static bool take_file(struct span *rest, struct manifest *manifest)
     if (!take_line(rest, line))
         return false;
     size_t digits = strcspn(line, " ");
-    if (digits > 2 * DIGEST_SIZE_MAX || !from_hex(line, digest, digits / 2) ||
+    if (digits > 2 * DIGEST_SIZE_MAX || !hex_decode(SPAN(line, digits), digest, digits / 2) ||
         sscanf(line + digits, " %" SCNu64 " %95s", &size, name) != 2 || !is_valid_name(name))
         return false;
     struct manifest_file *file = manifest_add(manifest, name);

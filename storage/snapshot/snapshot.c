@@ -1,6 +1,7 @@
 #include "storage/snapshot/snapshot.h"
 
 #include "common/log.h"
+#include "common/text.h"
 #include "storage/file/disk_space.h"
 #include "storage/file/generation.h"
 #include "storage/file/small_file.h"
@@ -13,13 +14,6 @@
 #include <unistd.h>
 
 enum { PATH_BYTES_MAX = 4096, COPY_BYTES = 1 << 20 };
-
-static const char *path_in(char path[PATH_BYTES_MAX], const struct snapshot *snapshot,
-                           const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", snapshot->directory, name);
-    return path;
-}
 
 static const char *name_of(const char *path)
 {
@@ -58,10 +52,10 @@ static enum err begin(struct snapshot *snapshot, struct state_writer *writer)
     TRY(generation_remove(snapshot->directory));
     TRY(check_free_space(snapshot, writer->state.store.path));
     TRY(small_file_directory(snapshot->directory));
-    TRY(small_file_directory(path_in(path, snapshot, "log")));
+    TRY(small_file_directory(path_join(path, sizeof path, snapshot->directory, "log")));
     manifest_add(&snapshot->manifest, "state.db");
     return store_copy_begin(&snapshot->copy, &writer->state.store,
-                            path_in(path, snapshot, "state.db"));
+                            path_join(path, sizeof path, snapshot->directory, "state.db"));
 }
 
 /* ---- sealed segments ------------------------------------------------------------------------- */
@@ -73,7 +67,8 @@ static enum err link_file(struct snapshot *snapshot, const char *from, const cha
     struct stat at;
     snprintf(source, sizeof source, "%s%s", from, suffix);
     snprintf(name, sizeof name, "log/%s%s", name_of(from), suffix);
-    if (link(source, path_in(path, snapshot, name)) != 0 || stat(path, &at) != 0) {
+    if (link(source, path_join(path, sizeof path, snapshot->directory, name)) != 0 ||
+        stat(path, &at) != 0) {
         log_error("file_not_linked", kv_text("file", source), kv_text("text", strerror(errno)));
         return ERR_IO;
     }
@@ -104,7 +99,7 @@ static enum err read_mark(struct snapshot *snapshot, struct apply_mark *mark)
 {
     char path[PATH_BYTES_MAX];
     SCOPED(state) state = {0};
-    TRY(state_open_reader(&state, path_in(path, snapshot, "state.db")));
+    TRY(state_open_reader(&state, path_join(path, sizeof path, snapshot->directory, "state.db")));
     return state_read_mark(&state, mark);
 }
 
@@ -146,7 +141,7 @@ static enum err open_writer(struct snapshot *snapshot, struct segment_set *segme
     snprintf(name, sizeof name, "log/%s", name_of(handle->path));
     manifest_add(&snapshot->manifest, name);
     snapshot->writer = bytes_zeroed(1, sizeof *snapshot->writer);
-    TRY(segment_open(snapshot->writer, path_in(path, snapshot, name)));
+    TRY(segment_open(snapshot->writer, path_join(path, sizeof path, snapshot->directory, name)));
     enum err err = segment_set_base(segments, handle, &base);
     if (err == ERR_NOT_FOUND)
         return ERR_NONE; /* segments of early versions have no base */
@@ -204,7 +199,8 @@ static enum err finish_rows(struct snapshot *snapshot, struct segment_set *segme
     TRY(find_log_hash(snapshot, segments));
     snapshot->check.at_rest = true;
     snapshot->phase = SNAPSHOT_CHECK;
-    return state_open_reader(&snapshot->copied, path_in(path, snapshot, "state.db"));
+    return state_open_reader(&snapshot->copied,
+                             path_join(path, sizeof path, snapshot->directory, "state.db"));
 }
 
 static enum err check_copy(struct snapshot *snapshot)
@@ -225,7 +221,7 @@ static enum err complete(struct snapshot *snapshot, uint64_t now_ms)
 {
     char path[PATH_BYTES_MAX];
     SCOPED(bytes) text = {0};
-    TRY(store_sync_directory(path_in(path, snapshot, "log")));
+    TRY(store_sync_directory(path_join(path, sizeof path, snapshot->directory, "log")));
     manifest_encode(&snapshot->manifest, &text);
     TRY(snapshot_dir_write_manifest(snapshot->directory, bytes_span(&text)));
     manifest_close(&snapshot->manifest);
@@ -250,7 +246,7 @@ static enum err digest_files(struct snapshot *snapshot, uint64_t now_ms)
         return complete(snapshot, now_ms);
     struct manifest_file *file = &snapshot->manifest.files[snapshot->next_digest];
     if (!snapshot->digest.open) {
-        if (stat(path_in(path, snapshot, file->name), &at) != 0)
+        if (stat(path_join(path, sizeof path, snapshot->directory, file->name), &at) != 0)
             return ERR_IO;
         file->size = (uint64_t)at.st_size;
         return file_digest_begin(&snapshot->digest, path, DIGEST_SIZE);

@@ -1,6 +1,7 @@
 #include "storage/snapshot/snapshot_dir.h"
 
 #include "common/log.h"
+#include "common/text.h"
 #include "storage/file/disk_io.h"
 #include "storage/file/file_digest.h"
 #include "storage/file/store.h"
@@ -13,12 +14,6 @@
 #include <unistd.h>
 
 enum { PATH_BYTES_MAX = 4096 };
-
-static const char *path_in(char path[PATH_BYTES_MAX], const char *directory, const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", directory, name);
-    return path;
-}
 
 static enum err open_file(const char *path, int *fd)
 {
@@ -59,7 +54,8 @@ static enum err check_sizes(const struct snapshot_dir *snapshot)
     for (uint32_t i = 0; i < snapshot->manifest.count; i++) {
         const struct manifest_file *file = &snapshot->manifest.files[i];
         struct stat at;
-        bool exists = lstat(path_in(path, snapshot->directory, file->name), &at) == 0;
+        bool exists =
+            lstat(path_join(path, sizeof path, snapshot->directory, file->name), &at) == 0;
         if (exists && S_ISREG(at.st_mode) && (uint64_t)at.st_size == file->size)
             continue;
         log_error("snapshot_incomplete", kv_text("file", path), kv_u64("wanted", file->size),
@@ -76,8 +72,9 @@ enum err snapshot_dir_open(struct snapshot_dir *snapshot, const char *directory)
     assert(snapshot->directory == NULL);
     snapshot->directory = bytes_zeroed(1, strlen(directory) + 1);
     memcpy(snapshot->directory, directory, strlen(directory));
-    enum err err = snapshot_dir_read_file(path_in(path, directory, SNAPSHOT_DIR_MANIFEST),
-                                          MANIFEST_BYTES_MAX, &snapshot->manifest_text);
+    enum err err =
+        snapshot_dir_read_file(path_join(path, sizeof path, directory, SNAPSHOT_DIR_MANIFEST),
+                               MANIFEST_BYTES_MAX, &snapshot->manifest_text);
     TRY(err == ERR_LIMIT ? ERR_CORRUPT : err);
     TRY(manifest_decode(bytes_span(&snapshot->manifest_text), &snapshot->manifest));
     hash_begin(&state);
@@ -126,7 +123,7 @@ static enum err switch_to(struct snapshot_dir *snapshot, uint32_t number)
     snapshot->file_number = number;
     const char *name = snapshot->manifest.files[number].name;
     int fd;
-    enum err err = open_file(path_in(path, snapshot->directory, name), &fd);
+    enum err err = open_file(path_join(path, sizeof path, snapshot->directory, name), &fd);
     TRY(err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
     snapshot->fd = fd;
     return ERR_NONE;
@@ -180,7 +177,7 @@ enum err snapshot_dir_verify(struct snapshot_dir *snapshot, const char **name)
     for (uint32_t i = 0; i < snapshot->manifest.count; i++) {
         const struct manifest_file *file = &snapshot->manifest.files[i];
         *name = file->name;
-        TRY(check_file(path_in(path, snapshot->directory, file->name), file));
+        TRY(check_file(path_join(path, sizeof path, snapshot->directory, file->name), file));
     }
     *name = NULL;
     return ERR_NONE;
@@ -203,8 +200,8 @@ static enum err write_synced(const char *path, struct span text)
 enum err snapshot_dir_write_manifest(const char *directory, struct span text)
 {
     char path[PATH_BYTES_MAX], temporary[PATH_BYTES_MAX];
-    path_in(path, directory, SNAPSHOT_DIR_MANIFEST);
-    path_in(temporary, directory, SNAPSHOT_DIR_MANIFEST ".tmp");
+    path_join(path, sizeof path, directory, SNAPSHOT_DIR_MANIFEST);
+    path_join(temporary, sizeof temporary, directory, SNAPSHOT_DIR_MANIFEST ".tmp");
     TRY(write_synced(temporary, text));
     if (rename(temporary, path) != 0)
         return disk_io_refused(errno, "file_not_renamed", temporary);

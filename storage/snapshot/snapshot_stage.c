@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/text.h"
 #include "storage/file/generation.h"
 #include "storage/state/state_check.h"
 
@@ -10,19 +11,13 @@
 
 enum { PATH_BYTES_MAX = 4096, RECORD_BYTES = 1 };
 
-static const char *path_in(char path[PATH_BYTES_MAX], const char *directory, const char *name)
-{
-    snprintf(path, PATH_BYTES_MAX, "%s/%s", directory, name);
-    return path;
-}
-
 /* The manifest must describe the state (I16). */
 static enum err check_state(const char *directory, const struct manifest *manifest)
 {
     char path[PATH_BYTES_MAX];
     SCOPED(state) state = {0};
     struct apply_mark mark;
-    TRY(state_open_reader(&state, path_in(path, directory, "state.db")));
+    TRY(state_open_reader(&state, path_join(path, sizeof path, directory, "state.db")));
     TRY(state_read_mark(&state, &mark));
     bool same = mark.index == manifest->index && mark.term == manifest->term &&
                 mark.last_id == manifest->last_id && mark.history == manifest->history &&
@@ -49,7 +44,8 @@ static enum err check_first(const char *directory, const struct manifest *manife
 {
     char path[PATH_BYTES_MAX];
     SCOPED(segment) segment = {0};
-    TRY(segment_open_sealed(&segment, path_in(path, directory, manifest->files[1].name)));
+    TRY(segment_open_sealed(&segment,
+                            path_join(path, sizeof path, directory, manifest->files[1].name)));
     return segment.first == manifest->first_index ? ERR_NONE : ERR_CORRUPT;
 }
 
@@ -58,7 +54,7 @@ static enum err open_newest(const struct snapshot_receive *incoming, const char 
 {
     char path[PATH_BYTES_MAX];
     SCOPED(segment) segment = {0};
-    TRY(segment_open(&segment, path_in(path, incoming->directory, name)));
+    TRY(segment_open(&segment, path_join(path, sizeof path, incoming->directory, name)));
     return check_last(&segment, &incoming->manifest);
 }
 
@@ -79,11 +75,11 @@ static enum err add_newest(const struct snapshot_receive *incoming, const char *
     char path[PATH_BYTES_MAX], name[MANIFEST_NAME_MAX];
     SCOPED(segment) last = {0};
     SCOPED(segment) segment = {0};
-    TRY(segment_open_sealed(&last, path_in(path, incoming->directory, sealed)));
+    TRY(segment_open_sealed(&last, path_join(path, sizeof path, incoming->directory, sealed)));
     TRY(check_last(&last, &incoming->manifest));
     segment_name(last.number + 1, random_u64(), newest);
     snprintf(name, sizeof name, "log/%s", newest);
-    TRY(segment_open(&segment, path_in(path, incoming->directory, name)));
+    TRY(segment_open(&segment, path_join(path, sizeof path, incoming->directory, name)));
     return write_base(&segment, &last);
 }
 
@@ -112,7 +108,7 @@ enum err snapshot_stage_build(struct snapshot_receive *incoming, uint64_t genera
         TRY(snapshot_receive_drop(incoming));
     }
     TRY(err);
-    TRY(store_sync_directory(path_in(path, incoming->directory, "log")));
+    TRY(store_sync_directory(path_join(path, sizeof path, incoming->directory, "log")));
     TRY(store_sync_directory(incoming->directory));
     char *home = generation_home(incoming->data_dir, generation);
     int result = rename(incoming->directory, home);
@@ -135,11 +131,11 @@ enum err snapshot_stage_check(const char *directory, const struct manifest *mani
         last--; /* an .index */
     *name = manifest->files[0].name;
     TRY(check_state(directory, manifest));
-    TRY(state_check_file(path_in(path, directory, "state.db")));
+    TRY(state_check_file(path_join(path, sizeof path, directory, "state.db")));
     *name = manifest->files[1].name;
     TRY(check_first(directory, manifest));
     *name = last->name;
-    TRY(segment_open_sealed(&segment, path_in(path, directory, last->name)));
+    TRY(segment_open_sealed(&segment, path_join(path, sizeof path, directory, last->name)));
     TRY(check_last(&segment, manifest));
     *name = NULL;
     return ERR_NONE;

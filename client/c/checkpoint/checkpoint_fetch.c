@@ -1,6 +1,7 @@
 #include "client/c/checkpoint/checkpoint_fetch.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -40,22 +41,15 @@ static enum err append(void *owner, struct span data)
 
 /* ---- from a file of this machine ------------------------------------------------------------- */
 
-static uint32_t hex_digit(char digit)
-{
-    static const char digits[] = "0123456789abcdef";
-    const char *at = digit != '\0' ? strchr(digits, digit | 0x20) : NULL;
-    return at != NULL ? (uint32_t)(at - digits) : 16;
-}
-
 /* The path of a file URL, in which a byte may be written as % and two digits. */
 static void decode_path(const char *url, char *path, size_t capacity)
 {
     size_t size = 0;
     for (const char *at = url + strlen("file://"); *at != '\0' && size + 1 < capacity; at++) {
-        uint32_t high = at[0] == '%' ? hex_digit(at[1]) : 16;
-        uint32_t low = high < 16 ? hex_digit(at[2]) : 16;
+        int high = at[0] == '%' ? hex_digit((uint8_t)at[1]) : -1;
+        int low = high >= 0 ? hex_digit((uint8_t)at[2]) : -1;
         path[size] = *at;
-        if (low < 16) {
+        if (low >= 0) {
             path[size] = (char)(high << 4 | low);
             at += 2;
         }

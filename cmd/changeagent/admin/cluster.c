@@ -3,9 +3,9 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
+#include "common/text.h"
 #include "protocol/tables/settings.h"
 
-#include <errno.h>
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
@@ -17,10 +17,7 @@ static bool parse_setting(const char *word, struct ca_setting *setting)
     if (equals == NULL || equals == word || (size_t)(equals - word) >= sizeof setting->name)
         return false;
     memcpy(setting->name, word, (size_t)(equals - word));
-    char *end;
-    errno = 0;
-    setting->value = strtoull(equals + 1, &end, 10);
-    return equals[1] >= '0' && equals[1] <= '9' && *end == '\0' && errno == 0;
+    return parse_u64(SPAN_TEXT(equals + 1), &setting->value);
 }
 
 /* Empty for a setting that only a newer server knows. */

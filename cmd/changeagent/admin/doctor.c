@@ -5,7 +5,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
-#include "protocol/log/cursor.h"
+#include "common/text.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -74,7 +74,7 @@ static void ask_hash(struct visit *visit, uint32_t slot)
         ca_page_count(page) == 1) {
         struct ca_bytes hash = ca_page_row(page, 0)->hash;
         if (2 * hash.size < sizeof node->hash)
-            cursor_hex(hash.data, hash.size, node->hash);
+            hex_encode(hash.data, hash.size, node->hash);
     }
     ca_page_close(page);
 }

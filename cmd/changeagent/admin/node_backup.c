@@ -9,6 +9,7 @@
 #include "common/bytes.h"
 #include "common/digest.h"
 #include "common/progress.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -43,12 +44,6 @@ static const char *path_of(const struct backup *backup, const char *name, char p
 {
     snprintf(path, PATH_BYTES, "%s/%s", backup->directory, name);
     return path;
-}
-
-static void print_hex(const struct digest *digest, char text[2 * DIGEST_SIZE_MAX + 1])
-{
-    for (size_t i = 0; i < digest->size; i++)
-        snprintf(text + 2 * i, 3, "%02x", digest->bytes[i]);
 }
 
 /* ---- the files ------------------------------------------------------------------------------- */
@@ -94,7 +89,7 @@ static bool end_file(struct backup *backup)
     struct digest digest;
     char text[2 * DIGEST_SIZE_MAX + 1];
     digest_end(&backup->state, &digest);
-    print_hex(&digest, text);
+    hex_encode(digest.bytes, digest.size, text);
     if (strcmp(text, backup->digest) != 0)
         return failed("its digest is not the one in the manifest; try another node", backup->name);
     bool fine = fsync(backup->fd) == 0 || failed(strerror(errno), backup->name);

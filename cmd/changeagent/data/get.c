@@ -1,8 +1,8 @@
 /* get.c - the verb get: reads one change, by id or by key. */
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/text.h"
 
-#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
@@ -60,9 +60,7 @@ int verb_get(const struct args *args)
             return args_usage(args, "the id or key is empty");
         return get_one(args, word != NULL ? word : args->key, 0);
     }
-    errno = 0;
-    id = strtoull(word, NULL, 10);
-    if (errno != 0 || id == 0)
+    if (!parse_u64(SPAN_TEXT(word), &id) || id == 0)
         return args_usage(args, "%s is not the id of a change; for a key of digits write --key %s",
                           word, word);
     return get_one(args, NULL, id);

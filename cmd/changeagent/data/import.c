@@ -7,7 +7,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/digest.h"
 #include "common/progress.h"
-#include "protocol/log/cursor.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -111,7 +111,7 @@ static int check_file(struct import *import, bool parse, char text[2 * DIGEST_SI
     }
     progress_wipe(&progress);
     digest_end(&state, &digest);
-    cursor_hex(digest.bytes, DIGEST_SIZE, text);
+    hex_encode(digest.bytes, DIGEST_SIZE, text);
     return code;
 }
 

@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 
 #include <errno.h>
@@ -25,7 +26,7 @@ static int read_target(struct ca *ca, struct target *target)
         print_stderr("import: the node does not belong to a cluster yet; try again later");
         return EXIT_NO_LEADER;
     }
-    cursor_hex(cursor.cluster, sizeof cursor.cluster, target->cluster);
+    hex_encode(cursor.cluster, sizeof cursor.cluster, target->cluster);
     snprintf(target->history, sizeof target->history, "%016" PRIx64, cursor.history);
     target->last_id = head.stale ? UINT64_MAX : head.id;
     return EXIT_OK;

@@ -1,14 +1,9 @@
 #include "cmd/changeagent/data/put_headers.h"
 
 #include "common/bytes.h"
+#include "common/text.h"
 
 #include <string.h>
-
-static char *copy_text(const char *text)
-{
-    size_t size = strlen(text) + 1;
-    return memcpy(bytes_zeroed(1, size), text, size);
-}
 
 static bool is_given_twice(const struct put_headers *headers, uint32_t count)
 {
@@ -21,7 +16,7 @@ static bool is_given_twice(const struct put_headers *headers, uint32_t count)
 int put_headers_read(const struct args *args, struct put_headers *headers, struct ca_change *change)
 {
     for (uint32_t i = 0; i < args->headers.count; i++) {
-        char *text = copy_text(args->headers.at[i]);
+        char *text = string_copy(args->headers.at[i]);
         char *equals = strchr(text, '=');
         headers->texts[i] = text;
         if (equals == NULL)

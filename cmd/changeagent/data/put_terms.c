@@ -2,19 +2,11 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
+#include "common/text.h"
 #include "protocol/log/tag.h"
 
-#include <errno.h>
 #include <stdlib.h>
 #include <string.h>
-
-static bool read_id(const char *text, uint64_t *id)
-{
-    char *end;
-    errno = 0;
-    *id = strtoull(text, &end, 10);
-    return *text >= '0' && *text <= '9' && *end == '\0' && errno == 0;
-}
 
 /* Reads NAME=ID; the name itself may contain '='. */
 static int read_condition(const struct args *args, const char *flag, const char *given,
@@ -24,7 +16,7 @@ static int read_condition(const struct args *args, const char *flag, const char 
     bool is_tag = strcmp(flag, "--if-tag") == 0;
     size_t size = strlen(given) + 1;
     const char *reason, *equals = strrchr(given, '=');
-    if (equals == NULL || equals == given || !read_id(equals + 1, &expect->id))
+    if (equals == NULL || equals == given || !parse_u64(SPAN_TEXT(equals + 1), &expect->id))
         return args_usage(args, "%s %s: write %s=ID, with the id of its newest change, or 0", flag,
                           given, is_tag ? "TAG" : "KEY");
     char *name = memcpy(bytes_zeroed(1, size), given, size);

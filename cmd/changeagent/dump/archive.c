@@ -8,6 +8,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 
 #include <errno.h>
@@ -140,7 +141,7 @@ static void report(struct archive *archive)
 {
     char hash[2 * HASH_SIZE + 1];
     const struct dump_writer *writer = &archive->writer;
-    cursor_hex(writer->hash, sizeof writer->hash, hash);
+    hex_encode(writer->hash, sizeof writer->hash, hash);
     print_stderr("%llu changes archived, up to id %llu%s%s", (unsigned long long)writer->written,
                  (unsigned long long)writer->since, writer->has_hash ? ", hash " : "",
                  writer->has_hash ? hash : "");

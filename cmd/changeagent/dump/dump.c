@@ -2,6 +2,7 @@
 #include "cmd/changeagent/dump/dump_writer.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 
 #include <stdio.h>
@@ -15,7 +16,7 @@ static int refuse(const char *what, const char *about)
 static void report(const struct dump_writer *writer)
 {
     char hash[2 * HASH_SIZE + 1];
-    cursor_hex(writer->hash, sizeof writer->hash, hash);
+    hex_encode(writer->hash, sizeof writer->hash, hash);
     print_stderr("%llu changes, up to id %llu%s%s", (unsigned long long)writer->written,
                  (unsigned long long)writer->since, writer->since > 0 ? ", hash " : "",
                  writer->since > 0 ? hash : "");

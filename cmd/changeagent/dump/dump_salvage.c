@@ -4,6 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/progress.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "protocol/export/dump_binary.h"
 
@@ -178,7 +179,7 @@ static int report(const struct dump_salvage *salvage)
 {
     char hash[2 * HASH_SIZE + 1];
     bool is_complete = salvage->damaged == 0 && salvage->missing == 0 && salvage->changes > 0;
-    cursor_hex(salvage->hash, HASH_SIZE, hash);
+    hex_encode(salvage->hash, HASH_SIZE, hash);
     fprintf(stderr, "%" PRIu64 " changes, ids %" PRIu64 " to %" PRIu64 ", hash %s\n",
             salvage->changes, salvage->first_id, salvage->last_id, hash);
     if (salvage->unproven > 0)

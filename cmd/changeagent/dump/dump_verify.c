@@ -4,6 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/progress.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 
 #include <errno.h>
@@ -79,7 +80,7 @@ static int verify_file(struct dump_verify *verify, const char *path)
 static int report(const struct dump_verify *verify, int code)
 {
     char hash[2 * HASH_SIZE + 1];
-    cursor_hex(verify->hash, HASH_SIZE, hash);
+    hex_encode(verify->hash, HASH_SIZE, hash);
     printf("%s: %" PRIu64 " changes, ids %" PRIu64 " to %" PRIu64 ", hash %s\n",
            code == EXIT_OK ? "sound" : "damaged; proven so far", verify->changes, verify->first_id,
            verify->last_id, hash);

@@ -12,6 +12,7 @@
 #include "common/err.h"
 #include "common/hash.h"
 #include "common/progress.h"
+#include "common/text.h"
 #include "common/time_text.h"
 #include "protocol/log/cursor.h"
 
@@ -304,7 +305,7 @@ static int run(struct load *load, const char *path)
     if (code == EXIT_USAGE)
         return code; /* nothing was read */
     bool is_temporary = code == EXIT_TIMEOUT || code == EXIT_OPEN || code == EXIT_NO_LEADER;
-    cursor_hex(load->hash, sizeof load->hash, hash);
+    hex_encode(load->hash, sizeof load->hash, hash);
     if (code == EXIT_OK)
         print_stderr("%llu changes loaded, up to id %llu, hash %s",
                      (unsigned long long)load->loaded, (unsigned long long)load->last_id, hash);

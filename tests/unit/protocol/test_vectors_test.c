@@ -1,4 +1,5 @@
 /* test_vectors_test.c - the hex lines for authors of clients are what our own code writes. */
+#include "common/text.h"
 #include "protocol/log/change.h"
 #include "protocol/tables/consumers.h"
 #include "protocol/log/cursor.h"
@@ -28,7 +29,7 @@ static void check_vector(const char *name, struct span bytes)
     read_vector("docs/protocol.md", name, wanted, sizeof wanted);
     read_vector("tests/conformance/README.md", name, wanted, sizeof wanted);
     CHECK(wanted[0] != 0 && 2 * bytes.size < sizeof got);
-    cursor_hex(bytes.data, bytes.size, got);
+    hex_encode(bytes.data, bytes.size, got);
     assert_string_equal(got, wanted);
 }
 
