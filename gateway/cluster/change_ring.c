@@ -11,7 +11,7 @@ struct ring_stored {
     char cursor[CURSOR_TEXT_MAX];
     struct span json;
     uint32_t tag_count;
-    struct span tags[];
+    struct span tags[]; /* sorted */
 };
 
 static struct ring_stored *store(const struct ring_item *item)
@@ -31,6 +31,7 @@ static struct ring_stored *store(const struct ring_item *item)
         stored->tags[stored->tag_count++] = SPAN(at, item->tags.at[i].size);
         at += item->tags.at[i].size;
     }
+    filter_sort_tags(stored->tags, stored->tag_count);
     memcpy(at, item->json.data, item->json.size);
     stored->json = SPAN(at, item->json.size);
     return stored;
@@ -46,10 +47,12 @@ static void fill_item(struct ring_item *item, const struct ring_stored *stored)
     memcpy(item->tags.at, stored->tags, stored->tag_count * sizeof *stored->tags);
 }
 
+/* The item comes from fill_item. */
 static bool matches(const struct ring_consumer *consumer, const struct ring_item *item)
 {
     return item->ts >= consumer->since_time &&
-           (filter_is_empty(&consumer->filter) || filter_matches(&consumer->filter, &item->tags));
+           (filter_is_empty(&consumer->filter) ||
+            filter_matches_sorted(&consumer->filter, &item->tags));
 }
 
 static void set_position(struct ring_position *position, const struct ring_item *item)
@@ -179,6 +182,8 @@ static void announce_head(struct ring *ring, const struct ring_item *item)
 void ring_add(struct ring *ring, const struct ring_item *item)
 {
     struct ring_stored *stored = store(item);
+    struct ring_item sorted;
+    fill_item(&sorted, stored);
     pthread_mutex_lock(&ring->lock);
     if (ring->count == ring->capacity)
         grow(ring);
@@ -187,7 +192,7 @@ void ring_add(struct ring *ring, const struct ring_item *item)
     *slot_of(ring, ring->count++) = stored;
     while (ring->bytes > RING_BYTES_MAX && ring->count > 1)
         drop_first(ring);
-    announce_head(ring, item);
+    announce_head(ring, &sorted);
     pthread_mutex_unlock(&ring->lock);
 }
 

@@ -28,4 +28,9 @@ bool filter_is_prefix(struct span term, struct span *prefix);
 bool filter_term_matches(struct span term, struct span tag);
 bool filter_matches(const struct filter *filter, const struct texts *tags);
 
+/* For a change that is matched against many filters: once its tags are sorted, each term takes a
+ * binary search instead of a comparison with every tag. */
+void filter_sort_tags(struct span *tags, uint32_t count);
+bool filter_matches_sorted(const struct filter *filter, const struct texts *tags);
+
 #endif

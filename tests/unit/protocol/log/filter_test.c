@@ -8,7 +8,10 @@ static bool matches(const char *any, const char *all, const char *none, const ch
 {
     struct texts lists[] = {texts_of(any), texts_of(all), texts_of(none), texts_of(tags)};
     struct filter filter = {&lists[0], &lists[1], &lists[2]};
-    return filter_matches(&filter, &lists[3]);
+    bool result = filter_matches(&filter, &lists[3]);
+    filter_sort_tags(lists[3].at, lists[3].count);
+    CHECK(filter_matches_sorted(&filter, &lists[3]) == result);
+    return result;
 }
 
 /* R31: a truth table over three tags. Each of a, b, c is asked for, forbidden, or of no matter;
@@ -52,6 +55,12 @@ TEST(a_prefix_is_everything_below_and_nothing_beside)
     CHECK(matches("*", "", "", "*") && !matches("*", "", "", "a")); /* a star alone is a tag */
 }
 
+TEST(a_term_is_found_among_many_tags)
+{
+    static const char tags[] = "z a/b/c a0 a/! a a. b/x ab/c";
+    CHECK(matches("", "a/* a/b/* a a0 z b/* a/!", "a/b a/c/* z/* b 0 zz", tags));
+}
+
 TEST(terms_that_no_tag_can_fit_are_refused)
 {
     const char *detail = NULL;
@@ -73,4 +82,4 @@ TEST(terms_that_no_tag_can_fit_are_refused)
 }
 
 TEST_MAIN(T(a_truth_table_over_three_tags), T(a_prefix_is_everything_below_and_nothing_beside),
-          T(terms_that_no_tag_can_fit_are_refused))
+          T(a_term_is_found_among_many_tags), T(terms_that_no_tag_can_fit_are_refused))
