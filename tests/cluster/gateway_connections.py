@@ -46,7 +46,7 @@ def test_gateway_does_not_stall_under_wrk(sandbox):
     gateway.write({"key": "k", "data": 1})
     for connections in WRK_CONNECTIONS:
         for request in (("GET", "/health", ""), ("GET", "/keys/k", ""), ("POST", "/changes", "1")):
-            _, trouble = wrk(sandbox, gateway.url, request, 1, connections)
+            _, trouble = wrk(sandbox, gateway.url, request, 2, connections)
             check(not trouble, "%s %s with %d connections: %s" % (*request[:2], connections, trouble))
 
 

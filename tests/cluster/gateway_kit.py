@@ -14,6 +14,16 @@ EVENTS = {"Accept": "text/event-stream"}
 READ_THREADS = 24  # of the gateway; each has a connection of its own
 WRK_CONNECTIONS = (1, 127, 128, 129, 256, 1000)  # libmicrohttpd takes 128 events from the kernel at a time
 
+# wrk reports no error for a request that is never answered. Each of its threads takes a sample after every 100 ms in
+# which it got a reply, so the number of samples shows a stall.
+WRK_PROGRESS = """
+function done(summary, latency, rates)
+  local intervals = 0
+  for i = 1, #rates do intervals = intervals + select(2, rates(i)) end
+  print("intervals: " .. intervals)
+end
+"""
+
 
 def examples(language):
     """The code blocks of docs/gateway.md."""
@@ -117,12 +127,14 @@ def wrk(sandbox, url, request, seconds, connections):
     with open(script, "w") as file:
         file.write("wrk.method = %s\nwrk.headers['Content-Type'] = 'application/json'\n" % json.dumps(method))
         file.write("wrk.body = [[%s]]\n" % body if body else "")
-    argv = ["wrk", "-t", str(min(2, connections)), "-c", str(connections), "-d", "%ds" % seconds, "-s", script]
+        file.write(WRK_PROGRESS)
+    threads = min(2, connections)
+    argv = ["wrk", "-t", str(threads), "-c", str(connections), "-d", "%ds" % seconds, "-s", script]
     text = subprocess.run([*argv, url + path], capture_output=True, text=True, check=True).stdout
     trouble = re.findall(r"(?:Non-2xx|Socket errors).*", text)
-    replies = int(re.search(r"(\d+) requests in", text).group(1))
-    if replies <= connections:  # wrk reports no error for a request that is never answered
-        trouble.append("stalled after %d replies" % replies)
+    share = int(re.search(r"intervals: (\d+)", text).group(1)) / (threads * seconds * 10)
+    if share < 0.5:
+        trouble.append("stalled: replies came during %.0f %% of the time" % (100 * share))
     return float(re.search(r"Requests/sec:\s+([\d.]+)", text).group(1)), "; ".join(trouble)
 
 
