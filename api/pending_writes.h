@@ -19,7 +19,7 @@ enum {
     PENDING_WRITES_WAITERS_MAX = 8, /* for one txid */
 };
 
-/* One request for a write. A retry has the same txid, and should have the same body. */
+/* One request for a write. A retry has the same txid, and the same body. */
 struct write_waiter {
     struct frontend_route route;
     uint64_t request, body_hash;
@@ -32,6 +32,7 @@ struct pending_write {
     struct bytes record; /* the encoded entry */
     uint64_t since_ms;
     uint64_t deadline_ms; /* 0: none */
+    uint64_t body_hash;   /* of a put: as in each of its waiters */
     bool counted;         /* against a quota */
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;

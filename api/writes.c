@@ -138,12 +138,17 @@ static enum err add_waiter(struct api *api, const struct entry *entry,
                            const struct write_waiter *waiter, bool counted,
                            struct pending_write **write)
 {
+    const struct pending_write *same = pending_writes_find(&api->pending_writes, entry->txid);
+    if (same != NULL && same->body_hash != waiter->body_hash)
+        return ERR_BUSY; /* it would get the other body's error; its retry gets its own */
     enum err err =
         pending_writes_add(&api->pending_writes, entry, waiter, api->base.loop.now_ms, write);
     if (err != ERR_NONE && counted)
         refund(api, entry);
-    else if (err == ERR_NONE && *write != NULL)
+    if (err == ERR_NONE && *write != NULL) {
         (*write)->counted = counted;
+        (*write)->body_hash = waiter->body_hash;
+    }
     return err;
 }
 
@@ -443,13 +448,14 @@ static void answer_waiter(struct api *api, const struct pending_write *write,
 {
     struct message reply;
     const uint8_t *hash = last_hash(effect);
-    if (effect->err != ERR_NONE) {
+    bool is_for_any_body = effect->err == ERR_ABORTED || effect->err == ERR_OUTCOME_EXPIRED;
+    if (!is_for_any_body && effect->body_hash != waiter->body_hash) {
+        api->counters.puts_refused++;
+        reply_error(api, &waiter->route, waiter->request, ERR_TXID_REUSED, NULL);
+    } else if (effect->err != ERR_NONE) {
         api->counters.puts_refused++;
         answer_refused(&api->state, effect, explain(write, effect->err), &reply);
         reply_send(api, &waiter->route, waiter->request, &reply);
-    } else if (effect->body_hash != waiter->body_hash) {
-        api->counters.puts_refused++;
-        reply_error(api, &waiter->route, waiter->request, ERR_TXID_REUSED, NULL);
     } else if (effect->change_count == 0) {
         answer_without_change(api, waiter, effect);
     } else if (hash == NULL) {

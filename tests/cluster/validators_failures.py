@@ -237,6 +237,34 @@ def test_a_rejected_put_is_not_mistaken_for_an_earlier_one_of_the_same_name(sand
     check(writer.write(price("a"), txid=txid) == first, "a retry does not get the first result")
 
 
+def test_a_put_does_not_get_the_error_of_a_concurrent_one_of_the_same_name(sandbox):
+    leader, followers = start(sandbox, 3)
+    writer, server = Connection(leader), Server()
+    server.status = 422
+    validate(leader, writer, "a", server.url)
+
+    def held_put(txid):
+        asked = server.asked
+        server.gate.clear()
+        number = writer.send(price("a"), txid=txid)
+        wait_for("a request to the validator", 20, lambda: server.asked > asked)
+        return number
+    txid = os.urandom(16)
+    held, other = held_put(txid), writer.send(price("b"), txid=txid)
+    writer.ask({"no such field": 1})  # the node has read both
+    server.gate.set()
+    check(writer.reply(held).get("error") == "E_REJECTED", "the validator did not reject the put")
+    reply = writer.reply(other)
+    check(reply.get("retryable"), "a put that no validator saw: %r" % reply)
+
+    txid = os.urandom(16)
+    held = held_put(txid)
+    reply = Connection(followers[0]).ask(price("b"), txid=txid, expect=[{"key": "k", "id": 99}])
+    check(reply.get("error") == "E_PRECONDITION", "%r" % reply)
+    reply = writer.reply(held)
+    check(reply.get("error") == "E_TXID_REUSED", "a put without a condition: %r" % reply)
+
+
 def test_a_rejected_named_put_is_given_the_reason_and_no_advice_to_retry(sandbox):
     node, _ = start(sandbox, 1)
     writer, server = Connection(node), Server()
