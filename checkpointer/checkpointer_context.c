@@ -1,5 +1,6 @@
 #include "checkpointer/checkpointer_context.h"
 
+#include "common/file.h"
 #include "common/log.h"
 #include "common/text.h"
 
@@ -57,13 +58,10 @@ static enum err load_sent(struct checkpointer_context *context)
     SCOPED(bytes) text = {0};
     char path[LOCAL_PATH_MAX];
     checkpointer_context_path(context, "sent", path);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return errno == ENOENT ? ERR_NONE : local_file_failed(path);
-    ssize_t size = read(fd, bytes_reserve(&text, SENT_BYTES_MAX), SENT_BYTES_MAX);
-    close(fd);
+    ssize_t size =
+        file_read_start(path, (char *)bytes_reserve(&text, SENT_BYTES_MAX + 1), SENT_BYTES_MAX + 1);
     if (size < 0)
-        return local_file_failed(path);
+        return errno == ENOENT ? ERR_NONE : local_file_failed(path);
     text.size = (size_t)size;
     if (sent_files_load(&context->sent, bytes_span(&text)) == ERR_NONE)
         return ERR_NONE;
@@ -98,33 +96,18 @@ void checkpointer_context_close(struct checkpointer_context *context)
     context->ca = NULL;
 }
 
-static enum err write_sent(const char *path, struct span text)
-{
-    int fd = open(path, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool fine = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && fsync(fd) == 0;
-    enum err err = fine ? ERR_NONE : local_file_failed(path);
-    if (fd >= 0)
-        close(fd);
-    return err;
-}
-
 enum err checkpointer_context_save(struct checkpointer_context *context)
 {
     SCOPED(bytes) text = {0};
-    char path[LOCAL_PATH_MAX], next[LOCAL_PATH_MAX];
+    char path[LOCAL_PATH_MAX];
     if (!context->sent.changed)
         return ERR_NONE;
     checkpointer_context_path(context, "sent", path);
-    checkpointer_context_path(context, "sent.new", next);
-    bytes_reserve(&text, 1);
     sent_files_save(&context->sent, &text);
-    enum err err = write_sent(next, bytes_span(&text));
-    if (err == ERR_NONE && rename(next, path) != 0)
-        err = local_file_failed(path);
-    if (err == ERR_NONE)
-        err = local_file_sync(context->options->work);
-    context->sent.changed = err != ERR_NONE;
-    return err;
+    if (file_replace(path, bytes_span(&text), 0600, 0) != ERR_NONE)
+        return local_file_failed(path);
+    context->sent.changed = false;
+    return ERR_NONE;
 }
 
 /* ---- the cluster ---------------------------------------------------------------------------- */

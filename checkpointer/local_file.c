@@ -1,6 +1,7 @@
 #include "checkpointer/local_file.h"
 
 #include "checkpointer/paced_io.h"
+#include "common/file.h"
 #include "common/hash.h"
 #include "common/log.h"
 
@@ -40,11 +41,8 @@ static bool copy_all(int from, int to)
         ssize_t size = read(from, at, BLOCK_BYTES);
         if (size <= 0)
             return size == 0;
-        for (ssize_t done = 0, written = 0; done < size; done += written) {
-            written = write(to, at + done, (size_t)(size - done));
-            if (written < 0)
-                return false;
-        }
+        if (!file_write_all(to, SPAN(at, (size_t)size)))
+            return false;
     }
 }
 

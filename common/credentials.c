@@ -6,7 +6,6 @@
 #include "common/text.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <sodium.h>
 #include <stdio.h>
 #include <sys/stat.h>
@@ -262,23 +261,10 @@ static void print(const struct credentials *from, struct bytes *out)
 enum err credentials_write(const struct credentials *credentials, const char *path)
 {
     SCOPED(bytes) text = {0};
-    char beside[CREDENTIALS_PATH_MAX + 8];
-    snprintf(beside, sizeof beside, "%s.new", path);
-    unlink(beside);
-    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    if (fd < 0)
-        return ERR_IO;
     print(credentials, &text);
-    bool done = write(fd, text.data, text.size) == (ssize_t)text.size && fsync(fd) == 0;
+    enum err err = file_replace(path, bytes_span(&text), 0600, 0);
     sodium_memzero(text.data, text.size);
-    int cause = errno;
-    close(fd);
-    if (done && rename(beside, path) == 0)
-        return ERR_NONE;
-    cause = done ? errno : cause;
-    unlink(beside);
-    errno = cause;
-    return ERR_IO;
+    return err;
 }
 
 /* ---- keys ------------------------------------------------------------------------------------ */

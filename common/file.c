@@ -4,6 +4,9 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <libgen.h>
+#include <limits.h>
+#include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -87,4 +90,74 @@ void file_wipe(struct bytes *content)
     if (content->size > 0)
         explicit_bzero(content->data, content->size);
     bytes_close(content);
+}
+
+static void close_keeping_errno(int fd)
+{
+    int cause = errno;
+    close(fd);
+    errno = cause;
+}
+
+ssize_t file_read_start(const char *path, char *text, size_t capacity)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    ssize_t size = fd >= 0 ? read(fd, text, capacity - 1) : -1;
+    if (fd >= 0)
+        close_keeping_errno(fd);
+    text[size > 0 ? size : 0] = '\0';
+    return size;
+}
+
+static bool create(const char *path, struct span data, mode_t mode, bool syncs)
+{
+    (void)unlink(path); /* a file left by a crash may have another mode */
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, mode);
+    if (fd < 0)
+        return false;
+    if (file_write_all(fd, data) && (!syncs || fsync(fd) == 0))
+        return close(fd) == 0;
+    close_keeping_errno(fd);
+    return false;
+}
+
+enum err file_replace(const char *path, struct span data, mode_t mode, unsigned flags)
+{
+    char temporary[PATH_MAX];
+    bool syncs = (flags & FILE_NO_SYNC) == 0;
+    if ((size_t)snprintf(temporary, sizeof temporary, "%s.new", path) >= sizeof temporary) {
+        errno = ENAMETOOLONG;
+        return ERR_IO;
+    }
+    if (!create(temporary, data, mode, syncs) || rename(temporary, path) != 0) {
+        int cause = errno;
+        (void)unlink(temporary);
+        errno = cause;
+        return ERR_IO;
+    }
+    if (!syncs || file_sync(dirname(temporary)))
+        return ERR_NONE;
+    /* A directory may be writable but not readable, and some file systems cannot sync one. */
+    return errno == EACCES || errno == EINVAL ? ERR_NONE : ERR_IO;
+}
+
+bool file_write_all(int fd, struct span data)
+{
+    for (size_t done = 0; done < data.size;) {
+        ssize_t size = write(fd, data.data + done, data.size - done);
+        if (size < 0 && errno != EINTR)
+            return false;
+        done += size > 0 ? (size_t)size : 0;
+    }
+    return true;
+}
+
+bool file_sync(const char *path)
+{
+    int fd = open(path, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    bool synced = fsync(fd) == 0;
+    close_keeping_errno(fd);
+    return synced;
 }

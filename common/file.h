@@ -1,4 +1,4 @@
-/* file.h - reads a small file as a whole, and decides whether a file may hold a secret.
+/* file.h - reads and replaces small files, and decides whether a file may hold a secret.
  *
  * Storage has its own I/O. */
 #ifndef COMMON_FILE_H
@@ -6,6 +6,8 @@
 
 #include "common/bytes.h"
 #include "common/err.h"
+
+#include <sys/types.h>
 
 enum file_flag {
     /* The file must belong to this user or to root, and only its owner may have permissions. A file
@@ -19,6 +21,8 @@ enum file_flag {
     FILE_ANY_OWNER = 4,
     /* Do not wait for the writer of a pipe. */
     FILE_NO_WAIT = 8,
+    /* For file_replace: do not wait for the disk. The content may be lost in a power failure. */
+    FILE_NO_SYNC = 16,
 };
 
 /* Appends the content to `out`, which may be soft. Memory is allocated once, so file_wipe leaves no
@@ -30,5 +34,20 @@ MUST_USE enum err file_read(const char *path, size_t max, unsigned flags, struct
 
 /* Overwrites the content with zeros and frees it. */
 void file_wipe(struct bytes *content);
+
+/* Reads at most capacity - 1 bytes from the start of the file with one read, and adds a NUL.
+ * Returns their number, or -1 with errno set and an empty string. */
+ssize_t file_read_start(const char *path, char *text, size_t capacity);
+
+/* Creates or replaces a file atomically and durably: writes PATH.new, syncs it, renames it and
+ * syncs the directory. The umask applies to `mode`. Returns ERR_IO with errno set; the file then
+ * has its old content, unless only the last step failed. */
+MUST_USE enum err file_replace(const char *path, struct span data, mode_t mode, unsigned flags);
+
+/* Writes all bytes, also if that takes several writes. Returns false with errno set. */
+bool file_write_all(int fd, struct span data);
+
+/* Syncs a file or a directory. Returns false with errno set. */
+bool file_sync(const char *path);
 
 #endif

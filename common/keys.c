@@ -26,41 +26,26 @@ static enum err join(char path[PATH_SIZE], const char *data_dir, const char *nam
 
 static enum err sync_path(const char *path)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0 || fsync(fd) != 0) {
-        int cause = errno;
-        if (fd >= 0)
-            close(fd);
-        return refuse(ERR_IO, path, strerror(cause));
-    }
-    close(fd);
-    return ERR_NONE;
+    return file_sync(path) ? ERR_NONE : refuse(ERR_IO, path, strerror(errno));
 }
 
 /* Written beside its place first: who finds a node id that a crash left empty refuses it. */
 static enum err write_node_id(const char *path, uint64_t id)
 {
-    char text[NODE_ID_TEXT_SIZE], temporary[PATH_SIZE + 8];
+    char text[NODE_ID_TEXT_SIZE + 1];
     node_id_print(id, text);
-    snprintf(temporary, sizeof temporary, "%s.tmp", path);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600);
-    bool ok = fd >= 0 && dprintf(fd, "%s\n", text) > 0 && fsync(fd) == 0;
-    int cause = errno;
-    if (fd >= 0)
-        close(fd);
-    if (!ok)
-        return refuse(ERR_IO, temporary, strerror(cause));
-    return rename(temporary, path) == 0 ? ERR_NONE : refuse(ERR_IO, path, strerror(errno));
+    size_t size = strlen(text);
+    text[size++] = '\n';
+    enum err err = file_replace(path, SPAN(text, size), 0600, 0);
+    return err == ERR_NONE ? err : refuse(err, path, strerror(errno));
 }
 
 static enum err read_node_id(const char *path, uint64_t *id)
 {
-    char text[32] = {0};
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
+    char text[32];
+    ssize_t size = file_read_start(path, text, sizeof text);
+    if (size < 0)
         return errno == ENOENT ? ERR_NOT_FOUND : refuse(ERR_IO, path, strerror(errno));
-    ssize_t size = read(fd, text, sizeof text - 1);
-    close(fd);
     while (size > 0 && (text[size - 1] == '\n' || text[size - 1] == ' '))
         size--;
     if (size <= 0 || node_id_parse(SPAN(text, (size_t)size), id) != ERR_NONE)
@@ -120,8 +105,7 @@ static enum err make_identity(const char *data_dir, zcert_t *cert, uint64_t node
         return refuse(ERR_IO, cert_path, "the key pair cannot be written");
     TRY(sync_path(cert_path));
     TRY(sync_path(secret_path));
-    TRY(write_node_id(id_path, node_id)); /* last: it marks the identity as complete */
-    return sync_path(dir);
+    return write_node_id(id_path, node_id); /* last: it marks the identity as complete */
 }
 
 enum err keys_read(struct keys *keys, const char *data_dir)

@@ -4,6 +4,7 @@
 
 #include "common/bytes.h"
 #include "common/config_text.h"
+#include "common/file.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "common/utf8.h"
@@ -316,20 +317,11 @@ static enum err read_sections(const struct reader *reader, zconfig_t *root)
 
 static enum err load_text(const struct reader *reader, struct bytes *text)
 {
-    int fd = open(reader->path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return refuse(reader, "--config", 0, strerror(errno));
-    ssize_t got = 1;
-    while (got > 0 && text->size <= FILE_BYTES_MAX) {
-        got = read(fd, bytes_reserve(text, 65536), 65536);
-        text->size += got > 0 ? (size_t)got : 0;
-    }
-    close(fd);
-    if (got < 0)
-        return refuse(reader, "--config", 0, strerror(errno));
-    if (text->size > FILE_BYTES_MAX)
-        return refuse(reader, "--config", 0, "is larger than 1 MiB; is it the right file?");
-    return ERR_NONE;
+    const char *reason;
+    enum err err = file_read(reader->path, FILE_BYTES_MAX, 0, text, &reason);
+    if (err == ERR_LIMIT)
+        reason = "is larger than 1 MiB; is it the right file?";
+    return err == ERR_NONE ? err : refuse(reader, "--config", 0, reason);
 }
 
 /* A file without any option is most likely a broken copy, and the node would create a cluster of

@@ -1,9 +1,10 @@
 #include "discovery/kubernetes_api.h"
 
+#include "common/file.h"
 #include "common/json_out.h"
+#include "common/text.h"
 
 #include <curl/curl.h>
-#include <fcntl.h>
 #include <jansson.h>
 #include <stdio.h>
 #include <unistd.h>
@@ -99,12 +100,7 @@ static size_t on_data(char *data, size_t one, size_t size, void *owner)
 static bool read_line(const struct kubernetes_api *api, const char *name, char *text, size_t size)
 {
     char path[PATH_SIZE];
-    snprintf(path, sizeof path, "%s/%s", api->account, name);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd >= 0 ? read(fd, text, size - 1) : -1;
-    if (fd >= 0)
-        close(fd);
-    text[got > 0 ? got : 0] = '\0';
+    ssize_t got = file_read_start(path_join(path, sizeof path, api->account, name), text, size);
     text[strcspn(text, "\r\n")] = '\0';
     return got > 0;
 }

@@ -2,25 +2,18 @@
  * numbers and inotify do not work on all file systems. */
 #include "discovery/source_file.h"
 
+#include "common/file.h"
 #include "common/log.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <unistd.h>
 
+/* After an error, the part that was read is used. */
 static void read_whole(const char *path, struct bytes *content)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC | O_NONBLOCK);
-    if (fd < 0)
-        return;
-    while (content->size < SOURCE_FILE_MAX) {
-        uint8_t *place = bytes_reserve(content, SOURCE_FILE_MAX - content->size);
-        ssize_t size = read(fd, place, SOURCE_FILE_MAX - content->size);
-        if (size <= 0)
-            break;
-        content->size += (size_t)size;
-    }
-    close(fd);
+    const char *reason;
+    if (file_read(path, SOURCE_FILE_MAX, FILE_NO_WAIT, content, &reason) == ERR_LIMIT)
+        content->size = SOURCE_FILE_MAX;
 }
 
 bool source_file_poll(struct source_file *file)

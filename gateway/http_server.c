@@ -1,6 +1,7 @@
 #include "gateway/http_server.h"
 
 #include "common/log.h"
+#include "common/text.h"
 #include "gateway/admission.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/http/client_certificate.h"
@@ -102,13 +103,12 @@ static void *on_uri(void *owner, const char *uri, struct MHD_Connection *connect
 {
     struct http_server *server = owner;
     struct http_request *request = bytes_zeroed(1, sizeof *request);
-    size_t size = strlen(uri) + 1;
     request->gateway = server->gateway;
     request->loop = &server->gateway->loop;
     request->connection = connection;
     request->socket =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
-    request->uri = memcpy(bytes_zeroed(1, size), uri, size);
+    request->uri = string_copy(uri);
     __atomic_add_fetch(&server->active, 1, __ATOMIC_RELAXED);
     gateway_count(&server->gateway->counters.requests, 1);
     return request;

@@ -1,12 +1,11 @@
 #include "supervisor/pidfile.h"
 
 #include "common/bytes.h"
+#include "common/file.h"
 #include "common/json_out.h"
 #include "common/log.h"
 
 #include <errno.h>
-#include <fcntl.h>
-#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -63,12 +62,7 @@ static const char *read_stat(pid_t pid, char *text, size_t capacity)
 {
     char path[40];
     snprintf(path, sizeof path, "/proc/%ld/stat", (long)pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return NULL;
-    ssize_t size = read(fd, text, capacity - 1);
-    close(fd);
-    text[size > 0 ? size : 0] = '\0';
+    file_read_start(path, text, capacity);
     char *at = strrchr(text, ')'); /* the name can contain spaces and brackets */
     return at != NULL && at[1] == ' ' ? at + 2 : NULL;
 }
@@ -121,14 +115,8 @@ bool pidfile_set_value(struct pidfile *pidfile, const char *key, const char *val
 enum err pidfile_write(struct pidfile *pidfile, const char *path)
 {
     SCOPED(bytes) text = {0};
-    char temporary[PATH_MAX + 16];
     append_all(&text, pidfile);
-    snprintf(temporary, sizeof temporary, "%s.new", path);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0644);
-    if (fd < 0)
-        return failed(pidfile, temporary);
-    bool whole = write(fd, text.data, text.size) == (ssize_t)text.size;
-    if (close(fd) != 0 || !whole || rename(temporary, path) != 0)
+    if (file_replace(path, bytes_span(&text), 0644, FILE_NO_SYNC) != ERR_NONE)
         return failed(pidfile, path);
     pidfile->stale = false;
     return ERR_NONE;
@@ -140,12 +128,7 @@ void pidfile_read(struct pidfile *pidfile, const char *path)
     char text[FILE_MAX];
     pidfile->supervisor = (struct pidfile_process){0};
     pidfile->child_count = 0;
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    if (fd < 0)
-        return;
-    ssize_t size = read(fd, text, sizeof text - 1);
-    close(fd);
-    text[size > 0 ? size : 0] = '\0';
+    file_read_start(path, text, sizeof text);
     bool first = true;
     for (char *at = strstr(text, start_of_process); at != NULL;
          at = strstr(at + 1, start_of_process)) {

@@ -1,11 +1,11 @@
 #include "cmd/changeagent/admin/authority_folder.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "common/file.h"
 #include "common/text.h"
 #include "common/time_text.h"
 
 #include <errno.h>
-#include <fcntl.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -42,36 +42,20 @@ void authority_print_end(uint64_t until, char text[AUTHORITY_END_SIZE])
 
 static bool read_file(const char *path, struct bytes *text)
 {
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t got = fd < 0 ? -1 : 1;
-    while (got > 0 && text->size <= ISSUED_BYTES_MAX) {
-        got = read(fd, bytes_reserve(text, 65536), 65536);
-        text->size += got > 0 ? (size_t)got : 0;
-    }
-    if (got < 0)
-        complain(path, strerror(errno), "`changeagent authority new DIR` makes the folder");
-    if (fd >= 0)
-        close(fd);
-    return got >= 0 &&
-           (text->size <= ISSUED_BYTES_MAX || complain(path, "it has more than 64 MiB", ""));
+    const char *reason;
+    enum err err = file_read(path, ISSUED_BYTES_MAX, 0, text, &reason);
+    if (err == ERR_LIMIT)
+        return complain(path, "it has more than 64 MiB", "");
+    return err == ERR_NONE ||
+           complain(path, reason, "`changeagent authority new DIR` makes the folder");
 }
 
 /* Beside its place first: a full disk must not leave half a file. */
 static bool write_file(const char *path, struct span text, bool may_exist)
 {
-    char beside[AUTHORITY_PATH_MAX + 8];
-    snprintf(beside, sizeof beside, "%s.new", path);
     if (!may_exist && access(path, F_OK) == 0)
         return complain(path, "it exists", "choose another folder");
-    unlink(beside);
-    int fd = open(beside, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
-    bool done = fd >= 0 && write(fd, text.data, text.size) == (ssize_t)text.size && fsync(fd) == 0;
-    done = done && rename(beside, path) == 0;
-    if (!done)
-        complain(path, strerror(errno), "");
-    if (fd >= 0)
-        close(fd);
-    return done;
+    return file_replace(path, text, 0600, 0) == ERR_NONE || complain(path, strerror(errno), "");
 }
 
 /* The first line is the key. */

@@ -8,6 +8,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
 #include "common/digest.h"
+#include "common/file.h"
 #include "common/progress.h"
 #include "common/text.h"
 
@@ -98,23 +99,10 @@ static bool end_file(struct backup *backup)
     return fine;
 }
 
-/* A disk that becomes full takes a part, and says why only when the rest is written. */
-static bool write_all(int fd, struct span bytes)
-{
-    while (bytes.size > 0) {
-        ssize_t size = write(fd, bytes.data, bytes.size);
-        if (size < 0 && errno != EINTR)
-            return false;
-        if (size > 0)
-            bytes = SPAN(bytes.data + size, bytes.size - (size_t)size);
-    }
-    return true;
-}
-
 static bool take_bytes(struct backup *backup, struct span *rest)
 {
     size_t size = rest->size < backup->left ? rest->size : (size_t)backup->left;
-    if (!write_all(backup->fd, SPAN(rest->data, size)))
+    if (!file_write_all(backup->fd, SPAN(rest->data, size)))
         return failed(strerror(errno), backup->name);
     digest_add(&backup->state, SPAN(rest->data, size));
     backup->left -= size;
@@ -151,30 +139,14 @@ static bool take_head(struct backup *backup, struct span *rest)
     return size < wanted || end_manifest(backup);
 }
 
-static bool sync_path(const char *path)
-{
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    bool fine = (fd >= 0 && fsync(fd) == 0) || failed(strerror(errno), path);
-    if (fd >= 0)
-        close(fd);
-    return fine;
-}
-
 static bool write_manifest(struct backup *backup)
 {
-    char path[PATH_BYTES], temporary[PATH_BYTES];
+    char path[PATH_BYTES];
+    if (!file_sync(path_of(backup, "log", path)))
+        return failed(strerror(errno), path);
     path_of(backup, "MANIFEST", path);
-    path_of(backup, "MANIFEST.tmp", temporary);
-    int fd = open(temporary, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
-    bool fine = (fd >= 0 && write_all(fd, bytes_span(&backup->manifest))) ||
-                failed(strerror(errno), temporary);
-    if (fd >= 0)
-        close(fd);
-    if (!fine || !sync_path(temporary))
-        return false;
-    if (rename(temporary, path) != 0)
-        return failed(strerror(errno), temporary);
-    return sync_path(path_of(backup, "log", temporary)) && sync_path(backup->directory);
+    return file_replace(path, bytes_span(&backup->manifest), 0666, 0) == ERR_NONE ||
+           failed(strerror(errno), path);
 }
 
 /* ---- the stream ------------------------------------------------------------------------------ */

@@ -5,9 +5,9 @@
  * skipped. */
 #include "cmd/changeagent/bench/cpu_usage.h"
 #include "cmd/changeagent/bench/proc_parse.h"
+#include "common/file.h"
 
 #include <dirent.h>
-#include <fcntl.h>
 #include <inttypes.h>
 #include <math.h>
 #include <netdb.h>
@@ -33,14 +33,7 @@ static bool read_process(long pid, struct process *process)
 {
     char path[64], text[1024];
     snprintf(path, sizeof path, "/proc/%ld/stat", pid);
-    int fd = open(path, O_RDONLY | O_CLOEXEC);
-    ssize_t size = fd >= 0 ? read(fd, text, sizeof text - 1) : -1;
-    if (fd >= 0)
-        close(fd);
-    if (size <= 0)
-        return false;
-    text[size] = 0;
-    return proc_parse_process(text, process);
+    return file_read_start(path, text, sizeof text) > 0 && proc_parse_process(text, process);
 }
 
 /* Returns 0 after the last one. */

@@ -4,6 +4,7 @@
 #include "cmd/changeagent/exec.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/clock.h"
+#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -55,14 +56,9 @@ void change_command_wait(struct change_command *command, struct ca *ca)
 static int open_input(struct ca_bytes input)
 {
     int fd = memfd_create("change", MFD_CLOEXEC);
-    size_t done = 0;
-    while (fd >= 0 && done < input.size) {
-        ssize_t size = write(fd, (const char *)input.data + done, input.size - done);
-        if (size < 0 && errno != EINTR) {
-            close(fd);
-            return -1;
-        }
-        done += size > 0 ? (size_t)size : 0;
+    if (fd >= 0 && !file_write_all(fd, SPAN(input.data, input.size))) {
+        close(fd);
+        return -1;
     }
     if (fd >= 0)
         (void)lseek(fd, 0, SEEK_SET);

@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
+#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -70,18 +71,6 @@ static ssize_t read_block(int fd, uint8_t block[BLOCK_BYTES])
     return size;
 }
 
-static bool write_all(int fd, struct span rest)
-{
-    while (rest.size > 0) {
-        ssize_t done = write(fd, rest.data, rest.size);
-        if (done < 0 && errno != EINTR)
-            return false;
-        if (done > 0)
-            rest = SPAN(rest.data + done, rest.size - (size_t)done);
-    }
-    return true;
-}
-
 static int fail_copy(const char *path)
 {
     print_stderr("import: cannot copy %s to a temporary file: %s; set TMPDIR to a directory with "
@@ -103,7 +92,7 @@ static int copy_all(struct import_input *input, const struct args *args, const c
         SCOPED(bytes) decoded = {0};
         if (encoding != UTF8)
             append_utf16(&decoded, SPAN(block, size), encoding, &high);
-        if (!write_all(input->fd, encoding == UTF8 ? SPAN(block, size) : bytes_span(&decoded)))
+        if (!file_write_all(input->fd, encoding == UTF8 ? SPAN(block, size) : bytes_span(&decoded)))
             return fail_copy(path);
         if (size < BLOCK_BYTES)
             return lseek(input->fd, 0, SEEK_SET) == 0 ? EXIT_OK : fail_copy(path);

@@ -14,12 +14,11 @@ static int read_condition(const struct args *args, const char *flag, const char 
 {
     struct ca_expect *expect = &terms->expect[terms->options.expect_count];
     bool is_tag = strcmp(flag, "--if-tag") == 0;
-    size_t size = strlen(given) + 1;
     const char *reason, *equals = strrchr(given, '=');
     if (equals == NULL || equals == given || !parse_u64(SPAN_TEXT(equals + 1), &expect->id))
         return args_usage(args, "%s %s: write %s=ID, with the id of its newest change, or 0", flag,
                           given, is_tag ? "TAG" : "KEY");
-    char *name = memcpy(bytes_zeroed(1, size), given, size);
+    char *name = string_copy(given);
     name[equals - given] = '\0';
     terms->texts[terms->text_count++] = name;
     if (is_tag && !tag_check(SPAN_TEXT(name), &reason))

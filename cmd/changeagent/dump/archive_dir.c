@@ -2,6 +2,7 @@
 #include "cmd/changeagent/print_text.h"
 
 #include "common/bytes.h"
+#include "common/file.h"
 
 #include <dirent.h>
 #include <errno.h>
@@ -62,11 +63,7 @@ static bool make(const struct archive_dir *archive)
     if (mkdir(archive->path, 0700) != 0)
         return errno == EEXIST ? true : failed(archive, strerror(errno));
     snprintf(parent, sizeof parent, "%s/..", archive->path);
-    int fd = open(parent, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    bool fine = fd >= 0 && fsync(fd) == 0;
-    if (fd >= 0)
-        close(fd);
-    return fine ? true : failed(archive, strerror(errno));
+    return file_sync(parent) ? true : failed(archive, strerror(errno));
 }
 
 static bool lock(struct archive_dir *archive)

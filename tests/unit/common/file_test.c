@@ -4,6 +4,7 @@
 #include "tests/kit/test.h"
 #include "validator/secrets.h"
 
+#include <errno.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
@@ -103,7 +104,29 @@ TEST(only_the_secret_of_a_validator_may_belong_to_another_user)
     destroy();
 }
 
-TEST_MAIN(T(a_missing_file_a_directory_and_a_large_file_are_errors),
+TEST(a_file_is_replaced_as_a_whole_or_not_at_all)
+{
+    char text[4];
+    char temporary[80];
+    struct stat info;
+    create(geteuid(), 0644);
+    (void)snprintf(temporary, sizeof temporary, "%s.new", path);
+    CHECK(symlink("elsewhere", temporary) == 0); /* a leftover is not written through */
+    CHECK(file_replace(path, SPAN_TEXT("first"), 0600, 0) == ERR_NONE);
+    CHECK(lstat(path, &info) == 0 && info.st_mode == (S_IFREG | 0600) && info.st_size == 5);
+    CHECK(file_read_start(path, text, sizeof text) == 3 && strcmp(text, "fir") == 0);
+    CHECK(file_replace(path, SPAN(8, 1), 0600, 0) == ERR_IO && errno == EFAULT);
+    CHECK(file_read_start(path, text, sizeof text) == 3 && access(temporary, F_OK) != 0);
+    CHECK(file_replace(path, (struct span){0}, 0600, FILE_NO_SYNC) == ERR_NONE);
+    CHECK(file_read_start(path, text, sizeof text) == 0 && file_sync(path) && file_sync(dir));
+    destroy();
+    CHECK(file_replace(path, SPAN_TEXT("x"), 0600, 0) == ERR_IO && errno == ENOENT);
+    CHECK(file_read_start(path, text, sizeof text) < 0 && errno == ENOENT && text[0] == '\0');
+    CHECK(!file_sync(path) && errno == ENOENT);
+}
+
+TEST_MAIN(T(a_file_is_replaced_as_a_whole_or_not_at_all),
+          T(a_missing_file_a_directory_and_a_large_file_are_errors),
           T(a_secret_must_not_be_accessible_to_others),
           T(a_secret_of_root_with_mode_0440_is_accepted),
           T(only_the_secret_of_a_validator_may_belong_to_another_user))
