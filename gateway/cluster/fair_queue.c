@@ -15,6 +15,11 @@ struct fair_lane {
     bool is_ready;
 };
 
+struct fair_charge {
+    uint64_t client, bytes, until_ms;
+    struct fair_charge *next;
+};
+
 static struct fair_lane **slot_of(struct fair_queue *queue, uint64_t client)
 {
     struct fair_lane **slot = &queue->buckets[client % FAIR_QUEUE_BUCKETS];
@@ -33,6 +38,19 @@ static void line_up(struct fair_queue *queue, struct fair_lane *lane)
     lane->next_ready = NULL;
     *(queue->first != NULL ? &queue->last->next_ready : &queue->first) = lane;
     queue->last = lane;
+}
+
+static void release(struct fair_queue *queue, uint64_t client, uint64_t count, uint64_t bytes)
+{
+    struct fair_lane **slot = slot_of(queue, client), *lane = *slot;
+    assert(lane != NULL);
+    lane->running -= count;
+    lane->running_bytes -= bytes;
+    line_up(queue, lane);
+    if (lane->running > 0 || lane->running_bytes > 0 || lane->first != NULL)
+        return;
+    *slot = lane->chain;
+    bytes_free(lane);
 }
 
 void fair_queue_add(struct fair_queue *queue, const struct fair_item *item)
@@ -74,13 +92,28 @@ bool fair_queue_start(struct fair_queue *queue, struct fair_item *item)
 
 void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item)
 {
-    struct fair_lane **slot = slot_of(queue, item->client), *lane = *slot;
+    release(queue, item->client, 1, item->bytes);
+}
+
+void fair_queue_charge(struct fair_queue *queue, const struct fair_item *item, uint64_t bytes,
+                       uint64_t until_ms)
+{
+    struct fair_lane *lane = *slot_of(queue, item->client);
     assert(lane != NULL);
-    lane->running--;
-    lane->running_bytes -= item->bytes;
-    line_up(queue, lane);
-    if (lane->running > 0 || lane->first != NULL)
-        return;
-    *slot = lane->chain;
-    bytes_free(lane);
+    assert(bytes > 0);
+    struct fair_charge *charge = bytes_zeroed(1, sizeof *charge);
+    *charge = (struct fair_charge){item->client, bytes, until_ms, NULL};
+    *(queue->oldest != NULL ? &queue->newest->next : &queue->oldest) = charge;
+    queue->newest = charge;
+    lane->running_bytes += bytes;
+}
+
+void fair_queue_expire(struct fair_queue *queue, uint64_t now_ms)
+{
+    while (queue->oldest != NULL && queue->oldest->until_ms <= now_ms) {
+        struct fair_charge *charge = queue->oldest;
+        queue->oldest = charge->next;
+        release(queue, charge->client, 0, charge->bytes);
+        bytes_free(charge);
+    }
 }

@@ -17,11 +17,13 @@ struct fair_item {
 };
 
 struct fair_lane;
+struct fair_charge;
 
-/* Zeroed is empty. It holds no memory while nothing waits or runs. */
+/* Zeroed is empty. It holds no memory while nothing waits, runs or is charged. */
 struct fair_queue {
     struct fair_lane *buckets[FAIR_QUEUE_BUCKETS];
     struct fair_lane *first, *last; /* the lanes whose next item may start */
+    struct fair_charge *oldest, *newest;
 };
 
 void fair_queue_add(struct fair_queue *queue, const struct fair_item *item);
@@ -33,5 +35,12 @@ bool fair_queue_is_ready(const struct fair_queue *queue);
  * may start. */
 bool fair_queue_start(struct fair_queue *queue, struct fair_item *item);
 void fair_queue_finish(struct fair_queue *queue, const struct fair_item *item);
+
+/* Counts this many bytes as running in the lane of a running item, until fair_queue_expire is
+ * called with `until_ms` or a later time. Charges must be added in the order in which they expire.
+ */
+void fair_queue_charge(struct fair_queue *queue, const struct fair_item *item, uint64_t bytes,
+                       uint64_t until_ms);
+void fair_queue_expire(struct fair_queue *queue, uint64_t now_ms);
 
 #endif

@@ -14,8 +14,27 @@ enum { PUT_TIMEOUT_MS = 10000, WAIT_MAX_MS = 200, QUEUE_BYTES = 64 << 20 };
 /* A put that has less time left is not sent: its outcome would probably be unknown. */
 enum { PUT_TIME_MIN_MS = 1000 };
 
+/* A node limits the rate of a key's puts that reach the log but change nothing, counted in started
+ * KiB. Such a put stays among the bytes in flight for a second, which limits that rate per client.
+ */
+enum { FAILED_UNIT_BYTES = 1024, FAILED_CHARGE_MS = 1000 };
+
+/* A repeated write gets the result of the first one, which is older than its own `born`. */
+static bool has_changed_nothing(const struct put *put)
+{
+    const struct ca_result *result = &put->result;
+    if (result->error.code == CA_OK)
+        return put->is_named && result->ts <= result->write.born;
+    return result->error.code == CA_CONFLICT ||
+           strcmp(result->error.name, err_name(ERR_TXID_REUSED)) == 0;
+}
+
 static void finish(struct put_thread *thread, struct put *put)
 {
+    if (has_changed_nothing(put))
+        fair_queue_charge(&thread->turns, &put->turn,
+                          (put->turn.bytes / FAILED_UNIT_BYTES + 1) * FAILED_UNIT_BYTES,
+                          clock_now_ms() + FAILED_CHARGE_MS);
     fair_queue_finish(&thread->turns, &put->turn);
     put->done(put);
 }
@@ -74,8 +93,10 @@ static const struct ca_error *send_put(struct put_thread *thread, struct ca *ca,
 static void take_puts(struct put_thread *thread, struct ca *ca)
 {
     struct put *put;
+    uint64_t now_ms = clock_now_ms();
+    fair_queue_expire(&thread->turns, now_ms);
     while ((put = queue_pop(&thread->queue)) != NULL) {
-        put->deadline_ms = clock_now_ms() + PUT_TIMEOUT_MS;
+        put->deadline_ms = now_ms + PUT_TIMEOUT_MS;
         fair_queue_add(&thread->turns, &put->turn);
     }
     for (struct fair_item turn; fair_queue_start(&thread->turns, &turn);) {
@@ -120,6 +141,7 @@ static int run(void *self)
         if (did == 0 && !fair_queue_is_ready(&thread->turns))
             poll(fds, COUNT_OF(fds), (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
     }
+    fair_queue_expire(&thread->turns, UINT64_MAX);
     cluster_handle_close(&handle);
     return 0;
 }

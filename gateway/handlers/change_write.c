@@ -34,12 +34,13 @@ static void write_result(struct http_request *request, struct ca_result *result)
 
 static void write_missed_turn(struct http_request *request)
 {
-    http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
-                     "the write was not sent, because earlier writes of this client are still "
-                     "waiting for the cluster; try again later, or raise its limits "
-                     "writes_in_flight (%llu) and bytes_in_flight (%llu)",
-                     (unsigned long long)request->limits.at[HTTP_LIMIT_WRITES_IN_FLIGHT],
-                     (unsigned long long)request->limits.at[HTTP_LIMIT_BYTES_IN_FLIGHT]);
+    http_reply_error(
+        &request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
+        "the write was not sent, because too many earlier writes of this client "
+        "are waiting for the cluster or have just failed; try again later, or raise its limits "
+        "writes_in_flight (%llu) and bytes_in_flight (%llu)",
+        (unsigned long long)request->limits.at[HTTP_LIMIT_WRITES_IN_FLIGHT],
+        (unsigned long long)request->limits.at[HTTP_LIMIT_BYTES_IN_FLIGHT]);
 }
 
 static void on_done(struct put *put)

@@ -108,6 +108,18 @@ def test_gateway_token_with_a_slow_validator_delays_no_other(sandbox):
         check(all("_id" in body_of(line) for line in waiting), "the writes of coke are done in the end")
 
 
+def test_gateway_spaces_the_writes_of_a_token_that_change_nothing(sandbox):
+    """They would use up the node's limit `failed_writes_s` for the key that all tokens share."""
+    both, path = Neighbors(sandbox, limit="bytes_in_flight=1000"), "/keys/coke/k?tag=coke/a"
+    both.gateway.json("PUT", path, "1", {**both.coke, "Idempotency-Key": "k"})
+    for body, headers, status in (("1", {"Idempotency-Key": "k"}, 200), ("2", {"Idempotency-Key": "k"}, 409),
+                                  ("1", {"If-None-Match": "*"}, 412)):
+        before = both.gateway.write({"tags": ["pepsi/a"]}, **both.pepsi)["_ts"]
+        both.gateway.json("PUT", path, body, {**both.coke, **headers}, status)
+        after = both.gateway.write({"tags": ["coke/a"]}, **both.coke)["_ts"]
+        check(after - before > 0.9e9, "after %s, the next write of coke did not wait" % headers)
+
+
 def test_gateway_token_with_all_connections_locks_out_no_other(sandbox):
     with Neighbors(sandbox, "--connections", "16") as both:
         for _ in range(16):

@@ -46,5 +46,23 @@ TEST(an_item_above_the_limit_of_bytes_runs_but_delays_the_next)
     fair_queue_finish(&queue, &item);
 }
 
-TEST_MAIN(T(clients_take_turns_up_to_their_limit),
+TEST(a_charge_delays_its_lane_until_it_expires)
+{
+    add(A, 1);
+    struct fair_item item = start(A, 1);
+    fair_queue_charge(&queue, &item, 100, 1000);
+    fair_queue_finish(&queue, &item);
+    add(A, 2);
+    add(B, 3);
+    item = start(B, 3);
+    fair_queue_finish(&queue, &item);
+    fair_queue_expire(&queue, 999);
+    CHECK(!fair_queue_is_ready(&queue));
+    fair_queue_expire(&queue, 1000);
+    item = start(A, 2);
+    fair_queue_finish(&queue, &item);
+    CHECK(queue.buckets[A] == NULL);
+}
+
+TEST_MAIN(T(a_charge_delays_its_lane_until_it_expires), T(clients_take_turns_up_to_their_limit),
           T(an_item_above_the_limit_of_bytes_runs_but_delays_the_next))
