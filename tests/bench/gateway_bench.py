@@ -19,7 +19,7 @@ import urllib.request
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file__))), "cluster"))
 import harness  # noqa: E402
 from gateway import Gateway  # noqa: E402
-from gateway_kit import WRK_CONNECTIONS, wrk  # noqa: E402
+from gateway_kit import WRK_CONNECTIONS, wait_until_unused, wrk  # noqa: E402
 
 VALUE = '{"color":"blue","price":%s}' % ("1" * 200)
 
@@ -56,11 +56,14 @@ def rate_of(sandbox, url, request, seconds):
     return rate
 
 
-def vary_connections(sandbox, url, requests, seconds):
+def vary_connections(sandbox, gateway, requests, seconds):
     """Returns false if a run stalled or had errors."""
     is_clean = True
     for connections in WRK_CONNECTIONS:
-        results = {name: wrk(sandbox, url, request, seconds, connections) for name, request in requests.items()}
+        results = {}
+        for name, request in requests.items():
+            wait_until_unused(gateway)
+            results[name] = wrk(sandbox, gateway.url, request, seconds, connections)
         cells = ["%s %7.0f/s%s" % (name, rate, trouble and " (%s)" % trouble)
                  for name, (rate, trouble) in results.items()]
         print("%4d connections:    %s" % (connections, ", ".join(cells)), flush=True)
@@ -111,6 +114,8 @@ def lateness(watchers, write, seconds, rate=1000, threads=20):
         writer.join()
     watchers.ends = True
     watchers.join()
+    for key in list(watchers.selector.get_map().values()):
+        key.fileobj.close()
     return 1000 * statistics.quantiles(watchers.late, n=100)[98]
 
 
@@ -137,7 +142,8 @@ def main():
     try:
         cluster = sandbox.cluster()
         harness.wait_leader(cluster.nodes)
-        ours, theirs = Gateway(sandbox, cluster.nodes).url, etcd(sandbox)
+        gateway = Gateway(sandbox, cluster.nodes)
+        ours, theirs = gateway.url, etcd(sandbox)
         post(ours + "/changes", '{"key":"k","data":%s}' % VALUE)
         put = json.dumps({"key": coded("k"), "value": coded(VALUE)})
         get = {"key": coded("k")}
@@ -158,7 +164,7 @@ def main():
         late = [lateness(*watch(url), flags.seconds) for watch, url in ((watch_ours, ours), (watch_etcd, theirs))]
         print("100 streams at 1000 writes/s: p99 %.0f ms, etcd %.0f ms" % tuple(late), flush=True)
         requests = {"health": ("GET", "/health", ""), "reads": rows[2][1], "writes": rows[0][1]}
-        harness.check(vary_connections(sandbox, ours, requests, min(flags.seconds, 3)), "a run stalled or had errors")
+        harness.check(vary_connections(sandbox, gateway, requests, min(flags.seconds, 3)), "a run stalled or failed")
     finally:
         sandbox.close(False)
 

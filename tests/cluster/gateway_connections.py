@@ -6,7 +6,7 @@ import socket
 
 from gateway import Gateway
 from gateway_kit import (EVENTS, WRK_CONNECTIONS, gauge, ids_until_live, last_event_id, read_until, send,
-                         wait_consumers, write, wrk)
+                         wait_consumers, wait_until_unused, write, wrk)
 from harness import Skipped, check, wait_for
 
 
@@ -46,6 +46,7 @@ def test_gateway_does_not_stall_under_wrk(sandbox):
     gateway.write({"key": "k", "data": 1})
     for connections in WRK_CONNECTIONS:
         for request in (("GET", "/health", ""), ("GET", "/keys/k", ""), ("POST", "/changes", "1")):
+            wait_until_unused(gateway)
             _, trouble = wrk(sandbox, gateway.url, request, 2, connections)
             check(not trouble, "%s %s with %d connections: %s" % (*request[:2], connections, trouble))
 

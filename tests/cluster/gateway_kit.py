@@ -113,6 +113,11 @@ def wait_consumers(gateway, count, headers=None):
     wait_for("%d consumers" % count, 10, lambda: gauge(gateway, "streams", headers) == count)
 
 
+def wait_until_unused(gateway):
+    """Waits until the gateway has finished the requests of clients that have gone."""
+    wait_for("the end of all requests", 30, lambda: gauge(gateway, "connections") == 1)
+
+
 def gauge(gateway, name, headers=None):
     """A metric of the gateway; None while it rejects the request."""
     text = gateway.ask("GET", "/metrics", None, headers)[2].decode()
