@@ -65,8 +65,27 @@ static void add_utf8(struct json_out *json, struct span text)
     add_byte(out, '"');
 }
 
+/* The fast path for names and most strings. Returns false unless it is ASCII without escapes. */
+static bool add_plain(struct bytes *out, struct span text)
+{
+    uint8_t *to = bytes_reserve(out, text.size + 2);
+    if (to == NULL)
+        return false;
+    for (size_t at = 0; at < text.size; at++) {
+        uint8_t byte = text.data[at];
+        if (byte >= 0x80 || is_special[byte])
+            return false;
+        to[at + 1] = byte;
+    }
+    to[0] = to[text.size + 1] = '"';
+    out->size += text.size + 2;
+    return true;
+}
+
 static void add_text(struct json_out *json, struct span text)
 {
+    if (add_plain(buffer_of(json), text))
+        return;
     if (utf8_is_valid(text)) {
         add_utf8(json, text);
         return;
