@@ -1,0 +1,206 @@
+"""One seed: rounds in which B changes its data and A sends every request to both clusters."""
+import random
+import re
+import time
+
+import compare
+import definitions
+import msgpack
+import names
+from access import PATIENCE_S, Certificate, TenantGateway, Token
+from gateway_kit import EVENTS
+from harness import check
+from neighbor import Neighbor, list_checkpoint
+from values import Draw
+from world import Credentials, World
+
+REPEATS = 2  # requests for each field in a round
+TRIES_MAX = 200  # for a field that has not been part of a successful request yet
+PAGE_S = 0.25  # a node ends a page after this time
+CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")
+
+
+class Play:
+    def __init__(self, seed):
+        self.seed, self.chance = seed, random.Random(seed)
+        self.requests = definitions.client_requests()
+        self.routes = {route.name: route for route in definitions.routes()}
+        self.findings = {}  # the first example of each kind of fault
+        self.succeeded, self.count, self.foreign_write_names = set(), 0, []
+
+    # ---- comparing ----
+
+    def report(self, kind, example):
+        self.findings.setdefault(kind, example)
+
+    def differences(self, replies):
+        return list(compare.differences(self.worlds, *replies))
+
+    def judge(self, where, request, replies):
+        self.count += 1
+        found = self.differences(replies)
+        for path, left, right in [one for one in found if one[0] == "code"] or found:  # the rest follows from the code
+            self.report("%s: %s differs" % (where, path), "%.300r and %.300r for %.600r" % (left, right, request))
+        for name in set(re.findall(names.SECRET + r"[\w-]*", repr(replies))):
+            if name not in repr(request):  # also finds what B happens to have in both clusters
+                self.report("%s: shows a name of B" % where, "%s for %.600r" % (name, request))
+
+    def follow_log(self):
+        for world in self.worlds:
+            world.read_new_rows()
+        check(self.worlds[0].last_id == self.worlds[1].last_id, "a write of A took effect in only one cluster")
+
+    def exchange(self, pair, target, make, field):
+        """Sends one request to both clusters. Returns true if it succeeded."""
+        seed = self.chance.getrandbits(64)
+        requests = [make(Draw(random.Random(seed), world, self), field) for world in self.worlds]
+        writes = "'put'" in repr(requests[0]) or requests[0].get("method") not in (None, "GET", "HEAD")
+        for _ in range(5):
+            begun = time.monotonic()
+            sent = [access.send(request) for access, request in zip(pair, requests)]
+            replies = [access.receive(one) for access, one in zip(pair, sent)]
+            # A slow machine ends a page early, and lets a short poll expire before it has started to wait.
+            is_slow = time.monotonic() - begun >= PAGE_S or "block_ms" in repr(requests[0])
+            if writes or not is_slow or not self.differences(replies):
+                break
+        self.judge("%s, %s" % (pair[0].name, target), requests[0], replies)
+        if writes:
+            self.follow_log()
+        return all(map(pair[0].succeeded, replies))
+
+    def cases(self):
+        return [(pair, target, make, field) for pair in self.accesses for target, fields, make in pair[0].targets(self)
+                for field in [None, *fields]]
+
+    def is_cached(self, pair, target):
+        """A gateway answers the routes about the cluster from what it has last heard."""
+        return pair[0].name == TenantGateway.name and self.routes[target].right == "ALL"
+
+    def try_case(self, pair, target, make, field):
+        if self.exchange(pair, target, make, field):
+            self.succeeded.add((pair[0].name, target, field))
+
+    # ---- what both tenants do ----
+
+    def neighbors_write(self):
+        count = self.chance.choice([1, 1, 2, 8])
+        for neighbor in self.neighbors:
+            neighbor.write(count)
+
+    def operator_writes(self, change):
+        """Writes a change that A may read, and that is therefore the same in both clusters."""
+        for world in self.worlds:
+            world.write("operator", [change])
+        self.follow_log()
+
+    def wait_for_change(self, pair, is_stream):
+        """A long poll or stream of A is open while B writes. It ends with a change for A."""
+        since, tags = self.worlds[0].last_id, self.chance.choice([[], ["south/a"], ["south/*"], ["common", "south/a"]])
+        if isinstance(pair[0], Certificate):
+            request = {"verb": "list", "since": since, "tags": tags, "block_ms": PATIENCE_S * 1000}
+        else:
+            query = "".join("&tag=" + tag for tag in tags) + ("" if is_stream else "&block=%d" % PATIENCE_S)
+            request = {"method": "GET", "path": "/changes?since=%d%s" % (since, query), "body": "",
+                       "headers": EVENTS if is_stream else {}}
+        sent = [access.send(request) for access in pair]
+        for access, one in zip(pair, sent) if is_stream else ():
+            access.read(one, "event: live")
+        self.neighbors_write()
+        self.operator_writes({"tags": ["south/a"], "data": "awaited"})
+        replies = [access.receive(one, "awaited") for access, one in zip(pair, sent)]
+        where = "%s, %s" % (pair[0].name, "open stream" if is_stream else "long poll")
+        self.judge(where, request, replies)
+        check(all("awaited" in repr(reply) for reply in replies), "%s: the change is missing in %r" % (where, replies))
+
+    def play_round(self, *steps):
+        """`steps` are what B does besides writing."""
+        for _ in range(3):
+            self.neighbors_write()
+            for neighbor in self.neighbors:
+                for step in steps:
+                    step(neighbor)
+        cases = [case for case in self.cases() if not self.is_cached(*case[:2])] * REPEATS
+        self.chance.shuffle(cases)
+        for case in cases:
+            if self.chance.random() < 0.03:
+                self.neighbors_write()
+            self.try_case(*case)
+
+    def share_with_a(self):
+        self.operator_writes({"tags": ["common"], "key": "shared", "data": "for all"})
+        self.operator_writes({"tags": ["south/b", "east"], "data": "for both"})
+        for world in self.worlds:
+            world.put("operator", {"tag": "south/*", "changes_s": 10 ** 6}, rule=True)
+            list_checkpoint(world, "south/*", "maker")
+
+    def ask_cached_routes(self):
+        self.operator_writes({"tags": ["south/a"], "data": "newest"})
+        for world in self.worlds:
+            world.wait_gateway_status()
+        for case in self.cases():
+            if self.is_cached(*case[:2]):
+                self.try_case(*case)
+
+    def trim(self, first_id):
+        for world in self.worlds:
+            world.start_trim(first_id)
+        for world in self.worlds:
+            world.wait_trim(first_id)
+
+    # ---- whether the seed has proved anything ----
+
+    def check_coverage(self):
+        for pair, target, make, field in self.cases():
+            case, is_allowed = (pair[0].name, target, field), pair[0].is_allowed(self, target, field)
+            for _ in range(TRIES_MAX):
+                if is_allowed and case not in self.succeeded:
+                    self.try_case(pair, target, make, field)
+            if is_allowed != (case in self.succeeded):
+                self.report("%s, %s%s: %s" % (*case[:2], " with " + field if field else "",
+                                              "never succeeded" if is_allowed else "was not denied"), "")
+
+    def check_controls(self):
+        """The same comparison must find the differences in what the operator sees."""
+        for verb in CONTROLS:
+            fields = {"last": True} if verb == "list" else {}
+            if not self.differences([world.operator(verb, **fields) for world in self.worlds]):
+                self.report("operator, %s: both clusters look the same" % verb, "")
+
+    def check_live_stream(self, streams):
+        """When the operator has received B's last change, A has received whatever was sent to it."""
+        self.neighbors_write()
+        received = []
+        for world, (own, operator) in zip(self.worlds, streams):
+            while (frames := operator.recv_multipart())[1:] == [] or \
+                    msgpack.unpackb(frames[1]).get("id") != world.last_id:
+                pass
+            received.append([])
+            while own.poll(0):
+                received[-1] += [msgpack.unpackb(frame) for frame in own.recv_multipart()[1:]]
+        self.judge("certificate, live stream", "a subscription to all topics", received)
+
+    def run(self, sandbox):
+        credentials = Credentials(sandbox)
+        self.worlds = [World(sandbox, credentials, name) for name in ("left", "right")]
+        self.neighbors = [Neighbor(world, self.chance.getrandbits(64)) for world in self.worlds]
+        self.accesses = [[kind(world) for world in self.worlds] for kind in (Certificate, Token, TenantGateway)]
+        streams = [(world.subscribe("south"), world.subscribe("operator")) for world in self.worlds]
+        self.play_round(Neighbor.change_tables)
+        for world in self.worlds if self.seed % 2 == 1 else ():
+            world.fill_segment()  # so that the trim also deletes the index
+        first_id = self.worlds[0].last_id + 1
+        self.share_with_a()
+        self.play_round(Neighbor.change_tables, Neighbor.hold_log)
+        self.trim(first_id)
+        self.play_round(Neighbor.hold_log, Neighbor.keep_tag)
+        self.ask_cached_routes()
+        self.check_coverage()
+        self.check_controls()
+        self.check_live_stream(streams)
+        for pair in self.accesses:
+            for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:
+                self.wait_for_change(pair, is_stream)
+        # This round is the last, because the logs differ from then on if B's name decides about a write of A.
+        if self.worlds[0].level >= 4:  # below it, an outcome does not record its writer
+            self.foreign_write_names = [name for neighbor in self.neighbors for name in neighbor.write_names]
+        self.play_round(Neighbor.fail_writes)

@@ -1,0 +1,242 @@
+"""Draws the requests of tenant A. Every request type, field and parameter needs an entry here."""
+import json
+import urllib.parse
+
+import msgpack
+import names
+from neighbor import txid_of
+
+ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome", "checkpoints", "consumers",
+           "settings", "rules", "scan", "estimate", "batch"}
+DENIED = {"validators", "node", "holders", "clients", "backup"}
+TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
+DENIED_FIELDS = {"members.ops", *("put." + flag for flag in TABLES)}
+REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
+            "batch": ["requests"], "node": ["action"], "hello": ["certificate"]}
+DENIED_ROUTES = {"hooks"}  # to a gateway with A's certificate; for tokens, routes.def says so
+
+
+class Draw:
+    """Draws one request. With the same `chance`, it is the same for both clusters, except that each gets its own
+    identity in cursors, and its own time of a change."""
+
+    def __init__(self, chance, world, play):
+        self.chance, self.world, self.play = chance, world, play
+
+    def one(self, *values):
+        return self.chance.choice(values)
+
+    def mostly(self, own, foreign, share=0.75):
+        return self.chance.choice(own if self.chance.random() < share else foreign)
+
+    def id(self):
+        last = self.world.last_id
+        return self.one(self.chance.randint(0, last), max(0, last - self.chance.randrange(12)))
+
+    def time(self):
+        return self.world.rows[self.id()]["ts"] + self.one(0, 1)
+
+    def cursor(self):
+        """Some have the hash of the first cluster: a reply must not confirm a guess of it."""
+        position = self.id()
+        return self.world.cursor(position, self.one(bytes(32), self.play.worlds[0].rows[position]["hash"]))
+
+    def terms(self, share=0.9):
+        foreign = names.B_NAMES + names.B_TERMS + ["*"]
+        return [self.mostly(names.A_TERMS, foreign, share) for _ in range(self.one(1, 1, 2))]
+
+    def tags(self):
+        return [self.mostly(names.A_TAGS, names.B_NAMES, 0.93) for _ in range(self.one(1, 1, 2))]
+
+    def key(self, share=0.5):
+        return self.mostly(names.A_KEYS, names.B_NAMES, share)
+
+    def prefix(self):
+        return self.mostly(names.A_PREFIXES, names.B_PATHS + names.B_NAMES + ["", "s"])
+
+    def consumer(self):
+        return self.mostly(names.A_CONSUMERS, names.B_LABELS + names.B_CLIENTS, 0.6)
+
+    def write_name(self, share=0.8):
+        """A new name, one that A may have used, or one that B has used in one cluster."""
+        own = self.mostly(["new-%x" % self.chance.getrandbits(64)], ["again-%d" % number for number in range(8)], share)
+        return self.mostly([own], self.play.foreign_write_names or [own], 0.6)
+
+    def change(self):
+        if self.chance.random() < 0.2:
+            return {"key": self.key(0.8), "delete": True, **self.one({}, {"tags": self.tags()})}
+        return {"tags": self.tags(), "data": "a" * self.one(1, 30, 300),
+                **self.one({}, {"key": self.key(0.9)}, {"key": self.key(0.9), "headers": {"h": "v"}, "type": 2})}
+
+    def changes(self):
+        return [self.change() for _ in range(self.one(1, 1, 3))]
+
+    def condition(self):
+        name = self.one({"key": self.key()}, {"tag": self.mostly(names.A_TAGS + ["common"], names.B_NAMES, 0.5)})
+        return dict(name, id=self.one(0, self.id()))
+
+    def body(self, fields):
+        label, term = self.consumer(), self.terms(0.5)[0]
+        place = {"name": label, "position": self.id(), "history": self.world.hello["history"]}
+        tables = {"consumer": self.one(place, place, dict(place, move=True), dict(place, hold_s=9), {"name": label}),
+                  "holder": {"name": label}, "client": {"name": label}, "validator": {"name": label},
+                  "rule": {"tag": term}, "checkpoint": {"scope": term}, "settings": {"limits.tags": 64},
+                  "revoke": {"writer": bytes(16), "until": 1}}
+        body = {}
+        if self.chance.random() < 0.1:
+            body["deadline"] = self.world.operator("hello")["now"] + 60 * 10 ** 9
+        if self.chance.random() < 0.3:
+            body["expect"] = [self.condition() for _ in range(self.one(1, 2))]
+        body["changes"] = self.changes()
+        return msgpack.packb(next((tables[flag] for flag in fields if flag in tables), body))
+
+    def batch(self):
+        """Only one of the requests may write, because the order of a write and a read is not defined."""
+        reads = sorted(set(self.play.requests) - {"batch", "put", "outcome"})
+        return [self.request(verb) for verb in self.one(["put"], self.chance.sample(reads, 4))]
+
+    def choose(self, candidates, wanted, is_rare=lambda name: False):
+        """Returns `wanted` and a few others."""
+        share = min(0.3, self.one(0, 1.5, 3) / max(1, len(candidates)))
+        return [name for name in candidates
+                if name == wanted or self.chance.random() < (0.01 if is_rare(name) else share)]
+
+    def request(self, verb, wanted=None):
+        chosen = self.choose(self.play.requests[verb], wanted, lambda name: verb + "." + name in DENIED_FIELDS)
+        if verb == "get":
+            source = wanted if wanted in ("id", "key") else self.one("id", "key")
+            chosen = [name for name in chosen if name not in ("id", "key")] + [source]
+        self.chosen = chosen = list(dict.fromkeys(REQUIRED.get(verb, []) + chosen))
+        fields = {name: find(FIELDS, verb, name)(self) for name in chosen}
+        if "max_lag_ms" in fields:
+            fields["consistency"] = "bounded"
+        return dict(fields, verb=verb)
+
+    def http(self, route, wanted=None):
+        """`wanted` is a parameter or a header."""
+        chosen = self.choose(route.parameters, wanted) + (["prefix"] if "prefix" in route.parameters else [])
+        if route.method == "PUT":
+            chosen.append("tag")
+        query = {name: find(PARAMETERS, route.name, name)(self) for name in dict.fromkeys(chosen)}
+        path = route.path.replace("#", str(self.id() + 1))
+        if path.endswith("*"):
+            path = path[:-1] + urllib.parse.quote(PATHS[route.name](self))
+        headers = {name: HEADERS[name](self) for name in self.choose(ROUTE_HEADERS.get(route.name, []), wanted)}
+        body = "" if route.method == "GET" else BODIES[route.name](self)
+        if body:
+            headers["Content-Type"] = "application/json"
+        may_be_head = route.method == "GET" and route.right != "ALL" and "Accept" not in headers
+        is_head = may_be_head and self.chance.random() < 0.1
+        return {"method": "HEAD" if is_head else route.method, "headers": headers, "body": body,
+                "path": path + ("?" + urllib.parse.urlencode(query, True, "/*") if query else "")}
+
+    def http_time(self):
+        return "@%d.%09d" % divmod(self.time(), 10 ** 9)
+
+    def etag(self):
+        return self.one("*", '"%d"' % self.id(), '"%d", "%d"' % (self.id(), self.id()))
+
+
+def find(table, owner, name):
+    return table.get(owner + "." + name) or table.get(name)
+
+
+def among(*values):
+    return lambda draw: draw.one(*values)
+
+
+def each(fields, function):
+    return dict.fromkeys(fields.split(), function)
+
+
+FIELDS = {
+    **each("since until min_id", Draw.id),
+    **each("since_time until_time at_time", Draw.time),
+    **each("cursor before", Draw.cursor),
+    **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
+    **each("list.now last reverse headers_only latest exact abort unordered put.consumer", among(True)),
+    **each(" ".join("put." + flag for flag in TABLES), among(True)),
+    "tags": Draw.terms,
+    "limit": among(1, 2, 5, 1000),
+    "bytes": among(1, 300, 2000),
+    "block_ms": among(20),
+    "consistency": among("local", "linearizable"),
+    "max_lag_ms": among(1, 60000),
+    "born": lambda draw: draw.world.born,
+    "hello.certificate": lambda draw: draw.world.clients["south"].fields["certificate"],
+    "put.txid": lambda draw: txid_of(draw.write_name()),
+    "put.attempt": among(1, 1, 2),
+    "put.body": lambda draw: draw.body(draw.chosen),
+    "put.ack": among("sent", "leader", "quorum", "all"),
+    "outcome.txid": lambda draw: txid_of(draw.write_name(0.1)),
+    "get.id": lambda draw: draw.id() + 1,
+    "get.key": Draw.key,
+    "scan.prefix": Draw.prefix,
+    "scan.after": Draw.key,
+    "consumers.name": Draw.consumer,
+    "members.ops": among(["cancel"]),
+    "members.wait_ms": among(1),
+    "members.since": among(1),
+    "node.action": among("undrain"),
+    "node.to": lambda draw: draw.world.hello["node"],
+    "backup.id": among(bytes(32)),
+    "backup.offset": among(1),
+    "batch.requests": Draw.batch,
+}
+
+PARAMETERS = {
+    **each("since until", Draw.id),
+    **each("cursor before", Draw.cursor),
+    **each("all-tag no-tag", lambda draw: draw.terms(0.4)),
+    **each("oldest last reverse linearizable write", among(1)),
+    **each("key_write.tag key_delete.tag", Draw.tags),
+    "since-time": lambda draw: draw.one(draw.http_time(), "-1h"),
+    "until-time": Draw.http_time,
+    "tag": Draw.terms,
+    "limit": among(1, 2, 5, 1000),
+    "block": among(1),  # play.py has long polls that are woken
+    "prefix": Draw.prefix,
+    "after": Draw.key,
+    "node": lambda draw: draw.one("n1", draw.world.hello["node"]),
+}
+
+PATHS = {  # what stands for the final *
+    "key_read": Draw.key,
+    **each("key_write key_delete", lambda draw: draw.key(0.8)),
+    "member": lambda draw: draw.world.hello["node"],
+}
+
+BODIES = {  # of routes other than GET
+    "changes_write": lambda draw: json.dumps(draw.one(draw.change(), {"changes": draw.changes()})),
+    "key_write": among('{"a":1}', "[2]"),
+    "key_delete": among(""),
+}
+
+HEADERS = {
+    **each("If-Match If-None-Match", Draw.etag),
+    "Idempotency-Key": Draw.write_name,
+    "Last-Event-ID": Draw.cursor,
+    "Accept": among("text/event-stream"),
+}
+
+ROUTE_HEADERS = {
+    "changes_write": ["Idempotency-Key"],
+    "changes_read": ["Accept", "Last-Event-ID"],
+    **each("change_data key_read", ["If-Match", "If-None-Match"]),
+    **each("key_write key_delete", ["If-Match", "If-None-Match", "Idempotency-Key"]),
+}
+
+
+def unclassified(requests, routes):
+    """Returns what messages.def and routes.def have and the tables above lack."""
+    missing = ["request %s: add it to ALLOWED or DENIED" % verb for verb in requests if verb not in ALLOWED | DENIED]
+    missing += ["field %s.%s: add it to FIELDS" % (verb, name) for verb, fields in requests.items() for name in fields
+                if not find(FIELDS, verb, name)]
+    for route in routes:
+        missing += ["parameter %s of route %s: add it to PARAMETERS" % (name, route.name) for name in route.parameters
+                    if not find(PARAMETERS, route.name, name)]
+        if route.path.endswith("*") and route.name not in PATHS:
+            missing.append("route %s: add it to PATHS" % route.name)
+        if route.method != "GET" and route.name not in BODIES:
+            missing.append("route %s: add it to BODIES" % route.name)
+    return missing
