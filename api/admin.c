@@ -166,7 +166,8 @@ static bool may_stop(const struct api *api)
     const struct admin *admin = &api->admin;
     bool transferring = admin->transferring && now_ms(api) < admin->transfer_due_ms;
     bool is_pending = api->pending_writes.count > 0 || api->pending_aborts.count > 0 ||
-                      api->ack_all.count > 0 || api->pending_reads.count > 0 || admin->pending;
+                      api->pending_rejections.count > 0 || api->ack_all.count > 0 ||
+                      api->pending_reads.count > 0 || admin->pending;
     return now_ms(api) >= admin->stop_due_ms || (!is_pending && !transferring);
 }
 

@@ -262,6 +262,7 @@ static enum err api_open(void *owner)
     api->write_queues.ticket = random_u64() / 2;
     pending_writes_open(&api->pending_writes);
     pending_writes_open(&api->pending_aborts);
+    pending_writes_open(&api->pending_rejections);
     read_barrier_open(api);
     ack_all_open(api);
     subscriptions_open(api);
@@ -283,6 +284,7 @@ static void api_close(void *owner)
     write_queues_close(&api->write_queues);
     pending_writes_close(&api->pending_writes);
     pending_writes_close(&api->pending_aborts);
+    pending_writes_close(&api->pending_rejections);
     admin_members_close(api);
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);

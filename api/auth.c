@@ -270,6 +270,19 @@ const struct certificate *auth_limits(const struct node_state *state,
     return is_limited ? certificate : NULL;
 }
 
+uint64_t auth_scope(const struct node_state *state, const struct certificate *limits)
+{
+    uint8_t hash[HASH_SIZE];
+    struct hash_state hashing;
+    if (limits == NULL || (limits->read.all && limits->write.all) ||
+        state->settings.feature_level < SETTINGS_LEVEL_SCOPES)
+        return 0;
+    hash_begin(&hashing);
+    hash_add(&hashing, limits->name);
+    hash_end(&hashing, hash);
+    return load_u64(hash) | 1;
+}
+
 bool auth_may_follow(const struct node_state *state, const struct requester *requester)
 {
     const struct certificate *certificate = requester->certificate;

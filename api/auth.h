@@ -40,6 +40,10 @@ void auth_set_writer(const struct node_state *state, const uint8_t *key, struct 
 const struct certificate *auth_limits(const struct node_state *state,
                                       const struct requester *requester);
 
+/* The scope of the txids of a client with these limits (entry.h). It depends on the name, so that a
+ * new key keeps it. It is 0 for a client that may read and write everything. */
+uint64_t auth_scope(const struct node_state *state, const struct certificate *limits);
+
 /* May it follow the live stream, which has all changes? */
 bool auth_may_follow(const struct node_state *state, const struct requester *requester);
 

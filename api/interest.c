@@ -13,7 +13,7 @@ static uint32_t current_interest(const struct api *api)
     if (feed_is_followed(&api->feed) || (api->pending_reads.polling > 0))
         return INTEREST_CHANGES;
     bool waits = api->pending_writes.count > 0 || api->pending_aborts.count > 0 ||
-                 api->pending_reads.count > 0;
+                 api->pending_rejections.count > 0 || api->pending_reads.count > 0;
     return waits ? INTEREST_OUTCOMES : INTEREST_LOW;
 }
 

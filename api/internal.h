@@ -125,6 +125,7 @@ struct api {
     struct node_state state;
     struct pending_writes pending_writes;
     struct pending_writes pending_aborts; /* an abort does not join the put that it ends */
+    struct pending_writes pending_rejections;
     struct write_queues write_queues;
     struct quota quota;
     struct pending_reads pending_reads;

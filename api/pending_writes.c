@@ -28,10 +28,10 @@ void pending_writes_close(struct pending_writes *writes)
 }
 
 struct pending_write *pending_writes_find(struct pending_writes *writes,
-                                          const uint8_t txid[TXID_SIZE])
+                                          const uint8_t txid[TXID_SIZE], uint64_t scope)
 {
     struct pending_write *write = *bucket_of(writes, txid);
-    while (write != NULL && memcmp(write->txid, txid, TXID_SIZE) != 0)
+    while (write != NULL && (memcmp(write->txid, txid, TXID_SIZE) != 0 || write->scope != scope))
         write = write->chain;
     return write;
 }
@@ -80,7 +80,7 @@ enum err pending_writes_add(struct pending_writes *writes, const struct entry *e
                             struct pending_write **added)
 {
     *added = NULL;
-    struct pending_write *write = pending_writes_find(writes, entry->txid);
+    struct pending_write *write = pending_writes_find(writes, entry->txid, entry->scope);
     if (write != NULL)
         return add_waiter(write, waiter);
     if (writes->count == PENDING_WRITES_MAX ||
@@ -88,6 +88,7 @@ enum err pending_writes_add(struct pending_writes *writes, const struct entry *e
         return ERR_BUSY;
     write = bytes_zeroed(1, sizeof *write);
     memcpy(write->txid, entry->txid, TXID_SIZE);
+    write->scope = entry->scope;
     entry_encode(entry, &write->record);
     write->since_ms = now_ms;
     append(writes, write);
@@ -115,6 +116,7 @@ void pending_writes_remove(struct pending_writes *writes, struct pending_write *
     writes->bytes -= write->record.size;
     writes->deadlines -= write->deadline_ms != 0;
     bytes_close(&write->record);
+    bytes_close(&write->reason);
     bytes_free(write->waiters);
     bytes_free(write);
 }

@@ -25,11 +25,14 @@ struct write_waiter {
     uint64_t request, body_hash;
     bool until_all;  /* every voter must have stored it */
     bool until_sent; /* it gets its reply when a leader is known and the write is on its way */
+    bool settles;    /* a rejection must also end the other copies of the write */
 };
 
 struct pending_write {
     uint8_t txid[TXID_SIZE];
+    uint64_t scope;      /* of the txid (entry.h) */
     struct bytes record; /* the encoded entry */
+    struct bytes reason; /* of a rejection: what the validator said, with a NUL */
     uint64_t since_ms;
     uint64_t deadline_ms; /* 0: none */
     uint64_t body_hash;   /* of a put: as in each of its waiters */
@@ -59,9 +62,9 @@ MUST_USE enum err pending_writes_add(struct pending_writes *writes, const struct
                                      const struct write_waiter *waiter, uint64_t now_ms,
                                      struct pending_write **added);
 
-/* Lends the write with this txid, or NULL. */
+/* Lends the write with this txid and scope, or NULL. */
 struct pending_write *pending_writes_find(struct pending_writes *writes,
-                                          const uint8_t txid[TXID_SIZE]);
+                                          const uint8_t txid[TXID_SIZE], uint64_t scope);
 
 void pending_writes_remove(struct pending_writes *writes, struct pending_write *write);
 

@@ -57,6 +57,7 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
     if (for_outcome) {
         message = (struct message){.type = MESSAGE_OUTCOMES};
         message.outcomes.txids = SPAN(pending->outcome.txid, TXID_SIZE);
+        message.outcomes.scopes = SPAN(&pending->outcome.scope, sizeof pending->outcome.scope);
         message.outcomes.ticket = pending->ticket;
     }
     bool for_places = pending->verb == MESSAGE_CONSUMERS;

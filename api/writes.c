@@ -4,6 +4,7 @@
  * when storage has applied it. The txid makes sure that it takes effect once. */
 #include "api/internal.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "protocol/log/inheritance.h"
 #include "protocol/log/limit_text.h"
@@ -15,8 +16,10 @@ enum { PROPOSE_BYTES_MAX = 1 << 20 };
 
 static struct pending_writes *table_of(struct api *api, const struct pending_write *write)
 {
-    bool is_abort = entry_kind_of(bytes_span(&write->record)) == ENTRY_ABORT;
-    return is_abort ? &api->pending_aborts : &api->pending_writes;
+    enum entry_kind kind = entry_kind_of(bytes_span(&write->record));
+    return kind == ENTRY_ABORT       ? &api->pending_aborts
+           : kind == ENTRY_REJECTION ? &api->pending_rejections
+                                     : &api->pending_writes;
 }
 
 /* Refuses the write for all who wait for it. */
@@ -89,7 +92,7 @@ void writes_flush(struct api *api)
 static uint64_t fingerprint_of(const struct api *api, const struct entry *entry)
 {
     return hash_keyed(api->fingerprint_key, SPAN(entry->txid, TXID_SIZE)) ^
-           hash_keyed(api->fingerprint_key, entry->body);
+           hash_keyed(api->fingerprint_key, entry->body) ^ entry->scope;
 }
 
 /* False: over a limit. A retry is not counted again: neither while the first request waits, nor
@@ -99,7 +102,7 @@ static bool admit(struct api *api, const struct entry *entry, bool again, bool *
 {
     *counted = false;
     if (!entry_is_write(entry->kind) || (!api->quota.bounded && api->quota.guest == NULL) ||
-        pending_writes_find(&api->pending_writes, entry->txid) != NULL)
+        pending_writes_find(&api->pending_writes, entry->txid, entry->scope) != NULL)
         return true;
     uint64_t fingerprint = fingerprint_of(api, entry);
     if (quota_is_resend(&api->quota, fingerprint))
@@ -138,7 +141,8 @@ static enum err add_waiter(struct api *api, const struct entry *entry,
                            const struct write_waiter *waiter, bool counted,
                            struct pending_write **write)
 {
-    const struct pending_write *same = pending_writes_find(&api->pending_writes, entry->txid);
+    const struct pending_write *same =
+        pending_writes_find(&api->pending_writes, entry->txid, entry->scope);
     if (same != NULL && same->body_hash != waiter->body_hash)
         return ERR_BUSY; /* it would get the other body's error; its retry gets its own */
     enum err err =
@@ -178,9 +182,10 @@ static void set_deadline(struct api *api, struct pending_write *write, uint64_t 
 }
 
 /* The same write waits already, and may be on its way. */
-static void join(struct api *api, const uint8_t *txid, const struct write_waiter *waiter)
+static void join(struct api *api, const struct entry *entry, const struct write_waiter *waiter)
 {
-    struct pending_write *write = pending_writes_find(&api->pending_writes, txid);
+    struct pending_write *write =
+        pending_writes_find(&api->pending_writes, entry->txid, entry->scope);
     if (write->queued != NULL)
         write_queues_share(&api->write_queues, write->queued->queue, waiter->route.conn);
     if (waiter->until_sent && write->copies > 0)
@@ -231,7 +236,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     struct write_waiter waiter = {.route = *route,
                                   .request = message->request,
                                   .until_all = span_is(message->put.ack, "all"),
-                                  .until_sent = span_is(message->put.ack, "sent")};
+                                  .until_sent = span_is(message->put.ack, "sent"),
+                                  .settles = message->put.settle};
     api->counters.puts++;
     struct refusal refusal = request_put(&api->state, &message->put, &entry);
     bool counted;
@@ -243,6 +249,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         refusal = check_deadline(api, &entry);
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
+        entry.scope = auth_scope(&api->state, requesters_limits(api, route));
         entry.index = message->put.unordered ? 0 : sender_of(api, route);
         waiter.body_hash = change_body_hash(entry.body, api->state.settings.feature_level >= 2);
         api->quota.guest = requesters_rates(api, route, &guest) ? &guest : NULL;
@@ -262,7 +269,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     if (write != NULL && entry.deadline != 0)
         set_deadline(api, write, entry.deadline);
     if (write == NULL)
-        join(api, entry.txid, &waiter);
+        join(api, &entry, &waiter);
     else if (!enqueue(api, route->conn, write, &entry, message->put.attempt > 1) &&
              writes_may_propose(api))
         writes_propose(api, write);
@@ -300,6 +307,7 @@ void writes_propose_again(struct api *api)
         return;
     propose_all(api, &api->pending_writes);
     propose_all(api, &api->pending_aborts);
+    propose_all(api, &api->pending_rejections);
     write_queues_set_all_ready(&api->write_queues);
 }
 
@@ -338,7 +346,9 @@ void writes_expire(struct api *api)
     struct pending_write *write;
     enum err err = api->state.disk_full ? ERR_NOSPACE : ERR_NO_LEADER;
     while ((write = pending_writes_expired(&api->pending_writes, api->base.loop.now_ms)) != NULL ||
-           (write = pending_writes_expired(&api->pending_aborts, api->base.loop.now_ms)) != NULL) {
+           (write = pending_writes_expired(&api->pending_aborts, api->base.loop.now_ms)) != NULL ||
+           (write = pending_writes_expired(&api->pending_rejections, api->base.loop.now_ms)) !=
+               NULL) {
         bool was_held = write->queued != NULL && writes_may_propose(api);
         writes_give_up(api, write,
                        write->deadline_ms != 0 ? ERR_ABORTED
@@ -356,6 +366,8 @@ void writes_on_removed(struct api *api)
         writes_give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
     while (api->pending_aborts.oldest != NULL)
         writes_give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+    while (api->pending_rejections.oldest != NULL)
+        writes_give_up(api, api->pending_rejections.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
 }
 
 /* ---- replies --------------------------------------------------------------------------------- */
@@ -367,14 +379,18 @@ enum { TXIDS_PER_REQUEST = 4096 };
 static void request_outcomes(struct api *api, const struct pending_writes *writes)
 {
     SCOPED(bytes) txids = {0};
+    SCOPED(bytes) scopes = {0};
     struct message message = {.type = MESSAGE_OUTCOMES};
     for (struct pending_write *at = writes->oldest; at != NULL; at = at->newer) {
         bytes_append(&txids, at->txid, TXID_SIZE);
+        bytes_append(&scopes, &at->scope, sizeof at->scope);
         if (at->newer != NULL && txids.size < TXIDS_PER_REQUEST * TXID_SIZE)
             continue;
         message.outcomes.txids = bytes_span(&txids);
+        message.outcomes.scopes = bytes_span(&scopes);
         link_notify(&api->apply_thread, 0, &message);
         bytes_clear(&txids);
+        bytes_clear(&scopes);
     }
 }
 
@@ -489,11 +505,15 @@ static void writes_answer_outcome(struct api *api, const struct frontend_route *
     reply_send(api, route, request, &reply);
 }
 
-/* Replies to a put that is in the log already. */
+/* Replies to a put with this body whose txid has an outcome already. */
 static void writes_answer_put(struct api *api, const struct frontend_route *route, uint64_t request,
-                              const struct effect *effect)
+                              uint64_t body_hash, const struct effect *effect)
 {
     struct message reply;
+    if (effect->err != ERR_ABORTED && effect->body_hash != body_hash) {
+        reply_error(api, route, request, ERR_TXID_REUSED, NULL);
+        return;
+    }
     if (effect->err == ERR_NONE) {
         request_hash(api, route, request, MESSAGE_PUT, effect);
         return;
@@ -505,7 +525,8 @@ static void writes_answer_put(struct api *api, const struct frontend_route *rout
 /* The abort or the put came first in the log: its outcome is that of both. */
 static void answer_abort(struct api *api, const struct effect *effect)
 {
-    struct pending_write *abort = pending_writes_find(&api->pending_aborts, effect->txid);
+    struct pending_write *abort =
+        pending_writes_find(&api->pending_aborts, effect->txid, effect->scope);
     if (abort == NULL || effect->err == ERR_TXID_REUSED)
         return;
     for (uint32_t i = 0; i < abort->waiter_count; i++)
@@ -513,17 +534,77 @@ static void answer_abort(struct api *api, const struct effect *effect)
     pending_writes_remove(&api->pending_aborts, abort);
 }
 
+/* Only its own entry ends a pending rejection: copies may have been sent after another one. If
+ * apply did not keep it, the reply is about this attempt alone. */
+static void answer_rejection(struct api *api, const struct effect *effect)
+{
+    struct pending_write *rejection =
+        pending_writes_find(&api->pending_rejections, effect->txid, effect->scope);
+    struct entry entry;
+    struct message reply;
+    if (rejection == NULL || effect->err == ERR_TXID_REUSED ||
+        entry_decode(bytes_span(&rejection->record), &entry) != ERR_NONE)
+        return;
+    bool has_outcome = effect->err != ERR_REJECTED && effect->err != ERR_OUTCOME_EXPIRED;
+    if (!has_outcome && effect->body_hash != change_body_hash(entry.body, true))
+        return;
+    for (uint32_t i = 0; i < rejection->waiter_count; i++) {
+        const struct write_waiter *waiter = &rejection->waiters[i];
+        if (has_outcome) {
+            writes_answer_put(api, &waiter->route, waiter->request, waiter->body_hash, effect);
+            continue;
+        }
+        answer_failed(&api->state, ERR_REJECTED, (const char *)rejection->reason.data, &reply);
+        if (effect->err == ERR_REJECTED)
+            reply.failed.outcome = SPAN_TEXT("final");
+        reply_send(api, &waiter->route, waiter->request, &reply);
+    }
+    pending_writes_remove(&api->pending_rejections, rejection);
+}
+
+/* A rejection in the log has ended the copies of this put, unless the put is newer. */
+static void answer_ended(struct api *api, const struct effect *effect)
+{
+    struct pending_write *write =
+        pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
+    struct entry entry;
+    struct message reply;
+    if (write == NULL || entry_decode(bytes_span(&write->record), &entry) != ERR_NONE ||
+        entry.born >= effect->ts)
+        return;
+    for (uint32_t i = 0; i < write->waiter_count; i++) {
+        answer_failed(&api->state, ERR_REJECTED,
+                      "a validator rejected another attempt of this write, which ended this "
+                      "attempt too; send the write again",
+                      &reply);
+        reply.failed.rejected_at = effect->ts;
+        if (write->waiters[i].settles)
+            reply.failed.outcome = SPAN_TEXT("final");
+        reply_send(api, &write->waiters[i].route, write->waiters[i].request, &reply);
+    }
+    write->waiter_count = 0;
+    refuse_all(api, write, ERR_REJECTED, NULL);
+}
+
 void writes_on_effect(struct api *api, const struct effect *effect)
 {
     if (effect->err == EFFECT_STALE) {
-        struct pending_write *stale = pending_writes_find(&api->pending_writes, effect->txid);
+        struct pending_write *stale =
+            pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
         if (stale != NULL)
             write_queues_set_stale(&api->write_queues, stale, effect->first_id);
         return;
     }
+    if (api->pending_rejections.count > 0)
+        answer_rejection(api, effect);
+    if (effect->err == ERR_REJECTED) {
+        answer_ended(api, effect);
+        return;
+    }
     if (api->pending_aborts.count > 0)
         answer_abort(api, effect);
-    struct pending_write *write = pending_writes_find(&api->pending_writes, effect->txid);
+    struct pending_write *write =
+        pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
     if (write == NULL)
         return;
     uint32_t kept = 0;
@@ -584,6 +665,7 @@ static struct pending_read *begin(struct api *api, const struct frontend_route *
         return NULL;
     }
     memcpy(pending->outcome.txid, entry->txid, TXID_SIZE);
+    pending->outcome.scope = entry->scope;
     pending->born = entry->born;
     pending->needs_index = true;
     pending->state = PENDING_READ_BARRIER;
@@ -613,10 +695,9 @@ static void answer_refused_put(struct api *api, const struct pending_read *pendi
     if (!effect_next(&rest, &effect))
         reply_error(api, &pending->route, pending->request, pending->refused,
                     (const char *)pending->texts.data);
-    else if (effect.err != ERR_ABORTED && effect.body_hash != pending->outcome.body_hash)
-        reply_error(api, &pending->route, pending->request, ERR_TXID_REUSED, NULL);
     else
-        writes_answer_put(api, &pending->route, pending->request, &effect);
+        writes_answer_put(api, &pending->route, pending->request, pending->outcome.body_hash,
+                          &effect);
 }
 
 void outcomes_request(struct api *api, const struct frontend_route *route,
@@ -630,6 +711,7 @@ void outcomes_request(struct api *api, const struct frontend_route *route,
         return;
     }
     auth_set_writer(&api->state, key, &entry);
+    entry.scope = auth_scope(&api->state, requesters_limits(api, route));
     if (message->outcome.abort)
         writes_abort(api, route, message->request, &entry);
     else
@@ -672,18 +754,22 @@ enum err outcomes_on_reply(void *owner, uint32_t neighbour, const struct message
 
 /* What consensus has refused: was that the only copy of the write? */
 
-/* Lends the put or the abort with this txid if exactly one copy of both together is under way: a
- * refusal does not say which one it means. */
-static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid)
+/* Returns the put, abort or rejection with this txid if exactly one copy of them all is in flight:
+ * a refusal does not say which one it means. */
+static struct pending_write *find_only_copy(struct api *api, const uint8_t *txid, uint64_t scope)
 {
-    struct pending_write *put = pending_writes_find(&api->pending_writes, txid);
-    if (api->pending_aborts.count == 0)
-        return put != NULL && put->copies == 1 ? put : NULL;
-    struct pending_write *abort = pending_writes_find(&api->pending_aborts, txid);
-    uint32_t puts = put != NULL ? put->copies : 0, aborts = abort != NULL ? abort->copies : 0;
-    if (puts + aborts != 1)
-        return NULL;
-    return puts == 1 ? put : abort;
+    struct pending_writes *tables[] = {&api->pending_writes, &api->pending_aborts,
+                                       &api->pending_rejections};
+    struct pending_write *only = NULL;
+    uint32_t copies = 0;
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        struct pending_write *write = pending_writes_find(tables[i], txid, scope);
+        if (write == NULL || write->copies == 0)
+            continue;
+        copies += write->copies;
+        only = write;
+    }
+    return copies == 1 ? only : NULL;
 }
 
 void writes_refuse_unless_done(struct api *api, struct pending_write *write, enum err err,
@@ -698,16 +784,60 @@ void writes_refuse_unless_done(struct api *api, struct pending_write *write, enu
     writes_refuse(api, write, err, NULL);
 }
 
+static bool needs_settling(const struct api *api, const struct pending_write *write)
+{
+    bool settles = false;
+    for (uint32_t i = 0; i < write->waiter_count; i++)
+        settles = settles || write->waiters[i].settles;
+    return settles && api->state.settings.feature_level >= SETTINGS_LEVEL_REJECTIONS;
+}
+
+/* Other copies of a rejected put may be in flight, through any node. So its clients wait for an
+ * ENTRY_REJECTION: a copy that is in the log before it decides, and a later one has no effect. The
+ * quota is not refunded, because this costs an entry. */
+static void log_rejection(struct api *api, struct pending_write *write, struct span reason)
+{
+    uint64_t ticket = random_u64(), now_ms = api->base.loop.now_ms;
+    struct pending_writes *rejections = &api->pending_rejections;
+    struct pending_write *rejection = NULL, *added;
+    struct entry entry;
+    enum err err = entry_decode(bytes_span(&write->record), &entry);
+    entry.kind = ENTRY_REJECTION;
+    entry.body = SPAN(&ticket, sizeof ticket);
+    entry.index = entry.deadline = entry.change_count = 0;
+    if (pending_writes_find(rejections, write->txid, write->scope) != NULL)
+        err = ERR_BUSY;
+    while (err == ERR_NONE && write->waiter_count > 0) {
+        err = pending_writes_add(rejections, &entry, &write->waiters[write->waiter_count - 1],
+                                 now_ms, &added);
+        write->waiter_count -= err == ERR_NONE;
+        api->counters.puts_refused += err == ERR_NONE;
+        rejection = added != NULL ? added : rejection;
+    }
+    refuse_all(api, write, err != ERR_NONE ? err : ERR_REJECTED, NULL);
+    if (rejection == NULL)
+        return;
+    bytes_append_span(&rejection->reason, reason);
+    bytes_append(&rejection->reason, "", 1);
+    if (writes_may_propose(api))
+        writes_propose(api, rejection);
+}
+
 /* Consensus refused one copy before it reached a log. If it was the only one, the write was not
  * done; another copy may still succeed. Without a leader the write waits for the next one. */
-static void refuse_copy(struct api *api, const uint8_t *txid, enum err err, struct span detail)
+static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, enum err err,
+                        struct span detail)
 {
     char text[512 + 1];
-    struct pending_write *write = find_only_copy(api, txid);
+    struct pending_write *write = find_only_copy(api, txid, scope);
     if (write == NULL)
         return;
     if (err == ERR_NO_LEADER) {
         write->copies = 0;
+        return;
+    }
+    if (err == ERR_REJECTED && needs_settling(api, write)) {
+        log_rejection(api, write, detail);
         return;
     }
     if (err == ERR_REJECTED) {
@@ -722,7 +852,8 @@ enum err writes_on_refused(void *owner, uint32_t neighbour, const struct message
 {
     struct span txids = message->refused.txids, name = message->refused.error;
     enum err err = err_by_name((const char *)name.data, name.size);
-    for (size_t at = 0; at + TXID_SIZE <= txids.size; at += TXID_SIZE)
-        refuse_copy(owner, txids.data + at, err, message->refused.detail);
+    for (size_t i = 0; i < txids.size / TXID_SIZE; i++)
+        refuse_copy(owner, txids.data + i * TXID_SIZE, entry_scope_at(message->refused.scopes, i),
+                    err, message->refused.detail);
     return ERR_NONE;
 }

@@ -23,7 +23,8 @@ enum err apply_replies_send(const struct apply *apply, struct state_source *sour
     const struct apply_source reads = state_source_for_apply(source);
     SCOPED(bytes) found = {0};
     if (request->type == MESSAGE_OUTCOMES)
-        TRY(apply_list_outcomes(apply, request->outcomes.txids, &reads, &found));
+        TRY(apply_list_outcomes(apply, request->outcomes.txids, request->outcomes.scopes, &reads,
+                                &found));
     else
         TRY(apply_inheritance_list(apply, request->key_tags.keys, &reads, &found));
     TRY(state_source_end(source));

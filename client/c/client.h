@@ -46,6 +46,7 @@ struct client_request {
     bool has_deadline;    /* in its body, as log time */
     bool renewed;         /* was refused, and is sent again with the certificate read anew */
     bool named;           /* a write that an earlier call may have sent under the same identity */
+    uint64_t began;       /* log time at the first send of a named write */
     uint64_t patience_ms;
     uint64_t *retry_after_ms; /* see put_limit_wait; NULL: it waits for a quota until its timeout */
     client_request_done *done;

@@ -272,8 +272,14 @@ static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t 
 static enum err send_to(struct ca *ca, struct client_request *request, uint32_t slot)
 {
     request->message.request = request->number << 8 | ((request->attempt.count + 1) & 0xff);
-    if (request->message.type == MESSAGE_PUT)
+    if (request->message.type == MESSAGE_PUT) {
         request->message.put.attempt = request->attempt.count + 1;
+        request->message.put.settle = attempt_is_open(&request->attempt);
+    }
+    if (request->named && request->attempt.count == 0) {
+        uint64_t now = ca_log_time(ca);
+        request->began = now > ca->born ? now : ca->born;
+    }
     TRY(rpc_send(&ca->nodes[slot].conn, &request->message));
     request->slot = slot;
     attempt_sent(&request->attempt, clock_now_ms(), request->patience_ms);
@@ -336,4 +342,16 @@ uint32_t requests_send(struct ca *ca)
     }
     ca->to_send = left;
     return sent;
+}
+
+/* ---- log time -------------------------------------------------------------------------------- */
+
+uint64_t ca_log_time(struct ca *ca)
+{
+    enum { OLD_MS = 60000 };
+    uint64_t age_ms = clock_now_ms() - ca->log_now_ms;
+    if (ca->log_now == 0)
+        return clock_wall_ns(NULL);
+    ca->needs_log_now = ca->needs_log_now || age_ms > OLD_MS;
+    return ca->log_now + age_ms * 1000000;
 }

@@ -205,6 +205,18 @@ static void renew_born(struct ca *ca, struct client_request *request)
     pipeline_refused(ca, request);
 }
 
+/* The write was rejected before this call began, so this call is a new attempt. Replies to its
+ * earlier sends no longer count: they say nothing about sends with the newer `born`. */
+static void pass_rejection(struct ca *ca, struct client_request *request, uint64_t rejected_at)
+{
+    if (request->message.put.born < rejected_at)
+        request->message.put.born = rejected_at;
+    attempt_rename(&request->attempt, clock_now_ms());
+    attempt_assume_sent(&request->attempt);
+    request->attempt.has_error = false;
+    pipeline_refused(ca, request);
+}
+
 static void on_failed(struct ca *ca, struct client_request *request, uint32_t send,
                       const struct message_failed *failed)
 {
@@ -216,6 +228,10 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
     }
     if (was_born_too_early(request, err)) {
         renew_born(ca, request);
+        return;
+    }
+    if (failed->rejected_at != 0 && failed->rejected_at <= request->began) {
+        pass_rejection(ca, request, failed->rejected_at);
         return;
     }
     struct attempt_refusal refusal = {

@@ -278,13 +278,14 @@ void core_truncate(struct raft *raft, uint64_t index)
 }
 
 static void emit_refusal(struct raft *raft, uint32_t slot, const struct peer_head *head,
-                         struct span txids, enum err err, struct span detail)
+                         struct span txids, struct span scopes, enum err err, struct span detail)
 {
     struct span error = SPAN_TEXT(err_name(err));
     if (slot == RAFT_SELF) {
         struct message *message = &core_emit(raft, OUTPUT_REFUSED)->message;
         message->type = MESSAGE_REFUSED;
         message->refused.txids = txids;
+        message->refused.scopes = scopes;
         message->refused.error = error;
         message->refused.detail = detail;
         return;
@@ -292,6 +293,7 @@ static void emit_refusal(struct raft *raft, uint32_t slot, const struct peer_hea
     struct message *message =
         core_reply(raft, slot, head->from, head->from_incarnation, MESSAGE_FORWARD_REFUSED);
     message->forward_refused.txids = txids;
+    message->forward_refused.scopes = scopes;
     message->forward_refused.error = error;
     message->forward_refused.detail = detail;
 }
@@ -303,14 +305,18 @@ void core_refuse_saying(struct raft *raft, uint32_t slot, const struct peer_head
     size_t begin = raft->txids.size;
     bytes_reserve(&raft->txids, records.size / ENTRY_HEADER_SIZE * TXID_SIZE + TXID_SIZE);
     assert(begin == 0); /* one refusal a step: a second one could move what the first lends */
-    while (entry_next(&records, &record))
+    while (entry_next(&records, &record)) {
+        uint64_t scope = entry_scope_of(record);
         bytes_append(&raft->txids, entry_txid_of(record), TXID_SIZE);
+        bytes_append(&raft->scopes, &scope, sizeof scope);
+    }
     raft->counters.refused += raft->txids.size / TXID_SIZE;
     for (size_t at = 0; at < raft->txids.size; at += (size_t)TXIDS_PER_MESSAGE * TXID_SIZE) {
         size_t size = raft->txids.size - at;
         if (size > (size_t)TXIDS_PER_MESSAGE * TXID_SIZE)
             size = (size_t)TXIDS_PER_MESSAGE * TXID_SIZE;
-        emit_refusal(raft, slot, head, SPAN(raft->txids.data + at, size), err, detail);
+        struct span scopes = SPAN(raft->scopes.data + at / TXID_SIZE * 8, size / TXID_SIZE * 8);
+        emit_refusal(raft, slot, head, SPAN(raft->txids.data + at, size), scopes, err, detail);
     }
 }
 

@@ -142,6 +142,7 @@ struct raft {
     struct raft_outputs *out;
     struct bytes texts;     /* lent to warnings and details */
     struct bytes txids;     /* lent to refusals */
+    struct bytes scopes;    /* of these txids */
     struct bytes note_sent; /* lent to BALLOT and NOTE */
     struct bytes rows;      /* lent to MEMBERS_ARE and TELL_MEMBERS */
     bool failed;            /* FATAL was emitted: further inputs are ignored */

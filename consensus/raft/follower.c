@@ -292,9 +292,11 @@ void follower_on_forward_refused(struct raft *raft, const struct raft_input *in)
     const struct message_forward_refused *refused = &in->message->forward_refused;
     bytes_clear(&raft->txids);
     bytes_append_span(&raft->txids, refused->txids);
+    bytes_append_span(&raft->scopes, refused->scopes);
     struct message *message = &core_emit(raft, OUTPUT_REFUSED)->message;
     message->type = MESSAGE_REFUSED;
     message->refused.txids = bytes_span(&raft->txids);
+    message->refused.scopes = bytes_span(&raft->scopes);
     message->refused.error =
         SPAN_TEXT(err_name(err_by_name((const char *)refused->error.data, refused->error.size)));
     message->refused.detail = refused->detail;

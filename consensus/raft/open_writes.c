@@ -9,7 +9,7 @@ static const uint64_t MS_NS = 1000000;
 struct refused_write {
     uint32_t slot;
     enum err err;
-    uint64_t to, to_incarnation;
+    uint64_t to, to_incarnation, scope;
     uint8_t txid[TXID_SIZE];
 };
 
@@ -44,18 +44,21 @@ void open_writes_finish(struct raft *raft, struct open_write *write)
 }
 
 void open_writes_note_refusal(struct raft *raft, uint32_t slot, uint64_t to,
-                              uint64_t to_incarnation, const uint8_t txid[TXID_SIZE], enum err err)
+                              uint64_t to_incarnation, struct span record, enum err err)
 {
-    struct refused_write refused = {
-        .slot = slot, .err = err, .to = to, .to_incarnation = to_incarnation};
-    memcpy(refused.txid, txid, TXID_SIZE);
+    struct refused_write refused = {.slot = slot,
+                                    .err = err,
+                                    .to = to,
+                                    .to_incarnation = to_incarnation,
+                                    .scope = entry_scope_of(record)};
+    memcpy(refused.txid, entry_txid_of(record), TXID_SIZE);
     bytes_append(&raft->open_writes.refused, &refused, sizeof refused);
 }
 
 void open_writes_refuse(struct raft *raft, struct open_write *write, enum err err)
 {
     open_writes_note_refusal(raft, write->slot, write->to, write->to_incarnation,
-                             entry_txid_of(bytes_span(&write->record)), err);
+                             bytes_span(&write->record), err);
     open_writes_finish(raft, write);
 }
 
@@ -65,7 +68,7 @@ static bool same_sender(const struct refused_write *a, const struct refused_writ
            a->to_incarnation == b->to_incarnation;
 }
 
-/* The records of a refusal need no more than their txids. */
+/* The records of a refusal need no more than their txids and scopes. */
 static void send_refusals(struct raft *raft)
 {
     struct bytes *all = &raft->open_writes.refused, records = {0};
@@ -73,7 +76,7 @@ static void send_refusals(struct raft *raft)
     size_t count = all->size / sizeof first, kept = 0;
     first = rows[0];
     for (size_t i = 0; i < count; i++) {
-        struct entry entry = {.kind = ENTRY_DATA};
+        struct entry entry = {.kind = ENTRY_DATA, .scope = rows[i].scope};
         memcpy(entry.txid, rows[i].txid, TXID_SIZE);
         if (same_sender(&rows[i], &first))
             entry_encode(&entry, &records);

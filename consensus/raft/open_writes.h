@@ -14,9 +14,9 @@ bool open_writes_add(struct raft *raft, uint32_t slot, const struct peer_head *h
 /* The sender of the write gets this error. The write is closed. */
 void open_writes_refuse(struct raft *raft, struct open_write *write, enum err err);
 
-/* The sender of the put with this txid gets this error. */
+/* The sender of this put gets this error. */
 void open_writes_note_refusal(struct raft *raft, uint32_t slot, uint64_t to,
-                              uint64_t to_incarnation, const uint8_t txid[TXID_SIZE], enum err err);
+                              uint64_t to_incarnation, struct span record, enum err err);
 
 /* Frees the record, and the write no longer counts. The caller removes it from the table. */
 void open_writes_finish(struct raft *raft, struct open_write *write);

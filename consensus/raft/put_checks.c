@@ -39,7 +39,7 @@ void put_checks_finish(struct raft *raft, struct put_check *check)
 void put_checks_refuse(struct raft *raft, struct put_check *check, enum err err)
 {
     open_writes_note_refusal(raft, check->slot, check->to, check->to_incarnation,
-                             entry_txid_of(bytes_span(&check->record)), err);
+                             bytes_span(&check->record), err);
     put_checks_finish(raft, check);
 }
 

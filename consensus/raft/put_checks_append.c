@@ -21,8 +21,8 @@ static void append(struct raft *raft, struct put_check *check)
     else if (open_writes_add(raft, check->slot, &head, record))
         raft->open_writes.at[raft->open_writes.count - 1].verdict = check->verdict;
     else
-        open_writes_note_refusal(raft, check->slot, check->to, check->to_incarnation,
-                                 entry_txid_of(record), ERR_BUSY);
+        open_writes_note_refusal(raft, check->slot, check->to, check->to_incarnation, record,
+                                 ERR_BUSY);
     put_checks_finish(raft, check);
 }
 

@@ -353,6 +353,7 @@ void raft_close(struct raft **out)
     peers_close(&raft->peers);
     bytes_close(&raft->texts);
     bytes_close(&raft->txids);
+    bytes_close(&raft->scopes);
     bytes_close(&raft->note_sent);
     bytes_close(&raft->rows);
     bytes_close(&raft->load_tail);
@@ -379,6 +380,7 @@ void raft_step(struct raft *raft, const struct raft_input *in, struct raft_outpu
         raft->now_ms = in->now_ms;
     bytes_clear(&raft->texts);
     bytes_clear(&raft->txids);
+    bytes_clear(&raft->scopes);
     enum raft_column column = column_of(raft, in);
     if (column != ON_COUNT)
         rules[raft->role][column](raft, in);

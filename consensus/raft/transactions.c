@@ -13,7 +13,7 @@ static void abort_write(struct raft *raft, struct open_write *write)
     bool gets_outcome = write->late && !core_is_transferring(raft);
     if (!core_is_transferring(raft) &&
         entry_decode(bytes_span(&write->record), &entry) == ERR_NONE) {
-        struct entry abort = {.kind = ENTRY_ABORT, .born = entry.born};
+        struct entry abort = {.kind = ENTRY_ABORT, .born = entry.born, .scope = entry.scope};
         abort.flags = entry.flags & ENTRY_CERTIFIED;
         memcpy(abort.txid, entry.txid, sizeof abort.txid);
         memcpy(abort.writer, entry.writer, sizeof abort.writer);

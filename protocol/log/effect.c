@@ -44,6 +44,7 @@ void effect_encode(const struct effect *effect, struct bytes *out)
     save_u64(at + 40, effect->body_hash);
     memcpy(at + 48, effect->txid, sizeof effect->txid);
     memcpy(at + 64, effect->writer, sizeof effect->writer);
+    save_u64(at + 80, effect->scope);
     save_u32(at + EFFECT_HEADER_SIZE, (uint32_t)effect->links.size);
     out->size += EFFECT_HEADER_SIZE + 4;
     bytes_append_span(out, effect->links);
@@ -71,6 +72,7 @@ bool effect_next(struct span *rest, struct effect *effect)
     effect->body_hash = load_u64(at + 40);
     memcpy(effect->txid, at + 48, sizeof effect->txid);
     memcpy(effect->writer, at + 64, sizeof effect->writer);
+    effect->scope = load_u64(at + 80);
     effect->links = SPAN(at + EFFECT_HEADER_SIZE + 4, links);
     effect->body = SPAN(at + EFFECT_HEADER_SIZE + 4 + links, size - EFFECT_HEADER_SIZE - 4 - links);
     *rest = SPAN(at + size, rest->size - size);

@@ -30,7 +30,7 @@ void entry_encode(const struct entry *entry, struct bytes *out)
     save_u64(at + TERM_AT, entry->term);
     save_u64(at + TS_AT, entry->ts);
     save_u64(at + 40, entry->born);
-    save_u64(at + 48, entry->only_in_term);
+    save_u64(at + 48, entry->scope);
     save_u64(at + 56, entry->deadline);
     memcpy(at + 64, entry->txid, sizeof entry->txid);
     memcpy(at + 80, entry->writer, sizeof entry->writer);
@@ -66,7 +66,7 @@ enum err entry_decode(struct span records, struct entry *entry)
     entry->term = load_u64(at + TERM_AT);
     entry->ts = load_u64(at + TS_AT);
     entry->born = load_u64(at + 40);
-    entry->only_in_term = load_u64(at + 48);
+    entry->scope = load_u64(at + 48);
     entry->deadline = load_u64(at + 56);
     memcpy(entry->txid, at + 64, sizeof entry->txid);
     memcpy(entry->writer, at + 80, sizeof entry->writer);

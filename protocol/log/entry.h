@@ -6,7 +6,7 @@
  *
  *  at size                          at size
  *   0  1  version (1)               40  8  born
- *   1  1  kind                      48  8  only_in_term
+ *   1  1  kind                      48  8  scope
  *   2  1  flags                     56  8  deadline
  *   3  1  clock error
  *   4  4  crc32c (with crc = 0)     64 16  txid
@@ -18,6 +18,8 @@
  *
  * log hash = BLAKE2b-256(previous log hash, the record with crc and hash zeroed)
  * clock error: n: the error of ts is less than 2^n ns. 0: not known.
+ * scope: the tenant that the txid belongs to, from feature level 4 on. Equal txids name the same
+ * write unless they have different scopes, neither of which is 0.
  * In a proposal, index, term, ts and hash are zero: the leader sets them with entry_stamp.
  * The index of a proposed put may instead identify its sender (consensus/raft/put_checks.h). */
 #ifndef PROTOCOL_LOG_ENTRY_H
@@ -51,6 +53,7 @@ enum entry_kind {
     ENTRY_CHECKPOINT = 14, /* a record of a checkpoint (checkpoint_record.h) */
     ENTRY_CONSUMER = 15,   /* the place of a consumer (consumers.h) */
     ENTRY_REVOCATION = 16, /* a key that lost its rights (revocations.h) */
+    ENTRY_REJECTION = 17,  /* copies of a put whose `born` is before this entry never take effect */
 };
 
 /* True if a client requested the entry: then its txid gets an outcome. */
@@ -59,7 +62,7 @@ static inline bool entry_is_request(enum entry_kind kind)
     return kind == ENTRY_DATA || kind == ENTRY_IMPORT || kind == ENTRY_SETTINGS ||
            kind == ENTRY_HOLDER || kind == ENTRY_RULE || kind == ENTRY_CLIENT ||
            kind == ENTRY_VALIDATOR || kind == ENTRY_CHECKPOINT || kind == ENTRY_CONSUMER ||
-           kind == ENTRY_REVOCATION || kind == ENTRY_ABORT;
+           kind == ENTRY_REVOCATION || kind == ENTRY_ABORT || kind == ENTRY_REJECTION;
 }
 
 /* True if the entry contains changes. */
@@ -76,7 +79,7 @@ struct entry {
     enum entry_kind kind;
     uint8_t flags, clock_error;
     uint32_t change_count;
-    uint64_t index, term, ts, born, only_in_term, deadline;
+    uint64_t index, term, ts, born, scope, deadline;
     uint8_t txid[16], writer[16];
     uint8_t hash[HASH_SIZE];
     struct span body; /* lent */
@@ -120,6 +123,10 @@ static inline uint64_t entry_ts_of(struct span record)
 {
     return load_u64(record.data + 32);
 }
+static inline uint64_t entry_scope_of(struct span record)
+{
+    return load_u64(record.data + 48);
+}
 static inline uint64_t entry_deadline_of(struct span record)
 {
     return load_u64(record.data + 56);
@@ -131,6 +138,12 @@ static inline const uint8_t *entry_txid_of(struct span record)
 static inline const uint8_t *entry_hash_of(struct span record)
 {
     return record.data + 96;
+}
+
+/* Reads a scope from a list that goes with a list of txids. It is 0 if the list is too short. */
+static inline uint64_t entry_scope_at(struct span scopes, size_t number)
+{
+    return number < scopes.size / 8 ? load_u64(scopes.data + number * 8) : 0;
 }
 
 /* Called by the leader: writes index, term, ts, log hash and crc to a proposal. */

@@ -15,10 +15,11 @@
 
 /* The highest feature level that this version can apply. It stops at a log with a higher one.
  * Level 2: puts may have a deadline and conditions (change.h).
- * Level 3: a deletion without tags inherits the tags of its key (inheritance.h). */
-#define SETTINGS_FEATURE_LEVEL 3
+ * Level 3: a deletion without tags inherits the tags of its key (inheritance.h).
+ * Level 4: a txid has a scope, and a rejection can be logged (entry.h). */
+#define SETTINGS_FEATURE_LEVEL 4
 
-enum { SETTINGS_LEVEL_INHERITANCE = 3 };
+enum { SETTINGS_LEVEL_INHERITANCE = 3, SETTINGS_LEVEL_SCOPES = 4, SETTINGS_LEVEL_REJECTIONS = 4 };
 
 /* Columns: field, name, default, minimum, maximum, 1 if 0 is allowed although it is below the
  * minimum, rule for error messages, description. New rows go to the end, because state.db stores
@@ -45,7 +46,7 @@ enum { SETTINGS_LEVEL_INHERITANCE = 3 };
     X(tags, "limits.tags", 64, 0, 64, 0, "limits.tags: at most 64",                            \
       "maximum number of tags of a change")                                                    \
     X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                 \
-      "cluster.feature_level: cannot be lowered, and at most what this version supports (3)",  \
+      "cluster.feature_level: cannot be lowered, and at most what this version supports (4)",  \
       "feature level that every server must support; it can only be raised")
 
 struct settings {

@@ -175,12 +175,18 @@ static enum err check_import(const struct apply *apply, const struct entry *entr
     return ERR_NONE;
 }
 
+/* Below the feature level of scopes, the field must be 0. */
+static uint64_t scope_of(const struct apply *apply, const struct entry *entry)
+{
+    return apply->at.settings.feature_level >= SETTINGS_LEVEL_SCOPES ? entry->scope : 0;
+}
+
 /* Fields of later versions are refused in the same way on every node, before the body is read. */
 static bool has_unknown_fields(const struct apply *apply, const struct entry *entry)
 {
     bool has_deadline = entry->deadline != 0 && !apply->limits.conditional;
     uint8_t known = apply->limits.conditional ? ENTRY_UNCHECKED | ENTRY_CERTIFIED : 0;
-    return (entry->flags & ~known) != 0 || entry->only_in_term != 0 || has_deadline;
+    return (entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) || has_deadline;
 }
 
 static enum err check_write(const struct apply *apply, const struct entry *entry, bool inherits,
@@ -219,15 +225,35 @@ static enum err apply_write(struct apply *apply, const struct entry *entry,
 }
 
 /* A repeated request gets the first outcome again, and another body under the same txid is refused;
- * an abort has no body, and its outcome is that of every body. The state does not change. */
-static void repeat_outcome(const struct outcome *first, bool is_abort, struct effect *effect,
+ * aborts and rejections apply to every body. The state does not change. */
+static void repeat_outcome(const struct outcome *first, enum entry_kind kind, struct effect *effect,
                            struct bytes *effects)
 {
-    if (is_abort || first->err == ERR_ABORTED || first->body_hash == effect->body_hash)
+    uint64_t scope = effect->scope;
+    bool is_for_any_body = kind == ENTRY_ABORT || kind == ENTRY_REJECTION ||
+                           first->err == ERR_ABORTED || first->err == ERR_REJECTED;
+    if (is_for_any_body || first->body_hash == effect->body_hash)
         *effect = outcome_to_effect(first);
     else
         effect->err = ERR_TXID_REUSED;
+    effect->scope = scope;
     effect_encode(effect, effects);
+}
+
+/* The body of a rejection is a random number, so an equal one was only proposed twice. */
+static void apply_rejection(struct apply *apply, const struct entry *entry,
+                            const struct apply_earlier *earlier, struct effect *effect,
+                            struct bytes *effects)
+{
+    if (earlier->rejection_count > 0 && earlier->rejection.body_hash == effect->body_hash) {
+        repeat_outcome(&earlier->rejection, entry->kind, effect, effects);
+        return;
+    }
+    bool has_room = earlier->rejection_count < APPLY_REJECTIONS_MAX;
+    effect->err = has_room ? ERR_REJECTED : ERR_OUTCOME_EXPIRED;
+    effect_encode(effect, effects);
+    if (has_room)
+        apply_add_outcome(apply, entry);
 }
 
 /* The name of the client that sent the entry, if it is no operator. */
@@ -243,7 +269,8 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
     const struct holders_log log = {entry->ts, at->first_id, at->last_id};
     const struct named_table_log table_log = {entry->ts, at->first_id, at->last_id, at->history};
     uint8_t known = apply->limits.conditional ? ENTRY_CERTIFIED : 0;
-    if ((entry->flags & ~known) != 0 || entry->only_in_term != 0 || entry->deadline != 0)
+    if ((entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) ||
+        entry->deadline != 0)
         return ERR_UNSUPPORTED;
     if (apply_tables_has(entry->kind))
         return apply_tables_change(&apply->tables, entry, owner_of(at, entry), &table_log);
@@ -296,24 +323,27 @@ static enum err apply_request(struct apply *apply, const struct entry *entry,
 {
     struct inheritance mark;
     bool inherits = apply_inheritance_find(apply, entry, &mark);
-    struct effect effect = {.index = entry->index, .ts = entry->ts};
+    struct effect effect = {
+        .index = entry->index, .ts = entry->ts, .scope = scope_of(apply, entry)};
     effect.body_hash =
         inherits ? mark.body_hash : change_body_hash(entry->body, apply->limits.conditional);
-    struct outcome first;
+    struct apply_earlier earlier;
     memcpy(effect.txid, entry->txid, sizeof effect.txid);
     memcpy(effect.writer, entry->writer, sizeof effect.writer);
     effect.unchecked = (entry->flags & ENTRY_UNCHECKED) != 0;
     if (entry->kind == ENTRY_SETTINGS &&
         settings_feature_level(entry->body) > SETTINGS_FEATURE_LEVEL)
         return ERR_VERSION; /* later entries may mean what is not known here */
-    enum err err = apply_find_outcome(apply, entry->txid, source, &first);
-    if (err == ERR_NONE) {
-        repeat_outcome(&first, entry->kind == ENTRY_ABORT, &effect, effects);
-    } else if (err != ERR_NOT_FOUND) {
-        return err;
+    TRY(apply_find_earlier(apply, &effect, source, &earlier));
+    if (earlier.outcome.index != 0) {
+        repeat_outcome(&earlier.outcome, entry->kind, &effect, effects);
     } else if (entry->born == 0 || entry->born < apply->at.outcome_floor) {
         effect.err = ERR_OUTCOME_EXPIRED;
         effect_encode(&effect, effects);
+    } else if (entry->kind == ENTRY_REJECTION) {
+        apply_rejection(apply, entry, &earlier, &effect, effects);
+    } else if (entry->kind != ENTRY_ABORT && entry->born < earlier.rejection.ts) {
+        repeat_outcome(&earlier.rejection, entry->kind, &effect, effects);
     } else if ((effect.err = refuse_request(apply, entry)) != ERR_NONE) {
         effect_encode(&effect, effects);
         apply_add_outcome(apply, entry);
@@ -402,6 +432,11 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
     case ENTRY_CONSUMER:
     case ENTRY_REVOCATION:
         if (!apply->limits.conditional)
+            return ERR_VERSION;
+        TRY(apply_request(apply, entry, source, effects));
+        break;
+    case ENTRY_REJECTION:
+        if (apply->at.settings.feature_level < SETTINGS_LEVEL_REJECTIONS)
             return ERR_VERSION;
         TRY(apply_request(apply, entry, source, effects));
         break;

@@ -104,16 +104,35 @@ void apply_add_outcome(struct apply *apply, const struct entry *entry);
 /* Loads into the processor's cache what apply_entry() needs for this record, which comes next. */
 void apply_prefetch(struct apply *apply, struct span record);
 
-/* Finds the outcome of the request with this txid.
+/* Each rejection that is kept makes the lookup of its txid slower. */
+enum { APPLY_REJECTIONS_MAX = 64 };
+
+/* What earlier entries have decided about a txid. */
+struct apply_earlier {
+    struct outcome outcome;   /* its index is 0 if there is none */
+    struct outcome rejection; /* the newest one; zeros if there is none */
+    uint32_t rejection_count;
+};
+
+/* Looks up the txid of a request in its scope. Scope 0 can match the outcomes of several tenants;
+ * then one with the same body is preferred, then one that took effect, then the oldest.
+ * Errors: from the source. */
+MUST_USE enum err apply_find_earlier(const struct apply *apply, const struct effect *request,
+                                     const struct apply_source *source, struct apply_earlier *out);
+
+/* Finds the outcome of the request with this txid. A rejection does not count, because the put can
+ * be sent again.
  * ERR_NOT_FOUND: none was applied, or it expired.
  * Others:        from the source. */
 MUST_USE enum err apply_find_outcome(const struct apply *apply, const uint8_t txid[TXID_SIZE],
-                                     const struct apply_source *source, struct outcome *out);
+                                     uint64_t scope, const struct apply_source *source,
+                                     struct outcome *out);
 
 /* Appends the outcomes of these txids that are known, as effects without changes. Errors: from the
  * source. */
 MUST_USE enum err apply_list_outcomes(const struct apply *apply, struct span txids,
-                                      const struct apply_source *source, struct bytes *effects);
+                                      struct span scopes, const struct apply_source *source,
+                                      struct bytes *effects);
 
 /* True if the effect brings new changes: it is neither an error nor a repeated outcome. */
 static inline bool effect_has_changes(const struct effect *effect)

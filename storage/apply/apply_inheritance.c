@@ -74,9 +74,9 @@ enum err apply_inheritance_check(const struct apply *apply, const struct entry *
                                  const struct apply_source *source, struct effect *effect)
 {
     struct outcome before;
-    enum err err = inheritance->has_after
-                       ? apply_find_outcome(apply, inheritance->after, source, &before)
-                       : ERR_NONE;
+    enum err err = inheritance->has_after ? apply_find_outcome(apply, inheritance->after,
+                                                               effect->scope, source, &before)
+                                          : ERR_NONE;
     if (err == ERR_NOT_FOUND)
         effect->err = EFFECT_STALE;
     else if (err != ERR_NONE)

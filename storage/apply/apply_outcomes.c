@@ -29,29 +29,74 @@ void apply_prefetch(struct apply *apply, struct span record)
     outcomes_prefetch(&apply->outcomes, prefetched->fingerprint);
 }
 
-enum err apply_find_outcome(const struct apply *apply, const uint8_t txid[TXID_SIZE],
-                            const struct apply_source *source, struct outcome *out)
+static bool is_same_write(const struct outcome *outcome, const struct effect *request)
 {
-    uint64_t fingerprint = fingerprint_of(apply, txid), index;
-    uint32_t cursor = 0;
-    while (outcomes_next(&apply->outcomes, fingerprint, &cursor, &index)) {
-        TRY(source->outcome(source->owner, index, out));
-        if (memcmp(out->txid, txid, sizeof out->txid) == 0)
-            return ERR_NONE;
-    }
-    return ERR_NOT_FOUND;
+    return memcmp(outcome->txid, request->txid, TXID_SIZE) == 0 &&
+           (outcome->scope == request->scope || outcome->scope == 0 || request->scope == 0);
 }
 
-enum err apply_list_outcomes(const struct apply *apply, struct span txids,
+static bool has_body(const struct outcome *outcome, uint64_t body_hash)
+{
+    return outcome->err != ERR_ABORTED && outcome->body_hash == body_hash;
+}
+
+/* The order of the hash table differs between nodes, so it must not decide (I19). */
+static bool is_preferred(const struct outcome *a, const struct outcome *b, uint64_t body_hash)
+{
+    if (has_body(a, body_hash) != has_body(b, body_hash))
+        return has_body(a, body_hash);
+    if ((a->err == ERR_NONE) != (b->err == ERR_NONE))
+        return a->err == ERR_NONE;
+    return a->index < b->index;
+}
+
+enum err apply_find_earlier(const struct apply *apply, const struct effect *request,
+                            const struct apply_source *source, struct apply_earlier *out)
+{
+    uint64_t fingerprint = fingerprint_of(apply, request->txid), index;
+    uint32_t cursor = 0;
+    *out = (struct apply_earlier){0};
+    while (outcomes_next(&apply->outcomes, fingerprint, &cursor, &index)) {
+        struct outcome found;
+        TRY(source->outcome(source->owner, index, &found));
+        if (!is_same_write(&found, request))
+            continue;
+        if (found.err == ERR_REJECTED) {
+            out->rejection_count++;
+            if (found.index > out->rejection.index)
+                out->rejection = found;
+        } else if (out->outcome.index == 0 ||
+                   is_preferred(&found, &out->outcome, request->body_hash)) {
+            out->outcome = found;
+        }
+    }
+    return ERR_NONE;
+}
+
+enum err apply_find_outcome(const struct apply *apply, const uint8_t txid[TXID_SIZE],
+                            uint64_t scope, const struct apply_source *source, struct outcome *out)
+{
+    struct effect request = {.scope = scope};
+    struct apply_earlier earlier;
+    memcpy(request.txid, txid, TXID_SIZE);
+    TRY(apply_find_earlier(apply, &request, source, &earlier));
+    *out = earlier.outcome;
+    return out->index != 0 ? ERR_NONE : ERR_NOT_FOUND;
+}
+
+enum err apply_list_outcomes(const struct apply *apply, struct span txids, struct span scopes,
                              const struct apply_source *source, struct bytes *effects)
 {
     struct outcome outcome;
-    for (size_t at = 0; at + TXID_SIZE <= txids.size; at += TXID_SIZE) {
-        enum err err = apply_find_outcome(apply, txids.data + at, source, &outcome);
+    for (size_t i = 0; i < txids.size / TXID_SIZE; i++) {
+        uint64_t scope = entry_scope_at(scopes, i);
+        enum err err =
+            apply_find_outcome(apply, txids.data + i * TXID_SIZE, scope, source, &outcome);
         if (err == ERR_NOT_FOUND)
             continue;
         TRY(err);
         struct effect effect = outcome_to_effect(&outcome);
+        effect.scope = scope;
         effect_encode(&effect, effects);
     }
     return ERR_NONE;

@@ -87,6 +87,7 @@ struct effect outcome_to_effect(const struct outcome *outcome)
         .last_id = outcome->change_count ? outcome->first_id + outcome->change_count - 1 : 0,
         .ts = outcome->ts,
         .body_hash = outcome->body_hash,
+        .scope = outcome->scope,
     };
     memcpy(effect.txid, outcome->txid, sizeof effect.txid);
     return effect;
@@ -99,6 +100,7 @@ struct outcome outcome_from_effect(const struct effect *effect)
         .first_id = effect->first_id,
         .ts = effect->ts,
         .body_hash = effect->body_hash,
+        .scope = effect->scope,
         .change_count = effect->change_count,
         .err = effect->err,
     };

@@ -12,9 +12,9 @@
 
 /* What became of one request of a client. */
 struct outcome {
-    uint64_t index, first_id, ts, body_hash;
+    uint64_t index, first_id, ts, body_hash, scope;
     uint32_t change_count; /* 0 with an error */
-    enum err err;          /* ERR_NONE: it took effect */
+    enum err err;          /* ERR_NONE: it took effect; ERR_REJECTED: of an ENTRY_REJECTION */
     uint8_t txid[16];
 };
 

@@ -188,10 +188,10 @@ static void write_by_ids(struct salvage_dump *dump, uint64_t id, uint64_t ts,
     write_with_id(dump, id, ts, has_hash ? hash : is_known ? known : NULL, change);
 }
 
-/* True: an earlier entry has the same txid: a write, or its abort. */
+/* True: an earlier entry has the same txid and scope: a write, or its abort. */
 static bool is_duplicate(struct salvage_dump *dump, const struct entry *entry)
 {
-    uint64_t fingerprint = outcomes_fingerprint(&dump->seen, entry->txid), index;
+    uint64_t fingerprint = outcomes_fingerprint(&dump->seen, entry->txid) ^ entry->scope, index;
     uint32_t cursor = 0;
     if (outcomes_next(&dump->seen, fingerprint, &cursor, &index))
         return true;

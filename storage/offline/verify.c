@@ -434,7 +434,7 @@ static enum err check_outcome(void *owner, const struct outcome *row)
         return ERR_NONE;
     bool same = log != NULL && log->first_id == row->first_id && log->ts == row->ts &&
                 log->err == row->err && log->change_count == row->change_count &&
-                log->body_hash == row->body_hash &&
+                log->body_hash == row->body_hash && log->scope == row->scope &&
                 memcmp(log->txid, row->txid, sizeof row->txid) == 0;
     if (!same)
         verify_report_damage(verify, "state.db", ERR_CORRUPT,

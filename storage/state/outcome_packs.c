@@ -2,12 +2,12 @@
 
 #include "storage/file/columns.h"
 
-enum { ROW_HEADER_SIZE = 53, PRUNE_MAX = 8192 };
+enum { ROW_HEADER_SIZE = 53, HAS_SCOPE = 0x80, PRUNE_MAX = 8192 };
 
 /* ---- rows of a pack -------------------------------------------------------------------------- */
 
 /* Index, first id, ts, body hash, count, txid; then the length of the name of the error, and the
- * name. */
+ * name. If HAS_SCOPE is added to the length, the scope follows. */
 static void encode_row(struct bytes *rows, const struct outcome *outcome)
 {
     struct span name = outcome->err != ERR_NONE ? SPAN_TEXT(err_name(outcome->err)) : SPAN("", 0);
@@ -18,16 +18,23 @@ static void encode_row(struct bytes *rows, const struct outcome *outcome)
     save_u64(at + 24, outcome->body_hash);
     save_u32(at + 32, outcome->change_count);
     memcpy(at + 36, outcome->txid, sizeof outcome->txid);
-    at[52] = (uint8_t)name.size;
+    at[52] = (uint8_t)(name.size | (outcome->scope != 0 ? HAS_SCOPE : 0));
     rows->size += ROW_HEADER_SIZE;
     bytes_append_span(rows, name);
+    if (outcome->scope != 0)
+        bytes_append(rows, &outcome->scope, sizeof outcome->scope);
 }
 
 /* False: the pack ends here, or is damaged. */
 static bool decode_row(struct span *rest, struct outcome *out)
 {
     const uint8_t *at = rest->data;
-    if (rest->size < ROW_HEADER_SIZE || rest->size - ROW_HEADER_SIZE < at[52])
+    if (rest->size < ROW_HEADER_SIZE)
+        return false;
+    bool has_scope = (at[52] & HAS_SCOPE) != 0;
+    size_t name_size = at[52] % HAS_SCOPE;
+    size_t size = ROW_HEADER_SIZE + name_size + (has_scope ? sizeof out->scope : 0);
+    if (rest->size < size)
         return false;
     *out = (struct outcome){
         .index = load_u64(at),
@@ -35,10 +42,11 @@ static bool decode_row(struct span *rest, struct outcome *out)
         .ts = load_u64(at + 16),
         .body_hash = load_u64(at + 24),
         .change_count = load_u32(at + 32),
-        .err = at[52] > 0 ? err_by_name((const char *)at + ROW_HEADER_SIZE, at[52]) : ERR_NONE,
+        .err =
+            name_size > 0 ? err_by_name((const char *)at + ROW_HEADER_SIZE, name_size) : ERR_NONE,
+        .scope = has_scope ? load_u64(at + ROW_HEADER_SIZE + name_size) : 0,
     };
     memcpy(out->txid, at + 36, sizeof out->txid);
-    size_t size = ROW_HEADER_SIZE + (size_t)at[52];
     *rest = SPAN(at + size, rest->size - size);
     return true;
 }

@@ -408,5 +408,5 @@ def test_a_token_names_tags_in_a_deletion_until_the_servers_are_upgraded(sandbox
     check("feature_level" in reply["error"], "%r" % reply)
     node.stop()
     node.start()
-    wait_for("feature level 3", 10, lambda: feature_level(node) == 3)
+    wait_for("feature level 3", 10, lambda: feature_level(node) >= 3)
     check(tags_of(node, gateway.json("DELETE", "/keys/coke/k", None, token)["_id"]) == ["coke/a"], "after the upgrade")

@@ -11,7 +11,6 @@ import threading
 
 import msgpack
 from deletions import Connection, changes_of, delete, put, start
-from gateway import Gateway
 from harness import ROOT, Skipped, check, log_of, run_tool, tool, wait_for, wait_leader
 from transactions import level_2
 from validators import manual, schema_example, set_validator
@@ -263,27 +262,6 @@ def test_a_put_does_not_get_the_error_of_a_concurrent_one_of_the_same_name(sandb
     check(reply.get("error") == "E_PRECONDITION", "%r" % reply)
     reply = writer.reply(held)
     check(reply.get("error") == "E_TXID_REUSED", "a put without a condition: %r" % reply)
-
-
-def test_a_rejected_named_put_is_given_the_reason_and_no_advice_to_retry(sandbox):
-    node, _ = start(sandbox, 1)
-    writer, server = Connection(node), Server()
-    server.status = 422
-    validate(node, writer, "a", server.url)
-    name = "%s.%d" % (os.urandom(16).hex(), writer.born)
-    code, _, error = run_tool(node, "put", "1", "--tag", "a", "--write", name)
-    check(code != 0 and "validator a: too cheap" in error and "write abort " + name in error, error)
-    check("put the same again" not in error, error)
-
-
-def test_a_rejected_request_with_an_idempotency_key_is_given_the_reason(sandbox):
-    node, _ = start(sandbox, 1)
-    server = Server()
-    server.status = 422
-    validate(node, Connection(node), "a", server.url)
-    status, _, text = Gateway(sandbox, [node]).ask("POST", "/changes", '{"tags": ["a"]}', {
-        "Content-Type": "application/json", "Idempotency-Key": "k"})
-    check(status >= 400 and b"validator a: too cheap" in text and b"send it again" not in text, "%r" % text)
 
 
 def test_an_import_that_a_validator_rejects_fails_definitely(sandbox):

@@ -52,7 +52,7 @@ void api_abort(struct world *world, uint32_t at, const struct entry *entry)
     struct node *node = &world->nodes[at];
     if (node->api.writes.buckets == NULL || !leader_known(node))
         return;
-    struct pending_write *write = pending_writes_find(&node->api.writes, entry->txid);
+    struct pending_write *write = pending_writes_find(&node->api.writes, entry->txid, entry->scope);
     if (write != NULL)
         write->copies++;
     entry_encode(entry, &node->api.proposals);
@@ -101,7 +101,7 @@ void api_refused(struct world *world, uint32_t at, const struct message *message
     struct span txids = message->refused.txids, name = message->refused.error;
     enum err err = err_by_name((const char *)name.data, name.size);
     for (size_t i = 0; i + TXID_SIZE <= txids.size; i += TXID_SIZE) {
-        struct pending_write *write = pending_writes_find(writes, txids.data + i);
+        struct pending_write *write = pending_writes_find(writes, txids.data + i, 0);
         if (write == NULL || write->copies != 1)
             continue;
         if (err == ERR_NO_LEADER)
@@ -115,7 +115,7 @@ void api_effect(struct world *world, uint32_t at, const struct effect *effect)
 {
     struct pending_writes *writes = &world->nodes[at].api.writes;
     struct pending_write *write =
-        writes->buckets != NULL ? pending_writes_find(writes, effect->txid) : NULL;
+        writes->buckets != NULL ? pending_writes_find(writes, effect->txid, effect->scope) : NULL;
     if (write == NULL)
         return;
     for (uint32_t i = 0; i < write->waiter_count; i++)

@@ -123,7 +123,7 @@ bool apply_outcome(const struct world *world, uint32_t at, const uint8_t txid[16
     const struct apply_source source = {find_outcome, &pending, NULL};
     struct outcome outcome;
     if (!store->up ||
-        apply_find_outcome(&store->apply_thread.apply, txid, &source, &outcome) != ERR_NONE)
+        apply_find_outcome(&store->apply_thread.apply, txid, 0, &source, &outcome) != ERR_NONE)
         return false;
     *effect = outcome_to_effect(&outcome);
     return true;

@@ -116,9 +116,15 @@ export class Attempt {
    * knows that it did not. */
   takeBack(send: number): boolean {
     if (this.state !== "sent" || this.staysOpen || this.#unsettled.size > 1 || !this.#unsettled.delete(send)) return false;
+    this.again();
+    return true;
+  }
+
+  /** No send so far can take effect; the next one is due immediately. */
+  again(): void {
     this.state = "ready";
     this.sameNode = true;
-    return true;
+    this.#unsettled.clear();
   }
 
   /** The connection of the last send is lost: tries another node at once. */

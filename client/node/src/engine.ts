@@ -10,6 +10,8 @@ import { decode, errorOf } from "./replies.js";
 import { WriteId, type Write } from "./types.js";
 
 const HELLO_MS = 500, BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
+/** After this time an estimate of the log time is refreshed. */
+const DRIFT_MS = 60000;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
   head: "head_is", status: "status_is", consumers: "consumers_are",
@@ -31,6 +33,8 @@ export class Request {
   write: Write | undefined;
   /** The write may have been sent before, by another call. */
   named = false;
+  /** Log time at the first send of such a write. */
+  began = 0n;
   deadlineMs = 0;
   replyMs = 0;
   hasDeadline = false;
@@ -249,11 +253,24 @@ export class Engine {
     return Boolean(failed.retryable);
   }
 
+  /** The write was rejected before this call began, so this call is a new attempt. Replies to its earlier sends no
+   * longer count: they say nothing about sends with the newer `born`. */
+  #passRejection(request: Request, rejectedAt: bigint): void {
+    for (const number of request.numbers) this.#sends.delete(number);
+    if (request.fields.born < rejectedAt) request.fields.born = rejectedAt;
+    request.attempt.again();
+    this.#enqueue(request);
+  }
+
   #onFailed(request: Request, send: number, failed: Fields, nowMs: number): void {
     const attempt = request.attempt;
     if (failed.error === "E_OUTCOME_EXPIRED" && request.fields.born < this.born && attempt.isWrite && attempt.takeBack(send)) {
       request.fields.born = 0n; // nobody else knows this identity, so it can get a newer time
       this.#enqueue(request);
+      return;
+    }
+    if (failed.rejected_at && BigInt(failed.rejected_at) <= request.began) {
+      this.#passRejection(request, BigInt(failed.rejected_at));
       return;
     }
     request.refusal = failed;
@@ -406,6 +423,12 @@ export class Engine {
     const { attempt, fields } = request;
     this.#number = (this.#number % 0xffffffff) + 1;
     request.slot = slot;
+    if (attempt.isOpen()) fields.settle = true;
+    if (request.named && attempt.count === 0) {
+      const now = this.#logNow + BigInt(Math.round(nowMs - this.#logNowMs)) * 1000000n;
+      request.began = now > this.born ? now : this.born;
+      this.#needsLogNow ||= nowMs - this.#logNowMs > DRIFT_MS;
+    }
     attempt.sent(nowMs, request.patienceMs);
     request.numbers.push(this.#number);
     this.#sends.set(this.#number, { request, send: attempt.count });

@@ -18,6 +18,7 @@ from ._request import Reply, Request, ignore
 
 HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
+DRIFT_MS = 60000  # after this time an estimate of the log time is refreshed
 
 
 class Engine:
@@ -223,6 +224,15 @@ class Engine:
             self._silent(slot, self.now_ms)
         return True
 
+    def _pass_rejection(self, request: Request, rejected_at: int) -> None:
+        """The write was rejected before this call began, so this call is a new attempt. Replies to its earlier sends no
+        longer count: they say nothing about sends with the newer `born`."""
+        for number in request.numbers:
+            self._sends.pop(number, None)
+        request.fields["born"] = max(request.fields["born"], rejected_at)
+        request.attempt.again()
+        self._enqueue(request)
+
     def _on_failed(self, request: Request, send: int, failed: Reply, now_ms: int) -> None:
         attempt = request.attempt
         if needs_newer_born(request, failed):
@@ -230,6 +240,9 @@ class Engine:
             request.fields["born"] = failed["born"]
             attempt.again()
             self._enqueue(request)
+            return
+        if 0 < (failed.get("rejected_at") or 0) <= request.began:
+            self._pass_rejection(request, failed["rejected_at"])
             return
         if failed.get("error") == "E_BEHIND":  # or the log was restored, which a hello reveals
             self._needs_born = True
@@ -395,6 +408,11 @@ class Engine:
 
     def _note_send(self, request: Request, number: int, now_ms: int) -> None:
         attempt = request.attempt
+        if attempt.is_open():
+            request.fields["settle"] = True
+        if request.named and attempt.count == 0:
+            request.began = max(self.born, self.log_now + (now_ms - self.log_now_ms) * 1000000)
+            self._needs_log_now = self._needs_log_now or now_ms - self.log_now_ms > DRIFT_MS
         attempt.sent(now_ms, request.patience_ms)
         request.numbers.append(number)
         self._sends[number] = (request, attempt.count)

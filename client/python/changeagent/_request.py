@@ -19,7 +19,7 @@ class Request:
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
-                 "renewed", "is_plain", "start_ms", "sent_ms")
+                 "renewed", "is_plain", "start_ms", "sent_ms", "began")
 
     def __init__(self, verb: str, fields: Reply,
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
@@ -32,6 +32,7 @@ class Request:
         self.refusal: Optional[Reply] = None
         self.error: Optional[Error] = None
         self.named = False                       # the write may have been sent before, by another call
+        self.began = 0                           # log time at the first send of such a write
         self.deadline_ms = self.reply_ms = 0
         self.has_deadline = self.queued = False
         self.renewed = False                     # it was denied, and tried again with another certificate

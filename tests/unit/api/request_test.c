@@ -199,10 +199,10 @@ TEST(writes_stand_in_order_and_are_found_by_their_txid)
     }
     struct entry entry = entry_of(50);
     CHECK(pending_writes_add(&writes, &entry, &waiter, 200, &again) == ERR_NONE && again == NULL);
-    write = pending_writes_find(&writes, entry.txid);
+    write = pending_writes_find(&writes, entry.txid, 0);
     CHECK(write != NULL && write->waiter_count == 2);
     pending_writes_remove(&writes, write);
-    CHECK(pending_writes_find(&writes, entry.txid) == NULL && writes.count == 99);
+    CHECK(pending_writes_find(&writes, entry.txid, 0) == NULL && writes.count == 99);
     uint64_t expected = 1;
     for (write = writes.oldest; write != NULL; write = write->newer, expected++) {
         expected += expected == 50;

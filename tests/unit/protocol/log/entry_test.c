@@ -12,7 +12,7 @@ static void make(struct bytes *out, const char *body)
                           .clock_error = 20,
                           .change_count = 2,
                           .born = 9,
-                          .only_in_term = 4,
+                          .scope = 4,
                           .deadline = 5,
                           .body = SPAN_TEXT(body)};
     memset(entry.txid, 0xaa, sizeof entry.txid);
@@ -31,7 +31,7 @@ TEST(a_record_reads_back_as_written)
     CHECK(back.kind == ENTRY_DATA && back.flags == 3 && back.clock_error == 20 &&
           back.change_count == 2);
     CHECK(back.index == 7 && back.term == 2 && back.ts == 1000 && back.born == 9);
-    CHECK(back.only_in_term == 4 && back.deadline == 5 && span_is(back.body, "body"));
+    CHECK(back.scope == 4 && back.deadline == 5 && span_is(back.body, "body"));
     CHECK(entry_index_of(bytes_span(&out)) == 7 && entry_term_of(bytes_span(&out)) == 2);
     CHECK(entry_ts_of(bytes_span(&out)) == 1000 && entry_txid_of(bytes_span(&out))[0] == 0xaa);
 }

@@ -270,7 +270,7 @@ TEST(a_fingerprint_is_verified_on_a_hit)
     put(&bench, 1, 1, "a", "x");
     kit_txid(2, txid);
     outcomes_add(&bench.apply.outcomes, outcomes_fingerprint(&bench.apply.outcomes, txid), 1, 1001);
-    CHECK(apply_find_outcome(&bench.apply, txid, &source, &outcome) == ERR_NOT_FOUND);
+    CHECK(apply_find_outcome(&bench.apply, txid, 0, &source, &outcome) == ERR_NOT_FOUND);
     put(&bench, 2, 1, "a", "y");
     CHECK(bench.effect.err == ERR_NONE);
     CHECK(bench.effect.first_id == 2);

@@ -11,6 +11,7 @@ static struct outcome outcome_at(uint64_t n)
                               .first_id = n * 2,
                               .ts = n * 10,
                               .body_hash = n * UINT64_C(0x9e3779b97f4a7c15),
+                              .scope = n > 400 && n % 2 == 0 ? n : 0, /* version 2 has none */
                               .change_count = (uint32_t)(n % 7),
                               .err = n % 100 == 42 ? ERR_IMPORT : ERR_NONE};
     memset(outcome.txid, (int)(n & 0xff), sizeof outcome.txid);
@@ -21,7 +22,7 @@ static bool same(const struct outcome *a, const struct outcome *b)
 {
     return a->index == b->index && a->first_id == b->first_id && a->ts == b->ts &&
            a->body_hash == b->body_hash && a->change_count == b->change_count && a->err == b->err &&
-           memcmp(a->txid, b->txid, sizeof a->txid) == 0;
+           a->scope == b->scope && memcmp(a->txid, b->txid, sizeof a->txid) == 0;
 }
 
 static void add(struct state *state, uint64_t from, uint64_t to, uint64_t floor, uint64_t keep)
