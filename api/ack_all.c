@@ -21,7 +21,7 @@ bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struc
                  const uint8_t hash[HASH_SIZE])
 {
     struct ack_all *all = &api->ack_all;
-    if (all->count == ACK_ALL_MAX)
+    if (all->count == ACK_ALL_MAX || !limits_check_ack(api, &waiter->route))
         return false;
     if (all->at == NULL)
         all->at = bytes_zeroed(ACK_ALL_MAX, sizeof *all->at);
@@ -29,7 +29,8 @@ bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struc
     *put = (struct ack_all_put){.route = waiter->route,
                                 .request = waiter->request,
                                 .due_ms = api->base.loop.now_ms + WAIT_MS,
-                                .effect = *effect};
+                                .effect = *effect,
+                                .hold = limits_hold(api, &waiter->route, LIMIT_PENDING_ACKS)};
     put->effect.links = put->effect.body = (struct span){0};
     memcpy(put->hash, hash, HASH_SIZE);
     if (all->count == 1)
@@ -37,13 +38,14 @@ bool ack_all_add(struct api *api, const struct write_waiter *waiter, const struc
     return true;
 }
 
-static void reply(struct api *api, const struct ack_all_put *put, bool all)
+static void reply(struct api *api, struct ack_all_put *put, bool all)
 {
     struct message message;
     answer_put(&api->state, &put->effect, put->hash, &api->texts, &message);
     if (all)
         message.put_done.ack = SPAN("all", 3);
     reply_send(api, &put->route, put->request, &message);
+    usage_release(&put->hold);
 }
 
 /* Replies to all whose entry is not above `stored`, or who have waited long enough. */
@@ -52,7 +54,7 @@ static void finish(struct api *api, uint64_t stored)
     struct ack_all *all = &api->ack_all;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < all->count; i++) {
-        const struct ack_all_put *put = &all->at[i];
+        struct ack_all_put *put = &all->at[i];
         if (put->effect.index <= stored || api->base.loop.now_ms >= put->due_ms)
             reply(api, put, put->effect.index <= stored);
         else

@@ -20,6 +20,7 @@ static uint64_t now_ms(const struct api *api)
 
 static void remove_request(struct member_request *pending)
 {
+    usage_release(&pending->hold);
     bytes_close(&pending->ops);
     *pending = (struct member_request){0};
 }
@@ -85,10 +86,20 @@ static struct member_request *find_free(struct api *api)
     return NULL;
 }
 
+static struct usage_pool pool_of(const struct api *api)
+{
+    struct usage_pool pool = {.capacity = MEMBER_REQUESTS_MAX};
+    for (uint32_t i = 0; i < MEMBER_REQUESTS_MAX; i++)
+        pool.used += api->member_requests[i].ticket != 0;
+    return pool;
+}
+
 void admin_members_request(struct api *api, const struct frontend_route *route,
                            const struct message *message)
 {
     const struct message_members *members = &message->members;
+    if (!limits_check(api, route, message->request, LIMIT_MEMBER_REQUESTS, pool_of(api)))
+        return;
     struct member_request *pending = find_free(api);
     if (pending == NULL || members->ops.count > OPS_MAX || members->wait_ms > WAIT_MS_MAX) {
         reply_error(api, route, message->request, pending == NULL ? ERR_BUSY : ERR_LIMIT,
@@ -104,6 +115,7 @@ void admin_members_request(struct api *api, const struct frontend_route *route,
                                        .index_before = api->state.commit_index,
                                        .deadline_ms =
                                            now_ms(api) + (is_list ? LIST_MS : members->wait_ms)};
+    pending->hold = limits_hold(api, route, LIMIT_MEMBER_REQUESTS);
     for (uint32_t i = 0; i < pending->count; i++) {
         pending->sizes[i] = (uint16_t)members->ops.at[i].size;
         bytes_append_span(&pending->ops, members->ops.at[i]);

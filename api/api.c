@@ -29,6 +29,8 @@ static const struct option options[] = {
            "endpoint of the live stream for clients with a key"),
     OPTION(key_file, OPTION_PATH, NULL, 0, 0,
            "secret key of the cluster for those clients, the same file on all nodes"),
+    {"api", "limit", OPTION_LIST, offsetof(struct api, limits.options), NULL, 0, 0,
+     "NAME=N: a limit for each client key whose certificate does not set it; can be repeated"},
     OPTION_END,
 };
 
@@ -38,6 +40,7 @@ static void on_hello(struct api *api, const struct frontend_route *route,
                      const struct message *message)
 {
     struct message reply;
+    limits_on_hello(api, route);
     answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &reply);
     reply.hello_is.now = log_time_now(api);
     requesters_fill_hello(api, route, &reply.hello_is);
@@ -91,7 +94,7 @@ static void on_request(void *owner, const struct frontend_route *route,
         reply_error(api, route, message->request, refusal.err, refusal.detail);
     else if (api->admin.stopping && message->type != MESSAGE_STATUS)
         admin_refuse_stopping(api, route, message->request);
-    else
+    else if (limits_check_connection(api, route, message))
         handlers[message->type](owner, route, message);
 }
 
@@ -183,7 +186,7 @@ static const struct frontend_handlers frontend_handlers = {on_request,
                                                            on_refuse,
                                                            subscriptions_on_topic,
                                                            listeners_key_is_allowed,
-                                                           listeners_key_is_known,
+                                                           limits_admit_connection,
                                                            requesters_on_detached};
 
 static void on_flush(void *owner)
@@ -242,6 +245,7 @@ static enum err connect_links(struct api *api)
 static enum err api_check(void *owner)
 {
     struct api *api = owner;
+    TRY(limits_read_options(api));
     enum err err = listeners_check(api);
     if (err == ERR_NONE && api->base.check_addresses)
         err = listeners_check_addresses(api);
@@ -266,6 +270,7 @@ static enum err api_open(void *owner)
     read_barrier_open(api);
     ack_all_open(api);
     subscriptions_open(api);
+    TRY(limits_open(api));
     TRY(connect_links(api));
     TRY(listeners_open(api, &frontend_handlers));
     loop_add_timer(&base->loop, PROGRESS_MS, PROGRESS_MS, subscriptions_publish_progress, api);
@@ -289,6 +294,7 @@ static void api_close(void *owner)
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);
     subscriptions_close(api);
+    usage_table_close(&api->limits.usage);
     accepted_keys_close(&api->accepted_keys);
     reply_filter_close(&api->reply_filter);
     bytes_free(api->certificate);

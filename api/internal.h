@@ -15,6 +15,7 @@
 #include "api/member_list.h"
 #include "api/quota.h"
 #include "api/reply_filter.h"
+#include "api/usage.h"
 #include "api/write_queues.h"
 #include "common/service.h"
 #include "protocol/net/frontend.h"
@@ -63,14 +64,15 @@ struct member_request {
     uint16_t sizes[TEXTS_MAX];
     uint32_t count;
     enum member_step step;
-    bool is_answered;      /* a leader has replied to that step */
-    bool was_delayed;      /* a step had no such reply in time */
-    bool may_be_applied;   /* the changes were submitted, and may have taken effect */
+    bool is_answered;    /* a leader has replied to that step */
+    bool was_delayed;    /* a step had no such reply in time */
+    bool may_be_applied; /* the changes were submitted, and may have taken effect */
+    struct usage_hold hold;
     uint64_t index_before; /* the configuration was this one, or older, before they were */
     uint64_t index_after;  /* the configuration in the reply to them; 0: there was no reply */
 };
 
-enum { MEMBER_REQUESTS_MAX = 16, ACK_ALL_MAX = 4096 };
+enum { MEMBER_REQUESTS_MAX = 64, ACK_ALL_MAX = 16384 };
 
 /* A put that is done and waits until every voter has stored it (ack_all.c). */
 struct ack_all_put {
@@ -78,6 +80,7 @@ struct ack_all_put {
     uint64_t request, due_ms;
     struct effect effect; /* without links and body */
     uint8_t hash[HASH_SIZE];
+    struct usage_hold hold;
 };
 
 struct ack_all {
@@ -98,6 +101,14 @@ struct tag_heads_request {
     struct bytes names;
     struct span tags[TEXTS_MAX]; /* in `names` */
     uint32_t count;              /* 0: no request is in flight */
+};
+
+/* The limits of client keys (limits.c). */
+struct limits {
+    struct option_list options;
+    struct client_limits of_node; /* from the options */
+    struct usage_table usage;
+    uint64_t reached[CLIENT_LIMIT_COUNT]; /* how often, since the start of this process */
 };
 
 /* Since the start of this process; part of the reply to `status`. */
@@ -128,6 +139,7 @@ struct api {
     struct pending_writes pending_rejections;
     struct write_queues write_queues;
     struct quota quota;
+    struct limits limits;
     struct pending_reads pending_reads;
     struct admin admin;
     struct backup backup;
@@ -179,7 +191,6 @@ bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool fol
 /* What a client without a key may not do beyond loopback. */
 struct refusal listeners_check_plain(const struct api *api, const struct message *message);
 void listeners_expire(struct api *api);
-bool listeners_key_is_known(void *owner, const uint8_t key[KEY_SIZE]); /* it has any rights */
 /* Lends the stream endpoint that belongs to the one where this request came in. */
 const char *listeners_stream_endpoint(const struct api *api, const struct frontend_route *route);
 
@@ -221,6 +232,54 @@ bool requesters_on_members(struct api *api, const struct message_members_are *ar
 /* Leaves out of a reply what the client may not know. */
 void requesters_filter(struct api *api, const struct frontend_route *route,
                        struct message *message);
+
+/* ---- limits.c -------------------------------------------------------------------------------- */
+
+/* Both return ERR_CONFIG for an invalid option, which is explained on stderr. */
+MUST_USE enum err limits_read_options(struct api *api);
+MUST_USE enum err limits_open(struct api *api);
+
+/* The limits of a key may have changed. */
+void limits_on_clients_changed(struct api *api);
+void limits_on_hello(struct api *api, const struct frontend_route *route);
+
+/* The handler `admit` of frontend.h. */
+struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SIZE]);
+
+/* Returns the usage of a client, or NULL if it has no limits or has disconnected. */
+struct usage *limits_usage(struct api *api, const struct frontend_route *route);
+
+/* Each of these returns false if the client has reached a limit, and has then sent the error. */
+bool limits_check(struct api *api, const struct frontend_route *route, uint64_t request,
+                  enum client_limit limit, struct usage_pool pool);
+bool limits_check_rate(struct api *api, const struct frontend_route *route, uint64_t request,
+                       enum client_limit limit);
+bool limits_check_connection(struct api *api, const struct frontend_route *route,
+                             const struct message *message);
+bool limits_check_reply(struct api *api, const struct frontend_route *route,
+                        const struct message *reply);
+/* A retry of a write that is still in `writes` is always allowed. */
+bool limits_check_write(struct api *api, const struct frontend_route *route, uint64_t request,
+                        struct pending_writes *writes, const struct entry *entry);
+
+/* Returns false if a committed put may not wait for all voters. Sends no error. */
+bool limits_check_ack(struct api *api, const struct frontend_route *route);
+
+/* Counts one item against a limit, until the caller releases it. */
+struct usage_hold limits_hold(struct api *api, const struct frontend_route *route,
+                              enum client_limit limit);
+
+/* Adds a pending read within the limits of its client. Returns NULL if the client got an error. */
+struct pending_read *limits_add_read(struct api *api, const struct frontend_route *route,
+                                     uint64_t request, enum message_type verb,
+                                     const struct read_query *query);
+
+/* Counts a write that was just added to its table. */
+void limits_count_write(struct api *api, const struct frontend_route *route,
+                        struct pending_write *write);
+
+/* Counts a log entry of this write that has changed nothing. */
+void limits_count_failure(struct api *api, const struct pending_write *write);
 
 /* ---- subscriptions.c ------------------------------------------------------------------------- */
 

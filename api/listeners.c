@@ -107,13 +107,6 @@ bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool fol
            requester.needs_certificate;
 }
 
-bool listeners_key_is_known(void *owner, const uint8_t key[KEY_SIZE])
-{
-    struct api *api = owner;
-    return clients_of_key(&api->state.clients, key) != NULL ||
-           accepted_keys_find(&api->accepted_keys, key) != NULL;
-}
-
 void listeners_expire(struct api *api)
 {
     if (api->accepted_keys.count == 0 || api->base.loop.now_ms < api->rights_due_ms)

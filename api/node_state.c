@@ -83,6 +83,7 @@ static enum err set_tables(struct api *api, struct span holders, struct span rul
     TRY(rules_load(rules, &api->state.rules));
     TRY(clients_load(clients, &api->state.clients));
     quota_update(&api->quota, &api->state.rules, &api->state.clients, api->base.loop.now_ms);
+    limits_on_clients_changed(api);
     frontend_check_keys(&api->frontend);
     reads_check_keys(api);
     return ERR_NONE;

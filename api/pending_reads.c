@@ -78,16 +78,25 @@ static void remove_terms(struct pending_read *pending)
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
+enum pending_read_kind pending_reads_kind_of(enum message_type verb, const struct read_query *query)
+{
+    if (verb == MESSAGE_PUT || verb == MESSAGE_OUTCOME)
+        return READ_KIND_OUTCOME;
+    return query != NULL && query->block_ms > 0 ? READ_KIND_POLL : READ_KIND_PLAIN;
+}
+
 enum err pending_reads_add(struct pending_reads *reads, const struct frontend_route *route,
                            uint64_t request, enum message_type verb, const struct read_query *query,
                            struct pending_read **added)
 {
-    uint32_t slot = reads->low;
-    while (slot < PENDING_READS_MAX && reads->slots[slot] != NULL)
-        slot++;
-    if (slot == PENDING_READS_MAX)
+    enum pending_read_kind kind = pending_reads_kind_of(verb, query);
+    if (reads->counts[kind] == PENDING_READS_KIND_MAX)
         return ERR_BUSY;
+    uint32_t slot = reads->low;
+    while (reads->slots[slot] != NULL)
+        slot++;
     struct pending_read *pending = bytes_zeroed(1, sizeof *pending);
+    pending->kind = kind;
     pending->route = *route;
     pending->request = request;
     pending->verb = verb;
@@ -99,6 +108,7 @@ enum err pending_reads_add(struct pending_reads *reads, const struct frontend_ro
         add_terms(reads, pending);
     reads->low = slot + 1;
     reads->count++;
+    reads->counts[kind]++;
     if (slot >= reads->high)
         reads->high = slot + 1;
     *added = pending;
@@ -114,6 +124,8 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
     remove_terms(pending);
     reads->low = slot < reads->low ? slot : reads->low;
     reads->count--;
+    reads->counts[pending->kind]--;
+    usage_release(&pending->hold);
     while (reads->high > 0 && reads->slots[reads->high - 1] == NULL)
         reads->high--;
     bytes_close(&pending->texts);

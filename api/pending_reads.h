@@ -6,11 +6,20 @@
 #define API_PENDING_READS_H
 
 #include "api/request.h"
+#include "api/usage.h"
 #include "protocol/log/effect.h"
 #include "protocol/net/frontend_route.h"
 
-enum { PENDING_READS_MAX = 16384, PENDING_READS_BARRIER_MS = 2000 };
-enum { PENDING_READS_BUCKETS = 2 * PENDING_READS_MAX };
+/* Each kind has its own slots, so that long polls cannot delay other reads, and no read can delay
+ * the reply to a write. */
+enum pending_read_kind { READ_KIND_PLAIN, READ_KIND_POLL, READ_KIND_OUTCOME, READ_KIND_COUNT };
+
+enum {
+    PENDING_READS_KIND_MAX = 16384,
+    PENDING_READS_MAX = READ_KIND_COUNT * PENDING_READS_KIND_MAX,
+    PENDING_READS_BUCKETS = 2 * PENDING_READS_KIND_MAX,
+    PENDING_READS_BARRIER_MS = 2000,
+};
 
 enum pending_read_state {
     PENDING_READ_BARRIER, /* until query.wait_for_id and read_index are applied here */
@@ -26,6 +35,8 @@ struct poll_term {
 
 struct pending_read {
     enum pending_read_state state;
+    enum pending_read_kind kind;
+    struct usage_hold hold; /* released when the read is removed */
     struct frontend_route route;
     uint64_t request;
     /* GET, LIST, SCAN, ESTIMATE. HEAD only waits to be applied; PUT waits for the hash of its
@@ -50,16 +61,21 @@ struct pending_reads {
     /* Long polls by the hashes of their terms: a change looks only at those that it may concern. */
     struct poll_term *buckets[PENDING_READS_BUCKETS];
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
-    uint32_t polling;          /* how many wait for a match */
-    bool woken;                /* one of them has it */
+    uint32_t counts[READ_KIND_COUNT];
+    uint32_t polling; /* how many wait for a match */
+    bool woken;       /* one of them has it */
     uint64_t sequence;
     uint64_t seen_id; /* no change up to this one matches a poll that still waits */
 };
 
 void pending_reads_close(struct pending_reads *reads);
 
+/* `query` may be NULL. */
+enum pending_read_kind pending_reads_kind_of(enum message_type verb,
+                                             const struct read_query *query);
+
 /* Adds a read with a new ticket and lends it. `query` may be NULL; it is copied with its texts.
- * ERR_BUSY: too many reads wait. */
+ * ERR_BUSY: too many reads of its kind wait. */
 MUST_USE enum err pending_reads_add(struct pending_reads *reads, const struct frontend_route *route,
                                     uint64_t request, enum message_type verb,
                                     const struct read_query *query, struct pending_read **added);

@@ -115,6 +115,8 @@ void pending_writes_remove(struct pending_writes *writes, struct pending_write *
     writes->count--;
     writes->bytes -= write->record.size;
     writes->deadlines -= write->deadline_ms != 0;
+    usage_release(&write->slot_hold);
+    usage_release(&write->bytes_hold);
     bytes_close(&write->record);
     bytes_close(&write->reason);
     bytes_free(write->waiters);

@@ -6,6 +6,7 @@
 #ifndef API_PENDING_WRITES_H
 #define API_PENDING_WRITES_H
 
+#include "api/usage.h"
 #include "protocol/log/effect.h"
 #include "protocol/log/entry.h"
 #include "protocol/message.h"
@@ -43,6 +44,8 @@ struct pending_write {
     bool until_sent;             /* one of them waits for no more */
     uint64_t connection;         /* of the newest waiter */
     struct queued_write *queued; /* NULL: it is in no queue of write_queues.h */
+    struct usage *usage;         /* of the client that sent it first; NULL: it has no limits */
+    struct usage_hold slot_hold, bytes_hold; /* released when the write is removed */
     struct pending_write *older, *newer, *chain;
 };
 

@@ -76,13 +76,10 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query)
 {
-    struct pending_read *pending;
     api->counters.reads++;
-    enum err err = pending_reads_add(&api->pending_reads, route, request, verb, query, &pending);
-    if (err != ERR_NONE) {
-        reply_error(api, route, request, err, NULL);
+    struct pending_read *pending = limits_add_read(api, route, request, verb, query);
+    if (pending == NULL)
         return;
-    }
     pending->poll_until_ms = query->block_ms > 0 ? now_ms(api) + query->block_ms : 0;
     pending->query.linearizable = read_barrier_is_needed(api, query);
     /* For an id above the head, the read index tells a late node from an id that does not exist. */
@@ -357,7 +354,12 @@ void reads_expire(struct api *api)
 {
     for (uint32_t i = 0; i < api->pending_reads.high; i++) {
         struct pending_read *pending = api->pending_reads.slots[i];
-        if (pending != NULL && pending->deadline_ms <= now_ms(api))
+        if (pending == NULL)
+            continue;
+        if (pending->kind == READ_KIND_POLL &&
+            !frontend_is_connected(&api->frontend, &pending->route))
+            pending_reads_remove(&api->pending_reads, pending);
+        else if (pending->deadline_ms <= now_ms(api))
             expire(api, pending);
     }
 }

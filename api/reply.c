@@ -5,6 +5,8 @@ void reply_send(struct api *api, const struct frontend_route *route, uint64_t re
                 struct message *message)
 {
     message->request = request;
+    if (!limits_check_reply(api, route, message))
+        return;
     if (route->keyed)
         requesters_filter(api, route, message);
     frontend_reply(&api->frontend, route, message);

@@ -35,6 +35,9 @@ static void pack_own_counters(const struct api *api, struct bytes *out)
         {"published", api->frontend.published},
         {"consensus_age_ms", age_ms(api, &api->consensus_counters)},
         {"storage_age_ms", age_ms(api, &api->storage_counters)},
+#define CLIENT_LIMIT(id, name, preset, unit, sentence) \
+    {"limited_" #name, api->limits.reached[LIMIT_##id]},
+#include "protocol/log/client_limits.def"
     };
     wire_pack_counters(out, counters, COUNT_OF(counters));
 }
@@ -111,14 +114,11 @@ void status_reply(struct api *api, struct pending_read *pending)
 void status_request(struct api *api, const struct frontend_route *route,
                     const struct message *message)
 {
-    struct pending_read *pending;
     struct message count = {.type = MESSAGE_COUNT}, tally = {.type = MESSAGE_TALLY};
-    enum err err = pending_reads_add(&api->pending_reads, route, message->request, MESSAGE_STATUS,
-                                     NULL, &pending);
-    if (err != ERR_NONE) {
-        reply_error(api, route, message->request, err, NULL);
+    struct pending_read *pending =
+        limits_add_read(api, route, message->request, MESSAGE_STATUS, NULL);
+    if (pending == NULL)
         return;
-    }
     pending->state = PENDING_READ_STORAGE;
     pending->deadline_ms = api->base.loop.now_ms + REPLY_MS;
     pending->has_consensus_counters = link_send(&api->consensus, 0, &count) != ERR_NONE;

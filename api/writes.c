@@ -152,6 +152,7 @@ static enum err add_waiter(struct api *api, const struct entry *entry,
     if (err == ERR_NONE && *write != NULL) {
         (*write)->counted = counted;
         (*write)->body_hash = waiter->body_hash;
+        limits_count_write(api, &waiter->route, *write);
     }
     return err;
 }
@@ -250,6 +251,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
         entry.scope = auth_scope(&api->state, requesters_limits(api, route));
+        if (!limits_check_write(api, route, message->request, &api->pending_writes, &entry))
+            return;
         entry.index = message->put.unordered ? 0 : sender_of(api, route);
         waiter.body_hash = change_body_hash(entry.body, api->state.settings.feature_level >= 2);
         api->quota.guest = requesters_rates(api, route, &guest) ? &guest : NULL;
@@ -281,8 +284,12 @@ static void writes_abort(struct api *api, const struct frontend_route *route, ui
 {
     struct pending_write *write;
     const struct write_waiter waiter = {.route = *route, .request = request};
+    if (!limits_check_write(api, route, request, &api->pending_aborts, entry))
+        return;
     enum err err =
         pending_writes_add(&api->pending_aborts, entry, &waiter, api->base.loop.now_ms, &write);
+    if (write != NULL)
+        limits_count_write(api, route, write);
     if (err != ERR_NONE)
         reply_error(api, route, request, err, NULL);
     else if (write != NULL && writes_may_propose(api))
@@ -423,6 +430,7 @@ static void request_hash(struct api *api, const struct frontend_route *route, ui
         reply_error(api, route, request, ERR_OPEN, NULL);
         return;
     }
+    pending->hold = limits_hold(api, route, LIMIT_PENDING_WRITES);
     pending->outcome = *effect;
     pending->outcome.links = pending->outcome.body = (struct span){0};
     reads_query_storage(api, pending);
@@ -591,8 +599,10 @@ void writes_on_effect(struct api *api, const struct effect *effect)
     if (effect->err == EFFECT_STALE) {
         struct pending_write *stale =
             pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
-        if (stale != NULL)
-            write_queues_set_stale(&api->write_queues, stale, effect->first_id);
+        if (stale == NULL)
+            return;
+        limits_count_failure(api, stale);
+        write_queues_set_stale(&api->write_queues, stale, effect->first_id);
         return;
     }
     if (api->pending_rejections.count > 0)
@@ -607,6 +617,8 @@ void writes_on_effect(struct api *api, const struct effect *effect)
         pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
     if (write == NULL)
         return;
+    if (effect->err != ERR_NONE || effect->links.size == 0) /* a duplicate has no links */
+        limits_count_failure(api, write);
     uint32_t kept = 0;
     for (uint32_t i = 0; i < write->waiter_count; i++) {
         if (applies_to(&write->waiters[i], effect))
@@ -656,14 +668,10 @@ void writes_on_page(struct api *api, struct pending_read *pending, const struct 
 static struct pending_read *begin(struct api *api, const struct frontend_route *route,
                                   uint64_t request, const struct entry *entry)
 {
-    struct pending_read *pending;
     const struct read_query query = {.linearizable = true};
-    enum err err =
-        pending_reads_add(&api->pending_reads, route, request, MESSAGE_OUTCOME, &query, &pending);
-    if (err != ERR_NONE) {
-        reply_error(api, route, request, err, NULL);
+    struct pending_read *pending = limits_add_read(api, route, request, MESSAGE_OUTCOME, &query);
+    if (pending == NULL)
         return NULL;
-    }
     memcpy(pending->outcome.txid, entry->txid, TXID_SIZE);
     pending->outcome.scope = entry->scope;
     pending->born = entry->born;
@@ -844,6 +852,8 @@ static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, en
         writes_refuse_unless_done(api, write, err, detail);
         return;
     }
+    if (err == ERR_ABORTED) /* the leader has appended an ABORT entry */
+        limits_count_failure(api, write);
     snprintf(text, sizeof text, "%.*s", (int)detail.size, (const char *)detail.data);
     writes_refuse(api, write, err, detail.size > 0 ? text : NULL);
 }

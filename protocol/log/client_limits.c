@@ -1,5 +1,7 @@
 #include "protocol/log/client_limits.h"
 
+#include "common/text.h"
+
 static const struct client_limit_info infos[CLIENT_LIMIT_COUNT] = {
 #define CLIENT_LIMIT(id, name, preset, unit, sentence) {#name, preset, unit, sentence},
 #include "protocol/log/client_limits.def"
@@ -24,12 +26,7 @@ static bool parse_value(struct span text, uint64_t *value)
     *value = span_is(text, "unlimited") ? CLIENT_LIMIT_UNLIMITED : 0;
     if (*value > 0 || span_is(text, "default"))
         return true;
-    for (size_t i = 0; i < text.size; i++) {
-        if (text.data[i] < '0' || text.data[i] > '9' || *value > CLIENT_LIMIT_UNLIMITED)
-            return false;
-        *value = *value * 10 + (uint64_t)(text.data[i] - '0');
-    }
-    return is_in_range(*value);
+    return parse_u64(text, value) && is_in_range(*value);
 }
 
 const struct client_limit_info *client_limit_info(enum client_limit limit)

@@ -157,6 +157,22 @@ static bool may_follow(void *owner, const uint8_t key[KEY_SIZE])
     return allowed;
 }
 
+static bool is_admitted(const struct frontend *frontend, const struct conn *conn)
+{
+    return conn->group != NULL && conn->group != &frontend->newcomer_group;
+}
+
+static bool admit(void *owner, struct conn *conn)
+{
+    struct frontend *frontend = owner;
+    if (frontend->handlers->admit == NULL || is_admitted(frontend, conn))
+        return true;
+    struct conn_group *group =
+        frontend->handlers->admit(frontend->owner, conn->zmtp.curve.peer_key);
+    conn_set_group(conn, group != NULL ? group : &frontend->newcomer_group);
+    return group != NULL;
+}
+
 static void on_up(void *owner, struct conn *conn)
 {
     struct frontend *frontend = owner;
@@ -209,6 +225,19 @@ const uint8_t *frontend_peer_key(const struct frontend *frontend,
     if (!route->keyed)
         return NULL;
     return conn != NULL ? conn->zmtp.curve.peer_key : nobody;
+}
+
+bool frontend_admit(struct frontend *frontend, const struct frontend_route *route)
+{
+    struct conn *conn = conn_of(frontend, route);
+    return conn != NULL && admit(frontend, conn);
+}
+
+struct conn_group *frontend_group(const struct frontend *frontend,
+                                  const struct frontend_route *route)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL && is_admitted(frontend, conn) ? conn->group : NULL;
 }
 
 void frontend_attach(struct frontend *frontend, const struct frontend_route *route,
@@ -370,8 +399,10 @@ enum err frontend_open(struct frontend *frontend, struct loop *loop, void *conte
     frontend->loop = loop;
     frontend->handlers = handlers;
     frontend->owner = owner;
-    frontend->newcomers.is_known = handlers->is_known;
-    frontend->newcomers.owner = owner;
+    frontend->newcomers.admit = admit;
+    frontend->newcomers.owner = frontend;
+    frontend->newcomer_group =
+        (struct conn_group){.unsent_max = MiB(32), .incomplete_max = MiB(64)};
     TRY(zap_open(&frontend->zap, loop, context, may_follow, frontend));
     TRY(pub_socket_open(&frontend->stream, context, REQUEST_BYTES_MAX));
     TRY(zap_protect(frontend->stream.socket, ZAP_CLIENT));

@@ -27,8 +27,9 @@ struct frontend_handlers {
     void (*subscribed)(void *owner, struct span topic, bool on);
     /* May the client that proved this key connect, to send requests or for the stream? */
     bool (*is_allowed)(void *owner, const uint8_t key[KEY_SIZE], bool for_stream);
-    /* Has it any rights? Else it may stay for a while, to show who it is. */
-    bool (*is_known)(void *owner, const uint8_t key[KEY_SIZE]);
+    /* Returns the group that a new connection of this key joins. If it returns NULL, the connection
+     * may stay for a while, to show who it is. Without this handler, all connections stay. */
+    struct conn_group *(*admit)(void *owner, const uint8_t key[KEY_SIZE]);
     /* An attachment was replaced, or its connection ended. frontend_close does not call this. */
     void (*detached)(void *owner, void *attachment);
 };
@@ -52,6 +53,7 @@ struct frontend {
     const struct frontend_handlers *handlers;
     void *owner;
     struct newcomers newcomers; /* at the keyed endpoint */
+    struct conn_group newcomer_group;
     struct zap zap;
     struct zap_watch stream_watch;
     struct bytes stream_keys; /* accepted at the stream since all were disconnected last */
@@ -75,6 +77,14 @@ bool frontend_is_connected(const struct frontend *frontend, const struct fronten
  * it has disconnected. NULL: the endpoint is plain. */
 const uint8_t *frontend_peer_key(const struct frontend *frontend,
                                  const struct frontend_route *route);
+
+/* For the keyed endpoint. Calls the handler `admit` unless the connection is admitted already.
+ * Returns false if it is still not admitted. */
+bool frontend_admit(struct frontend *frontend, const struct frontend_route *route);
+
+/* Returns the group of a connection, or NULL if it is not admitted or has ended. */
+struct conn_group *frontend_group(const struct frontend *frontend,
+                                  const struct frontend_route *route);
 
 /* Stores a pointer of the owner with the connection of a request, in place of the previous one. */
 void frontend_attach(struct frontend *frontend, const struct frontend_route *route,

@@ -116,11 +116,41 @@ void conn_cancel_flush(struct conn *conn)
 
 /* ---- the end of a connection ----------------------------------------------------------------- */
 
-/* Also keeps the sum of all connections. */
+/* Also keeps the sums of the socket and of the group. */
 static void set_unsent(struct conn *conn, size_t unsent)
 {
     conn->socket->unsent = conn->socket->unsent - conn->unsent + unsent;
+    if (conn->group != NULL)
+        conn->group->unsent = conn->group->unsent - conn->unsent + unsent;
     conn->unsent = unsent;
+}
+
+bool conn_count_incomplete(struct conn *conn)
+{
+    struct conn_group *group = conn->group;
+    if (group == NULL)
+        return true;
+    size_t size = zmtp_incomplete_size(&conn->zmtp);
+    group->incomplete = group->incomplete - conn->incomplete + size;
+    conn->incomplete = size;
+    bool fits = group->incomplete <= group->incomplete_max || size < CONN_GROUP_INCOMPLETE_MIN;
+    group->closed += !fits;
+    return fits;
+}
+
+void conn_set_group(struct conn *conn, struct conn_group *group)
+{
+    if (conn->group != NULL) {
+        conn->group->count--;
+        conn->group->unsent -= conn->unsent;
+        conn->group->incomplete -= conn->incomplete;
+    }
+    conn->group = group;
+    conn->incomplete = 0;
+    if (group != NULL) {
+        group->count++;
+        group->unsent += conn->unsent;
+    }
 }
 
 /* The connection keeps its id, and may be opened again. */
@@ -136,6 +166,7 @@ static void shut_down(struct conn *conn)
         close(conn->fd);
     }
     set_unsent(conn, 0);
+    conn_set_group(conn, NULL);
     zmtp_close(&conn->zmtp);
     address_lookup_close(conn->lookup);
     conn->lookup = NULL;
@@ -267,8 +298,9 @@ enum err conn_check_writable(const struct conn *conn)
     if (!conn->up)
         return ERR_CLOSED;
     const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
-    bool over_limit =
-        handlers->unsent_max > 0 && conn->socket->unsent > handlers->unsent_max && conn->unsent > 0;
+    bool is_socket_full = handlers->unsent_max > 0 && conn->socket->unsent > handlers->unsent_max;
+    bool is_group_full = conn->group != NULL && conn->group->unsent >= conn->group->unsent_max;
+    bool over_limit = (is_socket_full || is_group_full) && conn->unsent > 0;
     return !over_limit && zmtp_waiting(&conn->zmtp).size < handlers->waiting_max ? ERR_NONE
                                                                                  : ERR_BUSY;
 }

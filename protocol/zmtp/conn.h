@@ -34,6 +34,10 @@ void conn_keep_alive(const struct conn *conn);
  * connects again. */
 void conn_end(struct conn *conn, enum err err);
 
+/* Counts what remains after all complete messages were delivered. Returns false if the connection
+ * must end, because that is too much for its group. */
+bool conn_count_incomplete(struct conn *conn);
+
 void conn_flush(struct conn *conn);
 void conn_cancel_flush(struct conn *conn);
 void conn_set_ready(struct conn *conn); /* something was received */

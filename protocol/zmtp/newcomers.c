@@ -7,15 +7,14 @@ static void end_oldest(struct newcomers *newcomers, const struct zmtp_socket *so
     struct conn *conn = conn_find(socket, newcomers->at[newcomers->first].conn);
     newcomers->first = (newcomers->first + 1) % NEWCOMERS_MAX;
     newcomers->count--;
-    if (conn != NULL && !newcomers->is_known(newcomers->owner, conn->zmtp.curve.peer_key))
+    if (conn != NULL && !newcomers->admit(newcomers->owner, conn))
         conn_end(conn, ERR_DENIED);
 }
 
-void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket,
-                   const struct conn *conn, uint64_t now_ms)
+void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket, struct conn *conn,
+                   uint64_t now_ms)
 {
-    if (newcomers->is_known == NULL ||
-        newcomers->is_known(newcomers->owner, conn->zmtp.curve.peer_key))
+    if (newcomers->admit(newcomers->owner, conn))
         return;
     if (newcomers->count == NEWCOMERS_MAX)
         end_oldest(newcomers, socket);

@@ -1,5 +1,5 @@
-/* newcomers.h - connections of clients whose keys are not known yet: so many at a time, each for a
- * while. The oldest gives way. */
+/* newcomers.h - connections that are not admitted yet, because their key is unknown or has too many
+ * connections. Their number and their time are limited; the oldest one is closed first. */
 #ifndef PROTOCOL_ZMTP_NEWCOMERS_H
 #define PROTOCOL_ZMTP_NEWCOMERS_H
 
@@ -15,14 +15,14 @@ struct newcomer {
 struct newcomers {
     struct newcomer at[NEWCOMERS_MAX];
     uint32_t first, count;
-    bool (*is_known)(void *owner, const uint8_t key[KEY_SIZE]); /* NULL: all are */
+    bool (*admit)(void *owner, struct conn *conn); /* returns true if it may stay */
     void *owner;
 };
 
-void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket,
-                   const struct conn *conn, uint64_t now_ms);
+void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket, struct conn *conn,
+                   uint64_t now_ms);
 
-/* Ends those whose time is over and whose keys are still unknown. Call it now and then. */
+/* Ends those whose time is over and that are still not admitted. Call it now and then. */
 void newcomers_expire(struct newcomers *newcomers, const struct zmtp_socket *socket,
                       uint64_t now_ms);
 

@@ -170,6 +170,11 @@ void zmtp_received(struct zmtp *zmtp, size_t size)
     assert(zmtp->in.size <= zmtp->in.capacity);
 }
 
+size_t zmtp_incomplete_size(const struct zmtp *zmtp)
+{
+    return zmtp->in.size - zmtp->kept_from;
+}
+
 struct span zmtp_waiting(const struct zmtp *zmtp)
 {
     size_t left = zmtp->out.size - zmtp->sent;

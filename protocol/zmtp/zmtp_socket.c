@@ -99,6 +99,8 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
             return true;
         }
         conn_clear_ready(conn);
+        if (err == ERR_NOT_FOUND && !conn_count_incomplete(conn))
+            err = ERR_LIMIT;
         if (err != ERR_NOT_FOUND || conn->ended)
             conn_end(conn, err == ERR_NOT_FOUND ? ERR_CLOSED : err);
     }

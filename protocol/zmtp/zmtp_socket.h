@@ -11,6 +11,7 @@
 
 #include "common/loop.h"
 #include "common/address.h"
+#include "protocol/zmtp/conn_group.h"
 #include "protocol/zmtp/zmtp.h"
 
 /* Of TCP, for peers that get no PING: one that is gone is noticed after 30 s. */
@@ -72,7 +73,9 @@ struct conn {
     bool blocked; /* the kernel takes no more until the peer reads */
     bool is_ready, needs_flush;
     struct conn *next_ready, *next_to_flush;
-    size_t unsent; /* bytes left by the last flush */
+    size_t unsent;            /* bytes left by the last flush */
+    size_t incomplete;        /* bytes of a message that has arrived in part */
+    struct conn_group *group; /* NULL: none */
     uint64_t heard_ms;
     struct zmtp zmtp;
     uint64_t began_ms, pinged_ms;
@@ -142,6 +145,9 @@ void conn_close(struct conn *conn);
 void conn_peer(const struct conn *conn, char text[ADDRESS_TEXT_MAX]);
 
 struct conn *conn_find(const struct zmtp_socket *socket, uint64_t id);
+
+/* Moves a connection to a group, which must exist until it leaves. `group` may be NULL. */
+void conn_set_group(struct conn *conn, struct conn_group *group);
 
 /* Called before a message is written by zmtp_frame_begin and _end. ERR_CLOSED: the connection is
  * not up.  ERR_BUSY: the peer does not read. */

@@ -1,10 +1,81 @@
 """The limits of one client key: how they are set, and that other clients do not notice a client that reaches them."""
 import json
 import os
+import re
+import subprocess
+import time
 
+import msgpack
+import zmq
 from certificates import certificate_of
-from harness import check
-from trust import run
+from harness import ROOT, check, wait_for
+from python_kit import changeagent
+from trust import COMMAND, Client, Node, run
+from upgrade import PREVIOUS, older_programs
+from validators import Validator
+
+
+def tenant(node, name, *limits, write=True):
+    """Signs a client that reads and writes below its name, and connects it."""
+    flags = [word for limit in limits for word in ("--limit", limit)]
+    run("authority", "sign", node.authority.dir, "client", name, "--read", name + "/*",
+        "--write", name + "/*" if write else "", *flags)
+    client = Client(node, name)
+    client.ask("head")
+    return client
+
+
+def open_node(sandbox, api=()):
+    node = Node(sandbox, api)
+    wait_for("feature level 2", 10, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 2,
+             every=0.02)
+    return node
+
+
+def counters(node):
+    return node.operator.ask("status")["processes"]["api"]
+
+
+class Pipeline:
+    """Another connection of a client, which sends requests without waiting for their replies."""
+
+    def __init__(self, node, client):
+        self.socket, self.born = client.connect(zmq.DEALER, node.api), client.born
+
+    def send(self, requests):
+        packed = [msgpack.packb(request) for request in requests]
+        for begin in range(0, len(packed), 256):
+            self.socket.send(msgpack.packb({"verb": "batch", "requests": packed[begin:begin + 256]}))
+
+    def receive(self, count=1):
+        return [msgpack.unpackb(self.socket.recv()) for _ in range(count)]
+
+    def exchange(self, requests):
+        self.send(requests)
+        return self.receive(len(requests))
+
+    def put(self, body, **fields):
+        return dict({"verb": "put", "txid": os.urandom(16), "born": self.born, "body": msgpack.packb(body)}, **fields)
+
+
+def check_limited(reply, error, limit):
+    check(reply.get("error") == error and reply["retryable"] and reply["retry_after_ms"] > 0 and
+          limit + "=N" in reply["detail"], "expected %s for %s: %.300r" % (error, limit, reply))
+
+
+def check_served(client, name):
+    done = client.put(tags=[name + "/x"])
+    check(done["verb"] == "put_done", "a put of %s: %r" % (name, done))
+    for fields in ({}, {"block_ms": 1000}, {"consistency": "linearizable"}):
+        page = client.ask("list", since=done["id"] - 1, **fields)
+        check(len(page.get("changes", ())) == 1, "a read of %s: %r" % (name, page))
+
+
+def test_the_manual_lists_each_limit_with_its_default(sandbox):
+    with open(os.path.join(ROOT, "docs", "limits.md"), encoding="utf-8") as file:
+        rows = re.findall(r"^\| `(\w+)` \| (\d+)", file.read(), re.M)
+    known = re.findall(r"^    (\w+) .*; default (\d+)$", run("help", "authority", "sign"), re.M)
+    check(known and sorted(rows) == sorted(known), "the manual differs: %r" % (set(rows) ^ set(known)))
 
 
 def test_limits_are_kept_when_a_name_is_signed_again(sandbox):
@@ -21,3 +92,149 @@ def test_limits_are_kept_when_a_name_is_signed_again(sandbox):
     check(shown["limits"] == {"connections": 2 ** 40, "long_polls": 9000}, "limits were lost: %r" % shown)
     run("authority", "sign", new, "client", "app", "--limit", "long_polls=default", "--limit", "connections=default")
     check("limits" not in certificate_of(new + "/app.cred"), "the defaults are stored")
+
+
+def test_positions_and_aborts_in_a_loop_do_not_trim_other_tenants(sandbox):
+    node, begun = open_node(sandbox), time.monotonic()
+    south, reader, writer = tenant(node, "south"), tenant(node, "reader", write=False), tenant(node, "writer")
+    for _ in range(65):  # 2 MB less than a segment, which would be trimmed as soon as it is full
+        check(south.put(tags=["south/a"], data=bytes(1000000))["verb"] == "put_done", "a large put")
+    node.run("operator", "cluster", "config", "set", "retention.max_bytes=%d" % (64 << 20))
+    history, before = reader.ask("hello")["history"], node.operator.ask("status")["last_index"]
+    place = {"name": "reader", "position": 0, "history": history}
+    positions, aborts = Pipeline(node, reader), Pipeline(node, writer)
+    for pipeline, make in ((positions, lambda: positions.put(place, consumer=True)), (aborts, lambda: {
+            "verb": "outcome", "txid": os.urandom(16), "born": writer.born, "abort": True})):
+        replies = [reply for _ in range(20) for reply in pipeline.exchange([make() for _ in range(1000)])]
+        limited = [reply for reply in replies if reply.get("error") == "E_QUOTA"]
+        check(1000 <= len(replies) - len(limited) < len(replies), "%d of 20000 were rejected" % len(limited))
+        check_limited(limited[0], "E_QUOTA", "control_entries_s")
+    status = node.operator.ask("status")
+    entries, allowed = status["last_index"] - before, 2 * 100 * (11 + time.monotonic() - begun)
+    check(entries <= allowed and status["first_id"] == 1, "%d entries, first id %d" % (entries, status["first_id"]))
+    check(counters(node)["limited_control_entries_s"] > 0, "nothing was counted")
+    check_served(south, "south")
+    check_served(writer, "writer")
+
+
+def test_named_consumers_survive_the_rate_of_their_key(sandbox):
+    node = open_node(sandbox)
+    app = tenant(node, "app", "control_entries_s=2")
+    app.put(tags=["app/a"])
+    pipeline, place = Pipeline(node, app), {"name": "app", "position": 0, "history": app.ask("hello")["history"]}
+
+    def use_up_rate():
+        replies = pipeline.exchange([pipeline.put(place, consumer=True) for _ in range(30)])
+        check(any(reply.get("error") == "E_QUOTA" for reply in replies), "the rate is not used up")
+
+    def follow_with(command):
+        return lambda name: subprocess.run(
+            [command, "follow", "--consumer", name, "--since", "0", "-n", "1", "-e", node.api, "--credentials",
+             node.authority.file("app")], check=True, stdout=subprocess.DEVNULL, timeout=40)
+
+    def follow_in_python(name):
+        with changeagent.Client(node.api, credentials=node.authority.file("app")) as client:
+            with client.follow(consumer=name, since=0) as follower:
+                check(next(follower).id == 1, "another change")
+    for name, follow in (("app.c", follow_with(COMMAND)), ("app.python", follow_in_python),
+                         ("app.previous", follow_with(os.path.join(older_programs(PREVIOUS), "changeagent")))):
+        use_up_rate()
+        follow(name)
+        check(len(app.ask("consumers", name=name)["consumers"]) == 1, "%s has no position" % name)
+
+
+def test_failed_and_duplicate_writes_have_a_rate_and_others_have_none(sandbox):
+    node = open_node(sandbox, ["limit = failed_writes_s=1"])
+    for name in ("good", "duplicate", "failed"):
+        pipeline = Pipeline(node, tenant(node, name))
+        change = {"tags": [name + "/a"], "key": name + "/k", "data": bytes(100000)}
+        body = dict({"deadline": 1} if name == "failed" else {}, changes=[change])
+        same = {"txid": os.urandom(16)} if name == "duplicate" else {}
+        last = [pipeline.exchange([pipeline.put(body, **same)])[0] for _ in range(3)][-1]
+        if name == "good":
+            check(last["verb"] == "put_done", "%r" % last)
+        else:
+            check_limited(last, "E_QUOTA", "failed_writes_s")
+
+
+def test_long_polls_of_one_client_leave_room_for_others(sandbox):
+    node = open_node(sandbox)
+    south, poll = tenant(node, "south"), {"verb": "list", "now": True, "block_ms": 60000}
+    north = tenant(node, "north")
+    pipeline = Pipeline(node, north)
+    pipeline.send([poll] * 16385)
+    first = pipeline.receive()[0]
+    check_served(south, "south")
+    check_limited(first, "E_BUSY", "long_polls")
+    check(north.ask("list")["verb"] == "list_is", "long polls take the place of the client's other reads")
+
+    fleet = Pipeline(node, tenant(node, "fleet", "long_polls=unlimited"))
+    fleet.send([poll] * 8193)
+    check("reserves it for clients that use less" in fleet.receive()[0]["detail"], "there is no reserve")
+    check_served(south, "south")
+    operator = Pipeline(node, node.operator)
+    operator.send([poll] * 4097)
+    check(operator.receive()[0]["error"] == "E_BUSY", "there are more than 16384 long polls")
+    check(south.ask("list")["verb"] == "list_is", "long polls take the slots of plain reads")
+    for each in (pipeline, fleet, operator):
+        each.socket.close()
+    wait_for("the polls of closed connections to end", 20, lambda: counters(node)["waiting_reads"] == 1, every=0.05)
+
+
+def test_pending_requests_are_limited_and_released(sandbox):
+    node = open_node(sandbox)
+    put = {"changes": [{"tags": ["app/a"], "data": bytes(1000)}]}
+    for limit, value, make in (("pending_writes", 2, lambda pipeline: pipeline.put(put)),
+                               ("pending_write_bytes", 2000, lambda pipeline: pipeline.put(put)),
+                               ("pending_reads", 2, lambda _: {"verb": "list"}),
+                               ("member_requests", 2, lambda _: {"verb": "members"})):
+        pipeline = Pipeline(node, tenant(node, "app", "%s=%d" % (limit, value)))
+        for _ in range(2):  # a batch is handled at once
+            failed = [reply for reply in pipeline.exchange([make(pipeline) for _ in range(3)]) if "error" in reply]
+            check(len(failed) == 1, "%s: %r" % (limit, failed))
+            check_limited(failed[0], "E_BUSY", limit)
+        tenant(node, "app", limit + "=default")
+    pipeline = Pipeline(node, tenant(node, "app", "pending_acks=1"))
+    for _ in range(2):
+        acks = [reply["ack"] for reply in pipeline.exchange([pipeline.put(put, ack="all") for _ in range(50)])]
+        check("all" in acks and "quorum" in acks, "pending_acks: %r" % acks)
+
+
+def test_a_key_has_a_limited_number_of_connections(sandbox):
+    node = open_node(sandbox, ["limit = connections=2"])
+    first = tenant(node, "app")
+    second = Client(node, "app")
+    check(second.ask("head")["verb"] == "head_is", "the second connection")
+    third = Client(node, "app")
+    check_limited(third.ask("head"), "E_BUSY", "connections")
+    check("limit of 2 connections" in node.run("app", "list", "--timeout", "1000", code=4), "the command hides it")
+    check(all(Client(node, "operator").ask("head")["verb"] == "head_is" for _ in range(3)), "an operator is limited")
+    second.socket.close()
+    wait_for("a free connection", 10, lambda: third.ask("head")["verb"] == "head_is", every=0.02)
+    check(tenant(node, "app", "connections=3").ask("head")["verb"] == "head_is", "a certificate cannot raise it")
+    check_served(first, "app")
+
+
+def test_a_listed_client_has_the_limits_of_the_node_until_it_is_an_operator(sandbox):
+    node = open_node(sandbox, ["limit = pending_reads=1"])
+    client = tenant(node, "app", "pending_reads=9")
+    node.run("operator", "client", "set", "app", "--public-key", client.fields["public-key"])
+    pipeline = Pipeline(node, client)
+    check_limited(pipeline.exchange([{"verb": "list"}] * 2)[0], "E_BUSY", "api/limit = pending_reads")
+    node.run("operator", "client", "set", "app", "--operator", "1")
+    check(all("error" not in reply for reply in pipeline.exchange([{"verb": "list"}] * 20)), "an operator is limited")
+
+
+def test_replies_that_a_client_does_not_read_are_limited(sandbox):
+    node = open_node(sandbox)
+    app = tenant(node, "app", "unread_bytes=1000000")
+    app.put(tags=["app/a"], data=bytes(1000000))
+    zmq.Context.instance().rcvhwm = 1  # for the next socket, which then stops reading
+    pipeline = Pipeline(node, app)
+    del zmq.Context.instance().rcvhwm
+    pipeline.send([{"verb": "get", "id": 1}] * 30)
+    wait_for("the limit", 20, lambda: "error" in app.ask("get", id=1), every=0.02)
+    check_limited(app.ask("get", id=1), "E_BUSY", "unread_bytes")
+    check_served(tenant(node, "south"), "south")
+    pipeline.socket.close()
+    wait_for("the replies to be dropped", 10, lambda: "error" not in app.ask("get", id=1), every=0.02)

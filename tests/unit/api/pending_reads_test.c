@@ -108,7 +108,26 @@ TEST(a_slot_is_used_again_but_not_its_ticket)
 
 #define T_CLOSED(name) T_FIXTURE(name, NULL, tear_down)
 
-TEST_MAIN(T_CLOSED(a_change_wakes_those_who_wait_for_its_tag),
+TEST(each_kind_of_read_has_its_own_slots)
+{
+    const struct frontend_route route = {0};
+    const struct read_query poll = {.block_ms = 1000};
+    struct pending_read *pending, *last = NULL;
+    uint64_t held = 1;
+    for (uint32_t i = 0; i < PENDING_READS_KIND_MAX; i++)
+        last = poll_for(NULL);
+    CHECK(pending_reads_add(&reads, &route, 1, MESSAGE_LIST, &poll, &pending) == ERR_BUSY);
+    for (uint32_t i = 0; i < PENDING_READS_KIND_MAX; i++)
+        CHECK(pending_reads_add(&reads, &route, 1, MESSAGE_GET, NULL, &pending) == ERR_NONE);
+    CHECK(pending_reads_add(&reads, &route, 1, MESSAGE_GET, NULL, &pending) == ERR_BUSY);
+    CHECK(pending_reads_add(&reads, &route, 1, MESSAGE_PUT, NULL, &pending) == ERR_NONE);
+    last->hold = (struct usage_hold){&held, 1};
+    pending_reads_remove(&reads, last);
+    CHECK(held == 0 && poll_for(NULL) != NULL);
+}
+
+TEST_MAIN(T_FIXTURE(each_kind_of_read_has_its_own_slots, NULL, tear_down),
+          T_CLOSED(a_change_wakes_those_who_wait_for_its_tag),
           T_CLOSED(polls_of_one_tag_end_in_any_order),
           T_CLOSED(a_change_without_a_tag_wakes_those_who_wait_for_any),
           T_CLOSED(each_of_many_polls_is_woken_by_its_own_tag_alone),

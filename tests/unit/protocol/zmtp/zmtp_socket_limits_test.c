@@ -20,6 +20,52 @@ static void bare_begin(int fd)
     CHECK(write(fd, all, sizeof all) == sizeof all);
 }
 
+TEST(a_group_bounds_what_its_connections_do_not_read)
+{
+    struct party party = party_new();
+    struct conn_group group = {.unsent_max = MiB(1)};
+    party.handlers.waiting_max = MiB(16);
+    party_open(&party, false);
+    party_listen(&party, "tcp://127.0.0.1:*");
+    int fd = bare_call(&party);
+    bare_begin(fd);
+    UNTIL(party.ups == 1);
+    struct conn *conn = conn_find(&party.socket, party.last);
+    conn_set_group(conn, &group);
+    for (int turns = 0; turns < 4000 && conn_check_writable(conn) == ERR_NONE; turns++) {
+        say_number(conn, 5);
+        zmtp_socket_flush(&party.socket);
+    }
+    CHECK(group.count == 1 && group.unsent >= MiB(1) && group.unsent < MiB(2));
+    close(fd);
+    UNTIL(group.count == 0);
+    CHECK(group.unsent == 0);
+    party_close(&party);
+}
+
+TEST(a_group_bounds_the_incomplete_messages_of_its_connections)
+{
+    static const uint8_t part[20000] = {2, [7] = 0x80}; /* of a frame of 32768 bytes */
+    struct party party = party_new();
+    struct conn_group group = {.incomplete_max = 30000};
+    int fds[2];
+    party_open(&party, false);
+    party_listen(&party, "tcp://127.0.0.1:*");
+    for (uint32_t i = 0; i < 2; i++) {
+        bare_begin(fds[i] = bare_call(&party));
+        UNTIL(party.ups == i + 1);
+        conn_set_group(conn_find(&party.socket, party.last), &group);
+        CHECK(write(fds[i], part, sizeof part) == sizeof part);
+        UNTIL(group.incomplete == sizeof part && group.closed == i);
+    }
+    CHECK(group.count == 1 && conn_find(&party.socket, party.last) == NULL);
+    for (uint32_t i = 0; i < 2; i++)
+        close(fds[i]);
+    UNTIL(group.count == 0);
+    CHECK(group.incomplete == 0);
+    party_close(&party);
+}
+
 /* Each may keep so much waiting, but not all of them at once; who reads is not their victim. */
 TEST(many_who_do_not_read_share_one_bound)
 {
@@ -404,7 +450,9 @@ TEST(who_is_told_that_a_call_was_taken_may_call_anew)
 TEST_MAIN(P(without_descriptors_it_neither_spins_nor_complains),
           P(without_descriptors_a_call_is_tried_again), P(a_pause_of_ours_is_no_silence_of_theirs),
           P(heartbeats_of_many_fall_together), P(who_does_not_read_is_not_asked_either),
-          P(who_reads_slowly_is_not_silent), P(many_who_do_not_read_share_one_bound),
-          P(strangers_do_not_fill_the_log), P(who_calls_says_nothing_in_the_log),
-          P(who_reached_itself_tries_again), P(who_is_told_that_one_came_may_hang_up),
+          P(who_reads_slowly_is_not_silent), P(a_group_bounds_what_its_connections_do_not_read),
+          P(a_group_bounds_the_incomplete_messages_of_its_connections),
+          P(many_who_do_not_read_share_one_bound), P(strangers_do_not_fill_the_log),
+          P(who_calls_says_nothing_in_the_log), P(who_reached_itself_tries_again),
+          P(who_is_told_that_one_came_may_hang_up),
           P(who_is_told_that_a_call_was_taken_may_call_anew))

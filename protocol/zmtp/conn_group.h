@@ -1,0 +1,23 @@
+/* conn_group.h - connections that share a budget for buffered bytes, such as those of one client.
+ *
+ * A connection joins a group with conn_set_group (zmtp_socket.h), and leaves it when it ends. */
+#ifndef PROTOCOL_ZMTP_CONN_GROUP_H
+#define PROTOCOL_ZMTP_CONN_GROUP_H
+
+#include <stdint.h>
+
+/* A connection with fewer bytes of an incomplete message is never closed for them. */
+enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
+
+struct conn_group {
+    uint64_t count;
+    /* Bytes that the peers have not read. At the maximum, connections that have such bytes are not
+     * writable. */
+    uint64_t unsent, unsent_max;
+    /* Bytes of messages that have arrived in part. A connection that exceeds the maximum is closed.
+     */
+    uint64_t incomplete, incomplete_max;
+    uint64_t closed; /* for that reason; the owner may reset it */
+};
+
+#endif
