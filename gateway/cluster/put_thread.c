@@ -19,14 +19,16 @@ enum { PUT_TIME_MIN_MS = 1000 };
  */
 enum { FAILED_UNIT_BYTES = 1024, FAILED_CHARGE_MS = 1000 };
 
-/* A repeated write gets the result of the first one, which is older than its own `born`. */
+/* A repeated write gets the result of the first one, which is older than its own `born`. The
+ * rejection of a named write is logged too. */
 static bool has_changed_nothing(const struct put *put)
 {
     const struct ca_result *result = &put->result;
     if (result->error.code == CA_OK)
         return put->is_named && result->ts <= result->write.born;
     return result->error.code == CA_CONFLICT ||
-           strcmp(result->error.name, err_name(ERR_TXID_REUSED)) == 0;
+           strcmp(result->error.name, err_name(ERR_TXID_REUSED)) == 0 ||
+           (put->is_named && strcmp(result->error.name, err_name(ERR_REJECTED)) == 0);
 }
 
 static void finish(struct put_thread *thread, struct put *put)

@@ -6,8 +6,8 @@ import signal
 import socket
 
 from gateway import JSON, Gateway, new_token
-from gateway_kit import EVENTS, READ_THREADS, body_of, read_until, send, token_flags
-from harness import check, must_stay, tool, wait_for
+from gateway_kit import EVENTS, READ_THREADS, Tenant, body_of, read_until, send, token_flags
+from harness import check, must_stay, status, tool, wait_for
 from retention import set_rule
 from tagrules import over_quota, rules_of
 from transactions import level_2
@@ -17,15 +17,16 @@ from validators import Validator, set_validator
 class Neighbors(contextlib.ExitStack):
     """A gateway with the tokens `coke` and `pepsi`. At the end of a `with` block, it closes the held connections."""
 
-    def __init__(self, sandbox, *flags, limit=None):
+    def __init__(self, sandbox, *flags, limit=None, tenant=None):
         super().__init__()
-        self.node = sandbox.cluster(1).nodes[0]
+        self.node = tenant.node if tenant else sandbox.cluster(1).nodes[0]
         level_2([self.node])
         self.coke, coke = new_token("coke", "--read", "coke/*", "--write", "coke/*",
                                     *(("--limit", limit) if limit else ()))
         self.pepsi, pepsi = new_token("pepsi", "--read", "pepsi/*", "--write", "pepsi/*")
         self.lines = [coke, pepsi]
-        self.gateway = Gateway(sandbox, [self.node], *flags, *token_flags(sandbox, *self.lines))
+        self.gateway = Gateway(sandbox, [self.node], *flags, *token_flags(sandbox, *self.lines),
+                               api=tenant and tenant.api)
 
     def connect(self, text=""):
         line = self.enter_context(socket.create_connection(("127.0.0.1", self.gateway.port), 20))
@@ -91,8 +92,8 @@ def test_gateway_waits_for_a_quota_only_if_that_can_succeed(sandbox):
     both.gateway.write({"changes": [change] * 500}, **both.coke)  # after half a second
     for headers, outcome in (({}, "none"), ({"Idempotency-Key": "k"}, "open")):
         headers = {**JSON, **both.coke, **headers}
-        status, fields, text = both.gateway.ask("POST", "/changes", json.dumps(change), headers)
-        check(status == 429 and json.loads(text)["outcome"] == outcome and b"coke/*" in text, "%d %s" % (status, text))
+        code, fields, text = both.gateway.ask("POST", "/changes", json.dumps(change), headers)
+        check(code == 429 and json.loads(text)["outcome"] == outcome and b"coke/*" in text, "%d %s" % (code, text))
         check(int(fields["Retry-After"]) > 10, "the wait that the node asks for: %s" % fields)
 
 
@@ -108,14 +109,27 @@ def test_gateway_token_with_a_slow_validator_delays_no_other(sandbox):
         check(all("_id" in body_of(line) for line in waiting), "the writes of coke are done in the end")
 
 
+def test_gateway_token_cannot_use_up_the_limits_of_the_gateways_key(sandbox):
+    tenant = Tenant(sandbox)
+    tenant.run("authority", "sign", "ca", "client", "web", "--read", "*", "--write", "*", "--limit", "pending_writes=3")
+    with Neighbors(sandbox, *tenant.flags, "--client-writes-in-flight", "2", tenant=tenant) as both:
+        validator = both.stall_validator_of_coke()
+        waiting = [both.begin_write_of_coke() for _ in range(10)]
+        wait_for("the requests to the validator", 10, lambda: validator.asked >= 2)
+        both.check_pepsi_overtakes(*waiting)
+        validator.gate.set()
+        check(all("_id" in body_of(line) for line in waiting), "the writes of coke are done in the end")
+        check(status(both.node)["processes"]["api"]["limited_pending_writes"] == 0, "the key reached its limit")
+
+
 def test_gateway_spaces_the_writes_of_a_token_that_change_nothing(sandbox):
     """They would use up the node's limit `failed_writes_s` for the key that all tokens share."""
     both, path = Neighbors(sandbox, limit="bytes_in_flight=1000"), "/keys/coke/k?tag=coke/a"
     both.gateway.json("PUT", path, "1", {**both.coke, "Idempotency-Key": "k"})
-    for body, headers, status in (("1", {"Idempotency-Key": "k"}, 200), ("2", {"Idempotency-Key": "k"}, 409),
+    for body, headers, code in (("1", {"Idempotency-Key": "k"}, 200), ("2", {"Idempotency-Key": "k"}, 409),
                                   ("1", {"If-None-Match": "*"}, 412)):
         before = both.gateway.write({"tags": ["pepsi/a"]}, **both.pepsi)["_ts"]
-        both.gateway.json("PUT", path, body, {**both.coke, **headers}, status)
+        both.gateway.json("PUT", path, body, {**both.coke, **headers}, code)
         after = both.gateway.write({"tags": ["coke/a"]}, **both.coke)["_ts"]
         check(after - before > 0.9e9, "after %s, the next write of coke did not wait" % headers)
 
