@@ -127,7 +127,7 @@ def test_gateway_spaces_the_writes_of_a_token_that_change_nothing(sandbox):
     both, path = Neighbors(sandbox, limit="bytes_in_flight=1000"), "/keys/coke/k?tag=coke/a"
     both.gateway.json("PUT", path, "1", {**both.coke, "Idempotency-Key": "k"})
     for body, headers, code in (("1", {"Idempotency-Key": "k"}, 200), ("2", {"Idempotency-Key": "k"}, 409),
-                                  ("1", {"If-None-Match": "*"}, 412)):
+                                ("1", {"If-None-Match": "*"}, 412)):
         before = both.gateway.write({"tags": ["pepsi/a"]}, **both.pepsi)["_ts"]
         both.gateway.json("PUT", path, body, {**both.coke, **headers}, code)
         after = both.gateway.write({"tags": ["coke/a"]}, **both.coke)["_ts"]
