@@ -1,4 +1,5 @@
 """One seed: rounds in which B changes its data and A sends every request to both clusters."""
+import functools
 import random
 import re
 import time
@@ -11,7 +12,7 @@ from access import PATIENCE_S, Certificate, TenantGateway, Token
 from gateway_kit import EVENTS
 from harness import check
 from neighbor import Neighbor, list_checkpoint
-from values import Draw
+from values import Draw, Probe
 from world import Credentials, World
 
 REPEATS = 2  # requests for each field in a round
@@ -50,10 +51,10 @@ class Play:
             world.read_new_rows()
         check(self.worlds[0].last_id == self.worlds[1].last_id, "a write of A took effect in only one cluster")
 
-    def exchange(self, pair, target, make, field):
+    def exchange(self, pair, target, make, field, draw=Draw):
         """Sends one request to both clusters. Returns true if it succeeded."""
         seed = self.chance.getrandbits(64)
-        requests = [make(Draw(random.Random(seed), world, self), field) for world in self.worlds]
+        requests = [make(draw(random.Random(seed), world, self), field) for world in self.worlds]
         writes = "'put'" in repr(requests[0]) or requests[0].get("method") not in (None, "GET", "HEAD")
         for _ in range(5):
             begun = time.monotonic()
@@ -125,6 +126,15 @@ class Play:
             if self.chance.random() < 0.03:
                 self.neighbors_write()
             self.try_case(*case)
+        self.probe_names()
+
+    def probe_names(self):
+        """Other fields of a request often hide what its reply says about a name."""
+        in_one_cluster = sorted(set(self.neighbors[0].names) ^ set(self.neighbors[1].names))
+        for name in self.chance.sample(in_one_cluster, min(REPEATS, len(in_one_cluster))):
+            for pair, target, make, field in self.cases():
+                if field in Probe.FIELDS or (target, field) == ("key_read", None):
+                    self.exchange(pair, target, make, field, functools.partial(Probe, name=name))
 
     def share_with_a(self):
         self.operator_writes({"tags": ["common"], "key": "shared", "data": "for all"})

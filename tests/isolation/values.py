@@ -137,12 +137,34 @@ class Draw:
         return self.one("*", '"%d"' % self.id(), '"%d", "%d"' % (self.id(), self.id()))
 
 
+class Probe(Draw):
+    """Draws a request with nothing but the wanted field, and with one of B's names in it."""
+    FIELDS = {"tags", "all_tags", "no_tags", "key", "after", "tag", "all-tag", "no-tag"}
+
+    def __init__(self, *arguments, name):
+        super().__init__(*arguments)
+        self.name = name
+
+    def choose(self, candidates, wanted, is_rare=None):
+        return [name for name in candidates if name == wanted]
+
+    def terms(self, share=None):
+        return [self.name]
+
+    def key(self, share=None):
+        return self.name
+
+
 def find(table, owner, name):
     return table.get(owner + "." + name) or table.get(name)
 
 
 def among(*values):
     return lambda draw: draw.one(*values)
+
+
+def among_keys(draw):
+    return draw.key()
 
 
 def each(fields, function):
@@ -156,7 +178,7 @@ FIELDS = {
     **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
     **each("list.now last reverse headers_only latest exact abort unordered put.consumer", among(True)),
     **each(" ".join("put." + flag for flag in TABLES), among(True)),
-    "tags": Draw.terms,
+    "tags": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
     "bytes": among(1, 300, 2000),
     "block_ms": among(20),
@@ -170,9 +192,9 @@ FIELDS = {
     "put.ack": among("sent", "leader", "quorum", "all"),
     "outcome.txid": lambda draw: txid_of(draw.write_name(0.1)),
     "get.id": lambda draw: draw.id() + 1,
-    "get.key": Draw.key,
+    "get.key": among_keys,
     "scan.prefix": Draw.prefix,
-    "scan.after": Draw.key,
+    "scan.after": among_keys,
     "consumers.name": Draw.consumer,
     "members.ops": among(["cancel"]),
     "members.wait_ms": among(1),
@@ -192,16 +214,16 @@ PARAMETERS = {
     **each("key_write.tag key_delete.tag", Draw.tags),
     "since-time": lambda draw: draw.one(draw.http_time(), "-1h"),
     "until-time": Draw.http_time,
-    "tag": Draw.terms,
+    "tag": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
     "block": among(1),  # play.py has long polls that are woken
     "prefix": Draw.prefix,
-    "after": Draw.key,
+    "after": among_keys,
     "node": lambda draw: draw.one("n1", draw.world.hello["node"]),
 }
 
 PATHS = {  # what stands for the final *
-    "key_read": Draw.key,
+    "key_read": among_keys,
     **each("key_write key_delete", lambda draw: draw.key(0.8)),
     "member": lambda draw: draw.world.hello["node"],
 }

@@ -43,6 +43,7 @@ class World:
         self.hello = self.operator("hello")
         self.born = self.hello["born"]  # of all writes
         self.rows = [{"ts": self.born, "hash": bytes(32)}]  # by id, including trimmed changes
+        self.has_full_segment = False
         self.gateways = {
             "south": Gateway(sandbox, [], "--credentials", self.authority.file("south"), api=self.api,
                              name=name + "-south"),
@@ -109,6 +110,7 @@ class World:
     def fill_segment(self):
         for _ in range(SEGMENT_MIB // 3 + 2):
             write(self.node, *[{"tags": ["filler"], "data": bytes(1 << 20)}] * 3)
+        self.has_full_segment = True
         self.read_new_rows()
 
     def start_trim(self, first_id):
@@ -118,3 +120,5 @@ class World:
 
     def wait_trim(self, first_id):
         wait_for("a trim up to %d" % first_id, 30, lambda: status(self.node)["first_id"] == first_id)
+        if self.has_full_segment:
+            wait_for("the deletion of a segment", 30, lambda: status(self.node)["processes"]["storage"]["segments_cut"])
