@@ -7,7 +7,8 @@ import struct
 
 import checkpoint_records
 import names
-from harness import tool
+from harness import check, tool
+from validators import Validator
 from zmq.utils import z85
 
 
@@ -37,7 +38,7 @@ class Neighbor:
         self.world, self.chance = world, random.Random(seed)
         self.names = self.chance.sample(names.B_NAMES, len(names.B_NAMES) // 2)
         self.write_names = []
-        self.closed_port = tool.free_ports(1)[0]
+        self.closed_port, self.validator = tool.free_ports(1)[0], Validator()
 
     def new_write_name(self):
         self.write_names.append("%s-%x" % (names.SECRET, self.chance.getrandbits(64)))
@@ -64,11 +65,15 @@ class Neighbor:
         self.world.read_new_rows()
 
     def fail_writes(self):
-        """Leaves outcomes without changes."""
+        """Leaves outcomes without changes: an unmet condition, an abort and a rejection."""
         client, change = self.chance.choice(names.B_CLIENTS), self.draw_change()
         body = {"expect": [{"tag": self.chance.choice(self.names), "id": 1 << 40}], "changes": [change]}
         self.world.put(client, body, txid_of(self.new_write_name()))
         self.world.clients[client].ask("outcome", txid=txid_of(self.new_write_name()), born=self.world.born, abort=True)
+        self.world.put("operator", {"name": "rejects", "tag": "west/priced", "url": self.validator.url}, validator=True)
+        body = {"changes": [{"tags": ["west/priced"], "data": '{"eur": 0}'}]}
+        reply = self.world.put(client, body, txid_of(self.new_write_name()), settle=True)
+        check(reply.get("error") == "E_REJECTED", "the validator has not rejected a put: %r" % reply)
 
     def term(self):
         return self.chance.choice(self.names + names.B_TERMS)

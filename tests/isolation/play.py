@@ -211,6 +211,8 @@ class Play:
             for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:
                 self.wait_for_change(pair, is_stream)
         # This round is the last, because the logs differ from then on if B's name decides about a write of A.
-        if self.worlds[0].level >= 4:  # below it, an outcome does not record its writer
-            self.foreign_write_names = [name for neighbor in self.neighbors for name in neighbor.write_names]
-        self.play_round(Neighbor.fail_writes)
+        for neighbor in self.neighbors:
+            for _ in range(8):
+                neighbor.fail_writes()
+            self.foreign_write_names += neighbor.write_names
+        self.play_round()

@@ -176,7 +176,7 @@ FIELDS = {
     **each("since_time until_time at_time", Draw.time),
     **each("cursor before", Draw.cursor),
     **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
-    **each("list.now last reverse headers_only latest exact abort unordered put.consumer", among(True)),
+    **each("list.now last reverse headers_only latest exact abort unordered settle put.consumer", among(True)),
     **each(" ".join("put." + flag for flag in TABLES), among(True)),
     "tags": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
