@@ -161,38 +161,6 @@ void answer_settings(const struct node_state *state, struct reply_texts *texts, 
     out->settings_are.born = state->ts;
 }
 
-void answer_holders(const struct node_state *state, struct reply_texts *texts, struct message *out)
-{
-    *out = (struct message){.type = MESSAGE_HOLDERS_ARE};
-    bytes_clear(&texts->bytes);
-    holders_encode(&state->holders, &texts->bytes);
-    out->holders_are.holders = bytes_span(&texts->bytes);
-    out->holders_are.first_id = state->first_id;
-    out->holders_are.born = state->ts;
-}
-
-void answer_rules(const struct node_state *state, struct reply_texts *texts, struct message *out)
-{
-    *out = (struct message){.type = MESSAGE_RULES_ARE};
-    bytes_clear(&texts->bytes);
-    rules_encode(&state->rules, &texts->bytes);
-    out->rules_are.rules = bytes_span(&texts->bytes);
-    out->rules_are.first_id = state->first_id;
-    out->rules_are.born = state->ts;
-}
-
-void answer_clients(const struct node_state *state, struct reply_texts *texts, struct message *out)
-{
-    *out = (struct message){.type = MESSAGE_CLIENTS_ARE};
-    bytes_clear(&texts->bytes);
-    clients_encode(&state->clients, &texts->bytes);
-    size_t size = texts->bytes.size;
-    revocations_encode(&state->revocations, &texts->bytes);
-    out->clients_are.clients = SPAN(texts->bytes.data, size);
-    out->clients_are.revoked = SPAN(texts->bytes.data + size, texts->bytes.size - size);
-    out->clients_are.born = state->ts;
-}
-
 void answer_head(const struct node_state *state, struct reply_texts *texts, struct message *out)
 {
     *out = (struct message){.type = MESSAGE_HEAD_IS};

@@ -32,9 +32,6 @@ void answer_hello(const struct node_state *state, const char *stream, struct rep
                   struct message *out);
 void answer_settings(const struct node_state *state, struct reply_texts *texts,
                      struct message *out);
-void answer_holders(const struct node_state *state, struct reply_texts *texts, struct message *out);
-void answer_clients(const struct node_state *state, struct reply_texts *texts, struct message *out);
-void answer_rules(const struct node_state *state, struct reply_texts *texts, struct message *out);
 void answer_head(const struct node_state *state, struct reply_texts *texts, struct message *out);
 void answer_status(const struct node_state *state, const char *name, struct reply_texts *texts,
                    struct message *out);

@@ -47,7 +47,8 @@ static void on_hello(struct api *api, const struct frontend_route *route,
     reply_send(api, route, message->request, &reply);
 }
 
-static request_handler *const handlers[] = {
+/* The other requests list a table, and go to tables_list(). */
+static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_HELLO] = on_hello,
     [MESSAGE_PUT] = writes_put,
     [MESSAGE_GET] = reads_get,
@@ -60,13 +61,9 @@ static request_handler *const handlers[] = {
     [MESSAGE_BACKUP] = backup_request,
     [MESSAGE_SCAN] = reads_scan,
     [MESSAGE_ESTIMATE] = reads_estimate,
-    [MESSAGE_HOLDERS] = reads_holders,
-    [MESSAGE_RULES] = reads_rules,
-    [MESSAGE_CLIENTS] = reads_clients,
     [MESSAGE_OUTCOME] = outcomes_request,
     [MESSAGE_CHECKPOINTS] = checkpoints_request,
     [MESSAGE_CONSUMERS] = consumers_request,
-    [MESSAGE_VALIDATORS] = validators_request,
 };
 
 static struct refusal check_rights(struct api *api, const struct frontend_route *route,
@@ -87,7 +84,9 @@ static void on_request(void *owner, const struct frontend_route *route,
                        const struct message *message)
 {
     struct api *api = owner;
-    assert(message->type < COUNT_OF(handlers) && handlers[message->type] != NULL);
+    assert(message->type < COUNT_OF(handlers));
+    request_handler *handle =
+        handlers[message->type] != NULL ? handlers[message->type] : tables_list;
     struct refusal refusal = check_rights(api, route, message);
     api->counters.denied += refusal.err != ERR_NONE;
     if (refusal.err != ERR_NONE)
@@ -95,7 +94,7 @@ static void on_request(void *owner, const struct frontend_route *route,
     else if (api->admin.stopping && message->type != MESSAGE_STATUS)
         admin_refuse_stopping(api, route, message->request);
     else if (limits_check_connection(api, route, message))
-        handlers[message->type](owner, route, message);
+        handle(owner, route, message);
 }
 
 static void on_refuse(void *owner, const struct frontend_route *route, uint64_t request,

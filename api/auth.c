@@ -28,8 +28,7 @@ static __attribute__((format(printf, 2, 3))) struct refusal deny(char detail[AUT
 
 static bool is_change_of_tables(const struct message_put *put)
 {
-    return put->settings || put->holder || put->rule || put->client || put->import ||
-           put->checkpoint || put->validator || put->revoke;
+    return put->import || table_put_needs_operator(put);
 }
 
 static bool needs_operator(const struct message *message)
@@ -139,8 +138,9 @@ static bool allows_any(const struct terms *terms)
 static bool may_set_place(const struct certificate *certificate, struct span body)
 {
     const char *reason;
-    return allows_any(&certificate->read) && (consumers_check(body, &reason) != ERR_NONE ||
-                                              consumers_may_change(body, certificate->name));
+    return allows_any(&certificate->read) &&
+           (table_check(&consumers_table, body, &reason) != ERR_NONE ||
+            consumers_may_change(body, certificate->name));
 }
 
 static bool client_may(const struct certificate *certificate, const struct message *message)
@@ -216,7 +216,7 @@ static struct refusal check_certificate(const struct requester *requester,
         return deny_text(certificate, "prefix", message->scan.prefix, "read", &certificate->read,
                          detail);
     if (message->type == MESSAGE_PUT && message->put.consumer && !client_may(certificate, message))
-        return REFUSED(ERR_DENIED, consumers_explain(ERR_DENIED));
+        return REFUSED(ERR_DENIED, table_explain(&consumers_table, ERR_DENIED));
     return client_may(certificate, message)
                ? ALLOWED
                : deny(detail,

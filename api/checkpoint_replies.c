@@ -84,7 +84,7 @@ enum err checkpoints_on_feed(struct api *api, struct span saved)
 {
     struct checkpoints *before = bytes_zeroed(1, sizeof *before);
     *before = api->state.checkpoints;
-    enum err err = checkpoints_load(saved, &api->state.checkpoints);
+    enum err err = table_load(&checkpoints_table, &api->state.checkpoints, saved);
     if (err == ERR_NONE)
         publish_new(api, before);
     bytes_free(before);

@@ -366,7 +366,7 @@ bool read_barrier_is_done(const struct api *api, const struct pending_read *pend
 /* ---- reads.c --------------------------------------------------------------------------------- */
 
 request_handler reads_get, reads_list, reads_scan, reads_estimate, reads_head;
-request_handler reads_settings, reads_holders, reads_rules, reads_clients;
+request_handler reads_settings;
 /* Begins a read that is allowed: sends the query to storage as soon as enough is applied here. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
@@ -388,12 +388,9 @@ void checkpoints_offer(struct api *api, const struct message_read *read, struct 
 /* The table has changed. ERR_BAD_MESSAGE: not a table. */
 MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 
-/* ---- validator_replies.c --------------------------------------------------------------------- */
+/* ---- table_requests.c ------------------------------------------------------------------------ */
 
-request_handler validators_request;
-
-/* ---- consumer_places.c ----------------------------------------------------------------------- */
-
+request_handler tables_list; /* for the listing of any table of which the api has a copy */
 request_handler consumers_request;
 link_handler consumers_on_read;
 

@@ -76,25 +76,54 @@ static void set_log(struct node_state *state, struct span cluster, uint64_t hist
         state->parent_text[0] = '\0';
 }
 
-static enum err set_tables(struct api *api, struct span holders, struct span rules,
-                           struct span clients)
+/* Disconnects the keys that were removed or revoked, and ends their reads. */
+static void check_keys(struct api *api)
 {
-    TRY(holders_load(holders, &api->state.holders));
-    TRY(rules_load(rules, &api->state.rules));
-    TRY(clients_load(clients, &api->state.clients));
-    quota_update(&api->quota, &api->state.rules, &api->state.clients, api->base.loop.now_ms);
-    limits_on_clients_changed(api);
     frontend_check_keys(&api->frontend);
     reads_check_keys(api);
+}
+
+static void on_lists_changed(struct api *api)
+{
+    quota_update(&api->quota, &api->state.rules, &api->state.clients, api->base.loop.now_ms);
+    limits_on_clients_changed(api);
+    check_keys(api);
+}
+
+static enum err load_tables(struct api *api, const struct message_watching *watching)
+{
+    TRY(settings_load(watching->settings, &api->state.settings));
+#define LOAD(NAME, name, flag) TRY(table_load(&name##_table, &api->state.name, watching->name));
+    MARK_TABLES(LOAD)
+    FEED_TABLES(LOAD)
+    on_lists_changed(api);
     return ERR_NONE;
 }
 
-/* Ends what revoked keys read. */
-static enum err set_revocations(struct api *api, struct span saved)
+/* Replaces the copy of a large table, and does what follows from the change. */
+static enum err replace_table(struct api *api, const struct table_def *def, void *table,
+                              struct span saved)
 {
-    TRY(revocations_load(saved, &api->state.revocations));
-    frontend_check_keys(&api->frontend);
-    reads_check_keys(api);
+    if (def == &checkpoints_table)
+        return checkpoints_on_feed(api, saved);
+    TRY(table_load(def, table, saved));
+    if (def == &revocations_table)
+        check_keys(api);
+    return ERR_NONE;
+}
+
+static enum err update_tables(struct api *api, const struct message_feed *feed)
+{
+    TRY(settings_load(feed->settings, &api->state.settings));
+    if (feed->lists_changed) {
+#define UPDATE(NAME, name, flag) TRY(table_load(&name##_table, &api->state.name, feed->name));
+        MARK_TABLES(UPDATE)
+        on_lists_changed(api);
+    }
+#define UPDATE_IF_CHANGED(NAME, name, flag) \
+    if (feed->name##_changed)               \
+        TRY(replace_table(api, &name##_table, &api->state.name, feed->name));
+    FEED_TABLES(UPDATE_IF_CHANGED)
     return ERR_NONE;
 }
 
@@ -109,11 +138,7 @@ enum err node_state_on_watching(void *owner, uint32_t neighbour, const struct me
     state->first_id = is->first_id;
     state->last_id = is->last_id;
     state->outcome_floor = is->outcome_floor;
-    TRY(settings_load(is->settings, &state->settings));
-    TRY(set_tables(api, is->holders, is->rules, is->clients));
-    TRY(checkpoints_load(is->checkpoints, &state->checkpoints));
-    TRY(validators_load(is->validators, &state->validators));
-    TRY(set_revocations(api, is->revocations));
+    TRY(load_tables(api, is));
     if (is->hash.size == HASH_SIZE)
         memcpy(state->hash, is->hash.data, HASH_SIZE);
     state->storage_up = true;
@@ -161,15 +186,7 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
         feed_publish(&api->feed, &effect);
         reads_on_effect(api, &effect);
     }
-    TRY(settings_load(message->feed.settings, &api->state.settings));
-    if (message->feed.lists_changed)
-        TRY(set_tables(api, message->feed.holders, message->feed.rules, message->feed.clients));
-    if (message->feed.revocations_changed)
-        TRY(set_revocations(api, message->feed.revocations));
-    if (message->feed.validators_changed)
-        TRY(validators_load(message->feed.validators, &api->state.validators));
-    if (message->feed.checkpoints_changed)
-        TRY(checkpoints_on_feed(api, message->feed.checkpoints));
+    TRY(update_tables(api, &message->feed));
     node_state_update(api);
     if (resumes)
         subscriptions_request_tag_heads(api);

@@ -4,14 +4,8 @@
 #ifndef API_NODE_STATE_H
 #define API_NODE_STATE_H
 
-#include "protocol/tables/checkpoints.h"
-#include "protocol/tables/clients.h"
 #include "protocol/log/cursor.h"
-#include "protocol/tables/holders.h"
-#include "protocol/tables/revocations.h"
-#include "protocol/tables/rules.h"
-#include "protocol/tables/settings.h"
-#include "protocol/tables/validators.h"
+#include "protocol/tables/registry.h"
 
 struct node_state {
     bool storage_up, consensus_up;
@@ -34,12 +28,8 @@ struct node_state {
     uint64_t ts, first_id, last_id, outcome_floor;
     uint8_t hash[HASH_SIZE]; /* change hash at last_id */
     struct settings settings;
-    struct holders holders;
-    struct rules rules;
-    struct clients clients;
-    struct revocations revocations;
-    struct checkpoints checkpoints;
-    struct validators validators;
+    MARK_TABLES(TABLE_MEMBER)
+    FEED_TABLES(TABLE_MEMBER)
 };
 
 /* False: the log began a new history that is not applied here yet. Until then nothing may be

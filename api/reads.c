@@ -176,23 +176,6 @@ void reads_settings(struct api *api, const struct frontend_route *route,
     reply_from_state(api, route, message->request, answer_settings);
 }
 
-void reads_holders(struct api *api, const struct frontend_route *route,
-                   const struct message *message)
-{
-    reply_from_state(api, route, message->request, answer_holders);
-}
-
-void reads_rules(struct api *api, const struct frontend_route *route, const struct message *message)
-{
-    reply_from_state(api, route, message->request, answer_rules);
-}
-
-void reads_clients(struct api *api, const struct frontend_route *route,
-                   const struct message *message)
-{
-    reply_from_state(api, route, message->request, answer_clients);
-}
-
 /* ---- replies of storage ---------------------------------------------------------------------- */
 
 /* Nothing matched up to the head, and the client wants to wait. */

@@ -2,42 +2,10 @@
 #include "api/request.h"
 
 #include "protocol/log/conditions.h"
-#include "protocol/tables/consumers.h"
 #include "protocol/log/filter.h"
 
 #define ALLOWED              ((struct refusal){ERR_NONE, NULL})
 #define REFUSED(err, detail) ((struct refusal){err, detail})
-
-/* At most one of the flags is set. */
-static enum entry_kind kind_of(const struct message_put *put)
-{
-    return put->settings     ? ENTRY_SETTINGS
-           : put->holder     ? ENTRY_HOLDER
-           : put->rule       ? ENTRY_RULE
-           : put->client     ? ENTRY_CLIENT
-           : put->checkpoint ? ENTRY_CHECKPOINT
-           : put->consumer   ? ENTRY_CONSUMER
-           : put->validator  ? ENTRY_VALIDATOR
-           : put->revoke     ? ENTRY_REVOCATION
-           : put->import     ? ENTRY_IMPORT
-                             : ENTRY_DATA;
-}
-
-/* The tables that came with feature level 2. */
-static enum err check_record(const struct settings *settings, enum entry_kind kind,
-                             struct span body, const char **detail)
-{
-    struct checkpoint_record record;
-    if (settings->feature_level >= 2)
-        return kind == ENTRY_CONSUMER     ? consumers_check(body, detail)
-               : kind == ENTRY_VALIDATOR  ? validators_check(body, detail)
-               : kind == ENTRY_REVOCATION ? revocations_check(body, detail)
-                                          : checkpoint_record_decode(body, &record, detail);
-    *detail = "checkpoint, consumer, validator, revoke: not before cluster.feature_level is 2, "
-              "which it is "
-              "when all servers are upgraded";
-    return ERR_UNSUPPORTED;
-}
 
 /* Apply looks up a tag literally, so a condition on a path would not see the tags below it. */
 static bool has_path_condition(struct span body)
@@ -58,38 +26,26 @@ static bool has_path_condition(struct span body)
 
 /* Every node checks the body again when it applies the entry. Checked here as well, a bad one is
  * refused without an entry in the log. */
-static struct refusal check_body(const struct node_state *state, enum entry_kind kind,
-                                 struct span body, uint32_t *count)
+static struct refusal check_table_body(const struct node_state *state, const struct table_def *def,
+                                       struct span body)
+{
+    const char *detail = NULL;
+    struct settings settings = state->settings;
+    if (settings.feature_level < def->feature_level)
+        return REFUSED(ERR_UNSUPPORTED, def->unsupported);
+    enum err err = def == &settings_table ? settings_merge(&settings, body, &detail)
+                                          : table_check(def, body, &detail);
+    return REFUSED(err, detail);
+}
+
+static struct refusal check_changes(const struct node_state *state, enum entry_kind kind,
+                                    struct span body, uint32_t *count)
 {
     const char *detail = NULL;
     struct change_limits limits = settings_limits(&state->settings);
     limits.strict = kind == ENTRY_DATA;
-    struct settings settings = state->settings;
-    enum err err;
-    *count = 0;
-    switch (kind) {
-    case ENTRY_HOLDER:
-        err = holders_check(body, &detail);
-        break;
-    case ENTRY_RULE:
-        err = rules_check(body, &detail);
-        break;
-    case ENTRY_CLIENT:
-        err = clients_check(body, &detail);
-        break;
-    case ENTRY_CHECKPOINT:
-    case ENTRY_CONSUMER:
-    case ENTRY_VALIDATOR:
-    case ENTRY_REVOCATION:
-        err = check_record(&state->settings, kind, body, &detail);
-        break;
-    case ENTRY_SETTINGS:
-        err = settings_merge(&settings, body, &detail);
-        break;
-    default:
-        err = change_body_check(body, kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT, &limits,
-                                count, &detail);
-    }
+    enum err err = change_body_check(body, kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT,
+                                     &limits, count, &detail);
     if (err == ERR_NONE && kind == ENTRY_DATA && has_path_condition(body))
         return REFUSED(ERR_BAD_REQUEST,
                        "expect: a condition cannot name a path (PATH/*); name one tag, and give it "
@@ -145,17 +101,18 @@ struct refusal request_put(const struct node_state *state, const struct message_
         return refusal;
     if (state->behind_ms > REQUEST_BEHIND_MS)
         return REFUSED(ERR_BEHIND, "this node is more than 2 s behind the leader");
-    if (put->import + put->settings + put->holder + put->rule + put->client + put->checkpoint +
-            put->consumer + put->validator + put->revoke >
-        1)
-        return REFUSED(ERR_BAD_REQUEST, "import, settings, holder, rule, client, checkpoint, "
-                                        "consumer, validator, revoke: only one of them");
-    uint32_t count;
-    refusal = check_body(state, kind_of(put), put->body, &count);
+#define FLAG_NAME(NAME, name, flag) ", " #flag
+    if (put->import + table_count_put_flags(put) > 1)
+        return REFUSED(ERR_BAD_REQUEST, "import" ALL_TABLES(FLAG_NAME) ": only one of them");
+    const struct table_def *def = table_of_put(put);
+    enum entry_kind kind = def != NULL ? def->kind : put->import ? ENTRY_IMPORT : ENTRY_DATA;
+    uint32_t count = 0;
+    refusal = def != NULL ? check_table_body(state, def, put->body)
+                          : check_changes(state, kind, put->body, &count);
     if (refusal.err != ERR_NONE)
         return refusal;
     *entry = (struct entry){
-        .kind = kind_of(put),
+        .kind = kind,
         .change_count = count,
         .born = put->born != 0 ? put->born : state->ts,
         .body = put->body,

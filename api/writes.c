@@ -456,15 +456,8 @@ static void answer_without_change(struct api *api, const struct write_waiter *wa
 
 static const char *explain(const struct pending_write *write, enum err err)
 {
-    enum entry_kind kind = entry_kind_of(bytes_span(&write->record));
-    return kind == ENTRY_HOLDER       ? holders_explain(err)
-           : kind == ENTRY_RULE       ? rules_explain(err)
-           : kind == ENTRY_CLIENT     ? clients_explain(err)
-           : kind == ENTRY_CHECKPOINT ? checkpoints_explain(err)
-           : kind == ENTRY_CONSUMER   ? consumers_explain(err)
-           : kind == ENTRY_VALIDATOR  ? validators_explain(err)
-           : kind == ENTRY_REVOCATION ? revocations_explain(err)
-                                      : NULL;
+    const struct table_def *def = table_of_kind(entry_kind_of(bytes_span(&write->record)));
+    return def != NULL ? table_explain(def, err) : NULL;
 }
 
 static void answer_waiter(struct api *api, const struct pending_write *write,

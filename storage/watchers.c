@@ -28,13 +28,13 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
         .hash = SPAN(at->hash, HASH_SIZE),
         .outcome_floor = at->outcome_floor,
         .settings = SPAN(settings, sizeof settings),
-        .holders = holders_save(&at->holders),
-        .rules = rules_save(&at->rules),
-        .clients = clients_save(&at->clients),
-        .checkpoints = apply_tables_save(watchers->tables, APPLY_TABLE_CHECKPOINTS),
-        .validators = apply_tables_save(watchers->tables, APPLY_TABLE_VALIDATORS),
-        .revocations = apply_tables_save(watchers->tables, APPLY_TABLE_REVOCATIONS),
     };
+#define SAVE_FROM_MARK(NAME, name, flag) \
+    message.watching.name = table_save(&name##_table, &at->name);
+    MARK_TABLES(SAVE_FROM_MARK)
+#define SAVE(NAME, name, flag) \
+    message.watching.name = table_save(&name##_table, &watchers->tables->name);
+    FEED_TABLES(SAVE)
     enum err err = link_send(watchers->link, neighbour, &message);
     if (err == ERR_NONE)
         watchers->active |= 1u << neighbour;
@@ -45,10 +45,9 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
 /* Watchers that follow already may not have the changed lists yet, so these stay due. */
 static void set_position(struct watchers *watchers, const struct apply_mark *at)
 {
-    if (memcmp(&watchers->at.holders, &at->holders, sizeof at->holders) != 0 ||
-        memcmp(&watchers->at.rules, &at->rules, sizeof at->rules) != 0 ||
-        memcmp(&watchers->at.clients, &at->clients, sizeof at->clients) != 0)
-        watchers->lists_changed = true;
+#define COMPARE(NAME, name, flag) \
+    watchers->lists_changed |= memcmp(&watchers->at.name, &at->name, sizeof at->name) != 0;
+    MARK_TABLES(COMPARE)
     watchers->at = *at;
 }
 
@@ -147,14 +146,13 @@ static void add_lists(struct watchers *watchers)
     struct message_feed *feed = &watchers->feed.feed;
     feed->lists_changed = watchers->lists_changed;
     if (watchers->lists_changed) {
-        feed->holders = holders_save(&watchers->sent.holders);
-        feed->rules = rules_save(&watchers->sent.rules);
-        feed->clients = clients_save(&watchers->sent.clients);
+#define ADD(NAME, name, flag) feed->name = table_save(&name##_table, &watchers->sent.name);
+        MARK_TABLES(ADD)
     }
     watchers->lists_changed = false;
-    feed->checkpoints_changed = take_changed(watchers, APPLY_TABLE_CHECKPOINTS, &feed->checkpoints);
-    feed->validators_changed = take_changed(watchers, APPLY_TABLE_VALIDATORS, &feed->validators);
-    feed->revocations_changed = take_changed(watchers, APPLY_TABLE_REVOCATIONS, &feed->revocations);
+#define ADD_IF_CHANGED(NAME, name, flag) \
+    feed->name##_changed = take_changed(watchers, APPLY_TABLE_##NAME, &feed->name);
+    FEED_TABLES(ADD_IF_CHANGED)
 }
 
 /* Takes the effects. `whole`: they contain their changes. */

@@ -42,11 +42,11 @@ enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applie
     const struct validators old = judge->table;
     struct judge_validator states[VALIDATORS_MAX];
     judge->applied = applied;
-    if (span_equal(saved, validators_save(&old)))
+    if (span_equal(saved, table_save(&validators_table, &old)))
         return ERR_NONE;
     memcpy(states, judge->states, sizeof states);
     memset(judge->states, 0, sizeof judge->states);
-    TRY(validators_load(saved, &judge->table));
+    TRY(table_load(&validators_table, &judge->table, saved));
     keep_states(judge, &old, states);
     for (uint64_t i = 0; i < judge->table.count; i++)
         judge->states[i].calls = 0; /* their replies do not count any more */

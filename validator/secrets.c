@@ -48,7 +48,8 @@ enum err secrets_read(struct secrets *secrets, const struct option_list *lines)
         const char *line = lines->at[i], *path = strchr(line, ' ');
         struct wire_value name = {.kind = WIRE_TEXT};
         name.bytes = SPAN(line, path != NULL ? (size_t)(path - line) : 0);
-        if (path == NULL || !named_table_copy_name(&name, secrets->at[i].name, VALIDATOR_NAME_MAX))
+        if (path == NULL ||
+            table_parse_name(&name, secrets->at[i].name, VALIDATOR_NAME_MAX) != ERR_NONE)
             return refuse(line, ERR_CONFIG, "write secret = \"NAME /path/to/file\"");
         TRY(read_file(line, path + strspn(path, " "), secrets->at[i].value));
         secrets->count++;

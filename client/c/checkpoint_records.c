@@ -1,7 +1,7 @@
 /* checkpoint_records.c - the list of checkpoints, and the writes that change it. */
 #include "client/c/checkpoint_reply.h"
 #include "client/c/client.h"
-#include "protocol/tables/checkpoint_record.h"
+#include "protocol/tables/checkpoints.h"
 
 #include <stdlib.h>
 
@@ -31,14 +31,9 @@ void ca_checkpoints_close(struct ca_checkpoints *checkpoints)
 static enum ca_code put_record(struct ca *ca, const struct ca_write *write,
                                const struct checkpoint_record *record, struct ca_result *result)
 {
-    struct client_request *request;
-    enum ca_code code = put_open(ca, write, &request);
-    if (code == CA_OK) {
-        request->message.put.checkpoint = true;
-        checkpoint_record_encode(record, &request->buffer);
-        code = put_set_body(ca, request);
-    }
-    return put_wait(ca, request, code, result);
+    SCOPED(bytes) body = {.soft = true};
+    checkpoint_record_encode(record, &body);
+    return put_table(ca, write, &checkpoints_table, &body, result);
 }
 
 /* Without its number, a record would remove the whole scope. */

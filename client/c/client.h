@@ -233,6 +233,15 @@ enum ca_code put_set_body(struct ca *ca, struct client_request *request);
 enum ca_code put_wait(struct ca *ca, struct client_request *request, enum ca_code code,
                       struct ca_result *result);
 
+/* ---- tables.c -------------------------------------------------------------------------------- */
+
+struct table_def;
+
+/* Writes a body to a replicated table, and waits for the outcome. `write` may be NULL. The body
+ * must be soft: if its encoding ran out of memory, this returns CA_NOMEM. */
+enum ca_code put_table(struct ca *ca, const struct ca_write *write, const struct table_def *def,
+                       const struct bytes *body, struct ca_result *result);
+
 /* ---- page.c -------------------------------------------------------------------------------- */
 
 /* Gives a page with a copy of the rows: an array of change maps, or one map (`single`).

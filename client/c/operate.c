@@ -91,48 +91,38 @@ void ca_slice_close(struct ca_slice *slice)
 
 /* ---- members --------------------------------------------------------------------------------- */
 
-/* The text fields of a member. */
-static const struct {
-    const char *name;
-    size_t offset, capacity;
-} texts[] = {
-#define AT(field)                                                                       \
-    {                                                                                   \
-#field, offsetof(struct ca_member, field), sizeof((struct ca_member *)0)->field \
-    }
-    AT(node), AT(name), AT(peer), AT(api), AT(key), AT(role), AT(wish), AT(state),
-#undef AT
+static const struct reply_column member_columns[] = {
+    REPLY_COLUMN("node", WIRE_TEXT, ca_member, node),
+    REPLY_COLUMN("name", WIRE_TEXT, ca_member, name),
+    REPLY_COLUMN("peer", WIRE_TEXT, ca_member, peer),
+    REPLY_COLUMN("api", WIRE_TEXT, ca_member, api),
+    REPLY_COLUMN("key", WIRE_TEXT, ca_member, key),
+    REPLY_COLUMN("role", WIRE_TEXT, ca_member, role),
+    REPLY_COLUMN("wish", WIRE_TEXT, ca_member, wish),
+    REPLY_COLUMN("state", WIRE_TEXT, ca_member, state),
+    REPLY_COLUMN("leader", WIRE_BOOL, ca_member, leader),
+    REPLY_COLUMN("incarnation", WIRE_U64, ca_member, incarnation),
+    REPLY_COLUMN("changed", WIRE_U64, ca_member, changed),
+    REPLY_COLUMN("match", WIRE_U64, ca_member, match),
+    REPLY_COLUMN("silent_ms", WIRE_U64, ca_member, silent_ms),
+    {0},
 };
 
-static void copy_field(void *row, struct span name, const struct wire_value *value)
+static void copy_progress(void *row, struct span name, const struct wire_value *value)
 {
     struct ca_member *member = row;
-    for (size_t i = 0; i < COUNT_OF(texts); i++)
-        if (value->kind == WIRE_TEXT && span_is(name, texts[i].name))
-            client_copy_text((char *)member + texts[i].offset, texts[i].capacity, value->bytes);
-    if (value->kind == WIRE_BOOL && span_is(name, "leader"))
-        member->leader = value->flag;
-    if (value->kind != WIRE_U64)
-        return;
-    if (span_is(name, "incarnation"))
-        member->incarnation = value->number;
-    else if (span_is(name, "changed"))
-        member->changed = value->number;
-    else if (span_is(name, "match"))
-        member->match = value->number;
-    else if (span_is(name, "percent"))
+    if (value->kind == WIRE_U64 && span_is(name, "percent"))
         member->percent = (uint32_t)value->number;
-    else if (span_is(name, "silent_ms")) {
-        member->silent_ms = value->number;
+    else if (value->kind == WIRE_U64 && span_is(name, "silent_ms"))
         member->has_progress = true;
-    }
 }
 
 static enum err copy_members(void *into, const struct message *reply)
 {
     const struct message_members_told *is = &reply->members_told;
     struct ca_members *members = into;
-    const struct reply_rows rows = {members->at, sizeof *members->at, CA_MEMBERS_MAX, copy_field};
+    const struct reply_rows rows = {members->at, sizeof *members->at, CA_MEMBERS_MAX,
+                                    member_columns, copy_progress};
     *members = (struct ca_members){.done = is->done,
                                    .joint = is->joint,
                                    .stale = is->stale,

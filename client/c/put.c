@@ -1,6 +1,7 @@
 /* put.c - writes: sends changes as a put, and returns its result. */
 #include "client/c/client.h"
 
+#include "protocol/tables/registry.h"
 #include "common/clock.h"
 #include "protocol/log/change.h"
 
@@ -29,8 +30,7 @@ enum ca_code put_set_body(struct ca *ca, struct client_request *request)
     struct message_put *put = &request->message.put;
     enum change_form form = put->import ? CHANGE_IMPORT : CHANGE_PUT;
     /* Bodies without changes are checked by the server only. */
-    bool without_changes = put->settings || put->holder || put->rule || put->client ||
-                           put->checkpoint || put->consumer || put->validator || put->revoke;
+    bool without_changes = table_of_put(put) != NULL;
     put->body = bytes_span(&request->buffer);
     enum ca_code code = CA_OK;
     if (request->buffer.failed)

@@ -1,5 +1,29 @@
 #include "client/c/reply_rows.h"
 
+#include "client/c/client.h"
+
+static void copy_value(const struct reply_column *column, void *to, const struct wire_value *value)
+{
+    if (column->kind == WIRE_TEXT)
+        client_copy_text(to, column->size, value->bytes);
+    else if (column->kind == WIRE_U64)
+        *(uint64_t *)to = value->number;
+    else if (column->kind == WIRE_BOOL)
+        *(bool *)to = value->flag;
+    else if (value->bytes.size == column->size)
+        memcpy(to, value->bytes.data, column->size);
+}
+
+static void copy_field(const struct reply_rows *rows, void *row, struct span key,
+                       const struct wire_value *value)
+{
+    for (const struct reply_column *column = rows->columns; column && column->name; column++)
+        if (column->kind == value->kind && span_is(key, column->name))
+            copy_value(column, (char *)row + column->offset, value);
+    if (rows->copy != NULL)
+        rows->copy(row, key, value);
+}
+
 bool reply_rows_copy_row(const struct reply_rows *rows, struct span *rest, void *row)
 {
     struct wire_value map, key, value;
@@ -9,7 +33,7 @@ bool reply_rows_copy_row(const struct reply_rows *rows, struct span *rest, void 
         struct span whole;
         if (!wire_next(rest, &key) || !wire_take(rest, &whole) || !wire_next(&whole, &value))
             return false;
-        rows->copy(row, key.bytes, &value);
+        copy_field(rows, row, key.bytes, &value);
     }
     return true;
 }

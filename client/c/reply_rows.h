@@ -5,13 +5,27 @@
 #include "common/err.h"
 #include "protocol/wire.h"
 
-/* Zeroed memory for the rows. `copy` is called for each field of a row; those that it does not know
- * are of later versions. */
+/* A field of a row, and the member that receives it. A string is cut to fit and ends with a NUL; a
+ * binary must fill the member exactly. A field of another kind is ignored. */
+struct reply_column {
+    const char *name;
+    enum wire_kind kind; /* WIRE_TEXT, WIRE_BIN, WIRE_U64 (uint64_t) or WIRE_BOOL */
+    size_t offset, size;
+};
+
+#define REPLY_COLUMN(name, kind, row, member)                                           \
+    {                                                                                   \
+        (name), (kind), offsetof(struct row, member), sizeof(((struct row *)0)->member) \
+    }
+
+/* Zeroed memory for the rows. Fields that neither `columns` nor `copy` knows are of later versions.
+ */
 struct reply_rows {
     void *at;
     size_t size; /* of a row */
     uint32_t max;
-    void (*copy)(void *row, struct span key, const struct wire_value *value);
+    const struct reply_column *columns; /* optional; one without a name ends the array */
+    void (*copy)(void *row, struct span key, const struct wire_value *value); /* optional */
 };
 
 /* Reads at most `max` rows. ERR_BAD_MESSAGE: not such an array. */

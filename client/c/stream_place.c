@@ -36,7 +36,7 @@ static bool is_name(const char *name)
 {
     char copy[CONSUMER_NAME_MAX];
     const struct wire_value value = {.kind = WIRE_TEXT, .bytes = SPAN_TEXT(name)};
-    return named_table_copy_name(&value, copy, sizeof copy);
+    return table_parse_name(&value, copy, sizeof copy) == ERR_NONE;
 }
 
 static bool has_news(const struct stream_place *place)

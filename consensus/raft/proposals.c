@@ -6,6 +6,7 @@
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
 #include "protocol/log/entry.h"
+#include "protocol/tables/registry.h"
 
 #include <assert.h>
 

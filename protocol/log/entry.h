@@ -56,15 +56,6 @@ enum entry_kind {
     ENTRY_REJECTION = 17,  /* copies of a put whose `born` is before this entry never take effect */
 };
 
-/* True if a client requested the entry: then its txid gets an outcome. */
-static inline bool entry_is_request(enum entry_kind kind)
-{
-    return kind == ENTRY_DATA || kind == ENTRY_IMPORT || kind == ENTRY_SETTINGS ||
-           kind == ENTRY_HOLDER || kind == ENTRY_RULE || kind == ENTRY_CLIENT ||
-           kind == ENTRY_VALIDATOR || kind == ENTRY_CHECKPOINT || kind == ENTRY_CONSUMER ||
-           kind == ENTRY_REVOCATION || kind == ENTRY_ABORT || kind == ENTRY_REJECTION;
-}
-
 /* True if the entry contains changes. */
 static inline bool entry_is_write(enum entry_kind kind)
 {

@@ -2,7 +2,7 @@
 
 #include "common/hash.h"
 #include "protocol/log/cursor.h"
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 #include "protocol/log/tag.h"
 #include "protocol/wire.h"
 
@@ -22,7 +22,7 @@ static bool is_scope(const struct wire_value *value)
 static bool is_name(const struct wire_value *value)
 {
     char name[CHECKPOINT_NAME_MAX];
-    return named_table_copy_name(value, name, sizeof name);
+    return table_parse_name(value, name, sizeof name) == ERR_NONE;
 }
 
 static bool is_history(const struct wire_value *value)

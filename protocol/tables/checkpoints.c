@@ -2,8 +2,6 @@
 
 #include "protocol/log/cursor.h"
 
-#define NS_PER_S UINT64_C(1000000000)
-
 _Static_assert(sizeof(struct checkpoint_scope) == 592, "rows have no padding");
 
 static void copy_text(char *to, size_t size, struct span text)
@@ -29,33 +27,31 @@ static void update_hold(struct checkpoint_scope *scope)
 
 /* The first start of a scope holds the whole log, because it is read. Later ones do not: a store
  * that stays broken would fill the disks. */
-static enum err start(struct checkpoints *table, const char *name, uint64_t slot, bool known,
-                      const struct checkpoint_record *record, const struct named_table_log *log)
+static enum err start(struct checkpoints *table, const char *name, struct checkpoint_scope *scope,
+                      const struct checkpoint_record *record, const struct table_context *log)
 {
-    const struct named_table rows = NAMED_TABLE(table, name);
-    struct checkpoint_scope *scope = &table->at[slot];
+    bool known = scope != NULL;
     uint64_t newest = known ? scope->newest.id : 0;
     bool is_taken = known && scope->build_until > log->ts && !is_by(scope->by, record->by);
     if (record->start > log->last_id)
         return ERR_AHEAD;
     if (is_taken || record->after != newest || record->start <= newest)
         return ERR_PRECONDITION;
-    if (!known && table->count == CHECKPOINTS_MAX)
-        return ERR_LIMIT;
     if (!known) {
-        named_table_insert(&rows, slot);
-        *scope = (struct checkpoint_scope){.hold_from = log->first_id,
-                                           .hold_until = log->ts + record->hold_s * NS_PER_S};
-        memcpy(scope->name, name, sizeof scope->name);
+        scope = table_upsert(&checkpoints_table, table, name);
+        if (scope == NULL)
+            return ERR_LIMIT;
+        scope->hold_from = log->first_id;
+        scope->hold_until = log->ts + record->hold_s * TABLE_NS_PER_S;
     }
     copy_text(scope->by, sizeof scope->by, record->by);
     scope->build_id = record->start;
-    scope->build_until = log->ts + record->takeover_s * NS_PER_S;
+    scope->build_until = log->ts + record->takeover_s * TABLE_NS_PER_S;
     return ERR_NONE;
 }
 
 static void list_checkpoint(struct checkpoint_scope *scope, const struct checkpoint_record *record,
-                            const struct named_table_log *log)
+                            const struct table_context *log)
 {
     scope->older = scope->newest;
     scope->newest = (struct checkpoint){.id = record->end,
@@ -74,7 +70,7 @@ static void list_checkpoint(struct checkpoint_scope *scope, const struct checkpo
 /* The first end of a build closes it, whoever sends it. A slower one is refused, else two in a row
  * would remove the older checkpoint from those who load it. */
 static enum err end(struct checkpoint_scope *scope, const struct checkpoint_record *record,
-                    const struct named_table_log *log)
+                    const struct table_context *log)
 {
     uint64_t history;
     if (!cursor_parse_history(record->history, &history) || history != log->history)
@@ -89,7 +85,7 @@ static enum err end(struct checkpoint_scope *scope, const struct checkpoint_reco
         list_checkpoint(scope, record, log);
     }
     update_hold(scope);
-    scope->hold_until = log->ts + record->hold_s * NS_PER_S;
+    scope->hold_until = log->ts + record->hold_s * TABLE_NS_PER_S;
     return ERR_NONE;
 }
 
@@ -104,47 +100,28 @@ static enum err drop(struct checkpoint_scope *scope, uint64_t id)
     return ERR_NONE;
 }
 
-enum err checkpoints_change(struct checkpoints *table, struct span body,
-                            const struct named_table_log *log)
+static enum err check(const struct table_request *request, const char **detail)
 {
     struct checkpoint_record record;
-    const struct named_table rows = NAMED_TABLE(table, name);
-    char name[CHECKPOINT_SCOPE_MAX];
-    const char *detail;
-    uint64_t slot;
-    TRY(checkpoint_record_decode(body, &record, &detail));
-    copy_text(name, sizeof name, record.scope);
-    bool known = named_table_find(&rows, name, &slot);
-    if (record.start != 0)
-        return start(table, name, slot, known, &record, log);
-    if (record.end != 0)
-        return end(known ? &table->at[slot] : NULL, &record, log);
-    if (!known)
-        return ERR_NOT_FOUND;
-    if (record.drop != 0)
-        return drop(&table->at[slot], record.drop);
-    named_table_remove(&rows, slot);
-    return ERR_NONE;
+    return checkpoint_record_decode(request->body, &record, detail);
 }
 
-const char *checkpoints_explain(enum err err)
+static enum err apply(void *table, const struct table_request *request,
+                      const struct table_context *log)
 {
-    switch (err) {
-    case ERR_LIMIT:
-        return "there are 64 scopes already, the maximum; remove one of those that `checkpoint "
-               "list` shows";
-    case ERR_AHEAD:
-        return "start, end: no change has this id yet";
-    case ERR_HISTORY:
-        return "history: the checkpoint was made before the cluster was restored; make it again";
-    case ERR_PRECONDITION:
-        return "another checkpointer builds this scope, or has listed a newer checkpoint of it; "
-               "`checkpoint list` shows both";
-    case ERR_NOT_FOUND:
-        return "there is no checkpoint of this scope or change; `checkpoint list` shows them";
-    default:
-        return NULL;
-    }
+    struct checkpoint_record record;
+    char name[CHECKPOINT_SCOPE_MAX];
+    const char *detail;
+    TRY(checkpoint_record_decode(request->body, &record, &detail));
+    copy_text(name, sizeof name, record.scope);
+    struct checkpoint_scope *scope = table_find(&checkpoints_table, table, name);
+    if (record.start != 0)
+        return start(table, name, scope, &record, log);
+    if (record.end != 0)
+        return end(scope, &record, log);
+    if (scope != NULL && record.drop != 0)
+        return drop(scope, record.drop);
+    return table_remove(&checkpoints_table, table, name);
 }
 
 /* ---- holds ----------------------------------------------------------------------------------- */
@@ -165,8 +142,11 @@ static void lower_by_hold(uint64_t *floor, const struct checkpoint_scope *scope,
         lower(floor, scope->newest.id + 1);
 }
 
-uint64_t checkpoints_floor(const struct checkpoints *table, uint64_t ts, uint64_t first_id)
+/* The first change that a checkpoint, or one that is being built, needs. What needs changes below
+ * `first_id` has lost them, and keeps nothing. */
+static uint64_t first_needed(const void *checkpoints, uint64_t ts, uint64_t first_id)
 {
+    const struct checkpoints *table = checkpoints;
     uint64_t floor = 0;
     for (uint64_t slot = 0; slot < table->count; slot++) {
         const struct checkpoint_scope *scope = &table->at[slot];
@@ -178,14 +158,27 @@ uint64_t checkpoints_floor(const struct checkpoints *table, uint64_t ts, uint64_
     return floor;
 }
 
-/* ---- encoding -------------------------------------------------------------------------------- */
+/* ---- the definition -------------------------------------------------------------------------- */
 
-struct span checkpoints_save(const struct checkpoints *table)
-{
-    return NAMED_TABLE_ROWS(table);
-}
+static const struct table_error errors[] = {
+    {ERR_LIMIT,
+     "there are 64 scopes already, the maximum; remove one of those that `checkpoint list` shows"},
+    {ERR_AHEAD, "start, end: no change has this id yet"},
+    {ERR_HISTORY,
+     "history: the checkpoint was made before the cluster was restored; make it again"},
+    {ERR_PRECONDITION, "another checkpointer builds this scope, or has listed a newer checkpoint "
+                       "of it; `checkpoint list` shows both"},
+    {ERR_NOT_FOUND, "there is no checkpoint of this scope or change; `checkpoint list` shows them"},
+    {0},
+};
 
-enum err checkpoints_load(struct span saved, struct checkpoints *table)
-{
-    return named_table_load(&NAMED_TABLE(table, name), saved);
-}
+const struct table_def checkpoints_table = {
+    .kind = ENTRY_CHECKPOINT,
+    .feature_level = 2,
+    .unsupported = table_needs_level_2,
+    TABLE_ROWS(struct checkpoints, name),
+    .check = check,
+    .apply = apply,
+    .errors = errors,
+    .first_needed = first_needed,
+};

@@ -8,11 +8,9 @@
 #ifndef PROTOCOL_TABLES_CHECKPOINTS_H
 #define PROTOCOL_TABLES_CHECKPOINTS_H
 
-#include "common/bytes.h"
-#include "common/err.h"
 #include "common/hash.h"
 #include "protocol/tables/checkpoint_record.h"
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 enum { CHECKPOINTS_MAX = 64 };
 
@@ -42,34 +40,12 @@ struct checkpoints {
     uint64_t count;
 };
 
-enum { CHECKPOINTS_SAVED_MAX = CHECKPOINTS_MAX * sizeof(struct checkpoint_scope) };
-
-/* Applies the body of an entry. On an error nothing changes.
- * ERR_BAD_REQUEST, ERR_LIMIT: as checkpoint_record_decode(); ERR_LIMIT also: the table is full.
- * ERR_AHEAD: no change has this id yet.
- * ERR_HISTORY: the checkpoint was made of another history of the log.
- * ERR_PRECONDITION: somebody else builds this scope, nobody does, or a newer one is listed.
- * ERR_NOT_FOUND: there is no such scope or checkpoint. */
-MUST_USE enum err checkpoints_change(struct checkpoints *table, struct span body,
-                                     const struct named_table_log *log);
-
-/* A constant sentence about an error that checkpoints_change reports but checkpoint_record_decode
- * does not; NULL: there is none. */
-const char *checkpoints_explain(enum err err);
-
-/* The first change that a checkpoint, or one that is being built, needs at log time `ts`; 0: none
- * does. What needs changes below `first_id` has lost them, and keeps nothing. */
-uint64_t checkpoints_floor(const struct checkpoints *table, uint64_t ts, uint64_t first_id);
+extern const struct table_def checkpoints_table;
 
 /* True if the log still continues the checkpoint. */
 static inline bool checkpoint_is_usable(const struct checkpoint *checkpoint, uint64_t first_id)
 {
     return checkpoint->id != 0 && checkpoint->id + 1 >= first_id;
 }
-
-/* Encodes the table, for other processes and for disk, and back. ERR_BAD_MESSAGE: not such bytes.
- */
-struct span checkpoints_save(const struct checkpoints *table); /* lends the rows */
-MUST_USE enum err checkpoints_load(struct span saved, struct checkpoints *table);
 
 #endif

@@ -9,7 +9,7 @@
 #define PROTOCOL_TABLES_CLIENTS_H
 
 #include "common/keys.h"
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 enum {
     CLIENTS_MAX = 64, /* few, because the state is copied with every commit */
@@ -20,7 +20,7 @@ enum {
 };
 
 #define CLIENT_RATE_MAX  (UINT64_C(1) << 40)
-#define CLIENT_UNCHANGED NAMED_TABLE_UNCHANGED
+#define CLIENT_UNCHANGED TABLE_UNCHANGED
 
 struct client {
     char name[CLIENT_NAME_MAX]; /* padded with zeros */
@@ -36,6 +36,8 @@ struct clients {
     uint64_t count;
 };
 
+extern const struct table_def clients_table;
+
 /* Lends the name without its padding. */
 struct span client_name(const struct client *client);
 
@@ -43,28 +45,6 @@ struct span client_name(const struct client *client);
 const struct client *clients_of_key(const struct clients *clients, const uint8_t key[KEY_SIZE]);
 const struct client *clients_of_writer(const struct clients *clients,
                                        const uint8_t writer[CLIENT_WRITER_SIZE]);
-
-/* Applies the body of an entry. On an error nothing changes.
- * ERR_BAD_REQUEST: not a valid body, or another client has the key.
- * ERR_LIMIT: a value is too large, or the table is full.
- * ERR_NOT_FOUND: no client has this name, and the body has no key. */
-MUST_USE enum err clients_change(struct clients *clients, struct span body);
-
-/* Checks a body without a table. On an error `detail` gets a constant sentence. */
-MUST_USE enum err clients_check(struct span body, const char **detail);
-
-/* A constant sentence about an error that clients_change reports but clients_check does not; NULL:
- * there is none. */
-const char *clients_explain(enum err err);
-
-/* Encodes the table, for other processes and for disk, and back.
- * ERR_BAD_MESSAGE: not such bytes. */
-struct span clients_save(const struct clients *clients); /* lends the rows */
-MUST_USE enum err clients_load(struct span saved, struct clients *clients);
-
-/* Appends the table for clients: a msgpack array of maps {name, key, changes_s, bytes_s,
- * operator}. */
-void clients_encode(const struct clients *clients, struct bytes *out);
 
 /* Appends a body. An empty key and numbers that are CLIENT_UNCHANGED are left out. */
 struct clients_target {

@@ -2,73 +2,40 @@
 
 #include "protocol/log/cursor.h"
 
-#define NS_PER_S UINT64_C(1000000000)
-
 _Static_assert(sizeof(struct consumer) == CONSUMER_NAME_MAX + 24, "rows have no padding");
 
-static const char name_rule[] = "name: 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'";
 static const char position_rule[] =
     "position: the id of the last change that is done; with it goes the history of the log";
 static const char history_rule[] = "history: that of the log, 16 hex digits in lower case";
 static const char hold_rule[] = "hold_s: at most 2592000 seconds (30 days)";
-static const char move_rule[] = "move: true, if the place may also go back";
-static const char form_rule[] =
-    "body: a msgpack map {name, position, history, hold_s, move} of a consumer";
 
-/* ---- the body ------------------------------------------------------------------------------- */
+enum { NAME, POSITION, ACKED, HISTORY, HOLD_S, MOVE };
 
 struct request {
-    char name[CONSUMER_NAME_MAX];
-    uint64_t position, history, hold_s;
-    bool has_position, has_history, has_hold, move;
+    struct consumer row;
+    uint64_t history;
+    bool move;
 };
 
-static enum err read_field(struct span key, const struct wire_value *value, void *body,
-                           const char **detail)
+static enum err parse_history(const struct wire_value *value, void *to)
 {
-    struct request *request = body;
-    if (span_is(key, "name"))
-        return named_table_check(named_table_copy_name(value, request->name, sizeof request->name),
-                                 name_rule, detail);
-    if (span_is(key, "position")) {
-        request->has_position = value->kind == WIRE_U64;
-        request->position = value->number;
-        return named_table_check(request->has_position, position_rule, detail);
-    }
-    if (span_is(key, "history")) {
-        request->has_history =
-            value->kind == WIRE_TEXT && cursor_parse_history(value->bytes, &request->history);
-        return named_table_check(request->has_history, history_rule, detail);
-    }
-    if (span_is(key, "hold_s")) {
-        request->has_hold = value->kind == WIRE_U64;
-        request->hold_s = value->number;
-        return named_table_check(request->has_hold, hold_rule, detail);
-    }
-    request->move = value->flag;
-    if (span_is(key, "move"))
-        return named_table_check(value->kind == WIRE_BOOL, move_rule, detail);
-    return ERR_NOT_FOUND;
+    bool is_valid = value->kind == WIRE_TEXT && cursor_parse_history(value->bytes, to);
+    return is_valid ? ERR_NONE : ERR_BAD_REQUEST;
 }
 
-static enum err read_body(struct span body, struct request *request, const char **detail)
+static enum err check(const struct table_request *parsed, const char **detail)
 {
-    static const struct named_table_body form = {CONSUMERS_BODY_MAX, form_rule, read_field};
-    *request = (struct request){0};
-    TRY(named_table_read_body(body, &form, request, detail));
-    if (request->name[0] == '\0')
-        return named_table_refuse(ERR_BAD_REQUEST, name_rule, detail);
-    if (request->hold_s > CONSUMER_HOLD_S_MAX)
-        return named_table_refuse(ERR_LIMIT, hold_rule, detail);
-    bool has_more = request->has_history || request->has_hold || request->move;
-    if (has_more && !request->has_position) /* it was forgotten: do not remove the consumer */
-        return named_table_refuse(ERR_BAD_REQUEST, position_rule, detail);
-    if (request->has_position && !request->has_history)
-        return named_table_refuse(ERR_BAD_REQUEST, history_rule, detail);
+    const struct request *request = (const void *)parsed->values;
+    bool has_position = table_given(parsed, POSITION), has_history = table_given(parsed, HISTORY);
+    if (request->row.hold_s > CONSUMER_HOLD_S_MAX)
+        return table_reject(ERR_LIMIT, hold_rule, detail);
+    bool has_more = has_history || table_given(parsed, HOLD_S) || request->move;
+    if (has_more && !has_position) /* it was forgotten: do not remove the consumer */
+        return table_reject(ERR_BAD_REQUEST, position_rule, detail);
+    if (has_position && !has_history)
+        return table_reject(ERR_BAD_REQUEST, history_rule, detail);
     return ERR_NONE;
 }
-
-/* ---- the table ------------------------------------------------------------------------------ */
 
 static struct span text_of(const char name[CONSUMER_NAME_MAX])
 {
@@ -97,117 +64,64 @@ static bool is_full(const struct consumers *table, const char name[CONSUMER_NAME
 }
 
 /* An older message that arrives late does not move the place back. */
-static enum err set(struct consumers *table, const struct request *request,
-                    const struct named_table_log *log)
+static enum err set(struct consumers *table, const struct table_request *parsed,
+                    const struct table_context *log)
 {
-    const struct named_table rows = NAMED_TABLE(table, name);
-    uint64_t slot, position = request->position;
-    bool known = named_table_find(&rows, request->name, &slot);
+    const struct request *request = (const void *)parsed->values;
+    const struct consumer *known = table_find(&consumers_table, table, request->row.name);
+    struct consumer row = known != NULL ? *known : (struct consumer){0};
+    table_merge(&consumers_table, parsed, &row);
     if (request->history != log->history)
         return ERR_HISTORY;
-    if (position > log->last_id)
+    if (row.position > log->last_id)
         return ERR_AHEAD;
-    if (known && !request->move && table->at[slot].position > position)
-        position = table->at[slot].position;
-    if (position + 1 < log->first_id)
+    if (known != NULL && !request->move && known->position > row.position)
+        row.position = known->position;
+    if (row.position + 1 < log->first_id)
         return ERR_TRUNCATED;
-    if (!known && is_full(table, request->name))
+    if (known == NULL && is_full(table, row.name))
         return ERR_LIMIT;
-    if (!known) {
-        named_table_insert(&rows, slot);
-        table->at[slot] = (struct consumer){0};
-        memcpy(table->at[slot].name, request->name, CONSUMER_NAME_MAX);
-    }
-    table->at[slot].position = position;
-    table->at[slot].acked = log->ts;
-    if (request->has_hold)
-        table->at[slot].hold_s = request->hold_s;
-    return ERR_NONE;
+    row.acked = log->ts;
+    return table_store(&consumers_table, table, &row);
 }
 
-static bool may_send(const struct request *request, struct span owner)
+static bool may_send(const struct table_request *parsed, struct span owner)
 {
-    return is_owned(request->name, owner) && (owner.size == 0 || !request->has_hold);
+    const struct request *request = (const void *)parsed->values;
+    return is_owned(request->row.name, owner) && (owner.size == 0 || !table_given(parsed, HOLD_S));
 }
 
-enum err consumers_change(struct consumers *table, struct span body, struct span owner,
-                          const struct named_table_log *log)
+static enum err apply(void *table, const struct table_request *parsed,
+                      const struct table_context *context)
 {
-    const struct named_table rows = NAMED_TABLE(table, name);
-    struct request request;
-    const char *detail;
-    uint64_t slot;
-    TRY(read_body(body, &request, &detail));
-    if (!may_send(&request, owner))
+    if (!may_send(parsed, context->owner))
         return ERR_DENIED;
-    if (request.has_position)
-        return set(table, &request, log);
-    if (!named_table_find(&rows, request.name, &slot))
-        return ERR_NOT_FOUND;
-    named_table_remove(&rows, slot);
-    return ERR_NONE;
+    if (table_given(parsed, POSITION))
+        return set(table, parsed, context);
+    return table_remove(&consumers_table, table, parsed->values);
 }
 
-enum err consumers_check(struct span body, const char **detail)
+/* A consumer that has lost changes below `first_id` holds nothing. */
+static uint64_t first_needed(const void *consumers, uint64_t ts, uint64_t first_id)
 {
-    struct request request;
-    return read_body(body, &request, detail);
-}
-
-bool consumers_may_change(struct span body, struct span owner)
-{
-    struct request request;
-    const char *detail;
-    return read_body(body, &request, &detail) == ERR_NONE && may_send(&request, owner);
-}
-
-const char *consumers_explain(enum err err)
-{
-    switch (err) {
-    case ERR_LIMIT:
-        return "there are 1024 consumers already, or 64 that are called the same up to the first "
-               "point, the maximum; `consumer list` shows which has been silent longest";
-    case ERR_DENIED:
-        return "name, hold_s: a client that is no operator has the consumer of its own name and "
-               "those below it (NAME.more), and does not hold the log";
-    case ERR_AHEAD:
-        return "position: no change has this id yet";
-    case ERR_TRUNCATED:
-        return "position: the changes behind it were removed; start from a checkpoint, or move the "
-               "place to first_id - 1";
-    case ERR_HISTORY:
-        return "history: the position is from before the cluster was restored; read `consumers` "
-               "again for the place to go on from";
-    case ERR_NOT_FOUND:
-        return "no consumer has this name; `consumer list` shows them";
-    default:
-        return NULL;
-    }
-}
-
-uint64_t consumers_floor(const struct consumers *table, uint64_t ts, uint64_t first_id)
-{
+    const struct consumers *table = consumers;
     uint64_t floor = 0;
     for (uint64_t slot = 0; slot < table->count; slot++) {
         const struct consumer *consumer = &table->at[slot];
         uint64_t from = consumer->position + 1;
-        if (consumer->acked + consumer->hold_s * NS_PER_S > ts && from >= first_id &&
+        if (consumer->acked + consumer->hold_s * TABLE_NS_PER_S > ts && from >= first_id &&
             (floor == 0 || from < floor))
             floor = from;
     }
     return floor;
 }
 
-/* ---- encoding ------------------------------------------------------------------------------- */
-
-struct span consumers_save(const struct consumers *table)
+bool consumers_may_change(struct span body, struct span owner)
 {
-    return NAMED_TABLE_ROWS(table);
-}
-
-enum err consumers_load(struct span saved, struct consumers *table)
-{
-    return named_table_load(&NAMED_TABLE(table, name), saved);
+    struct table_request request;
+    const char *detail;
+    return table_parse(&consumers_table, body, &request, &detail) == ERR_NONE &&
+           may_send(&request, owner);
 }
 
 void consumers_encode(const struct consumers *table, struct span owner, struct bytes *out)
@@ -216,34 +130,63 @@ void consumers_encode(const struct consumers *table, struct span owner, struct b
     for (uint64_t slot = 0; slot < table->count; slot++)
         count += is_owned(table->at[slot].name, owner);
     wire_pack_array(out, count);
-    for (uint64_t slot = 0; slot < table->count; slot++) {
-        const struct consumer *consumer = &table->at[slot];
-        if (!is_owned(consumer->name, owner))
-            continue;
-        wire_pack_map(out, 4);
-        wire_pack_text(out, SPAN("name", 4));
-        wire_pack_text(out, text_of(consumer->name));
-        wire_pack_counter(out, "position", consumer->position);
-        wire_pack_counter(out, "acked", consumer->acked);
-        wire_pack_counter(out, "hold_s", consumer->hold_s);
-    }
+    for (uint64_t slot = 0; slot < table->count; slot++)
+        if (is_owned(table->at[slot].name, owner))
+            table_encode_row(&consumers_table, &table->at[slot], out);
 }
 
 void consumers_encode_body(const struct consumer_place *place, struct bytes *out)
 {
-    bool has_place = place->history.size > 0, has_hold = place->hold_s != CONSUMER_UNCHANGED;
-    wire_pack_map(out, has_place ? 3u + has_hold + place->move : 1u);
-    wire_pack_text(out, SPAN("name", 4));
-    wire_pack_text(out, place->name);
-    if (!has_place)
-        return;
-    wire_pack_counter(out, "position", place->position);
-    wire_pack_text(out, SPAN("history", 7));
-    wire_pack_text(out, place->history);
-    if (has_hold)
-        wire_pack_counter(out, "hold_s", place->hold_s);
-    if (!place->move)
-        return;
-    wire_pack_text(out, SPAN("move", 4));
-    wire_pack_bool(out, true);
+    const struct wire_value values[] = {
+        [NAME] = table_text(place->name),
+        [POSITION] = table_number(place->position),
+        [HISTORY] = table_text(place->history),
+        [HOLD_S] = table_optional_number(place->hold_s),
+        [MOVE] = {.kind = place->move ? WIRE_BOOL : WIRE_NIL, .flag = true},
+    };
+    bool removes = place->history.size == 0;
+    table_encode_body(&consumers_table, values, removes ? 1 : COUNT_OF(values), out);
 }
+
+static const struct column columns[] = {
+    [NAME] = {COLUMN("name", COLUMN_NAME, struct request, row.name), table_name_rule},
+    [POSITION] = {COLUMN("position", COLUMN_U64, struct request, row.position), position_rule},
+    [ACKED] = {COLUMN("acked", COLUMN_U64, struct request, row.acked), .use = COLUMN_READ_ONLY},
+    [HISTORY] = {COLUMN("history", COLUMN_TEXT, struct request, history), history_rule,
+                 .use = COLUMN_REQUEST_ONLY, .parse = parse_history},
+    [HOLD_S] = {COLUMN("hold_s", COLUMN_U64, struct request, row.hold_s), hold_rule},
+    [MOVE] = {COLUMN("move", COLUMN_FLAG, struct request, move),
+              "move: true, if the place may also go back", .use = COLUMN_REQUEST_ONLY},
+    {0},
+};
+
+static const struct table_error errors[] = {
+    {ERR_LIMIT, "there are 1024 consumers already, or 64 that are called the same up to the first "
+                "point, the maximum; `consumer list` shows which has been silent longest"},
+    {ERR_DENIED, "name, hold_s: a client that is no operator has the consumer of its own name and "
+                 "those below it (NAME.more), and does not hold the log"},
+    {ERR_AHEAD, "position: no change has this id yet"},
+    {ERR_TRUNCATED, "position: the changes behind it were removed; start from a checkpoint, or "
+                    "move the place to first_id - 1"},
+    {ERR_HISTORY, "history: the position is from before the cluster was restored; read `consumers` "
+                  "again for the place to go on from"},
+    {ERR_NOT_FOUND, "no consumer has this name; `consumer list` shows them"},
+    {0},
+};
+
+const struct table_def consumers_table = {
+    .kind = ENTRY_CONSUMER,
+    .feature_level = 2,
+    .unsupported = table_needs_level_2,
+    .open_to_clients = true,
+    TABLE_ROWS(struct consumers, name),
+    TABLE_LISTING(CONSUMERS, consumers, consumers),
+    .listing.first_id = offsetof(struct message, consumers_are.first_id),
+    .columns = columns,
+    .body_max = CONSUMERS_BODY_MAX,
+    .rule = "body: a msgpack map {name, position, history, hold_s, move} of a consumer",
+    .check = check,
+    .apply = apply,
+    .errors = errors,
+    .first_needed = first_needed,
+};

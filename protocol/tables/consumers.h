@@ -7,7 +7,7 @@
 #ifndef PROTOCOL_TABLES_CONSUMERS_H
 #define PROTOCOL_TABLES_CONSUMERS_H
 
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 enum {
     CONSUMERS_MAX = 1024,
@@ -32,41 +32,19 @@ struct consumers {
 
 enum { CONSUMERS_SAVED_MAX = CONSUMERS_MAX * sizeof(struct consumer) };
 
-/* Applies the body of an entry. `owner` is the name of the client that sent it: it may only change
- * the consumer of this name and those below it (`billing.eu`), and hold nothing. Empty: an
- * operator, or a client without a key. On an error nothing changes. ERR_BAD_REQUEST, ERR_LIMIT: as
- * consumers_check(); ERR_LIMIT also: the table is full. ERR_DENIED: not for this owner. ERR_AHEAD:
- * no change has this id yet. ERR_TRUNCATED: the changes behind the position were removed.
- * ERR_HISTORY: the position is of another history of the log.
- * ERR_NOT_FOUND: there is no consumer of this name to remove. */
-MUST_USE enum err consumers_change(struct consumers *table, struct span body, struct span owner,
-                                   const struct named_table_log *log);
+extern const struct table_def consumers_table;
 
-/* Checks a body without a table. On an error `detail` gets a constant sentence. */
-MUST_USE enum err consumers_check(struct span body, const char **detail);
-
-/* True if this owner may send a body that consumers_check() accepted. */
+/* True if the body is valid and `owner` may send it. A client may only change the consumer of its
+ * own name and those below it (`billing.eu`), and may hold nothing. An empty owner, which is an
+ * operator or a client without a key, may change all. */
 bool consumers_may_change(struct span body, struct span owner);
-
-/* A constant sentence about an error that consumers_change reports but consumers_check does not;
- * NULL: there is none. */
-const char *consumers_explain(enum err err);
-
-/* The first change that a consumer holds at log time `ts`; 0: none does. One that has lost changes
- * below `first_id` holds nothing. */
-uint64_t consumers_floor(const struct consumers *table, uint64_t ts, uint64_t first_id);
-
-/* Encodes the table, for other processes and for disk, and back. ERR_BAD_MESSAGE: not such bytes.
- */
-struct span consumers_save(const struct consumers *table); /* lends the rows */
-MUST_USE enum err consumers_load(struct span saved, struct consumers *table);
 
 /* Appends the table for clients: a msgpack array of maps {name, position, acked, hold_s}. With an
  * owner, only what it may change. */
 void consumers_encode(const struct consumers *table, struct span owner, struct bytes *out);
 
 /* Appends a body. A place without a history, CONSUMER_UNCHANGED and `move` false are left out. */
-#define CONSUMER_UNCHANGED NAMED_TABLE_UNCHANGED
+#define CONSUMER_UNCHANGED TABLE_UNCHANGED
 struct consumer_place {
     struct span name, history; /* 16 hex digits; empty: removes the consumer */
     uint64_t position, hold_s;

@@ -9,10 +9,7 @@
 #ifndef PROTOCOL_TABLES_HOLDERS_H
 #define PROTOCOL_TABLES_HOLDERS_H
 
-#include "common/bytes.h"
-#include "common/err.h"
-
-#include <stdint.h>
+#include "protocol/tables/table.h"
 
 enum {
     HOLDERS_MAX = 32, /* few, because the state is copied with every commit */
@@ -34,44 +31,16 @@ struct holders {
     uint64_t count;
 };
 
-/* The state of the log at the entry that changes a holder. */
-struct holders_log {
-    uint64_t ts, first_id, last_id;
-};
+extern const struct table_def holders_table;
 
 /* Lends the name without its padding. */
 struct span holder_name(const struct holder *holder);
-
-/* Applies the body of an entry. On an error nothing changes, except that a full table may drop
- * expired holds.
- * ERR_BAD_REQUEST: not a valid body.
- * ERR_LIMIT: the time is too long, or the table is full.
- * ERR_TRUNCATED: the change `from` was removed.
- * ERR_AHEAD: it is behind the next change.
- * ERR_NOT_FOUND: no holder has this name. */
-MUST_USE enum err holders_change(struct holders *holders, struct span body,
-                                 const struct holders_log *log);
-
-/* Checks a body without a table. On an error `detail` gets a constant sentence. */
-MUST_USE enum err holders_check(struct span body, const char **detail);
-
-/* A constant sentence about an error that holders_change reports but holders_check does not; NULL:
- * there is none. */
-const char *holders_explain(enum err err);
 
 /* The first change that a holder needs at log time `ts`; 0: none does. */
 uint64_t holders_floor(const struct holders *holders, uint64_t ts);
 
 /* Changes below `first_id` were removed: drops the holders that needed them. */
 void holders_cut(struct holders *holders, uint64_t first_id);
-
-/* Encodes the table, for other processes and for disk, and back.
- * ERR_BAD_MESSAGE: not such bytes. */
-struct span holders_save(const struct holders *holders); /* lends the rows */
-MUST_USE enum err holders_load(struct span saved, struct holders *holders);
-
-/* Appends the table for clients: a msgpack array of maps {name, from, until}. */
-void holders_encode(const struct holders *holders, struct bytes *out);
 
 /* Appends a body. */
 void holders_encode_body(struct span name, uint64_t from, uint64_t for_s, struct bytes *out);

@@ -7,7 +7,7 @@
 #ifndef PROTOCOL_TABLES_RULES_H
 #define PROTOCOL_TABLES_RULES_H
 
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 enum {
     RULES_MAX = 16, /* few, because the state is copied with every commit */
@@ -18,7 +18,7 @@ enum {
 
 #define RULE_KEEP_S_MAX UINT64_C(3153600000) /* a hundred years */
 #define RULE_RATE_MAX   (UINT64_C(1) << 40)
-#define RULE_UNCHANGED  NAMED_TABLE_UNCHANGED
+#define RULE_UNCHANGED  TABLE_UNCHANGED
 
 /* A number that is 0 sets no rule. */
 struct rule {
@@ -34,30 +34,10 @@ struct rules {
     uint64_t count;
 };
 
+extern const struct table_def rules_table;
+
 /* Lends the tag without its padding. */
 struct span rule_tag(const struct rule *rule);
-
-/* Applies the body of an entry. On an error nothing changes. A rule whose numbers are all 0 is
- * removed.
- * ERR_BAD_REQUEST: not a valid body.
- * ERR_LIMIT: a value is too large, or the table is full.
- * ERR_NOT_FOUND: there is no rule to remove. */
-MUST_USE enum err rules_change(struct rules *rules, struct span body);
-
-/* Checks a body without a table. On an error `detail` gets a constant sentence. */
-MUST_USE enum err rules_check(struct span body, const char **detail);
-
-/* A constant sentence about an error that rules_change reports but rules_check does not; NULL:
- * there is none. */
-const char *rules_explain(enum err err);
-
-/* Encodes the table, for other processes and for disk, and back.
- * ERR_BAD_MESSAGE: not such bytes. */
-struct span rules_save(const struct rules *rules); /* lends the rows */
-MUST_USE enum err rules_load(struct span saved, struct rules *rules);
-
-/* Appends the table for clients: a msgpack array of maps {tag, keep_s, changes_s, bytes_s}. */
-void rules_encode(const struct rules *rules, struct bytes *out);
 
 /* Appends a body. Numbers that are RULE_UNCHANGED are left out. */
 void rules_encode_body(struct span tag, uint64_t keep_s, uint64_t changes_s, uint64_t bytes_s,

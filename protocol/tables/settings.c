@@ -137,3 +137,15 @@ struct change_limits settings_limits(const struct settings *settings)
     limits.conditional = limits.data_apart = settings->feature_level >= 2;
     return limits;
 }
+
+/* Whether a body is valid depends on the current settings, so there is no separate check. */
+static enum err apply(void *settings, const struct table_request *request,
+                      const struct table_context *context)
+{
+    return settings_merge(settings, request->body, NULL);
+}
+
+static const struct table_error no_errors[] = {{0}};
+
+const struct table_def settings_table = {
+    .kind = ENTRY_SETTINGS, .apply = apply, .errors = no_errors};

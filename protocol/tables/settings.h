@@ -6,9 +6,8 @@
 #ifndef PROTOCOL_TABLES_SETTINGS_H
 #define PROTOCOL_TABLES_SETTINGS_H
 
-#include "common/bytes.h"
-#include "common/err.h"
 #include "protocol/log/change.h"
+#include "protocol/tables/table.h"
 
 #define SETTINGS_MAX_BYTES_MIN (UINT64_C(1) << 26)
 #define SETTINGS_VALUE_MAX     (UINT64_C(1) << 60)
@@ -60,6 +59,7 @@ enum { SETTINGS_COUNT = 0 SETTINGS_TABLE(SETTINGS_COUNT_ONE), SETTINGS_BODY_MAX 
 #undef SETTINGS_COUNT_ONE
 
 extern const struct settings settings_default;
+extern const struct table_def settings_table;
 
 /* Applies the body of an entry. On an error nothing changes.
  * ERR_BAD_REQUEST: not a valid body, or an unknown name.

@@ -4,11 +4,8 @@
 
 #include <strings.h>
 
-enum { NUMBERS = 2 };
-
 _Static_assert(sizeof(struct validator) == 32 + 256 + 64 + 32 + 16, "rows have no padding");
 
-static const char name_rule[] = "name: 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'";
 static const char url_rule[] =
     "url: http:// or https://, a host and a path, at most 255 characters without blanks, user, "
     "password and fragment";
@@ -17,22 +14,8 @@ static const char tag_rule[] =
 static const char secret_rule[] = "secret: a name of 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-', "
                                   "not the secret itself; empty for none";
 static const char timeout_rule[] = "timeout_ms: 50 to 3000";
-static const char form_rule[] =
-    "body: a msgpack map {name, url, tag, secret, timeout_ms, on_failure} of a validator";
 
-/* In the order of struct validator. */
-static const struct named_table_field fields[NUMBERS] = {
-    {"timeout_ms", VALIDATOR_TIMEOUT_MS_MAX, timeout_rule},
-    {"on_failure", VALIDATOR_FAILURE_ACCEPTS, "on_failure: 0 refuses the put, 1 accepts it"},
-};
-
-/* ---- the body ------------------------------------------------------------------------------- */
-
-struct request {
-    struct validator row;
-    uint64_t numbers[NUMBERS];
-    bool has_url, has_tag, has_secret;
-};
+enum { NAME, URL, TAG, SECRET, TIMEOUT_MS, ON_FAILURE };
 
 /* Only what can stand in a request line. The host is looked up when it is called. */
 static bool is_url(struct span text)
@@ -53,185 +36,91 @@ static bool is_url(struct span text)
     return true;
 }
 
-static bool copy_text(const struct wire_value *value, char *to, size_t size)
+static enum err parse_url(const struct wire_value *value, void *to)
 {
-    memset(to, 0, size);
-    if (value->kind != WIRE_TEXT || value->bytes.size > size)
-        return false;
-    memcpy(to, value->bytes.data, value->bytes.size);
-    return true;
+    TRY(table_parse_text(value, to, VALIDATOR_URL_MAX));
+    return is_url(value->bytes) ? ERR_NONE : ERR_BAD_REQUEST;
 }
 
-static enum err read_url(const struct wire_value *value, struct request *request,
-                         const char **detail)
-{
-    request->has_url = true;
-    if (value->kind == WIRE_TEXT && value->bytes.size > VALIDATOR_URL_MAX)
-        return named_table_refuse(ERR_LIMIT, url_rule, detail);
-    return named_table_check(value->kind == WIRE_TEXT && is_url(value->bytes) &&
-                                 copy_text(value, request->row.url, sizeof request->row.url),
-                             url_rule, detail);
-}
-
-static enum err read_tag(const struct wire_value *value, struct request *request,
-                         const char **detail)
+static enum err parse_tag(const struct wire_value *value, void *to)
 {
     const char *reason;
-    request->has_tag = true;
-    if (value->kind == WIRE_TEXT && value->bytes.size > VALIDATOR_TAG_MAX)
-        return named_table_refuse(ERR_LIMIT, tag_rule, detail);
-    return named_table_check(copy_text(value, request->row.tag, sizeof request->row.tag) &&
-                                 (value->bytes.size == 0 || tag_check_term(value->bytes, &reason)),
-                             tag_rule, detail);
+    TRY(table_parse_text(value, to, VALIDATOR_TAG_MAX));
+    bool is_valid = value->bytes.size == 0 || tag_check_term(value->bytes, &reason);
+    return is_valid ? ERR_NONE : ERR_BAD_REQUEST;
 }
 
-static enum err read_secret(const struct wire_value *value, struct request *request,
-                            const char **detail)
+static enum err parse_secret(const struct wire_value *value, void *to)
 {
-    request->has_secret = true;
     bool is_empty = value->kind == WIRE_TEXT && value->bytes.size == 0;
-    return named_table_check(
-        is_empty || named_table_copy_name(value, request->row.secret, VALIDATOR_NAME_MAX),
-        secret_rule, detail);
+    return is_empty ? ERR_NONE : table_parse_name(value, to, VALIDATOR_NAME_MAX);
 }
 
-static enum err read_field(struct span key, const struct wire_value *value, void *body,
-                           const char **detail)
+static enum err check(const struct table_request *request, const char **detail)
 {
-    struct request *request = body;
-    if (span_is(key, "name"))
-        return named_table_check(
-            named_table_copy_name(value, request->row.name, VALIDATOR_NAME_MAX), name_rule, detail);
-    if (span_is(key, "url"))
-        return read_url(value, request, detail);
-    if (span_is(key, "tag"))
-        return read_tag(value, request, detail);
-    if (span_is(key, "secret"))
-        return read_secret(value, request, detail);
-    return named_table_set(fields, NUMBERS, key, value, request->numbers, detail);
-}
-
-static enum err read_body(struct span body, struct request *request, const char **detail)
-{
-    static const struct named_table_body form = {VALIDATORS_BODY_MAX, form_rule, read_field};
-    *request = (struct request){.numbers = {VALIDATOR_UNCHANGED, VALIDATOR_UNCHANGED}};
-    TRY(named_table_read_body(body, &form, request, detail));
-    if (request->row.name[0] == '\0')
-        return named_table_refuse(ERR_BAD_REQUEST, name_rule, detail);
-    if (request->numbers[0] < VALIDATOR_TIMEOUT_MS_MIN)
-        return named_table_refuse(ERR_LIMIT, timeout_rule, detail);
+    const struct validator *values = (const void *)request->values;
+    if (table_given(request, TIMEOUT_MS) && values->timeout_ms < VALIDATOR_TIMEOUT_MS_MIN)
+        return table_reject(ERR_LIMIT, timeout_rule, detail);
     return ERR_NONE;
 }
 
-/* ---- the table ------------------------------------------------------------------------------ */
-
-/* False: only the name is given. */
-static bool merge(const struct request *request, struct validator *row)
+static enum err apply(void *table, const struct table_request *request,
+                      const struct table_context *context)
 {
-    if (request->has_url)
-        memcpy(row->url, request->row.url, sizeof row->url);
-    if (request->has_tag)
-        memcpy(row->tag, request->row.tag, sizeof row->tag);
-    if (request->has_secret)
-        memcpy(row->secret, request->row.secret, sizeof row->secret);
-    bool has_numbers = named_table_merge(request->numbers, NUMBERS, &row->timeout_ms);
-    return has_numbers || request->has_url || request->has_tag || request->has_secret;
-}
-
-enum err validators_change(struct validators *table, struct span body)
-{
-    const struct named_table rows = NAMED_TABLE(table, name);
-    struct request request;
-    const char *detail;
-    uint64_t slot;
-    TRY(read_body(body, &request, &detail));
-    bool known = named_table_find(&rows, request.row.name, &slot);
+    if (table_only_key_given(request))
+        return table_remove(&validators_table, table, request->values);
+    const struct validator *known = table_find(&validators_table, table, request->values);
     struct validator row =
-        known ? table->at[slot] : (struct validator){.timeout_ms = VALIDATOR_TIMEOUT_MS_DEFAULT};
-    memcpy(row.name, request.row.name, sizeof row.name);
-    if (!merge(&request, &row)) {
-        if (!known)
-            return ERR_NOT_FOUND;
-        named_table_remove(&rows, slot);
-        return ERR_NONE;
-    }
-    if (row.url[0] == '\0')
-        return ERR_BAD_REQUEST;
-    if (!known && table->count == VALIDATORS_MAX)
-        return ERR_LIMIT;
-    if (!known)
-        named_table_insert(&rows, slot);
-    table->at[slot] = row;
-    return ERR_NONE;
-}
-
-enum err validators_check(struct span body, const char **detail)
-{
-    struct request request;
-    return read_body(body, &request, detail);
-}
-
-const char *validators_explain(enum err err)
-{
-    switch (err) {
-    case ERR_BAD_REQUEST:
-        return "url: a new validator needs one";
-    case ERR_LIMIT:
-        return "there are 64 validators already, the maximum; remove one of those that `validator "
-               "list` shows";
-    case ERR_NOT_FOUND:
-        return "no validator has this name; `validator list` shows them";
-    default:
-        return NULL;
-    }
-}
-
-/* ---- encoding ------------------------------------------------------------------------------- */
-
-struct span validators_save(const struct validators *table)
-{
-    return NAMED_TABLE_ROWS(table);
-}
-
-enum err validators_load(struct span saved, struct validators *table)
-{
-    return named_table_load(&NAMED_TABLE(table, name), saved);
-}
-
-static void pack_text(struct bytes *out, const char *name, struct span text)
-{
-    if (text.data == NULL)
-        return;
-    wire_pack_text(out, SPAN_TEXT(name));
-    wire_pack_text(out, text);
+        known != NULL ? *known : (struct validator){.timeout_ms = VALIDATOR_TIMEOUT_MS_DEFAULT};
+    table_merge(&validators_table, request, &row);
+    return row.url[0] != '\0' ? table_store(&validators_table, table, &row) : ERR_BAD_REQUEST;
 }
 
 void validators_encode_body(const struct validator_change *change, struct bytes *out)
 {
-    const uint64_t numbers[NUMBERS] = {change->timeout_ms, change->on_failure};
-    uint32_t texts = 1u + (change->url.data != NULL) + (change->tag.data != NULL) +
-                     (change->secret.data != NULL);
-    wire_pack_map(out, texts + named_table_count_set(numbers, NUMBERS));
-    pack_text(out, "name", change->name);
-    pack_text(out, "url", change->url);
-    pack_text(out, "tag", change->tag);
-    pack_text(out, "secret", change->secret);
-    named_table_pack(fields, NUMBERS, numbers, out);
+    const struct wire_value values[] = {
+        [NAME] = table_text(change->name),
+        [URL] = table_optional_text(change->url),
+        [TAG] = table_optional_text(change->tag),
+        [SECRET] = table_optional_text(change->secret),
+        [TIMEOUT_MS] = table_optional_number(change->timeout_ms),
+        [ON_FAILURE] = table_optional_number(change->on_failure),
+    };
+    table_encode_body(&validators_table, values, COUNT_OF(values), out);
 }
 
-void validators_encode(const struct validators *table, struct bytes *out)
-{
-    wire_pack_array(out, (uint32_t)table->count);
-    for (uint64_t slot = 0; slot < table->count; slot++) {
-        const struct validator *row = &table->at[slot];
-        const struct validator_change change = {
-            .name = validator_name(row),
-            .url = SPAN_TEXT(row->url),
-            .tag = validator_tag(row),
-            .secret = SPAN(row->secret, strnlen(row->secret, VALIDATOR_NAME_MAX)),
-            .timeout_ms = row->timeout_ms,
-            .on_failure = row->on_failure,
-        };
-        validators_encode_body(&change, out);
-    }
-}
+static const struct column columns[] = {
+    [NAME] = {COLUMN("name", COLUMN_NAME, struct validator, name), table_name_rule},
+    [URL] = {COLUMN("url", COLUMN_TEXT, struct validator, url), url_rule, .parse = parse_url},
+    [TAG] = {COLUMN("tag", COLUMN_TEXT, struct validator, tag), tag_rule, .parse = parse_tag},
+    [SECRET] = {COLUMN("secret", COLUMN_TEXT, struct validator, secret), secret_rule,
+                .parse = parse_secret},
+    [TIMEOUT_MS] = {COLUMN("timeout_ms", COLUMN_U64, struct validator, timeout_ms), timeout_rule,
+                    .max = VALIDATOR_TIMEOUT_MS_MAX},
+    [ON_FAILURE] = {COLUMN("on_failure", COLUMN_U64, struct validator, on_failure),
+                    "on_failure: 0 refuses the put, 1 accepts it",
+                    .max = VALIDATOR_FAILURE_ACCEPTS},
+    {0},
+};
+
+static const struct table_error errors[] = {
+    {ERR_BAD_REQUEST, "url: a new validator needs one"},
+    {ERR_LIMIT, "there are 64 validators already, the maximum; remove one of those that `validator "
+                "list` shows"},
+    {ERR_NOT_FOUND, "no validator has this name; `validator list` shows them"},
+    {0},
+};
+
+const struct table_def validators_table = {
+    .kind = ENTRY_VALIDATOR,
+    .feature_level = 2,
+    .unsupported = table_needs_level_2,
+    TABLE_ROWS(struct validators, name),
+    TABLE_LISTING(VALIDATORS, validators, validators),
+    .columns = columns,
+    .body_max = VALIDATORS_BODY_MAX,
+    .rule = "body: a msgpack map {name, url, tag, secret, timeout_ms, on_failure} of a validator",
+    .check = check,
+    .apply = apply,
+    .errors = errors,
+};

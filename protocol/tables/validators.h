@@ -8,7 +8,7 @@
 #ifndef PROTOCOL_TABLES_VALIDATORS_H
 #define PROTOCOL_TABLES_VALIDATORS_H
 
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 enum {
     VALIDATORS_MAX = 64,
@@ -38,7 +38,7 @@ struct validators {
     uint64_t count;
 };
 
-enum { VALIDATORS_SAVED_MAX = VALIDATORS_MAX * sizeof(struct validator) };
+extern const struct table_def validators_table;
 
 /* Lends a text without its padding. */
 static inline struct span validator_name(const struct validator *validator)
@@ -50,29 +50,8 @@ static inline struct span validator_tag(const struct validator *validator)
     return SPAN(validator->tag, strnlen(validator->tag, VALIDATOR_TAG_MAX));
 }
 
-/* Applies the body of an entry. On an error nothing changes.
- * ERR_BAD_REQUEST, ERR_LIMIT: as validators_check(); ERR_BAD_REQUEST also: a new one has no url;
- * ERR_LIMIT also: the table is full.
- * ERR_NOT_FOUND: no validator has this name to remove. */
-MUST_USE enum err validators_change(struct validators *table, struct span body);
-
-/* Checks a body without a table. On an error `detail` gets a constant sentence. */
-MUST_USE enum err validators_check(struct span body, const char **detail);
-
-/* A constant sentence about an error that validators_change reports but validators_check does not;
- * NULL: there is none. */
-const char *validators_explain(enum err err);
-
-/* Encodes the table, for other processes and for disk, and back. ERR_BAD_MESSAGE: not such bytes.
- */
-struct span validators_save(const struct validators *table); /* lends the rows */
-MUST_USE enum err validators_load(struct span saved, struct validators *table);
-
-/* Appends the table for clients: a msgpack array of maps as above. */
-void validators_encode(const struct validators *table, struct bytes *out);
-
 /* What a client sets. A text without data and a number that is VALIDATOR_UNCHANGED are left out. */
-#define VALIDATOR_UNCHANGED NAMED_TABLE_UNCHANGED
+#define VALIDATOR_UNCHANGED TABLE_UNCHANGED
 struct validator_change {
     struct span name, url, tag, secret;
     uint64_t timeout_ms, on_failure;

@@ -263,24 +263,35 @@ static struct span owner_of(const struct apply_mark *at, const struct entry *ent
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
 }
 
+/* The rows of a table that is in the mark, or the settings. */
+static void *table_in_mark(struct apply_mark *at, const struct table_def *def)
+{
+#define RETURN_IF_DEF(NAME, name, flag) \
+    if (def == &name##_table)           \
+        return &at->name;
+    MARK_TABLES(RETURN_IF_DEF)
+    assert(def == &settings_table);
+    return &at->settings;
+}
+
 static enum err change_settings(struct apply *apply, const struct entry *entry)
 {
     struct apply_mark *at = &apply->at;
-    const struct holders_log log = {entry->ts, at->first_id, at->last_id};
-    const struct named_table_log table_log = {entry->ts, at->first_id, at->last_id, at->history};
+    const struct table_def *def = table_of_kind(entry->kind);
+    const struct table_context context = {
+        .ts = entry->ts,
+        .first_id = at->first_id,
+        .last_id = at->last_id,
+        .history = at->history,
+        .owner = owner_of(at, entry),
+    };
     uint8_t known = apply->limits.conditional ? ENTRY_CERTIFIED : 0;
     if ((entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) ||
         entry->deadline != 0)
         return ERR_UNSUPPORTED;
     if (apply_tables_has(entry->kind))
-        return apply_tables_change(&apply->tables, entry, owner_of(at, entry), &table_log);
-    if (entry->kind == ENTRY_HOLDER)
-        return holders_change(&at->holders, entry->body, &log);
-    if (entry->kind == ENTRY_RULE)
-        return rules_change(&at->rules, entry->body);
-    if (entry->kind == ENTRY_CLIENT)
-        return clients_change(&at->clients, entry->body);
-    return settings_merge(&at->settings, entry->body, NULL);
+        return apply_tables_change(&apply->tables, entry, &context);
+    return table_apply(def, table_in_mark(at, def), entry->body, &context);
 }
 
 /* Settings and all tables have outcomes like a put, and create no change. */
@@ -296,6 +307,14 @@ static void apply_settings(struct apply *apply, const struct entry *entry, struc
     apply_add_outcome(apply, entry);
 }
 
+static bool is_open_to_clients(enum entry_kind kind)
+{
+    if (kind == ENTRY_DATA || kind == ENTRY_ABORT)
+        return true;
+    const struct table_def *def = table_of_kind(kind);
+    return def != NULL && def->open_to_clients;
+}
+
 /* The node that accepted the request checked it against the client list it had then. That list may
  * be out of date; the one here is the same on every node. */
 static enum err check_rights(const struct apply *apply, const struct entry *entry)
@@ -307,9 +326,8 @@ static enum err check_rights(const struct apply *apply, const struct entry *entr
     if (apply->limits.conditional && (entry->flags & ENTRY_CERTIFIED) != 0)
         return ERR_NONE; /* only the api knows what the certificate allows */
     const struct client *client = clients_of_writer(&apply->at.clients, entry->writer);
-    bool is_allowed =
-        entry->kind == ENTRY_DATA || entry->kind == ENTRY_ABORT || entry->kind == ENTRY_CONSUMER;
-    return client != NULL && (client->is_operator || is_allowed) ? ERR_NONE : ERR_DENIED;
+    bool is_allowed = client != NULL && (client->is_operator || is_open_to_clients(entry->kind));
+    return is_allowed ? ERR_NONE : ERR_DENIED;
 }
 
 static enum err refuse_request(const struct apply *apply, const struct entry *entry)
@@ -353,6 +371,13 @@ static enum err apply_request(struct apply *apply, const struct entry *entry,
         return apply_write(apply, entry, inherits ? &mark : NULL, source, &effect, effects);
     }
     return ERR_NONE;
+}
+
+/* True if the kind is that of a table which exists at the current feature level. */
+static bool is_known_table(const struct apply *apply, enum entry_kind kind)
+{
+    const struct table_def *def = table_of_kind(kind);
+    return def != NULL && apply->at.settings.feature_level >= def->feature_level;
 }
 
 /* Entry 1 gives the log its cluster id and history. A later one begins a new history of the same
@@ -420,17 +445,9 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
     switch (entry->kind) {
     case ENTRY_DATA:
     case ENTRY_IMPORT:
-    case ENTRY_SETTINGS:
-    case ENTRY_HOLDER:
-    case ENTRY_RULE:
-    case ENTRY_CLIENT:
         TRY(apply_request(apply, entry, source, effects));
         break;
     case ENTRY_ABORT:
-    case ENTRY_VALIDATOR:
-    case ENTRY_CHECKPOINT:
-    case ENTRY_CONSUMER:
-    case ENTRY_REVOCATION:
         if (!apply->limits.conditional)
             return ERR_VERSION;
         TRY(apply_request(apply, entry, source, effects));
@@ -451,7 +468,9 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
         apply_cut(apply, entry);
         break;
     default:
-        return ERR_VERSION;
+        if (!is_known_table(apply, entry->kind))
+            return ERR_VERSION;
+        TRY(apply_request(apply, entry, source, effects));
     }
     apply->at.index = entry->index;
     apply->at.term = entry->term;

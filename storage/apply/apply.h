@@ -13,10 +13,7 @@
 #include "common/string_table.h"
 #include "protocol/log/change.h"
 #include "protocol/log/entry.h"
-#include "protocol/tables/clients.h"
-#include "protocol/tables/holders.h"
-#include "protocol/tables/rules.h"
-#include "protocol/tables/settings.h"
+#include "protocol/tables/registry.h"
 #include "storage/apply/apply_tables.h"
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"
@@ -39,10 +36,8 @@ struct apply_mark {
     uint64_t keep_index;         /* log entries from here on are kept on every node */
     uint8_t cut_hash[HASH_SIZE]; /* change hash at first_id - 1 */
     struct settings settings;
-    struct holders holders;
-    struct rules rules;
-    struct clients clients;
-    uint64_t settings_index; /* of the entry that last changed one of these four; 0: none did */
+    MARK_TABLES(TABLE_MEMBER)
+    uint64_t settings_index; /* of the entry that last changed the settings or these tables, or 0 */
 };
 
 /* The fingerprint of a txid, computed ahead by apply_prefetch(). */

@@ -6,38 +6,27 @@
 #ifndef STORAGE_APPLY_APPLY_TABLES_H
 #define STORAGE_APPLY_APPLY_TABLES_H
 
-#include "protocol/tables/checkpoints.h"
-#include "protocol/tables/consumers.h"
-#include "protocol/log/entry.h"
-#include "protocol/tables/revocations.h"
-#include "protocol/tables/validators.h"
+#include "protocol/tables/registry.h"
 
 enum apply_table {
-    APPLY_TABLE_CHECKPOINTS,
-    APPLY_TABLE_VALIDATORS,
-    APPLY_TABLE_CONSUMERS,
-    APPLY_TABLE_REVOCATIONS,
-    APPLY_TABLE_COUNT,
+#define APPLY_TABLE_NUMBER(NAME, name, flag) APPLY_TABLE_##NAME,
+    LARGE_TABLES(APPLY_TABLE_NUMBER) APPLY_TABLE_COUNT
 };
-
-/* In state.db a table has the number of the kind of entry that changes it. */
-extern const enum entry_kind apply_table_kinds[APPLY_TABLE_COUNT];
 
 struct apply_tables {
-    struct checkpoints checkpoints;
-    struct validators validators;
-    struct consumers consumers;
-    struct revocations revocations;
+    LARGE_TABLES(TABLE_MEMBER)
     uint64_t changed[APPLY_TABLE_COUNT]; /* log index of the last change since the start; 0: none */
 };
+
+/* The kind of entry that changes a table, which is also its number in state.db. */
+enum entry_kind apply_tables_kind(enum apply_table table);
 
 /* True if entries of this kind change one of these tables. */
 bool apply_tables_has(enum entry_kind kind);
 
-/* Applies such an entry. `owner`: name of the client that sent it, if it is no operator. Errors:
- * those of the table. */
+/* Applies such an entry. Errors: those of table_apply(). */
 MUST_USE enum err apply_tables_change(struct apply_tables *tables, const struct entry *entry,
-                                      struct span owner, const struct named_table_log *log);
+                                      const struct table_context *context);
 
 /* Lends a table as bytes, until it changes. */
 struct span apply_tables_save(const struct apply_tables *tables, enum apply_table table);

@@ -41,7 +41,7 @@ enum work_kind {
     WORK_STOP,
 };
 
-enum { WORK_TABLES_MAX = 4 };
+enum { WORK_TABLES_MAX = 8 };
 
 struct work_item {
     enum work_kind kind;

@@ -8,11 +8,14 @@ enum {
     MARK_PARENT = 2 * 8,
     BOOTSTRAPPED = 1, /* flags */
     HAS_PARENT = 2,
-    HAS_HOLDERS = 4,
-    HAS_RULES = 8,
-    HAS_CLIENTS = 16,
+    HAS_FIRST_TABLE = 4, /* each of `tables` has a bit, from this one on */
     LIST_SIZE = 2,
 };
+
+#define MEMBER(NAME, name, flag) {&name##_table, offsetof(struct apply_mark, name)},
+static const struct table_member tables[] = {MARK_TABLES(MEMBER)};
+
+_Static_assert(COUNT_OF(tables) == 3, "earlier versions cannot read a mark with more tables");
 
 _Static_assert(MARK_FIXED + MARK_PARENT + LIST_SIZE + HOLDERS_SAVED_MAX + LIST_SIZE +
                        RULES_SAVED_MAX + LIST_SIZE + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 ==
@@ -39,9 +42,7 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
     memcpy(content + 48, mark->cluster, 16);
     memcpy(content + 64, mark->hash, HASH_SIZE);
     content[64 + HASH_SIZE] =
-        (uint8_t)((mark->bootstrapped ? BOOTSTRAPPED : 0) | (mark->parent ? HAS_PARENT : 0) |
-                  (mark->holders.count ? HAS_HOLDERS : 0) | (mark->rules.count ? HAS_RULES : 0) |
-                  (mark->clients.count ? HAS_CLIENTS : 0));
+        (uint8_t)((mark->bootstrapped ? BOOTSTRAPPED : 0) | (mark->parent ? HAS_PARENT : 0));
     save_u64(content + 65 + HASH_SIZE, mark->change_ts);
     save_u64(content + 73 + HASH_SIZE, mark->settings_index);
     save_u64(content + 81 + HASH_SIZE, mark->first_id);
@@ -52,9 +53,11 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
         save_u64(content + size + 8, mark->fork_id);
         size += MARK_PARENT;
     }
-    size += encode_list(content + size, holders_save(&mark->holders));
-    size += encode_list(content + size, rules_save(&mark->rules));
-    size += encode_list(content + size, clients_save(&mark->clients));
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        struct span rows = table_save(tables[i].def, (const char *)mark + tables[i].offset);
+        content[64 + HASH_SIZE] |= rows.size > 0 ? HAS_FIRST_TABLE << i : 0;
+        size += encode_list(content + size, rows);
+    }
     settings_save(&mark->settings, content + size);
     return size + SETTINGS_COUNT * 8;
 }
@@ -74,19 +77,13 @@ static bool decode_list(struct span *rest, struct span *list)
 
 static enum err decode_lists(struct span *rest, uint8_t flags, struct apply_mark *mark)
 {
-    struct span list;
-    mark->holders = (struct holders){0};
-    mark->rules = (struct rules){0};
-    mark->clients = (struct clients){0};
-    if ((flags & HAS_HOLDERS) &&
-        (!decode_list(rest, &list) || holders_load(list, &mark->holders) != ERR_NONE))
-        return ERR_CORRUPT;
-    if ((flags & HAS_RULES) &&
-        (!decode_list(rest, &list) || rules_load(list, &mark->rules) != ERR_NONE))
-        return ERR_CORRUPT;
-    if ((flags & HAS_CLIENTS) &&
-        (!decode_list(rest, &list) || clients_load(list, &mark->clients) != ERR_NONE))
-        return ERR_CORRUPT;
+    for (size_t i = 0; i < COUNT_OF(tables); i++) {
+        struct span rows = {0};
+        if ((flags & (HAS_FIRST_TABLE << i)) && !decode_list(rest, &rows))
+            return ERR_CORRUPT;
+        if (table_load(tables[i].def, (char *)mark + tables[i].offset, rows) != ERR_NONE)
+            return ERR_CORRUPT;
+    }
     return ERR_NONE;
 }
 
@@ -97,7 +94,7 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     if (whole.size < MARK_FIXED || whole.size > STATE_MARK_MAX)
         return ERR_CORRUPT;
     uint8_t flags = content[64 + HASH_SIZE];
-    if (flags & ~(BOOTSTRAPPED | HAS_PARENT | HAS_HOLDERS | HAS_RULES | HAS_CLIENTS))
+    if (flags >= HAS_FIRST_TABLE << COUNT_OF(tables))
         return ERR_VERSION;
     if (flags & HAS_PARENT)
         fixed += MARK_PARENT;

@@ -19,7 +19,7 @@ enum err state_tables_write(struct store *store, const struct apply_tables *tabl
                          " rows BLOB NOT NULL, crc INTEGER NOT NULL) STRICT"));
     TRY(store_prepare(store, "REPLACE INTO tables VALUES(?1, ?2, ?3)", &write));
     enum err err =
-        write_row(store, write, apply_table_kinds[table], apply_tables_save(tables, table));
+        write_row(store, write, apply_tables_kind(table), apply_tables_save(tables, table));
     sqlite3_finalize(write);
     return err;
 }
@@ -27,7 +27,7 @@ enum err state_tables_write(struct store *store, const struct apply_tables *tabl
 static enum err read_row(struct store *store, sqlite3_stmt *read, struct apply_tables *tables,
                          enum apply_table table)
 {
-    uint64_t kind = apply_table_kinds[table];
+    uint64_t kind = apply_tables_kind(table);
     bool row;
     bind_u64(read, 1, kind);
     TRY(store_step(store, read, &row));

@@ -38,11 +38,11 @@ static inline struct checkpoint_record end_record(const char *scope, const char 
 
 static inline enum err record_change(struct checkpoints *table,
                                      const struct checkpoint_record *record,
-                                     const struct named_table_log *log)
+                                     const struct table_context *log)
 {
     SCOPED(bytes) body = {0};
     checkpoint_record_encode(record, &body);
-    return checkpoints_change(table, bytes_span(&body), log);
+    return table_apply(&checkpoints_table, table, bytes_span(&body), log);
 }
 
 #endif

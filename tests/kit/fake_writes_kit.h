@@ -62,11 +62,11 @@ static inline bool reply_put(struct fake *fake, const struct message_put *put,
         return true;
     }
     if (put->consumer) {
-        const struct named_table_log log = {.ts = (uint64_t)atomic_fetch_add(&fake->places_seen, 1),
-                                            .first_id = (uint64_t)atomic_load(&fake->first_id),
-                                            .last_id = fake->log->last_id,
-                                            .history = 0xa1};
-        enum err err = consumers_change(&fake->consumers, put->body, (struct span){0}, &log);
+        const struct table_context log = {.ts = (uint64_t)atomic_fetch_add(&fake->places_seen, 1),
+                                          .first_id = (uint64_t)atomic_load(&fake->first_id),
+                                          .last_id = fake->log->last_id,
+                                          .history = 0xa1};
+        enum err err = table_apply(&consumers_table, &fake->consumers, put->body, &log);
         reply->type = MESSAGE_PUT_DONE;
         if (err != ERR_NONE)
             fill_failed(err, reply);

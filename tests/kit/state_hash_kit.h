@@ -35,11 +35,11 @@ static inline void hash_mark(struct state_hash *all, const struct apply_mark *ma
         hash_add_u64(&all->hash, mark->fork_id);
     }
     if (mark->holders.count > 0)
-        hash_add_sized(&all->hash, holders_save(&mark->holders));
+        hash_add_sized(&all->hash, table_save(&holders_table, &mark->holders));
     if (mark->rules.count > 0)
-        hash_add_sized(&all->hash, rules_save(&mark->rules));
+        hash_add_sized(&all->hash, table_save(&rules_table, &mark->rules));
     if (mark->clients.count > 0)
-        hash_add_sized(&all->hash, clients_save(&mark->clients));
+        hash_add_sized(&all->hash, table_save(&clients_table, &mark->clients));
     hash_add(&all->hash, SPAN(mark->hash, sizeof mark->hash));
 }
 
@@ -48,7 +48,11 @@ static inline enum err hash_tables(struct state_hash *all, struct store *store)
     static struct apply_tables tables;
     TRY(state_tables_read(store, &tables));
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++) {
-        struct span rows = apply_tables_save(&tables, (enum apply_table)table);
+        /* The recorded hashes have the validators before the consumers. */
+        enum apply_table next = table == APPLY_TABLE_CONSUMERS    ? APPLY_TABLE_VALIDATORS
+                                : table == APPLY_TABLE_VALIDATORS ? APPLY_TABLE_CONSUMERS
+                                                                  : (enum apply_table)table;
+        struct span rows = apply_tables_save(&tables, next);
         if (rows.size > 0)
             hash_add_sized(&all->hash, rows);
     }

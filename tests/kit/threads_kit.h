@@ -66,8 +66,8 @@ struct kit_threads {
 static inline void kit_take_lists(struct kit_threads *threads, struct span holders,
                                   struct span rules)
 {
-    assert(holders_load(holders, &threads->holders) == ERR_NONE);
-    assert(rules_load(rules, &threads->rules) == ERR_NONE);
+    assert(table_load(&holders_table, &threads->holders, holders) == ERR_NONE);
+    assert(table_load(&rules_table, &threads->rules, rules) == ERR_NONE);
     threads->holders_received++;
 }
 

@@ -34,7 +34,8 @@ static void add_rule(struct rules *rules, const char *tag, uint64_t changes_s, u
 {
     SCOPED(bytes) wish = {0};
     rules_encode_body(SPAN_TEXT(tag), 1, changes_s, bytes_s, &wish);
-    CHECK(rules_change(rules, bytes_span(&wish)) == ERR_NONE);
+    CHECK(table_apply(&rules_table, rules, bytes_span(&wish), &(struct table_context){0}) ==
+          ERR_NONE);
 }
 
 static uint64_t wait_ms;

@@ -18,8 +18,10 @@ static void add(const char *name, const char *tag, uint64_t on_failure)
                                                       .timeout_ms = VALIDATOR_UNCHANGED,
                                                       .on_failure = on_failure},
                            &body);
-    CHECK(validators_change(&table, bytes_span(&body)) == ERR_NONE);
-    CHECK(judge_set_table(&judge, validators_save(&table), judge.applied + 1) == ERR_NONE);
+    CHECK(table_apply(&validators_table, &table, bytes_span(&body), &(struct table_context){0}) ==
+          ERR_NONE);
+    CHECK(judge_set_table(&judge, table_save(&validators_table, &table), judge.applied + 1) ==
+          ERR_NONE);
 }
 
 static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)

@@ -11,7 +11,7 @@ static const struct checkpoint_log of_log = {
 
 static void add(const char *scope, uint64_t id, uint64_t after)
 {
-    const struct named_table_log log = {
+    const struct table_context log = {
         .ts = 1, .first_id = 1, .last_id = 1000, .history = CHECKPOINT_KIT_HISTORY};
     struct checkpoint_record start = start_record(scope, "one", id, after);
     struct checkpoint_record end = end_record(scope, "one", id);
@@ -84,7 +84,7 @@ TEST(the_list_has_both_of_a_scope_with_url_and_cursor)
 TEST(who_builds_is_listed_while_others_wait)
 {
     SCOPED(bytes) out = {0};
-    const struct named_table_log log = {.ts = 1, .first_id = 1, .last_id = 1000};
+    const struct table_context log = {.ts = 1, .first_id = 1, .last_id = 1000};
     struct checkpoint_record start = start_record("*", "one", 5, 0);
     CHECK(record_change(&table, &start, &log) == ERR_NONE);
     checkpoint_list_encode_building(&table, &of_log, &out);

@@ -7,12 +7,12 @@
 #define SECOND UINT64_C(1000000000)
 
 static struct checkpoints table;
-static struct named_table_log at_log;
+static struct table_context at_log;
 
 static int set_up(void **state)
 {
     table = (struct checkpoints){0};
-    at_log = (struct named_table_log){
+    at_log = (struct table_context){
         .ts = 100 * SECOND, .first_id = 10, .last_id = 1000, .history = CHECKPOINT_KIT_HISTORY};
     return 0;
 }
@@ -124,17 +124,18 @@ TEST(a_dropped_one_makes_place_for_the_older)
 
 TEST(the_log_is_kept_from_the_older_checkpoint_on)
 {
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 0);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) == 0);
     CHECK(start("*", "one", 100, 0) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 10); /* the builder reads all of it */
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) ==
+          10); /* the builder reads all of it */
     CHECK(end("*", "one", 100) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 101);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) == 101);
     CHECK(start("*", "one", 200, 100) == ERR_NONE && end("*", "one", 200) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 101);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) == 101);
     CHECK(start("*", "one", 300, 200) == ERR_NONE && end("*", "one", 300) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 201);
-    CHECK(checkpoints_floor(&table, at_log.ts + 600 * SECOND - 1, 10) == 201);
-    CHECK(checkpoints_floor(&table, at_log.ts + 600 * SECOND, 10) == 0);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) == 201);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts + 600 * SECOND - 1, 10) == 201);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts + 600 * SECOND, 10) == 0);
 }
 
 TEST(a_store_that_stays_broken_does_not_hold_the_log_for_ever)
@@ -142,18 +143,20 @@ TEST(a_store_that_stays_broken_does_not_hold_the_log_for_ever)
     CHECK(start("*", "one", 100, 0) == ERR_NONE);
     at_log.ts += 599 * SECOND;
     CHECK(start("*", "one", 500, 0) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 10) == 10);
-    CHECK(checkpoints_floor(&table, at_log.ts + SECOND, 10) == 501); /* of the build alone */
-    CHECK(checkpoints_floor(&table, at_log.ts + 60 * SECOND, 10) == 0);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 10) == 10);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts + SECOND, 10) ==
+          501); /* of the build alone */
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts + 60 * SECOND, 10) == 0);
 }
 
 TEST(what_was_cut_away_holds_nothing_any_more)
 {
     CHECK(start("*", "one", 100, 0) == ERR_NONE && end("*", "one", 100) == ERR_NONE);
     CHECK(start("*", "one", 200, 100) == ERR_NONE && end("*", "one", 200) == ERR_NONE);
-    CHECK(checkpoints_floor(&table, at_log.ts, 101) == 101);
-    CHECK(checkpoints_floor(&table, at_log.ts, 102) == 201); /* the newest can still be used */
-    CHECK(checkpoints_floor(&table, at_log.ts, 202) == 0);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 101) == 101);
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 102) ==
+          201); /* the newest can still be used */
+    CHECK(checkpoints_table.first_needed(&table, at_log.ts, 202) == 0);
     CHECK(checkpoint_is_usable(&table.at[0].older, 101));
     CHECK(!checkpoint_is_usable(&table.at[0].older, 102));
     CHECK(!checkpoint_is_usable(&(struct checkpoint){0}, 1));
@@ -179,11 +182,11 @@ TEST(equal_tables_have_equal_bytes_and_read_back)
     CHECK(start("b", "one", 100, 0) == ERR_NONE && end("b", "one", 100) == ERR_NONE);
     CHECK(start("a", "a-much-longer-name", 100, 0) == ERR_NONE && drop("a", 0) == ERR_NONE);
     CHECK(start("a", "one", 100, 0) == ERR_NONE);
-    struct span saved = checkpoints_save(&table);
-    CHECK(saved.size == 2 * 592 && checkpoints_load(saved, &back) == ERR_NONE);
+    struct span saved = table_save(&checkpoints_table, &table);
+    CHECK(saved.size == 2 * 592 && table_load(&checkpoints_table, &back, saved) == ERR_NONE);
     CHECK(memcmp(&back, &table, sizeof table) == 0);
-    CHECK(checkpoints_load(SPAN(saved.data, 591), &back) == ERR_BAD_MESSAGE);
-    CHECK(checkpoints_load(SPAN(NULL, 0), &back) == ERR_NONE && back.count == 0);
+    CHECK(table_load(&checkpoints_table, &back, SPAN(saved.data, 591)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&checkpoints_table, &back, SPAN(NULL, 0)) == ERR_NONE && back.count == 0);
 }
 
 TEST(errors_of_the_table_are_explained)
@@ -191,8 +194,8 @@ TEST(errors_of_the_table_are_explained)
     const enum err explained[] = {ERR_LIMIT, ERR_AHEAD, ERR_HISTORY, ERR_PRECONDITION,
                                   ERR_NOT_FOUND};
     for (size_t i = 0; i < COUNT_OF(explained); i++)
-        CHECK(checkpoints_explain(explained[i]) != NULL);
-    CHECK(checkpoints_explain(ERR_IO) == NULL);
+        CHECK(table_explain(&checkpoints_table, explained[i]) != NULL);
+    CHECK(table_explain(&checkpoints_table, ERR_IO) == NULL);
 }
 
 #define F(name) T_FIXTURE(name, set_up, NULL)

@@ -26,8 +26,9 @@ static enum err say(struct clients *clients, const char *name, const char *key, 
     const struct clients_target wish = {SPAN_TEXT(name), SPAN_TEXT(key), changes_s, bytes_s,
                                         is_operator};
     clients_encode_body(&wish, &body);
-    enum err err = clients_change(clients, bytes_span(&body));
-    enum err checked = clients_check(bytes_span(&body), &detail);
+    enum err err =
+        table_apply(&clients_table, clients, bytes_span(&body), &(struct table_context){0});
+    enum err checked = table_check(&clients_table, bytes_span(&body), &detail);
     CHECK((detail != NULL) == (checked != ERR_NONE));
     CHECK(checked == ERR_NONE || checked == err); /* the table may refuse more, never less */
     return err;
@@ -65,7 +66,8 @@ TEST(one_key_is_one_client)
     CHECK(clients_of_writer(&clients, half) == &clients.at[0]);
     half[KEY_SIZE - 1] = 1; /* the same first half: no key that is known */
     CHECK(clients_of_writer(&clients, half) != NULL && clients_of_key(&clients, half) == NULL);
-    CHECK(clients_explain(ERR_BAD_REQUEST) && clients_explain(ERR_NOT_FOUND));
+    CHECK(table_explain(&clients_table, ERR_BAD_REQUEST) &&
+          table_explain(&clients_table, ERR_NOT_FOUND));
 }
 
 TEST(there_are_few)
@@ -76,7 +78,8 @@ TEST(there_are_few)
         snprintf(name, sizeof name, "c%u", i);
         CHECK(add(&clients, name, i) == ERR_NONE);
     }
-    CHECK(add(&clients, "more", 999) == ERR_LIMIT && clients_explain(ERR_LIMIT) != NULL);
+    CHECK(add(&clients, "more", 999) == ERR_LIMIT &&
+          table_explain(&clients_table, ERR_LIMIT) != NULL);
     CHECK(say(&clients, "c7", "", SAME, SAME, SAME) == ERR_NONE);
     CHECK(add(&clients, "more", 999) == ERR_NONE && clients.count == CLIENTS_MAX);
 }
@@ -106,9 +109,11 @@ TEST(a_wrong_one_is_refused_by_name)
                                             wrong[i].changes_s, wrong[i].bytes_s,
                                             wrong[i].is_operator};
         clients_encode_body(&wish, &body);
-        CHECK(clients_check(bytes_span(&body), &detail) == wrong[i].err);
+        CHECK(table_check(&clients_table, bytes_span(&body), &detail) == wrong[i].err);
         CHECK(strncmp(detail, wrong[i].about, strlen(wrong[i].about)) == 0);
-        CHECK(clients_change(&clients, bytes_span(&body)) == wrong[i].err && clients.count == 0);
+        CHECK(table_apply(&clients_table, &clients, bytes_span(&body),
+                          &(struct table_context){0}) == wrong[i].err &&
+              clients.count == 0);
     }
 }
 
@@ -120,12 +125,14 @@ TEST(garbage_is_refused)
     clients_encode_body(&wish, &body);
     for (size_t size = 0; size < body.size; size++) {
         struct clients clients = {0};
-        CHECK(clients_change(&clients, SPAN(body.data, size)) == ERR_BAD_REQUEST);
+        CHECK(table_apply(&clients_table, &clients, SPAN(body.data, size),
+                          &(struct table_context){0}) == ERR_BAD_REQUEST);
     }
     for (size_t bit = 0; bit < body.size * 8; bit++) {
         struct clients clients = {0};
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        enum err err = clients_change(&clients, bytes_span(&body));
+        enum err err =
+            table_apply(&clients_table, &clients, bytes_span(&body), &(struct table_context){0});
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
         CHECK(clients.count == (err == ERR_NONE ? 1 : 0) && clients.at[0].is_operator <= 1);
     }
@@ -137,13 +144,13 @@ TEST(they_come_back_from_bytes_and_are_told_to_clients)
     struct clients clients = {0}, loaded;
     CHECK(say(&clients, "b", key_of(1), 20, 60, 1) == ERR_NONE &&
           add(&clients, "a", 2) == ERR_NONE);
-    struct span saved = clients_save(&clients);
-    CHECK(clients_load(saved, &loaded) == ERR_NONE);
+    struct span saved = table_save(&clients_table, &clients);
+    CHECK(table_load(&clients_table, &loaded, saved) == ERR_NONE);
     CHECK(memcmp(&loaded, &clients, sizeof loaded) == 0);
-    CHECK(clients_load(SPAN(saved.data, saved.size - 1), &loaded) == ERR_BAD_MESSAGE);
-    CHECK(clients_load(SPAN(saved.data, CLIENTS_SAVED_MAX + saved.size / 2), &loaded) ==
-          ERR_BAD_MESSAGE);
-    clients_encode(&clients, &encoded);
+    CHECK(table_load(&clients_table, &loaded, SPAN(saved.data, saved.size - 1)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&clients_table, &loaded,
+                     SPAN(saved.data, CLIENTS_SAVED_MAX + saved.size / 2)) == ERR_BAD_MESSAGE);
+    table_encode(&clients_table, &clients, &encoded);
     struct span rest = bytes_span(&encoded);
     struct wire_value value;
     CHECK(wire_check(rest) == ERR_NONE && wire_next(&rest, &value));

@@ -9,14 +9,14 @@
 #define HISTORY SPAN("0000000000000abc", 16)
 
 static struct consumers table;
-static struct named_table_log at_log;
+static struct table_context at_log;
 static struct span owner;
 static const char *detail;
 
 static int set_up(void **state)
 {
     table = (struct consumers){0};
-    at_log = (struct named_table_log){
+    at_log = (struct table_context){
         .ts = 100 * SECOND, .first_id = 10, .last_id = 1000, .history = 0xabc};
     owner = (struct span){0};
     return 0;
@@ -26,8 +26,10 @@ static enum err change(const struct consumer_place *place)
 {
     SCOPED(bytes) body = {0};
     consumers_encode_body(place, &body);
-    enum err err = consumers_check(bytes_span(&body), &detail);
-    return err != ERR_NONE ? err : consumers_change(&table, bytes_span(&body), owner, &at_log);
+    enum err err = table_check(&consumers_table, bytes_span(&body), &detail);
+    at_log.owner = owner;
+    return err != ERR_NONE ? err
+                           : table_apply(&consumers_table, &table, bytes_span(&body), &at_log);
 }
 
 static enum err hold(const char *name, uint64_t position, uint64_t hold_s)
@@ -80,15 +82,17 @@ TEST(a_place_is_in_this_log)
 
 TEST(a_hold_lasts_for_its_time_after_each_message)
 {
-    CHECK(place("a", 20) == ERR_NONE && consumers_floor(&table, at_log.ts, 10) == 0);
+    CHECK(place("a", 20) == ERR_NONE && consumers_table.first_needed(&table, at_log.ts, 10) == 0);
     CHECK(hold("a", 20, 60) == ERR_NONE && hold("b", 500, 90) == ERR_NONE);
-    CHECK(consumers_floor(&table, at_log.ts, 10) == 21);
+    CHECK(consumers_table.first_needed(&table, at_log.ts, 10) == 21);
     at_log.ts += 59 * SECOND;
     CHECK(place("a", 30) == ERR_NONE && table.at[0].hold_s == 60); /* left out, it stays */
-    CHECK(consumers_floor(&table, at_log.ts + 30 * SECOND, 10) == 31);
-    CHECK(consumers_floor(&table, at_log.ts + 30 * SECOND, 32) == 501); /* its changes are gone */
-    CHECK(consumers_floor(&table, at_log.ts + 60 * SECOND, 10) == 0);
-    CHECK(hold("a", 30, 0) == ERR_NONE && consumers_floor(&table, at_log.ts, 10) == 501);
+    CHECK(consumers_table.first_needed(&table, at_log.ts + 30 * SECOND, 10) == 31);
+    CHECK(consumers_table.first_needed(&table, at_log.ts + 30 * SECOND, 32) ==
+          501); /* its changes are gone */
+    CHECK(consumers_table.first_needed(&table, at_log.ts + 60 * SECOND, 10) == 0);
+    CHECK(hold("a", 30, 0) == ERR_NONE &&
+          consumers_table.first_needed(&table, at_log.ts, 10) == 501);
 }
 
 TEST(each_wrong_field_is_named)
@@ -103,10 +107,10 @@ TEST(each_wrong_field_is_named)
     wire_pack_text(&body, SPAN("name", 4));
     wire_pack_text(&body, SPAN("a", 1));
     wire_pack_counter(&body, "hold_s", 5);
-    CHECK(consumers_check(bytes_span(&body), &detail) == ERR_BAD_REQUEST);
+    CHECK(table_check(&consumers_table, bytes_span(&body), &detail) == ERR_BAD_REQUEST);
     CHECK(strncmp(detail, "position:", 9) == 0);
     body.data[body.size - 2] = 'x';
-    CHECK(consumers_check(bytes_span(&body), &detail) == ERR_BAD_REQUEST);
+    CHECK(table_check(&consumers_table, bytes_span(&body), &detail) == ERR_BAD_REQUEST);
 }
 
 TEST(a_client_has_its_own_name_and_those_below_it)
@@ -140,11 +144,12 @@ TEST(the_table_has_1024_rows_and_reads_back)
     for (uint32_t i = 1; i < CONSUMERS_MAX; i++)
         CHECK(memcmp(table.at[i - 1].name, table.at[i].name, CONSUMER_NAME_MAX) < 0);
     CHECK(place("more", 20) == ERR_LIMIT && place("c5", 21) == ERR_NONE);
-    struct span saved = consumers_save(&table);
-    CHECK(saved.size == CONSUMERS_SAVED_MAX && consumers_load(saved, &back) == ERR_NONE);
+    struct span saved = table_save(&consumers_table, &table);
+    CHECK(saved.size == CONSUMERS_SAVED_MAX &&
+          table_load(&consumers_table, &back, saved) == ERR_NONE);
     CHECK(memcmp(&back, &table, sizeof table) == 0);
-    CHECK(consumers_load(SPAN(saved.data, 55), &back) == ERR_BAD_MESSAGE);
-    CHECK(consumers_load(SPAN(NULL, 0), &back) == ERR_NONE && back.count == 0);
+    CHECK(table_load(&consumers_table, &back, SPAN(saved.data, 55)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&consumers_table, &back, SPAN(NULL, 0)) == ERR_NONE && back.count == 0);
 }
 
 TEST(errors_of_the_table_are_explained)
@@ -152,8 +157,8 @@ TEST(errors_of_the_table_are_explained)
     const enum err explained[] = {ERR_LIMIT,     ERR_DENIED,  ERR_AHEAD,
                                   ERR_TRUNCATED, ERR_HISTORY, ERR_NOT_FOUND};
     for (size_t i = 0; i < COUNT_OF(explained); i++)
-        CHECK(consumers_explain(explained[i]) != NULL);
-    CHECK(consumers_explain(ERR_IO) == NULL);
+        CHECK(table_explain(&consumers_table, explained[i]) != NULL);
+    CHECK(table_explain(&consumers_table, ERR_IO) == NULL);
 }
 
 #define F(name) T_FIXTURE(name, set_up, NULL)

@@ -8,13 +8,13 @@
 
 #define SECOND UINT64_C(1000000000)
 
-static struct holders_log at_log = {.ts = 100 * SECOND, .first_id = 10, .last_id = 1000};
+static struct table_context at_log = {.ts = 100 * SECOND, .first_id = 10, .last_id = 1000};
 
 static enum err hold(struct holders *holders, const char *name, uint64_t from, uint64_t for_s)
 {
     SCOPED(bytes) body = {0};
     holders_encode_body(SPAN_TEXT(name), from, for_s, &body);
-    return holders_change(holders, bytes_span(&body), &at_log);
+    return table_apply(&holders_table, holders, bytes_span(&body), &at_log);
 }
 
 static enum err hold_checked(const char *name, uint64_t from, uint64_t for_s, const char **detail)
@@ -22,7 +22,7 @@ static enum err hold_checked(const char *name, uint64_t from, uint64_t for_s, co
     SCOPED(bytes) body = {0};
     *detail = NULL;
     holders_encode_body(SPAN_TEXT(name), from, for_s, &body);
-    return holders_check(bytes_span(&body), detail);
+    return table_check(&holders_table, bytes_span(&body), detail);
 }
 
 TEST(they_stand_in_the_order_of_names_and_each_once)
@@ -72,8 +72,8 @@ TEST(nobody_holds_what_is_gone_or_not_there)
     CHECK(hold(&holders, "a", 1001, 60) == ERR_NONE && holders.at[0].from == 1001);
     const enum err explained[] = {ERR_LIMIT, ERR_TRUNCATED, ERR_AHEAD, ERR_NOT_FOUND};
     for (size_t i = 0; i < COUNT_OF(explained); i++)
-        CHECK(holders_explain(explained[i]) != NULL);
-    CHECK(holders_explain(ERR_IO) == NULL);
+        CHECK(table_explain(&holders_table, explained[i]) != NULL);
+    CHECK(table_explain(&holders_table, ERR_IO) == NULL);
 }
 
 TEST(a_full_table_makes_room_only_where_one_has_ended)
@@ -136,12 +136,13 @@ TEST(garbage_is_refused)
     struct holders holders = {0};
     holders_encode_body(SPAN_TEXT("checkpointer"), 20, 60, &body);
     for (size_t size = 0; size < body.size; size++)
-        CHECK(holders_change(&holders, SPAN(body.data, size), &at_log) == ERR_BAD_REQUEST);
+        CHECK(table_apply(&holders_table, &holders, SPAN(body.data, size), &at_log) ==
+              ERR_BAD_REQUEST);
     CHECK(holders.count == 0);
     for (size_t bit = 0; bit < body.size * 8; bit++) {
         holders = (struct holders){0};
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        enum err err = holders_change(&holders, bytes_span(&body), &at_log);
+        enum err err = table_apply(&holders_table, &holders, bytes_span(&body), &at_log);
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
         CHECK(holders.count == (err == ERR_NONE ? 1 : 0));
         CHECK(holders.count == 0 || holders.at[0].until <= at_log.ts + HOLDER_S_MAX * SECOND);
@@ -158,8 +159,8 @@ TEST(garbage_is_refused)
                    "for_s\xff",
                    15}};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        CHECK(holders_change(&holders, SPAN(others[i].bytes, others[i].size), &at_log) ==
-              ERR_BAD_REQUEST);
+        CHECK(table_apply(&holders_table, &holders, SPAN(others[i].bytes, others[i].size),
+                          &at_log) == ERR_BAD_REQUEST);
 }
 
 TEST(they_come_back_from_bytes_and_are_told_to_clients)
@@ -167,14 +168,14 @@ TEST(they_come_back_from_bytes_and_are_told_to_clients)
     SCOPED(bytes) encoded = {0};
     struct holders holders = {0}, loaded;
     CHECK(hold(&holders, "b", 20, 60) == ERR_NONE && hold(&holders, "a", 30, 90) == ERR_NONE);
-    struct span saved = holders_save(&holders);
-    CHECK(holders_load(saved, &loaded) == ERR_NONE);
+    struct span saved = table_save(&holders_table, &holders);
+    CHECK(table_load(&holders_table, &loaded, saved) == ERR_NONE);
     CHECK(memcmp(&loaded, &holders, sizeof loaded) == 0);
-    CHECK(holders_load(SPAN(saved.data, saved.size - 1), &loaded) == ERR_BAD_MESSAGE);
-    CHECK(holders_load(SPAN(saved.data, HOLDERS_SAVED_MAX + saved.size / 2), &loaded) ==
-          ERR_BAD_MESSAGE);
-    CHECK(holders_load(SPAN(NULL, 0), &loaded) == ERR_NONE && loaded.count == 0);
-    holders_encode(&holders, &encoded);
+    CHECK(table_load(&holders_table, &loaded, SPAN(saved.data, saved.size - 1)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&holders_table, &loaded,
+                     SPAN(saved.data, HOLDERS_SAVED_MAX + saved.size / 2)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&holders_table, &loaded, SPAN(NULL, 0)) == ERR_NONE && loaded.count == 0);
+    table_encode(&holders_table, &holders, &encoded);
     struct span rest = bytes_span(&encoded);
     struct wire_value value;
     CHECK(wire_check(rest) == ERR_NONE && wire_next(&rest, &value));

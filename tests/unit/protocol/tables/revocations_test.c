@@ -19,7 +19,8 @@ static enum err revoke(uint32_t key, uint64_t until, uint64_t now_s)
     struct revocation row = {.until = until};
     save_u32(row.writer, key);
     revocations_encode_body(&row, &body);
-    return revocations_change(&table, bytes_span(&body), now_s * UINT64_C(1000000000));
+    return table_apply(&revocations_table, &table, bytes_span(&body),
+                       &(struct table_context){.ts = now_s * UINT64_C(1000000000)});
 }
 
 static bool has(uint32_t key)
@@ -49,7 +50,8 @@ TEST(the_table_holds_4096_keys)
 {
     for (uint32_t key = 0; key < REVOCATIONS_MAX; key++)
         CHECK(revoke(key, 100, 1) == ERR_NONE);
-    CHECK(revoke(REVOCATIONS_MAX, 100, 1) == ERR_LIMIT && revocations_explain(ERR_LIMIT) != NULL);
+    CHECK(revoke(REVOCATIONS_MAX, 100, 1) == ERR_LIMIT &&
+          table_explain(&revocations_table, ERR_LIMIT) != NULL);
     CHECK(revoke(5, 200, 1) == ERR_NONE);
     CHECK(revoke(REVOCATIONS_MAX, 100, 150) == ERR_NONE && table.count == 2);
 }
@@ -57,9 +59,10 @@ TEST(the_table_holds_4096_keys)
 TEST(a_table_is_saved_and_loaded)
 {
     CHECK(revoke(7, 100, 1) == ERR_NONE && revoke(3, 100, 1) == ERR_NONE);
-    CHECK(revocations_load(revocations_save(&table), &other) == ERR_NONE);
+    CHECK(table_load(&revocations_table, &other, table_save(&revocations_table, &table)) ==
+          ERR_NONE);
     CHECK(other.count == 2 && memcmp(other.at, table.at, sizeof table.at) == 0);
-    CHECK(revocations_load(SPAN("x", 1), &other) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&revocations_table, &other, SPAN("x", 1)) == ERR_BAD_MESSAGE);
 }
 
 TEST(a_wrong_body_is_refused)
@@ -70,9 +73,13 @@ TEST(a_wrong_body_is_refused)
     wire_pack_counter(&body, "until", 5);
     wire_pack_text(&body, SPAN_TEXT("writer"));
     wire_pack_bin(&body, SPAN("short", 5));
-    CHECK(revocations_check(bytes_span(&body), &detail) == ERR_BAD_REQUEST && detail != NULL);
-    CHECK(revocations_change(&table, bytes_span(&body), 1) == ERR_BAD_REQUEST);
-    CHECK(revocations_change(&table, SPAN("\xc0", 1), 1) == ERR_BAD_REQUEST && table.count == 0);
+    CHECK(table_check(&revocations_table, bytes_span(&body), &detail) == ERR_BAD_REQUEST &&
+          detail != NULL);
+    CHECK(table_apply(&revocations_table, &table, bytes_span(&body),
+                      &(struct table_context){.ts = 1}) == ERR_BAD_REQUEST);
+    CHECK(table_apply(&revocations_table, &table, SPAN("\xc0", 1),
+                      &(struct table_context){.ts = 1}) == ERR_BAD_REQUEST &&
+          table.count == 0);
 }
 
 #define T_EMPTY(name) T_FIXTURE(name, set_up, NULL)

@@ -14,8 +14,8 @@ static enum err say(struct rules *rules, const char *tag, uint64_t keep_s, uint6
     SCOPED(bytes) body = {0};
     const char *detail = NULL;
     rules_encode_body(SPAN_TEXT(tag), keep_s, changes_s, bytes_s, &body);
-    enum err err = rules_change(rules, bytes_span(&body));
-    enum err checked = rules_check(bytes_span(&body), &detail);
+    enum err err = table_apply(&rules_table, rules, bytes_span(&body), &(struct table_context){0});
+    enum err checked = table_check(&rules_table, bytes_span(&body), &detail);
     CHECK((detail != NULL) == (checked != ERR_NONE));
     CHECK(checked == ERR_NONE || checked == err); /* the table may refuse more, never less */
     return err;
@@ -63,8 +63,9 @@ TEST(there_are_few)
     CHECK(say(&rules, "more", 1, SAME, SAME) == ERR_LIMIT && rules.count == RULES_MAX);
     CHECK(say(&rules, "t7", 99, SAME, SAME) == ERR_NONE && drop(&rules, "t8") == ERR_NONE);
     CHECK(say(&rules, "more", 1, SAME, SAME) == ERR_NONE && rules.count == RULES_MAX);
-    CHECK(rules_explain(ERR_LIMIT) != NULL && rules_explain(ERR_NOT_FOUND) != NULL);
-    CHECK(rules_explain(ERR_IO) == NULL);
+    CHECK(table_explain(&rules_table, ERR_LIMIT) != NULL &&
+          table_explain(&rules_table, ERR_NOT_FOUND) != NULL);
+    CHECK(table_explain(&rules_table, ERR_IO) == NULL);
 }
 
 TEST(a_wrong_one_is_refused_by_name)
@@ -92,9 +93,10 @@ TEST(a_wrong_one_is_refused_by_name)
         const char *detail = NULL;
         rules_encode_body(SPAN_TEXT(wrong[i].tag), wrong[i].keep_s, wrong[i].changes_s,
                           wrong[i].bytes_s, &body);
-        CHECK(rules_check(bytes_span(&body), &detail) == wrong[i].err);
+        CHECK(table_check(&rules_table, bytes_span(&body), &detail) == wrong[i].err);
         CHECK(strncmp(detail, wrong[i].about, strlen(wrong[i].about)) == 0);
-        CHECK(rules_change(&rules, bytes_span(&body)) == wrong[i].err);
+        CHECK(table_apply(&rules_table, &rules, bytes_span(&body), &(struct table_context){0}) ==
+              wrong[i].err);
         CHECK(memcmp(&rules, &none, sizeof none) == 0);
     }
     struct rules rules = {0};
@@ -109,12 +111,14 @@ TEST(garbage_is_refused)
     struct rules rules = {0};
     rules_encode_body(SPAN_TEXT("coke/*"), 20, 60, 70, &body);
     for (size_t size = 0; size < body.size; size++)
-        CHECK(rules_change(&rules, SPAN(body.data, size)) == ERR_BAD_REQUEST);
+        CHECK(table_apply(&rules_table, &rules, SPAN(body.data, size),
+                          &(struct table_context){0}) == ERR_BAD_REQUEST);
     CHECK(rules.count == 0);
     for (size_t bit = 0; bit < body.size * 8; bit++) {
         rules = (struct rules){0};
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
-        enum err err = rules_change(&rules, bytes_span(&body));
+        enum err err =
+            table_apply(&rules_table, &rules, bytes_span(&body), &(struct table_context){0});
         body.data[bit / 8] ^= (uint8_t)(1 << bit % 8);
         CHECK(rules.count == (err == ERR_NONE ? 1 : 0));
         CHECK(rules.at[0].keep_s <= RULE_KEEP_S_MAX && rules.at[0].bytes_s <= RULE_RATE_MAX);
@@ -129,7 +133,8 @@ TEST(garbage_is_refused)
                   {"\x81\xa6keep_s\x01", 9},
                   {"\x82\xa3tag\xa1x\xa6keep_s\xff", 15}};
     for (size_t i = 0; i < COUNT_OF(others); i++)
-        CHECK(rules_change(&rules, SPAN(others[i].bytes, others[i].size)) == ERR_BAD_REQUEST);
+        CHECK(table_apply(&rules_table, &rules, SPAN(others[i].bytes, others[i].size),
+                          &(struct table_context){0}) == ERR_BAD_REQUEST);
 }
 
 TEST(they_come_back_from_bytes_and_are_told_to_clients)
@@ -137,14 +142,14 @@ TEST(they_come_back_from_bytes_and_are_told_to_clients)
     SCOPED(bytes) encoded = {0};
     struct rules rules = {0}, loaded;
     CHECK(say(&rules, "b", 20, 60, 7) == ERR_NONE && say(&rules, "a", 30, 90, SAME) == ERR_NONE);
-    struct span saved = rules_save(&rules);
-    CHECK(rules_load(saved, &loaded) == ERR_NONE);
+    struct span saved = table_save(&rules_table, &rules);
+    CHECK(table_load(&rules_table, &loaded, saved) == ERR_NONE);
     CHECK(memcmp(&loaded, &rules, sizeof loaded) == 0);
-    CHECK(rules_load(SPAN(saved.data, saved.size - 1), &loaded) == ERR_BAD_MESSAGE);
-    CHECK(rules_load(SPAN(saved.data, RULES_SAVED_MAX + saved.size / 2), &loaded) ==
+    CHECK(table_load(&rules_table, &loaded, SPAN(saved.data, saved.size - 1)) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&rules_table, &loaded, SPAN(saved.data, RULES_SAVED_MAX + saved.size / 2)) ==
           ERR_BAD_MESSAGE);
-    CHECK(rules_load(SPAN(NULL, 0), &loaded) == ERR_NONE && loaded.count == 0);
-    rules_encode(&rules, &encoded);
+    CHECK(table_load(&rules_table, &loaded, SPAN(NULL, 0)) == ERR_NONE && loaded.count == 0);
+    table_encode(&rules_table, &rules, &encoded);
     struct span rest = bytes_span(&encoded);
     struct wire_value value;
     CHECK(wire_check(rest) == ERR_NONE && wire_next(&rest, &value));

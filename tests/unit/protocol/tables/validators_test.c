@@ -18,9 +18,9 @@ static enum err change(const char *name, const char *url, const char *tag, uint6
     bytes_clear(&body);
     validators_encode_body(&change, &body);
     const char *detail = NULL;
-    enum err checked = validators_check(bytes_span(&body), &detail);
+    enum err checked = table_check(&validators_table, bytes_span(&body), &detail);
     CHECK(checked == ERR_NONE || detail != NULL);
-    return validators_change(&table, bytes_span(&body));
+    return table_apply(&validators_table, &table, bytes_span(&body), &(struct table_context){0});
 }
 
 static int tear_down(void **state)
@@ -84,9 +84,10 @@ TEST(a_saved_table_is_the_same)
     struct validators loaded;
     CHECK(change("b", "http://host/b", "x", 100) == ERR_NONE);
     CHECK(change("a", "http://host/a", NULL, 100) == ERR_NONE);
-    CHECK(validators_load(validators_save(&table), &loaded) == ERR_NONE);
+    CHECK(table_load(&validators_table, &loaded, table_save(&validators_table, &table)) ==
+          ERR_NONE);
     CHECK(memcmp(&loaded, &table, sizeof table) == 0 && loaded.at[0].name[0] == 'a');
-    CHECK(validators_load(SPAN(&table, 17), &loaded) == ERR_BAD_MESSAGE);
+    CHECK(table_load(&validators_table, &loaded, SPAN(&table, 17)) == ERR_BAD_MESSAGE);
 }
 
 TEST_MAIN(T_FIXTURE(what_is_not_given_stays, NULL, tear_down),

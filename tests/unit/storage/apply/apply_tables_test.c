@@ -233,7 +233,7 @@ TEST(a_table_reads_back_from_its_bytes)
         CHECK(apply_tables_load(&back, table, saved) == ERR_NONE);
         CHECK(span_equal(apply_tables_save(&back, table), saved));
         CHECK(apply_tables_load(&back, table, SPAN("x", 1)) == ERR_BAD_MESSAGE);
-        CHECK(apply_tables_has(apply_table_kinds[table]));
+        CHECK(apply_tables_has(apply_tables_kind(table)));
     }
     CHECK(!apply_tables_has(ENTRY_HOLDER));
 }

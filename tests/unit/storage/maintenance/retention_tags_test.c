@@ -14,7 +14,8 @@ static void add_rule(struct rules *rules, const char *tag, uint64_t keep_s)
 {
     struct bytes body = {0};
     rules_encode_body(SPAN_TEXT(tag), keep_s, RULE_UNCHANGED, 1, &body);
-    CHECK(rules_change(rules, bytes_span(&body)) == ERR_NONE);
+    CHECK(table_apply(&rules_table, rules, bytes_span(&body), &(struct table_context){0}) ==
+          ERR_NONE);
     bytes_close(&body);
 }
 

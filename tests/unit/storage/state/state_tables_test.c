@@ -36,7 +36,7 @@ static int tear_down(void **unused)
 
 static void add_scope(const char *scope)
 {
-    const struct named_table_log log = {.ts = 1, .first_id = 1, .last_id = 9};
+    const struct table_context log = {.ts = 1, .first_id = 1, .last_id = 9};
     const struct checkpoint_record record = start_record(scope, "one", 5, 0);
     CHECK(record_change(&tables.checkpoints, &record, &log) == ERR_NONE);
     struct span saved = apply_tables_save(&tables, APPLY_TABLE_CHECKPOINTS);

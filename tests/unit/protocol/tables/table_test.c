@@ -1,6 +1,6 @@
-/* named_table_test.c - the bytes in which tables are stored, and sent between processes: files and
+/* table_test.c - the bytes in which tables are stored, and sent between processes: files and
  * nodes of earlier versions have them too, so they may not change. */
-#include "protocol/tables/named_table.h"
+#include "protocol/tables/table.h"
 
 #include "protocol/tables/checkpoints.h"
 #include "protocol/tables/clients.h"
@@ -29,16 +29,18 @@ static struct span row_of(const struct piece *pieces, size_t count, size_t row_s
 }
 
 /* `table` has one row: it is saved as these pieces, and they are read as this table. */
-#define CHECK_ROW(kind, table, row_size, pieces)                                                 \
-    do {                                                                                         \
-        static struct kind back;                                                                 \
-        struct span row = row_of(pieces, COUNT_OF(pieces), row_size);                            \
-        CHECK(span_equal(kind##_save(&(table)), row));                                           \
-        CHECK(kind##_load(row, &back) == ERR_NONE && memcmp(&back, &(table), sizeof back) == 0); \
-        CHECK(kind##_load(SPAN(row.data, (row_size)-1), &back) == ERR_BAD_MESSAGE);              \
-        CHECK(kind##_load(SPAN(row.data, (COUNT_OF(back.at) + 1) * (row_size)), &back) ==        \
-              ERR_BAD_MESSAGE);                                                                  \
-        CHECK(back.count == 0);                                                                  \
+#define CHECK_ROW(kind, table, row_size, pieces)                                                  \
+    do {                                                                                          \
+        static struct kind back;                                                                  \
+        struct span row = row_of(pieces, COUNT_OF(pieces), row_size);                             \
+        CHECK(span_equal(table_save(&kind##_table, &(table)), row));                              \
+        CHECK(table_load(&kind##_table, &back, row) == ERR_NONE &&                                \
+              memcmp(&back, &(table), sizeof back) == 0);                                         \
+        CHECK(table_load(&kind##_table, &back, SPAN(row.data, (row_size)-1)) == ERR_BAD_MESSAGE); \
+        CHECK(table_load(&kind##_table, &back,                                                    \
+                         SPAN(row.data, (COUNT_OF(back.at) + 1) * (row_size))) ==                 \
+              ERR_BAD_MESSAGE);                                                                   \
+        CHECK(back.count == 0);                                                                   \
     } while (0)
 
 TEST(holders_keep_their_bytes)

@@ -1,0 +1,74 @@
+/* registry.h - PURE: the list of all replicated tables.
+ *
+ * Apply, state.db, the feed, the api and the client library derive their handling of a table from
+ * its line here and from its struct table_def (table.h). */
+#ifndef PROTOCOL_TABLES_REGISTRY_H
+#define PROTOCOL_TABLES_REGISTRY_H
+
+#include "protocol/tables/checkpoints.h"
+#include "protocol/tables/clients.h"
+#include "protocol/tables/consumers.h"
+#include "protocol/tables/holders.h"
+#include "protocol/tables/revocations.h"
+#include "protocol/tables/rules.h"
+#include "protocol/tables/settings.h"
+#include "protocol/tables/validators.h"
+
+/* Columns: the name in upper and lower case, and the flag in the message `put`. The lower-case name
+ * is that of the struct, of the definition (name_table) and of the fields in `watching` and `feed`.
+ * The macro says where the table is kept:
+ *
+ *   MARK     In the mark of the state, which is copied with every commit. The format of the mark
+ *            is fixed, so no table can be added here.
+ *   FEED     In its own row of state.db. The api receives a copy after every change.
+ *   STORAGE  In its own row of state.db. It changes often, so the api asks for it when needed. */
+/* clang-format off */
+#define ROW_TABLES(MARK, FEED, STORAGE)           \
+    MARK(HOLDERS, holders, holder)                \
+    MARK(RULES, rules, rule)                      \
+    MARK(CLIENTS, clients, client)                \
+    FEED(CHECKPOINTS, checkpoints, checkpoint)    \
+    STORAGE(CONSUMERS, consumers, consumer)       \
+    FEED(VALIDATORS, validators, validator)       \
+    FEED(REVOCATIONS, revocations, revoke)
+/* clang-format on */
+
+/* Selections. The settings are in the mark too, but they have no rows. */
+#define TABLE_SKIP(NAME, name, flag)
+#define ALL_TABLES(X)   X(SETTINGS, settings, settings) ROW_TABLES(X, X, X)
+#define MARK_TABLES(X)  ROW_TABLES(X, TABLE_SKIP, TABLE_SKIP)
+#define LARGE_TABLES(X) ROW_TABLES(TABLE_SKIP, X, X)
+#define FEED_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP)
+
+/* Declares the table as a member of a struct. */
+#define TABLE_MEMBER(NAME, name, flag) struct name name;
+
+/* Where a struct has a table. */
+struct table_member {
+    const struct table_def *def;
+    size_t offset;
+};
+
+/* Returns the table that entries of this kind change, or NULL. */
+const struct table_def *table_of_kind(enum entry_kind kind);
+
+/* Returns the table that this put changes, or NULL if it contains changes. */
+const struct table_def *table_of_put(const struct message_put *put);
+
+/* The number of tables whose flag is set. A valid put has at most one. */
+uint32_t table_count_put_flags(const struct message_put *put);
+
+/* True if the put has the flag of a table that only operators may write. */
+bool table_put_needs_operator(const struct message_put *put);
+
+/* Marks the body of the put as a request for this table. */
+void table_set_put_flag(const struct table_def *def, struct message_put *put);
+
+/* True if a client requested the entry: then its txid gets an outcome. */
+static inline bool entry_is_request(enum entry_kind kind)
+{
+    return entry_is_write(kind) || kind == ENTRY_ABORT || kind == ENTRY_REJECTION ||
+           table_of_kind(kind) != NULL;
+}
+
+#endif

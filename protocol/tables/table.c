@@ -1,0 +1,312 @@
+#include "protocol/tables/table.h"
+
+#include <assert.h>
+
+const char table_name_rule[] = "name: 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'";
+const char table_needs_level_2[] =
+    "checkpoint, consumer, validator, revoke: not before cluster.feature_level is 2, which it is "
+    "when all servers are upgraded";
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static bool is_name_char(uint8_t byte)
+{
+    return (byte >= 'a' && byte <= 'z') || (byte >= 'A' && byte <= 'Z') ||
+           (byte >= '0' && byte <= '9') || byte == '.' || byte == '_' || byte == '-';
+}
+
+enum err table_parse_name(const struct wire_value *value, char *name, size_t size)
+{
+    if (value->bytes.size == 0 || value->bytes.size > size)
+        return ERR_BAD_REQUEST;
+    for (size_t i = 0; i < value->bytes.size; i++)
+        if (!is_name_char(value->bytes.data[i]))
+            return ERR_BAD_REQUEST;
+    return table_parse_text(value, name, size);
+}
+
+enum err table_parse_text(const struct wire_value *value, char *text, size_t size)
+{
+    if (value->kind != WIRE_TEXT)
+        return ERR_BAD_REQUEST;
+    if (value->bytes.size > size)
+        return ERR_LIMIT;
+    memset(text, 0, size);
+    memcpy(text, value->bytes.data, value->bytes.size);
+    return strnlen(text, size) == value->bytes.size ? ERR_NONE : ERR_BAD_REQUEST;
+}
+
+static enum err parse_value(const struct column *column, const struct wire_value *value, void *to)
+{
+    if (column->parse != NULL)
+        return column->parse(value, to);
+    switch (column->type) {
+    case COLUMN_NAME:
+        return table_parse_name(value, to, column->size);
+    case COLUMN_TEXT:
+        return table_parse_text(value, to, column->size);
+    case COLUMN_BIN:
+        if (value->kind != WIRE_BIN || value->bytes.size != column->size)
+            return ERR_BAD_REQUEST;
+        memcpy(to, value->bytes.data, column->size);
+        return ERR_NONE;
+    case COLUMN_U64:
+        if (value->kind != WIRE_U64)
+            return ERR_BAD_REQUEST;
+        *(uint64_t *)to = value->number;
+        return column->max != 0 && value->number > column->max ? ERR_LIMIT : ERR_NONE;
+    case COLUMN_FLAG:
+        *(bool *)to = value->flag;
+        return value->kind == WIRE_BOOL ? ERR_NONE : ERR_BAD_REQUEST;
+    }
+    return ERR_BAD_REQUEST;
+}
+
+static const struct column *find_column(const struct table_def *def, const struct wire_value *name)
+{
+    if (name->kind != WIRE_TEXT && !(name->kind == WIRE_BIN && def->binary_names))
+        return NULL;
+    for (const struct column *column = def->columns; column->name != NULL; column++)
+        if (column->use != COLUMN_READ_ONLY && span_is(name->bytes, column->name))
+            return column;
+    return NULL;
+}
+
+static enum err parse_field(const struct table_def *def, struct span *rest,
+                            struct table_request *request, const char **detail)
+{
+    struct wire_value name, value;
+    const struct column *column = wire_next(rest, &name) ? find_column(def, &name) : NULL;
+    if (column == NULL || !wire_next(rest, &value))
+        return table_reject(ERR_BAD_REQUEST, def->rule, detail);
+    assert(column - def->columns < TABLE_COLUMNS_MAX);
+    assert(column->offset + column->size <= TABLE_REQUEST_MAX);
+    request->given |= 1u << (column - def->columns);
+    enum err err = parse_value(column, &value, request->values + column->offset);
+    return err == ERR_NONE ? ERR_NONE : table_reject(err, column->rule, detail);
+}
+
+static enum err parse_columns(const struct table_def *def, struct table_request *request,
+                              const char **detail)
+{
+    struct span rest = request->body;
+    struct wire_value map;
+    if (rest.size > def->body_max || wire_check(rest) != ERR_NONE || !wire_next(&rest, &map) ||
+        map.kind != WIRE_MAP)
+        return table_reject(ERR_BAD_REQUEST, def->rule, detail);
+    request->field_count = map.number;
+    for (uint64_t i = 0; i < map.number; i++)
+        TRY(parse_field(def, &rest, request, detail));
+    if (!table_given(request, 0))
+        return table_reject(ERR_BAD_REQUEST, def->columns[0].rule, detail);
+    return ERR_NONE;
+}
+
+enum err table_parse(const struct table_def *def, struct span body, struct table_request *request,
+                     const char **detail)
+{
+    *request = (struct table_request){.body = body};
+    if (def->columns != NULL)
+        TRY(parse_columns(def, request, detail));
+    return def->check != NULL ? def->check(request, detail) : ERR_NONE;
+}
+
+enum err table_check(const struct table_def *def, struct span body, const char **detail)
+{
+    struct table_request request;
+    return table_parse(def, body, &request, detail);
+}
+
+enum err table_apply(const struct table_def *def, void *table, struct span body,
+                     const struct table_context *context)
+{
+    struct table_request request;
+    const char *detail;
+    TRY(table_parse(def, body, &request, &detail));
+    return def->apply(table, &request, context);
+}
+
+const char *table_explain(const struct table_def *def, enum err err)
+{
+    const struct table_error *error = def->errors;
+    while (error->message != NULL && error->err != err)
+        error++;
+    return error->message;
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+/* As with strchr(), the result may be written to only if the argument may. */
+static uint8_t *byte_at(const void *table, size_t offset)
+{
+    union {
+        const void *constant;
+        uint8_t *bytes;
+    } pointer = {table};
+    return pointer.bytes + offset;
+}
+
+static uint8_t *row_at(const struct table_def *def, const void *table, uint64_t slot)
+{
+    return byte_at(table, slot * def->row_size);
+}
+
+static uint64_t *count_of(const struct table_def *def, const void *table)
+{
+    assert(def->row_size > 0);
+    return (uint64_t *)byte_at(table, def->count_offset);
+}
+
+/* Sets `slot` to where the row with this key is, or belongs. Returns true if it is there. */
+static bool search(const struct table_def *def, const void *table, const void *key, uint64_t *slot)
+{
+    uint64_t count = *count_of(def, table), low = 0, high = count;
+    while (low < high) {
+        uint64_t middle = low + (high - low) / 2;
+        if (memcmp(row_at(def, table, middle), key, def->key_size) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    *slot = low;
+    return low < count && memcmp(row_at(def, table, low), key, def->key_size) == 0;
+}
+
+void *table_find(const struct table_def *def, const void *table, const void *key)
+{
+    uint64_t slot;
+    return search(def, table, key, &slot) ? row_at(def, table, slot) : NULL;
+}
+
+void *table_upsert(const struct table_def *def, void *table, const void *key)
+{
+    uint64_t slot, *count = count_of(def, table);
+    if (search(def, table, key, &slot))
+        return row_at(def, table, slot);
+    if (*count == def->rows_max)
+        return NULL;
+    uint8_t *row = row_at(def, table, slot);
+    memmove(row + def->row_size, row, (*count - slot) * def->row_size);
+    ++*count;
+    memset(row, 0, def->row_size);
+    memcpy(row, key, def->key_size);
+    return row;
+}
+
+enum err table_store(const struct table_def *def, void *table, const void *row)
+{
+    void *stored = table_upsert(def, table, row);
+    if (stored == NULL)
+        return ERR_LIMIT;
+    memcpy(stored, row, def->row_size);
+    return ERR_NONE;
+}
+
+enum err table_remove(const struct table_def *def, void *table, const void *key)
+{
+    uint64_t slot, *count = count_of(def, table);
+    if (!search(def, table, key, &slot))
+        return ERR_NOT_FOUND;
+    uint8_t *row = row_at(def, table, slot);
+    --*count;
+    memmove(row, row + def->row_size, (*count - slot) * def->row_size);
+    memset(row_at(def, table, *count), 0, def->row_size);
+    return ERR_NONE;
+}
+
+void table_remove_if(const struct table_def *def, void *table,
+                     bool (*matches)(const void *row, uint64_t limit), uint64_t limit)
+{
+    uint64_t kept = 0, *count = count_of(def, table);
+    for (uint64_t slot = 0; slot < *count; slot++)
+        if (!matches(row_at(def, table, slot), limit))
+            memmove(row_at(def, table, kept++), row_at(def, table, slot), def->row_size);
+    memset(row_at(def, table, kept), 0, (*count - kept) * def->row_size);
+    *count = kept;
+}
+
+void table_merge(const struct table_def *def, const struct table_request *request, void *row)
+{
+    for (unsigned i = 0; def->columns[i].name != NULL; i++) {
+        const struct column *column = &def->columns[i];
+        if (column->use == COLUMN_STORED && table_given(request, i))
+            memcpy((uint8_t *)row + column->offset, request->values + column->offset, column->size);
+    }
+}
+
+/* ---- encoding -------------------------------------------------------------------------------- */
+
+struct span table_save(const struct table_def *def, const void *table)
+{
+    return SPAN(table, *count_of(def, table) * def->row_size);
+}
+
+enum err table_load(const struct table_def *def, void *table, struct span saved)
+{
+    *count_of(def, table) = 0;
+    memset(table, 0, def->rows_max * def->row_size);
+    if (saved.size % def->row_size != 0 || saved.size > def->rows_max * def->row_size)
+        return ERR_BAD_MESSAGE;
+    if (saved.size > 0)
+        memcpy(table, saved.data, saved.size);
+    *count_of(def, table) = saved.size / def->row_size;
+    return ERR_NONE;
+}
+
+static void encode_column(const struct column *column, const uint8_t *from, struct bytes *out)
+{
+    assert(column->type != COLUMN_FLAG);
+    wire_pack_text(out, SPAN_TEXT(column->name));
+    if (column->encode != NULL)
+        column->encode(from, out);
+    else if (column->type == COLUMN_U64)
+        wire_pack_u64(out, load_u64(from));
+    else if (column->type == COLUMN_BIN)
+        wire_pack_bin(out, SPAN(from, column->size));
+    else
+        wire_pack_text(out, SPAN(from, strnlen((const char *)from, column->size)));
+}
+
+void table_encode_row(const struct table_def *def, const void *row, struct bytes *out)
+{
+    uint32_t count = 0;
+    for (const struct column *column = def->columns; column->name != NULL; column++)
+        count += column->use != COLUMN_REQUEST_ONLY;
+    wire_pack_map(out, count);
+    for (const struct column *column = def->columns; column->name != NULL; column++)
+        if (column->use != COLUMN_REQUEST_ONLY)
+            encode_column(column, (const uint8_t *)row + column->offset, out);
+}
+
+void table_encode(const struct table_def *def, const void *table, struct bytes *out)
+{
+    uint64_t count = *count_of(def, table);
+    wire_pack_array(out, (uint32_t)count);
+    for (uint64_t slot = 0; slot < count; slot++)
+        table_encode_row(def, row_at(def, table, slot), out);
+}
+
+static void encode_field(const char *name, const struct wire_value *value, struct bytes *out)
+{
+    wire_pack_text(out, SPAN_TEXT(name));
+    if (value->kind == WIRE_U64)
+        wire_pack_u64(out, value->number);
+    else if (value->kind == WIRE_BOOL)
+        wire_pack_bool(out, value->flag);
+    else if (value->kind == WIRE_BIN)
+        wire_pack_bin(out, value->bytes);
+    else
+        wire_pack_text(out, value->bytes);
+}
+
+void table_encode_body(const struct table_def *def, const struct wire_value *values, size_t count,
+                       struct bytes *out)
+{
+    uint32_t given = 0;
+    for (size_t i = 0; i < count; i++)
+        given += values[i].kind != WIRE_NIL;
+    wire_pack_map(out, given);
+    for (size_t i = 0; i < count; i++)
+        if (values[i].kind != WIRE_NIL)
+            encode_field(def->columns[i].name, &values[i], out);
+}
