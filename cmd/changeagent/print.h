@@ -26,13 +26,6 @@ void print_count(const struct ca_count *count, enum output output);
 void print_node(const struct ca_node *node, enum output output);
 void print_members(const struct ca_members *members, enum output output);
 
-/* `log_ahead_ns`: how far log time is ahead of the clocks. The table shows when a hold ends by the
- * clocks, JSON the log time. */
-void print_holders(const struct ca_holders *holders, uint64_t log_ahead_ns, enum output output);
-/* `leader` has the counters of the validators; NULL: it is not known. */
-void print_validators(const struct ca_validators *validators, const struct ca_status *leader,
-                      enum output output);
-void print_rules(const struct ca_rules *rules, enum output output);
 void print_clients(const struct ca_clients *clients, const struct ca_revocations *revocations,
                    enum output output);
 

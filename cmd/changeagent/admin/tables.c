@@ -1,0 +1,521 @@
+/* tables.c - the verbs holder, rule, consumer and validator, and the output of the verb client. */
+#include "cmd/changeagent/admin/subcommands.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/status_counter.h"
+#include "cmd/changeagent/time_parse.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/clock.h"
+#include "common/json_out.h"
+#include "common/time_text.h"
+#include "protocol/log/tag.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <string.h>
+#include <time.h>
+
+/* ---- lists ----------------------------------------------------------------------------------- */
+
+/* Writes one row of a list as an object. */
+typedef void write_row(struct json_out *json, const void *list, uint32_t row);
+
+/* A document with all rows and the first and last id of the log (each may be NULL), or a line for
+ * each row. */
+static void write_rows(const void *list, uint32_t count, write_row *write, enum output output,
+                       const char *name, const uint64_t *first_id, const uint64_t *last_id)
+{
+    struct json_out json = {.indented = output == OUTPUT_JSON};
+    if (json.indented) {
+        json_out_begin(&json, NULL, '{');
+        json_out_begin(&json, name, '[');
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        write(&json, list, i);
+        if (!json.indented)
+            json_out_print(&json);
+    }
+    if (!json.indented)
+        return;
+    json_out_end(&json, ']');
+    if (first_id != NULL)
+        json_out_number(&json, "first_id", *first_id);
+    if (last_id != NULL)
+        json_out_number(&json, "last_id", *last_id);
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+/* 0 means that the rule, or the client, has no such limit. */
+static const char *number_or_dash(uint64_t value, char text[24])
+{
+    if (value == 0)
+        return "-";
+    snprintf(text, 24, "%" PRIu64, value);
+    return text;
+}
+
+/* ---- holders --------------------------------------------------------------------------------- */
+
+static void print_holder(const struct ca_holder *holder, uint64_t log_ahead_ns)
+{
+    uint64_t end = holder->until > log_ahead_ns ? holder->until - log_ahead_ns : 0;
+    time_t seconds = (time_t)(end / 1000000000u);
+    struct tm utc;
+    char text[32] = "-";
+    if (gmtime_r(&seconds, &utc) != NULL)
+        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
+    print_cell(holder->name, 32);
+    printf("  %12" PRIu64 "  %-20s%s\n", holder->from, text,
+           end <= clock_wall_ns(NULL) ? "  ended" : "");
+}
+
+static void write_holder(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_holder *holder = &((const struct ca_holders *)list)->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_text(json, "name", SPAN_TEXT(holder->name));
+    json_out_number(json, "from", holder->from);
+    json_out_time(json, "until", "until_time", holder->until);
+    json_out_end(json, '}');
+}
+
+/* `log_ahead_ns`: how far log time is ahead of the clocks. The table shows when a hold ends by the
+ * clocks, JSON the log time. */
+static void print_holders(const struct ca_holders *holders, uint64_t log_ahead_ns,
+                          enum output output)
+{
+    if (output != OUTPUT_TABLE) {
+        write_rows(holders, holders->count, write_holder, output, "holders", &holders->first_id,
+                   NULL);
+        return;
+    }
+    printf("%-32s  %12s  %s\n", "name", "from", "until");
+    for (uint32_t i = 0; i < holders->count; i++)
+        print_holder(&holders->at[i], log_ahead_ns);
+}
+
+/* How far log time is ahead of the clocks; holds end by log time. */
+static uint64_t log_ahead_ns(struct ca *ca)
+{
+    struct ca_status status;
+    uint64_t ahead_ms = 0;
+    if (ca_status(ca, -1, &status) == CA_OK)
+        ahead_ms = status_counter(&status, "consensus", "log_ahead_ms");
+    ca_status_close(&status);
+    return ahead_ms * 1000000;
+}
+
+static int list_holders(struct ca *ca, const struct args *args)
+{
+    struct ca_holders holders;
+    if (ca_holders(ca, &holders) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    bool shows_ends = holders.count > 0 && args->output == OUTPUT_TABLE;
+    print_holders(&holders, shows_ends ? log_ahead_ns(ca) : 0, args->output);
+    return EXIT_OK;
+}
+
+static int set_holder(struct ca *ca, const struct args *args)
+{
+    uint64_t for_s;
+    const char *for_time = args->for_time != NULL ? args->for_time : "1h";
+    if (!duration_parse(for_time, &for_s))
+        return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
+                          for_time);
+    if (args->from == 0)
+        return args_usage(args, "--from is missing: the id of the first change still needed");
+    if (ca_holder_set(ca, args->words[1], args->from, for_s, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_holders(ca, args);
+}
+
+static int remove_holder(struct ca *ca, const struct args *args)
+{
+    if (ca_holder_remove(ca, args->words[1], NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_holders(ca, args);
+}
+
+int verb_holder(const struct args *args)
+{
+    static const struct subcommands subcommands = {list_holders, set_holder, remove_holder};
+    return subcommands_run(&subcommands, args);
+}
+
+/* ---- rules ----------------------------------------------------------------------------------- */
+
+static void print_rule(const struct ca_rule *rule)
+{
+    char keep[24], changes[24], bytes[24];
+    print_cell(rule->tag, 32);
+    printf("  %12s  %12s  %14s\n", number_or_dash(rule->keep_s, keep),
+           number_or_dash(rule->changes_s, changes), number_or_dash(rule->bytes_s, bytes));
+}
+
+static void write_rule(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_rule *rule = &((const struct ca_rules *)list)->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_text(json, "tag", SPAN_TEXT(rule->tag));
+    json_out_number(json, "keep_s", rule->keep_s);
+    json_out_number(json, "changes_s", rule->changes_s);
+    json_out_number(json, "bytes_s", rule->bytes_s);
+    json_out_end(json, '}');
+}
+
+static void print_rules(const struct ca_rules *rules, enum output output)
+{
+    if (output != OUTPUT_TABLE) {
+        write_rows(rules, rules->count, write_rule, output, "rules", &rules->first_id, NULL);
+        return;
+    }
+    printf("%-32s  %12s  %12s  %14s\n", "tag", "keep, s", "changes/s", "bytes/s");
+    for (uint32_t i = 0; i < rules->count; i++)
+        print_rule(&rules->at[i]);
+}
+
+static int list_rules(struct ca *ca, const struct args *args)
+{
+    struct ca_rules rules;
+    if (ca_rules(ca, &rules) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    print_rules(&rules, args->output);
+    return EXIT_OK;
+}
+
+/* "0" removes the retention of the rule; a duration cannot be 0. */
+static bool read_keep(const char *text, uint64_t *keep_s)
+{
+    *keep_s = text == NULL ? CA_UNCHANGED : 0;
+    return text == NULL || strcmp(text, "0") == 0 || duration_parse(text, keep_s);
+}
+
+static int set_rule(struct ca *ca, const struct args *args)
+{
+    const char *tag = args->words[1], *reason;
+    struct ca_rule rule = {.changes_s = args->has_changes_s ? args->changes_s : CA_UNCHANGED,
+                           .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED};
+    if (!read_keep(args->keep, &rule.keep_s))
+        return args_usage(args,
+                          "--keep takes whole seconds, such as 90s, 12h or 365d, or 0; not '%s'",
+                          args->keep);
+    if (args->keep == NULL && !args->has_changes_s && !args->has_bytes_s)
+        return args_usage(args, "nothing is set: give --keep, or a rate");
+    if (!tag_check_term(SPAN_TEXT(tag), &reason))
+        return args_usage(args, "'%s': %s", tag, reason);
+    if (strlen(tag) >= sizeof rule.tag)
+        return args_usage(args, "'%s': a tag of a rule has at most 64 bytes", tag);
+    memcpy(rule.tag, tag, strlen(tag));
+    if (ca_rule_set(ca, &rule, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_rules(ca, args);
+}
+
+static int remove_rule(struct ca *ca, const struct args *args)
+{
+    if (ca_rule_remove(ca, args->words[1], NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_rules(ca, args);
+}
+
+int verb_rule(const struct args *args)
+{
+    static const struct subcommands subcommands = {list_rules, set_rule, remove_rule};
+    return subcommands_run(&subcommands, args);
+}
+
+/* ---- consumers ------------------------------------------------------------------------------- */
+
+static uint64_t lag_of(const struct ca_consumers *consumers, const struct ca_consumer *consumer)
+{
+    return consumers->last_id > consumer->position ? consumers->last_id - consumer->position : 0;
+}
+
+static uint64_t held_until(const struct ca_consumer *consumer)
+{
+    return consumer->hold_s > 0 ? consumer->acked + consumer->hold_s * 1000000000 : 0;
+}
+
+static void write_consumer(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_consumers *consumers = list;
+    const struct ca_consumer *consumer = &consumers->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_text(json, "name", SPAN_TEXT(consumer->name));
+    json_out_number(json, "position", consumer->position);
+    json_out_number(json, "lag", lag_of(consumers, consumer));
+    json_out_time(json, "acked", "acked_time", consumer->acked);
+    json_out_number(json, "hold_s", consumer->hold_s);
+    json_out_end(json, '}');
+}
+
+static void print_consumers(const struct ca_consumers *consumers)
+{
+    char seen[TIME_TEXT_SIZE], until[TIME_TEXT_SIZE];
+    printf("%-32s  %12s  %10s  %-20s  %s\n", "name", "position", "lag", "seen", "held until");
+    for (uint32_t i = 0; i < consumers->count; i++) {
+        const struct ca_consumer *consumer = &consumers->at[i];
+        time_text(consumer->acked, seen);
+        time_text(held_until(consumer), until);
+        print_cell(consumer->name, 32);
+        printf("  %12llu  %10llu  %.19sZ  %.*s%s\n", (unsigned long long)consumer->position,
+               (unsigned long long)lag_of(consumers, consumer), seen, consumer->hold_s > 0 ? 19 : 0,
+               until, consumer->hold_s > 0 ? "Z" : "-");
+    }
+}
+
+static int list_consumers(struct ca *ca, const struct args *args)
+{
+    struct ca_consumers consumers;
+    if (ca_consumers(ca, &consumers) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    if (args->output == OUTPUT_TABLE)
+        print_consumers(&consumers);
+    else
+        write_rows(&consumers, consumers.count, write_consumer, args->output, "consumers",
+                   &consumers.first_id, &consumers.last_id);
+    ca_consumers_close(&consumers);
+    return EXIT_OK;
+}
+
+/* A follower reads its position only when it starts. */
+static void warn_if_running(struct ca *ca, const char *name)
+{
+    enum { RECENT_S = 30 };
+    struct ca_consumers consumers;
+    if (ca_consumers(ca, &consumers) != CA_OK)
+        return;
+    uint64_t recent = ca_log_time(ca) - RECENT_S * UINT64_C(1000000000);
+    for (uint32_t i = 0; i < consumers.count; i++)
+        if (strcmp(consumers.at[i].name, name) == 0 && consumers.at[i].acked > recent)
+            print_stderr("warning: %s has stored its position within the last %d s; if it is still "
+                         "running, it overwrites this change, so stop it first",
+                         name, RECENT_S);
+    ca_consumers_close(&consumers);
+}
+
+static int set_consumer(struct ca *ca, const struct args *args)
+{
+    uint64_t hold_s = CA_UNCHANGED;
+    if (!args->has_position && args->for_time == NULL)
+        return args_usage(args, "--position or --for is missing");
+    if (args->for_time != NULL && strcmp(args->for_time, "0") == 0)
+        hold_s = 0;
+    else if (args->for_time != NULL && !duration_parse(args->for_time, &hold_s))
+        return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
+                          args->for_time);
+    if (args->has_position)
+        warn_if_running(ca, args->words[1]);
+    if (ca_consumer_set(ca, args->words[1], args->has_position ? args->position : CA_UNCHANGED,
+                        hold_s, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_consumers(ca, args);
+}
+
+static int remove_consumer(struct ca *ca, const struct args *args)
+{
+    warn_if_running(ca, args->words[1]);
+    if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_consumers(ca, args);
+}
+
+int verb_consumer(const struct args *args)
+{
+    static const struct subcommands subcommands = {list_consumers, set_consumer, remove_consumer};
+    return subcommands_run(&subcommands, args);
+}
+
+/* ---- validators ------------------------------------------------------------------------------ */
+
+static uint64_t validator_counter(const struct ca_status *leader,
+                                  const struct ca_validator *validator, const char *name)
+{
+    char text[sizeof validator->name + 24];
+    snprintf(text, sizeof text, "validator.%s.%s", validator->name, name);
+    return status_counter(leader, "consensus", text);
+}
+
+/* The leader reports on a new validator only after a moment. Until then it has no counters. */
+static const char *validator_state(const struct ca_status *leader,
+                                   const struct ca_validator *validator)
+{
+    if (leader == NULL)
+        return "-";
+    if (validator_counter(leader, validator, "up"))
+        return "up";
+    return validator_counter(leader, validator, "failed") > 0 ? "down" : "-";
+}
+
+static void print_validator(const struct ca_validator *validator, const struct ca_status *leader)
+{
+    static const char *const names[] = {"asked", "rejected", "failed"};
+    print_cell(validator->name, 20);
+    printf("  ");
+    print_cell(validator->tag[0] != '\0' ? validator->tag : "-", 20);
+    printf("  %-10s  %-5s", validator->accepts_on_failure ? "accept" : "refuse",
+           validator_state(leader, validator));
+    for (size_t i = 0; i < COUNT_OF(names); i++)
+        printf("  %8" PRIu64, leader != NULL ? validator_counter(leader, validator, names[i]) : 0);
+    printf("  ");
+    print_cell(validator->url, 0);
+    printf("\n");
+}
+
+static void write_validator(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_validator *validator = &((const struct ca_validators *)list)->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_text(json, "name", SPAN_TEXT(validator->name));
+    json_out_text(json, "url", SPAN_TEXT(validator->url));
+    json_out_text(json, "tag", SPAN_TEXT(validator->tag));
+    json_out_text(json, "secret", SPAN_TEXT(validator->secret));
+    json_out_number(json, "timeout_ms", validator->timeout_ms);
+    json_out_number(json, "on_failure", validator->accepts_on_failure);
+    json_out_end(json, '}');
+}
+
+/* `leader` has the counters of the validators; NULL: it is not known. */
+static void print_validators(const struct ca_validators *validators, const struct ca_status *leader,
+                             enum output output)
+{
+    if (output != OUTPUT_TABLE) {
+        write_rows(validators, validators->count, write_validator, output, "validators", NULL,
+                   NULL);
+        return;
+    }
+    printf("%-20s  %-20s  %-10s  %-5s  %8s  %8s  %8s  %s\n", "name", "tag", "on failure", "state",
+           "asked", "rejected", "failed", "url");
+    for (uint32_t i = 0; i < validators->count; i++)
+        print_validator(&validators->at[i], leader);
+}
+
+static int list_validators(struct ca *ca, const struct args *args)
+{
+    struct ca_validators validators;
+    struct ca_status status = {0};
+    if (ca_validators(ca, &validators) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    /* The leader asks, so only its status has the counters. */
+    bool has_leader = args->output == OUTPUT_TABLE && validators.count > 0 &&
+                      ca_status(ca, -1, &status) == CA_OK && strcmp(status.role, "leader") == 0;
+    print_validators(&validators, has_leader ? &status : NULL, args->output);
+    ca_status_close(&status);
+    return EXIT_OK;
+}
+
+static int set_validator(struct ca *ca, const struct args *args)
+{
+    struct ca_validator_change change = {
+        .name = args->words[1],
+        .url = args->url,
+        .tag = args->tag,
+        .secret = args->secret,
+        .timeout_ms = args->check_timeout_ms,
+        .accepts_on_failure = CA_UNCHANGED,
+    };
+    if (args->on_failure != NULL && strcmp(args->on_failure, "accept") != 0 &&
+        strcmp(args->on_failure, "refuse") != 0)
+        return args_usage(args, "--on-failure takes accept or refuse, not '%s'", args->on_failure);
+    if (args->on_failure != NULL)
+        change.accepts_on_failure = args->on_failure[0] == 'a';
+    if (ca_validator_set(ca, &change, NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_validators(ca, args);
+}
+
+static int remove_validator(struct ca *ca, const struct args *args)
+{
+    if (ca_validator_remove(ca, args->words[1], NULL) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    return list_validators(ca, args);
+}
+
+int verb_validator(const struct args *args)
+{
+    static const struct subcommands subcommands = {list_validators, set_validator,
+                                                   remove_validator};
+    return subcommands_run(&subcommands, args);
+}
+
+/* ---- clients --------------------------------------------------------------------------------- */
+
+static void print_client(const struct ca_client *client)
+{
+    char changes[24], bytes[24];
+    print_cell(client->name, 32);
+    printf("  ");
+    print_cell(client->key, 40);
+    printf("  %12s  %14s%s\n", number_or_dash(client->changes_s, changes),
+           number_or_dash(client->bytes_s, bytes), client->is_operator ? "  operator" : "");
+}
+
+static void write_client(struct json_out *json, const void *list, uint32_t row)
+{
+    const struct ca_client *client = &((const struct ca_clients *)list)->at[row];
+    json_out_begin(json, NULL, '{');
+    json_out_text(json, "name", SPAN_TEXT(client->name));
+    json_out_text(json, "key", SPAN_TEXT(client->key));
+    json_out_number(json, "changes_s", client->changes_s);
+    json_out_number(json, "bytes_s", client->bytes_s);
+    json_out_flag(json, "operator", client->is_operator != 0);
+    json_out_end(json, '}');
+}
+
+static uint64_t end_ns(const struct ca_revocation *revocation)
+{
+    uint64_t ns;
+    bool is_too_large = __builtin_mul_overflow(revocation->until_s, UINT64_C(1000000000), &ns);
+    return is_too_large ? UINT64_MAX : ns;
+}
+
+static void print_revocations(const struct ca_revocations *revocations)
+{
+    char end[TIME_TEXT_SIZE];
+    if (revocations->count > 0)
+        printf("\n%-32s  %s\n", "revoked keys begin with", "end of the certificate");
+    for (uint32_t i = 0; i < revocations->count; i++) {
+        time_text(end_ns(&revocations->at[i]), end);
+        print_cell(revocations->at[i].key, 32);
+        printf("  %.19sZ\n", end);
+    }
+}
+
+static void write_clients(const struct ca_clients *clients,
+                          const struct ca_revocations *revocations)
+{
+    struct json_out json = {.indented = true};
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "clients", '[');
+    for (uint32_t i = 0; i < clients->count; i++)
+        write_client(&json, clients, i);
+    json_out_end(&json, ']');
+    json_out_begin(&json, "revoked", '[');
+    for (uint32_t i = 0; i < revocations->count; i++) {
+        json_out_begin(&json, NULL, '{');
+        json_out_text(&json, "key", SPAN_TEXT(revocations->at[i].key));
+        json_out_time(&json, "until", "until_time", end_ns(&revocations->at[i]));
+        json_out_end(&json, '}');
+    }
+    json_out_end(&json, ']');
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+void print_clients(const struct ca_clients *clients, const struct ca_revocations *revocations,
+                   enum output output)
+{
+    if (output == OUTPUT_JSON) {
+        write_clients(clients, revocations);
+        return;
+    }
+    if (output == OUTPUT_NDJSON) {
+        write_rows(clients, clients->count, write_client, output, "clients", NULL, NULL);
+        return;
+    }
+    printf("%-32s  %-40s  %12s  %14s\n", "name", "public key", "changes/s", "bytes/s");
+    for (uint32_t i = 0; i < clients->count; i++)
+        print_client(&clients->at[i]);
+    print_revocations(revocations);
+}
