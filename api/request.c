@@ -163,8 +163,7 @@ static struct refusal parse_cursor(const struct node_state *state, struct span t
 /* Who may not read all changes gets cursors with zeros instead of a hash. */
 static bool is_hidden(const uint8_t hash[HASH_SIZE])
 {
-    static const uint8_t zeros[HASH_SIZE];
-    return memcmp(hash, zeros, HASH_SIZE) == 0;
+    return span_is_zero(SPAN(hash, HASH_SIZE));
 }
 
 static struct refusal set_start(const struct node_state *state, const struct message_list *list,

@@ -1,24 +1,21 @@
 #include "checkpointer/schedule.h"
 
+#include "common/bytes.h"
+
 enum { LOOK_S = 10, RETRY_DOUBLINGS_MAX = 20 };
 
 #define SECOND_NS 1000000000ULL
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 uint64_t schedule_look_ms(const struct schedule_settings *settings)
 {
-    return lower(LOOK_S, settings->every_s) * 1000;
+    return min_u64(LOOK_S, settings->every_s) * 1000;
 }
 
 uint64_t schedule_retry_ms(const struct schedule_settings *settings, uint32_t failures)
 {
     uint32_t doublings = failures > 0 ? failures - 1 : 0;
-    uint64_t wait_s = LOOK_S << lower(doublings, RETRY_DOUBLINGS_MAX);
-    return lower(wait_s, settings->every_s) * 1000;
+    uint64_t wait_s = LOOK_S << min_u64(doublings, RETRY_DOUBLINGS_MAX);
+    return min_u64(wait_s, settings->every_s) * 1000;
 }
 
 uint64_t schedule_hold_s(const struct schedule_settings *settings)
@@ -40,7 +37,7 @@ static enum schedule_action keep_hold(const struct schedule_settings *settings,
     uint64_t half = schedule_hold_s(settings) * SECOND_NS / 2;
     if (scope->newest == 0)
         return SCHEDULE_WAIT;
-    *wait_ms = lower(*wait_ms, ms_until(scope->now, since + half));
+    *wait_ms = min_u64(*wait_ms, ms_until(scope->now, since + half));
     return scope->now >= since + half ? SCHEDULE_RENEW : SCHEDULE_WAIT;
 }
 
@@ -60,7 +57,7 @@ enum schedule_action schedule_next(const struct schedule_settings *settings,
         return SCHEDULE_WAIT;
     }
     if (scope->now < scope->other_until) {
-        *wait_ms = lower(*wait_ms, ms_until(scope->now, scope->other_until));
+        *wait_ms = min_u64(*wait_ms, ms_until(scope->now, scope->other_until));
         return SCHEDULE_WAIT;
     }
     return SCHEDULE_MAKE;

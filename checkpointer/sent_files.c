@@ -57,17 +57,12 @@ static bool is_among(const char *path, const char *const *paths, uint32_t count)
     return false;
 }
 
-static bool is_below(const char *path, const char *prefix)
-{
-    return strncmp(path, prefix, strlen(prefix)) == 0;
-}
-
 void sent_files_update(struct sent_files *files, const char *prefix, const char *const *listed,
                        uint32_t count, uint64_t now)
 {
     for (uint32_t i = 0; i < files->count; i++) {
         struct sent_file *file = &files->at[i];
-        if (!is_below(file->path, prefix))
+        if (!string_starts_with(file->path, prefix))
             continue;
         bool is_listed = is_among(file->path, listed, count);
         if (is_listed == (file->unlisted_since == 0))
@@ -82,7 +77,7 @@ const char *sent_files_expired(const struct sent_files *files, const char *prefi
 {
     for (uint32_t i = 0; i < files->count; i++) {
         const struct sent_file *file = &files->at[i];
-        if (file->unlisted_since != 0 && is_below(file->path, prefix) &&
+        if (file->unlisted_since != 0 && string_starts_with(file->path, prefix) &&
             now >= file->unlisted_since + takeover_s * NS_PER_S)
             return file->path;
     }

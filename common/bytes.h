@@ -15,6 +15,16 @@
 #define MiB(n)          ((size_t)(n) << 20)
 #define COUNT_OF(array) (sizeof(array) / sizeof((array)[0]))
 
+static inline uint64_t min_u64(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static inline uint64_t max_u64(uint64_t a, uint64_t b)
+{
+    return a > b ? a : b;
+}
+
 /* Bytes that somebody else owns. */
 struct span {
     const uint8_t *data;
@@ -46,6 +56,12 @@ static inline bool span_equal(struct span a, struct span b)
 static inline bool span_is(struct span a, const char *text)
 {
     return span_equal(a, SPAN_TEXT(text));
+}
+
+/* Returns true if all bytes are zero. */
+static inline bool span_is_zero(struct span a)
+{
+    return a.size == 0 || (a.data[0] == 0 && memcmp(a.data, a.data + 1, a.size - 1) == 0);
 }
 
 /* A buffer that grows. Zeroed is empty. */

@@ -1,5 +1,7 @@
 #include "common/config_text.h"
 
+#include "common/text.h"
+
 #include <stdio.h>
 
 enum { SECTIONS_MAX = 32 };
@@ -36,11 +38,7 @@ static bool fail(struct cleaner *cleaner, struct span name, const char *advice)
 
 static struct span take_line(struct span *rest)
 {
-    const uint8_t *end = memchr(rest->data, '\n', rest->size);
-    size_t size = end != NULL ? (size_t)(end - rest->data) : rest->size;
-    struct span line = SPAN(rest->data, size);
-    size += end != NULL;
-    *rest = SPAN(rest->data + size, rest->size - size);
+    struct span line = span_take_line(rest);
     while (line.size > 0 && is_blank(line.data[line.size - 1]))
         line.size--;
     return line;

@@ -120,12 +120,8 @@ static enum err read_line(const struct place *place, struct span line, struct cr
 static enum err read_lines(struct place *place, struct span text, struct credentials *to)
 {
     while (text.size > 0 && text.data[0] != '\0') {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
         place->line++;
-        TRY(read_line(place, SPAN(text.data, size), to));
-        size += end != NULL;
-        text = SPAN(text.data + size, text.size - size);
+        TRY(read_line(place, span_take_line(&text), to));
     }
     place->line = 0;
     return ERR_NONE;

@@ -55,6 +55,14 @@ void hash_end(struct hash_state *state, uint8_t hash[HASH_SIZE])
     crypto_generichash_final(inner(state), hash, HASH_SIZE);
 }
 
+void hash_span(struct span data, uint8_t hash[HASH_SIZE])
+{
+    struct hash_state state;
+    hash_begin(&state);
+    hash_add(&state, data);
+    hash_end(&state, hash);
+}
+
 void sha256_begin(struct sha256_state *state)
 {
     crypto_hash_sha256_init((crypto_hash_sha256_state *)(void *)state);

@@ -24,6 +24,9 @@ void hash_add_u64(struct hash_state *state, uint64_t number);    /* 8 bytes, lit
 void hash_add_sized(struct hash_state *state, struct span part); /* with its length before it */
 void hash_end(struct hash_state *state, uint8_t hash[HASH_SIZE]);
 
+/* The same for a single part. */
+void hash_span(struct span data, uint8_t hash[HASH_SIZE]);
+
 /* SHA-256 of files that other programs check, too. */
 struct sha256_state {
     uint64_t opaque[13];

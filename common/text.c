@@ -165,6 +165,20 @@ bool span_to_string(char *to, size_t capacity, struct span text)
     return size == text.size;
 }
 
+struct span span_take_line(struct span *rest)
+{
+    const uint8_t *end = memchr(rest->data, '\n', rest->size);
+    struct span line = SPAN(rest->data, end != NULL ? (size_t)(end - rest->data) : rest->size);
+    size_t used = line.size + (end != NULL);
+    *rest = SPAN(rest->data + used, rest->size - used);
+    return line;
+}
+
+bool string_starts_with(const char *text, const char *prefix)
+{
+    return strncmp(text, prefix, strlen(prefix)) == 0;
+}
+
 char *string_copy(const char *text)
 {
     size_t size = strlen(text) + 1;

@@ -203,11 +203,10 @@ static bool may_adopt_history(const struct clone_check *check, uint32_t slot,
 
 static bool is_foreign(struct clone_check *check, uint32_t slot, const struct message *message)
 {
-    static const uint8_t none[CLUSTER_ID_SIZE];
     struct raft_status status;
     const uint8_t *theirs = message->peer.cluster;
     raft_status(check->raft, &status);
-    if (!status.has_cluster || memcmp(theirs, none, CLUSTER_ID_SIZE) == 0)
+    if (!status.has_cluster || span_is_zero(SPAN(theirs, CLUSTER_ID_SIZE)))
         return false;
     bool same = memcmp(theirs, status.cluster, CLUSTER_ID_SIZE) == 0;
     if (same &&

@@ -4,6 +4,7 @@
 
 #include "common/file.h"
 #include "common/log.h"
+#include "common/text.h"
 
 #include <errno.h>
 #include <unistd.h>
@@ -40,11 +41,7 @@ static bool is_blank(uint8_t c)
 
 static struct span take_line(struct span *rest)
 {
-    const uint8_t *end = memchr(rest->data, '\n', rest->size);
-    size_t size = end != NULL ? (size_t)(end - rest->data) : rest->size;
-    struct span line = SPAN(rest->data, size);
-    size_t used = end != NULL ? size + 1 : size;
-    *rest = SPAN(rest->data + used, rest->size - used);
+    struct span line = span_take_line(rest);
     while (line.size > 0 && is_blank(line.data[line.size - 1]))
         line.size--;
     while (line.size > 0 && is_blank(line.data[0]))

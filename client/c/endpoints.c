@@ -1,11 +1,6 @@
 /* endpoints.c - a ring of endpoints with their states; see endpoints.h. */
 #include "client/c/endpoints.h"
 
-void endpoints_begin(struct endpoints *endpoints, uint32_t count, uint32_t first)
-{
-    *endpoints = (struct endpoints){.count = count, .current = first % count};
-}
-
 uint32_t endpoints_hello_due(const struct endpoints *endpoints, uint32_t from, uint64_t now_ms)
 {
     for (uint32_t slot = from; slot < endpoints->count; slot++) {

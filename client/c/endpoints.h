@@ -23,8 +23,6 @@ struct endpoints {
     uint32_t count, current;
 };
 
-void endpoints_begin(struct endpoints *endpoints, uint32_t count, uint32_t first);
-
 /* The first slot, from `from` on, that needs a hello now; `count`: none. Call endpoints_hello_sent
  * when it was sent. */
 uint32_t endpoints_hello_due(const struct endpoints *endpoints, uint32_t from, uint64_t now_ms);

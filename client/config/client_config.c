@@ -19,11 +19,6 @@ __attribute__((format(printf, 2, 3))) static enum err reject(char errmsg[ERRMSG_
     return ERR_CONFIG;
 }
 
-static bool starts_with(const char *text, const char *prefix)
-{
-    return strncmp(text, prefix, strlen(prefix)) == 0;
-}
-
 /* ---- endpoints ------------------------------------------------------------------------------- */
 
 static bool is_port(const char *text)
@@ -38,14 +33,14 @@ static const char *find_fault(const char *endpoint)
     struct address address;
     if (strlen(endpoint) >= ADDRESS_TEXT_MAX)
         return "an endpoint has at most 255 bytes";
-    if (starts_with(endpoint, "srv://"))
+    if (string_starts_with(endpoint, "srv://"))
         return strcmp(endpoint, "srv://") == 0 ? "the name is missing, as in srv://example.com"
                                                : NULL;
     if (address_parse(endpoint, false, &address) != ERR_CONFIG)
         return NULL;
-    if (starts_with(endpoint, "ipc://"))
+    if (string_starts_with(endpoint, "ipc://"))
         return "a path has 1 to 107 bytes";
-    if (!starts_with(endpoint, "tcp://"))
+    if (!string_starts_with(endpoint, "tcp://"))
         return "it begins with tcp://, as in tcp://10.0.0.1:7600";
     const char *host = endpoint + strlen("tcp://"), *port = strrchr(endpoint, ':');
     if (port < host || strchr(port, ']') != NULL)
@@ -88,7 +83,7 @@ static enum err check_endpoints(struct client_config *config, char errmsg[ERRMSG
         TRY(add_list(config, has_environment ? environment : "127.0.0.1", errmsg));
     for (uint32_t i = 0; i < config->endpoints.count; i++) {
         const char *given = config->endpoints.at[i];
-        bool is_path = config->has_whole_paths && starts_with(given, "ipc://");
+        bool is_path = config->has_whole_paths && string_starts_with(given, "ipc://");
         TRY(is_path ? add_endpoint(config, given, errmsg) : add_list(config, given, errmsg));
     }
     if (config->address_count == 0)

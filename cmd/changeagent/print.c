@@ -5,11 +5,11 @@
 #include "cmd/changeagent/write_name.h"
 #include "common/json_out.h"
 #include "common/keys.h"
+#include "common/time_text.h"
 #include "common/utf8.h"
 
 #include <inttypes.h>
 #include <math.h>
-#include <time.h>
 
 enum { TEXT_SHOWN_MAX = 60 };
 
@@ -88,12 +88,9 @@ static void write_row(struct json_out *json, const struct ca_row *row, const cha
 
 static void print_time(uint64_t ts)
 {
-    time_t seconds = (time_t)(ts / 1000000000u);
-    struct tm utc;
-    char text[32] = "-";
-    if (gmtime_r(&seconds, &utc) != NULL)
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%S", &utc);
-    printf("%s.%06uZ", text, (unsigned)(ts / 1000u % 1000000u));
+    char text[TIME_TEXT_SIZE];
+    time_text(ts, text);
+    printf("%.26sZ", text); /* microseconds */
 }
 
 static void print_beginning(struct ca_bytes bytes)

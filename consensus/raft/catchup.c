@@ -2,11 +2,6 @@
 
 #include "consensus/raft/follower.h"
 
-static uint64_t lower_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* ---- the rate -------------------------------------------------------------------------------- */
 
 /* Clients write: snapshots keep to the configured rate. */
@@ -21,8 +16,8 @@ static void refill(struct raft *raft)
     uint64_t passed_ms = raft->now_ms - raft->catchup_refilled_ms;
     uint64_t most = 2 * CATCHUP_SLICE_BYTES;
     raft->catchup_refilled_ms = raft->now_ms;
-    raft->catchup_budget += lower_of(passed_ms, 1000) * raft->catchup_rate / 1000;
-    raft->catchup_budget = lower_of(raft->catchup_budget, most);
+    raft->catchup_budget += min_u64(passed_ms, 1000) * raft->catchup_rate / 1000;
+    raft->catchup_budget = min_u64(raft->catchup_budget, most);
 }
 
 static bool take_budget(struct raft *raft)
@@ -174,11 +169,11 @@ uint64_t catchup_due_ms(const struct raft *raft)
         if (!catchup->running)
             continue;
         if (catchup->due_ms > 0)
-            due = lower_of(due, catchup->due_ms);
+            due = min_u64(due, catchup->due_ms);
         if (raft->now_ms < catchup->not_before_ms)
-            due = lower_of(due, catchup->not_before_ms);
+            due = min_u64(due, catchup->not_before_ms);
         else if (has_more(catchup) && is_busy(raft)) /* held back by the rate alone */
-            due = lower_of(due, raft->now_ms + 1 + 1000 * CATCHUP_SLICE_BYTES / raft->catchup_rate);
+            due = min_u64(due, raft->now_ms + 1 + 1000 * CATCHUP_SLICE_BYTES / raft->catchup_rate);
     }
     return due;
 }

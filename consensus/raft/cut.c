@@ -4,11 +4,6 @@
 #include "consensus/raft/proposals.h"
 #include "protocol/log/entry.h"
 
-static uint64_t lower_of(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 /* A peer that gets a snapshot will need the entries behind it (I17). */
 static uint64_t reached(const struct peer *peer)
 {
@@ -27,9 +22,9 @@ static void measure_progress(const struct raft *raft, struct message_may_cut *re
         if (peer->member < 0)
             continue;
         if (raft->now_ms < peer->heard_ms + RAFT_LIVE_MS)
-            request->live_index = lower_of(request->live_index, reached(peer));
+            request->live_index = min_u64(request->live_index, reached(peer));
         else
-            request->down_index = lower_of(request->down_index, reached(peer));
+            request->down_index = min_u64(request->down_index, reached(peer));
     }
 }
 

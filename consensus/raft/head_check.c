@@ -7,12 +7,6 @@
 
 enum { HISTORY_TEXT_SIZE = 17 };
 
-static bool is_zero(const uint8_t id[CLUSTER_ID_SIZE])
-{
-    static const uint8_t zeros[CLUSTER_ID_SIZE];
-    return memcmp(id, zeros, CLUSTER_ID_SIZE) == 0;
-}
-
 static void warn_cluster(struct raft *raft, struct peer *peer, const uint8_t *own,
                          const uint8_t *other)
 {
@@ -77,11 +71,13 @@ bool head_check_passes(struct raft *raft, const struct raft_input *in)
     follower_check_cluster(raft, head);
     const uint8_t *own = core_cluster(raft);
     bool bootstrapping = message->type <= MESSAGE_NOTED;
-    bool unknown = bootstrapping && (is_zero(head->cluster) || is_zero(own));
+    bool unknown = bootstrapping && (span_is_zero(SPAN(head->cluster, CLUSTER_ID_SIZE)) ||
+                                     span_is_zero(SPAN(own, CLUSTER_ID_SIZE)));
     /* The sender knows this incarnation: it has added this node. */
-    bool admitted = is_zero(own) && !raft->has_note && !is_zero(head->cluster) && head->to != 0;
+    bool admitted = span_is_zero(SPAN(own, CLUSTER_ID_SIZE)) && !raft->has_note &&
+                    !span_is_zero(SPAN(head->cluster, CLUSTER_ID_SIZE)) && head->to != 0;
     if (!unknown && !admitted && memcmp(head->cluster, own, CLUSTER_ID_SIZE) != 0) {
-        if (!is_zero(own))
+        if (!span_is_zero(SPAN(own, CLUSTER_ID_SIZE)))
             warn_cluster(raft, &raft->peers.at[in->slot], own, head->cluster);
         return false;
     }

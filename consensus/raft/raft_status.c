@@ -16,23 +16,18 @@ static const char *const role_names[ROLE_COUNT] = {
     [ROLE_LEADER] = "leader",
 };
 
-static uint64_t least(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
 static uint64_t leader_due(const struct raft *raft)
 {
-    uint64_t due = least(raft->check_due_ms, catchup_due_ms(raft));
+    uint64_t due = min_u64(raft->check_due_ms, catchup_due_ms(raft));
     if (raft->transfer.running)
-        due = least(due, raft->transfer.due_ms);
+        due = min_u64(due, raft->transfer.due_ms);
     if (raft->open_writes.count > 0)
-        due = least(due, raft->open_writes.due_ms);
+        due = min_u64(due, raft->open_writes.due_ms);
     if (raft->transfer.running && raft->disk_transfer_tried)
         return due; /* no heartbeats are sent */
     for (uint32_t i = 0; i < raft->peers.count; i++)
         if (peers_is_active(&raft->peers.at[i]))
-            due = least(due, raft->peers.at[i].sent_ms + raft->heartbeat_ms);
+            due = min_u64(due, raft->peers.at[i].sent_ms + raft->heartbeat_ms);
     return due;
 }
 
@@ -44,7 +39,7 @@ uint64_t raft_due_ms(const struct raft *raft)
     case ROLE_BOOTSTRAP:
         if (!bootstrap_may_campaign(raft))
             return raft->meet_due_ms;
-        return least(raft->meet_due_ms, raft->election_due_ms);
+        return min_u64(raft->meet_due_ms, raft->election_due_ms);
     case ROLE_FOLLOWER:
     case ROLE_PRECANDIDATE:
     case ROLE_CANDIDATE:
@@ -112,12 +107,11 @@ static uint64_t leader_node(const struct raft *raft)
 
 static void describe_outside(const struct raft *raft, char *text, size_t size)
 {
-    static const uint8_t none[CLUSTER_ID_SIZE];
     char cluster[2 * CLUSTER_ID_SIZE + 1];
     hex_encode(raft->outside_cluster, CLUSTER_ID_SIZE, cluster);
     if (active_config_removed(raft))
         snprintf(text, size, "nothing: %s (cluster id %s)", raft->outside_reason, cluster);
-    else if (memcmp(raft->outside_cluster, none, CLUSTER_ID_SIZE) == 0)
+    else if (span_is_zero(SPAN(raft->outside_cluster, CLUSTER_ID_SIZE)))
         snprintf(text, size, "to be admitted: %s", raft->outside_reason);
     else
         snprintf(text, size, "to be admitted (cluster id %s): %s", cluster, raft->outside_reason);

@@ -85,12 +85,6 @@ static void fill(struct change_query *query, const struct http_request *request)
     }
 }
 
-static bool is_zero(const uint8_t hash[HASH_SIZE])
-{
-    static const uint8_t zeros[HASH_SIZE];
-    return memcmp(hash, zeros, HASH_SIZE) == 0;
-}
-
 static enum ca_code refuse(struct ca_error *error, enum err err, const char *detail)
 {
     *error = (struct ca_error){.code = CA_REFUSED};
@@ -123,7 +117,7 @@ static enum ca_code resolve(struct change_query *query, const struct rights *rig
     if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
         return refuse(error, ERR_BAD_REQUEST,
                       "cursor, before, Last-Event-ID: not a cursor, as pages and events have it");
-    if (cursor.id == 0 || (!is_zero(cursor.hash) && rights_read_all(rights)))
+    if (cursor.id == 0 || (!span_is_zero(SPAN(cursor.hash, HASH_SIZE)) && rights_read_all(rights)))
         return CA_OK;
     if (ca_head(ca, &head) != CA_OK) {
         *error = *ca_last_error(ca);

@@ -31,14 +31,6 @@ void rights_hide_hash(const struct rights *rights, char *cursor)
         memset(cursor + size - 2 * HASH_SIZE, '0', 2 * HASH_SIZE);
 }
 
-static void hash_token(struct span token, uint8_t hash[HASH_SIZE])
-{
-    struct hash_state state;
-    hash_begin(&state);
-    hash_add(&state, token);
-    hash_end(&state, hash);
-}
-
 /* ---- the file -------------------------------------------------------------------------------- */
 
 static bool is_name(struct span name)
@@ -143,10 +135,7 @@ enum err tokens_read(struct tokens *tokens, struct span text, char wrong[TOKENS_
     if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0)
         text = SPAN(text.data + 3, text.size - 3);
     for (unsigned number = 1; text.size > 0; number++) {
-        const uint8_t *end = memchr(text.data, '\n', text.size);
-        size_t size = end != NULL ? (size_t)(end - text.data) : text.size;
-        struct span line = SPAN(text.data, size), words = line;
-        text = SPAN(text.data + size + (end != NULL), text.size - size - (end != NULL));
+        struct span line = span_take_line(&text), words = line;
         if (line.size > 0 && line.data[line.size - 1] == '\r')
             words = line = SPAN(line.data, line.size - 1);
         struct span first = next_word(&words);
@@ -166,7 +155,7 @@ void tokens_close(struct tokens *tokens)
 struct rights *tokens_find(const struct tokens *tokens, struct span token)
 {
     uint8_t hash[HASH_SIZE];
-    hash_token(token, hash);
+    hash_span(token, hash);
     for (uint32_t i = 0; i < tokens->count; i++)
         if (memcmp(tokens->at[i]->hash, hash, sizeof hash) == 0)
             return tokens->at[i];
@@ -214,7 +203,7 @@ static int print_token(const char *name, struct span read, struct span write, st
     SCOPED(bytes) line = {0};
     random_fill(secret, sizeof secret);
     hex_encode(secret, sizeof secret, token);
-    hash_token(SPAN_TEXT(token), hash);
+    hash_span(SPAN_TEXT(token), hash);
     hex_encode(hash, sizeof hash, hash_text);
     const struct span words[] = {SPAN_TEXT(name), read, write, SPAN_TEXT(hash_text)};
     for (size_t i = 0; i < COUNT_OF(words); i++) {

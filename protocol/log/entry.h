@@ -98,10 +98,6 @@ static inline uint8_t entry_kind_of(struct span record)
 {
     return record.data[1];
 }
-static inline uint8_t entry_flags_of(struct span record)
-{
-    return record.data[2];
-}
 static inline uint64_t entry_index_of(struct span record)
 {
     return load_u64(record.data + 16);

@@ -100,11 +100,6 @@ static void drop_first(struct outcomes *outcomes)
     outcomes_prefetch(outcomes, row_at(outcomes, outcomes->first + PREFETCH_ROWS)->fingerprint);
 }
 
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 void outcomes_open(struct outcomes *outcomes, const uint8_t key[HASH_KEY_SIZE])
 {
     memcpy(outcomes->key, key, HASH_KEY_SIZE);
@@ -159,9 +154,9 @@ void outcomes_add_all(struct outcomes *outcomes, const struct outcome_key *rows,
 uint64_t outcomes_expire(struct outcomes *outcomes, uint64_t floor, uint64_t ts)
 {
     assert(outcomes->max > 0);
-    floor = higher(floor, ts > outcomes->age_ns ? ts - outcomes->age_ns : 0);
+    floor = max_u64(floor, ts > outcomes->age_ns ? ts - outcomes->age_ns : 0);
     if (outcomes_count(outcomes) > outcomes->max)
-        floor = higher(floor, row_at(outcomes, outcomes->end - outcomes->max - 1)->ts + 1);
+        floor = max_u64(floor, row_at(outcomes, outcomes->end - outcomes->max - 1)->ts + 1);
     while (outcomes->first < outcomes->end && row_at(outcomes, outcomes->first)->ts < floor)
         drop_first(outcomes);
     return floor;

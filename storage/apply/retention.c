@@ -2,16 +2,6 @@
 
 enum { WORTHWHILE_SHARE = 8 };
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* The first change to keep by min_records, min_age_s, the holders and the rules of tags: each of
  * them can only keep more. Without min_records and min_age_s nothing is removed. */
 static uint64_t first_by_rules(const struct retention_facts *facts)
@@ -23,10 +13,10 @@ static uint64_t first_by_rules(const struct retention_facts *facts)
     if (settings->min_records > 0)
         first = end > settings->min_records ? end - settings->min_records : 1;
     if (settings->min_age_s > 0)
-        first = lower(first, facts->young_id);
+        first = min_u64(first, facts->young_id);
     if (facts->rule_id > 0)
-        first = lower(first, facts->rule_id);
-    return facts->hold_id > 0 ? lower(first, facts->hold_id) : first;
+        first = min_u64(first, facts->rule_id);
+    return facts->hold_id > 0 ? min_u64(first, facts->hold_id) : first;
 }
 
 static bool is_too_large(const struct retention_facts *facts)
@@ -42,8 +32,8 @@ static uint64_t first_by_bytes(const struct retention_facts *facts)
     if (!is_too_large(facts))
         return first;
     for (uint32_t i = 0; i < facts->segment_count && bytes > facts->settings->max_bytes; i++) {
-        first = higher(first, facts->segments[i].next_id);
-        bytes -= lower(bytes, facts->segments[i].bytes);
+        first = max_u64(first, facts->segments[i].next_id);
+        bytes -= min_u64(bytes, facts->segments[i].bytes);
     }
     return first;
 }
@@ -54,8 +44,8 @@ static uint64_t keep_index_for_servers(const struct retention_facts *facts)
 {
     uint64_t limit = facts->settings->peer_records;
     uint64_t oldest = facts->last_index > limit ? facts->last_index - limit : 0;
-    uint64_t keep = higher(facts->live_index, oldest);
-    return is_too_large(facts) ? keep : lower(keep, higher(facts->down_index, oldest));
+    uint64_t keep = max_u64(facts->live_index, oldest);
+    return is_too_large(facts) ? keep : min_u64(keep, max_u64(facts->down_index, oldest));
 }
 
 /* True if this cut removes a segment that the last one kept. */
@@ -76,11 +66,11 @@ static bool frees_segment(const struct retention_facts *facts, const struct rete
 void retention_compute(const struct retention_facts *facts, struct retention_cut *cut)
 {
     uint64_t by_rules = first_by_rules(facts), by_bytes = first_by_bytes(facts);
-    uint64_t first = higher(facts->first_id, higher(by_rules, by_bytes));
-    cut->first_id = lower(first, facts->last_id + 1);
+    uint64_t first = max_u64(facts->first_id, max_u64(by_rules, by_bytes));
+    cut->first_id = min_u64(first, facts->last_id + 1);
     cut->by_bytes =
-        facts->settings->feature_level >= 2 && by_bytes > higher(by_rules, facts->first_id);
-    cut->keep_index = higher(facts->keep_index, keep_index_for_servers(facts));
+        facts->settings->feature_level >= 2 && by_bytes > max_u64(by_rules, facts->first_id);
+    cut->keep_index = max_u64(facts->keep_index, keep_index_for_servers(facts));
 }
 
 bool retention_is_worthwhile(const struct retention_facts *facts, const struct retention_cut *cut)

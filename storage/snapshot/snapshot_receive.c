@@ -31,14 +31,6 @@ static const struct manifest_file *current_file(const struct snapshot_receive *i
     return &incoming->manifest.files[incoming->file_number];
 }
 
-static void hash_of(struct span bytes, uint8_t hash[HASH_SIZE])
-{
-    struct hash_state state;
-    hash_begin(&state);
-    hash_add(&state, bytes);
-    hash_end(&state, hash);
-}
-
 static void reset(struct snapshot_receive *incoming)
 {
     if (incoming->fd > 0)
@@ -166,7 +158,7 @@ static bool has_empty_file(const struct manifest *manifest)
 static enum err adopt_manifest(struct snapshot_receive *incoming)
 {
     uint8_t id[HASH_SIZE];
-    hash_of(bytes_span(&incoming->manifest_text), id);
+    hash_span(bytes_span(&incoming->manifest_text), id);
     if (memcmp(id, incoming->id, HASH_SIZE) != 0)
         return ERR_CORRUPT;
     TRY(manifest_decode(bytes_span(&incoming->manifest_text), &incoming->manifest));
@@ -251,7 +243,7 @@ static enum err resume(struct snapshot_receive *incoming)
 {
     char path[PATH_BYTES_MAX];
     incoming->head = incoming->offset = incoming->manifest_text.size;
-    hash_of(bytes_span(&incoming->manifest_text), incoming->id);
+    hash_span(bytes_span(&incoming->manifest_text), incoming->id);
     incoming->size = incoming->head + manifest_files_size(&incoming->manifest);
     incoming->active = true;
     for (; incoming->file_number < incoming->manifest.count; incoming->file_number++) {

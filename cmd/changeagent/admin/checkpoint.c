@@ -6,20 +6,17 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
+#include "common/time_text.h"
 
 #include <inttypes.h>
-#include <time.h>
 
 /* ---- the list -------------------------------------------------------------------------------- */
 
 static void print_time(uint64_t ns)
 {
-    time_t seconds = (time_t)(ns / 1000000000u);
-    struct tm utc;
-    char text[32] = "-";
-    if (gmtime_r(&seconds, &utc) != NULL)
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
-    printf("  %-20s", text);
+    char text[TIME_TEXT_SIZE];
+    time_text(ns, text);
+    printf("  %.19sZ", text); /* whole seconds */
 }
 
 static void print_table(const struct ca_checkpoints *checkpoints)

@@ -3,6 +3,7 @@
 
 #include "cmd/changeagent/status_counter.h"
 #include "common/bytes.h"
+#include "common/text.h"
 #include "protocol/tables/settings.h"
 
 #include <stdarg.h>
@@ -215,11 +216,6 @@ static void add(struct doctor_findings *findings, enum doctor_level level,
     doctor_findings_add(findings, level, subject, remedy, "%s", text);
 }
 
-static bool begins(const char *text, const char *beginning)
-{
-    return strncmp(text, beginning, strlen(beginning)) == 0;
-}
-
 /* ---- one endpoint ---------------------------------------------------------------------------- */
 
 static void judge_silent_node(const struct doctor_node *node, struct doctor_findings *findings)
@@ -277,7 +273,7 @@ static void judge_wait(const struct doctor_facts *facts, const struct doctor_nod
     const char *reason = node->status.waits_for;
     char text[600];
     size_t i = 0;
-    if (*reason == '\0' || begins(reason, "its clock to reach")) /* see judge_clock */
+    if (*reason == '\0' || string_starts_with(reason, "its clock to reach")) /* see judge_clock */
         return;
     snprintf(text, sizeof text, "waits for %s", reason);
     if (strcmp(node->status.role, "founding") == 0) {
@@ -287,14 +283,14 @@ static void judge_wait(const struct doctor_facts *facts, const struct doctor_nod
             text);
         return;
     }
-    if (begins(reason, "a leader") && is_leader_known(facts)) {
+    if (string_starts_with(reason, "a leader") && is_leader_known(facts)) {
         add(findings, DOCTOR_BAD, node,
             "ask again if it has just started; else see peer_disconnected in its log, and whether "
             "a firewall is in between",
             "does not hear the leader that others have");
         return;
     }
-    while (!begins(reason, waits[i].begin))
+    while (!string_starts_with(reason, waits[i].begin))
         i++;
     add(findings, waits[i].level, node, waits[i].remedy, text);
 }

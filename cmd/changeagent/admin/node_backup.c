@@ -71,12 +71,8 @@ static bool begin_file(struct backup *backup)
 {
     char line[LINE_BYTES], path[PATH_BYTES];
     const uint8_t *end = memchr(backup->lines.data, '\n', backup->lines.size);
-    size_t size = end != NULL ? (size_t)(end - backup->lines.data) : LINE_BYTES;
-    if (size >= LINE_BYTES)
+    if (end == NULL || !span_to_string(line, sizeof line, span_take_line(&backup->lines)))
         return failed("the manifest cannot be read", backup->directory);
-    memcpy(line, backup->lines.data, size);
-    line[size] = '\0';
-    backup->lines = SPAN(end + 1, backup->lines.size - size - 1);
     if (sscanf(line, "%64s %" SCNu64 " %95s", backup->digest, &backup->left, backup->name) != 3 ||
         !is_safe_name(backup->name) || backup->left == 0 || !begin_digest(backup))
         return failed("the manifest lists a file that no snapshot contains", backup->directory);

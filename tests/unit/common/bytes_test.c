@@ -58,4 +58,11 @@ TEST(little_room_is_kept)
     CHECK(gone == 0 && bytes.size == 0 && bytes.capacity > 0);
 }
 
-TEST_MAIN(T(each_byte_that_waits_is_moved_once), T(little_room_is_kept))
+TEST(a_span_is_zero_only_if_every_byte_is)
+{
+    CHECK(span_is_zero((struct span){0}) && span_is_zero(SPAN("\0\0\0", 3)));
+    CHECK(!span_is_zero(SPAN("\0\0a", 3)) && !span_is_zero(SPAN("aaa", 3)));
+}
+
+TEST_MAIN(T(a_span_is_zero_only_if_every_byte_is), T(each_byte_that_waits_is_moved_once),
+          T(little_room_is_kept))

@@ -81,6 +81,19 @@ TEST(a_number_is_only_digits_and_fits_64_bits)
     CHECK(span_is(SPAN(text, format_u64(0, text)), "0"));
 }
 
+TEST(the_last_line_needs_no_newline)
+{
+    struct span rest = SPAN_TEXT("a\n\nbc");
+    CHECK(span_is(span_take_line(&rest), "a") && span_is(span_take_line(&rest), ""));
+    CHECK(span_is(span_take_line(&rest), "bc") && rest.size == 0);
+}
+
+TEST(a_prefix_may_be_the_whole_string)
+{
+    CHECK(string_starts_with("ab", "") && string_starts_with("ab", "ab"));
+    CHECK(!string_starts_with("ab", "abc") && !string_starts_with("ab", "b"));
+}
+
 TEST(a_string_that_does_not_fit_is_truncated)
 {
     char text[4];
@@ -96,4 +109,5 @@ TEST(a_string_that_does_not_fit_is_truncated)
 
 TEST_MAIN(T(hex_has_two_digits_per_byte), T(there_are_22_hex_digits), T(base64_matches_rfc_4648),
           T(invalid_base64_is_rejected), T(a_number_is_only_digits_and_fits_64_bits),
+          T(the_last_line_needs_no_newline), T(a_prefix_may_be_the_whole_string),
           T(a_string_that_does_not_fit_is_truncated))

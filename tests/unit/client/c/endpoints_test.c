@@ -5,8 +5,7 @@
 
 static struct endpoints three_ready(void)
 {
-    struct endpoints endpoints;
-    endpoints_begin(&endpoints, 3, 0);
+    struct endpoints endpoints = {.count = 3};
     for (uint32_t slot = 0; slot < 3; slot++)
         endpoints_ready(&endpoints, slot);
     return endpoints;
@@ -14,9 +13,8 @@ static struct endpoints three_ready(void)
 
 TEST(nothing_is_chosen_before_a_hello)
 {
-    struct endpoints endpoints;
+    struct endpoints endpoints = {.count = 2};
     uint32_t slot;
-    endpoints_begin(&endpoints, 2, 0);
     CHECK(!endpoints_choose(&endpoints, false, 2, &slot));
     CHECK(endpoints_hello_due(&endpoints, 0, 5) == 0);
     endpoints_hello_sent(&endpoints, 0, 5);
@@ -71,9 +69,8 @@ TEST(an_avoided_node_is_taken_if_it_is_alone)
 
 TEST(a_foreign_node_is_never_used)
 {
-    struct endpoints endpoints;
+    struct endpoints endpoints = {.count = 1};
     uint32_t slot;
-    endpoints_begin(&endpoints, 1, 0);
     endpoints_foreign(&endpoints, 0);
     endpoints_ready(&endpoints, 0);
     CHECK(!endpoints_choose(&endpoints, false, 1, &slot));
