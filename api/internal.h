@@ -281,6 +281,10 @@ void limits_count_write(struct api *api, const struct frontend_route *route,
 /* Counts a log entry of this write that has changed nothing. */
 void limits_count_failure(struct api *api, const struct pending_write *write);
 
+/* Counts the entry that records a validator's rejection, for the client of the rejected put. */
+void limits_count_rejection(struct api *api, const struct pending_write *put,
+                            struct pending_write *rejection);
+
 /* ---- subscriptions.c ------------------------------------------------------------------------- */
 
 void subscriptions_open(struct api *api);

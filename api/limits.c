@@ -264,6 +264,15 @@ void limits_count_failure(struct api *api, const struct pending_write *write)
     usage_spend(write->usage, LIMIT_FAILED_WRITES_S, units, api->base.loop.now_ms);
 }
 
+void limits_count_rejection(struct api *api, const struct pending_write *put,
+                            struct pending_write *rejection)
+{
+    if (put->usage == NULL)
+        return;
+    rejection->slot_hold = usage_hold(put->usage, LIMIT_PENDING_WRITES, 1);
+    usage_spend(put->usage, LIMIT_FAILED_WRITES_S, 1, api->base.loop.now_ms);
+}
+
 bool limits_check_ack(struct api *api, const struct frontend_route *route)
 {
     struct usage *usage = limits_usage(api, route);

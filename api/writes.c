@@ -573,6 +573,7 @@ static void answer_ended(struct api *api, const struct effect *effect)
     if (write == NULL || entry_decode(bytes_span(&write->record), &entry) != ERR_NONE ||
         entry.born >= effect->ts)
         return;
+    limits_count_failure(api, write);
     for (uint32_t i = 0; i < write->waiter_count; i++) {
         answer_failed(&api->state, ERR_REJECTED,
                       "a validator rejected another attempt of this write, which ended this "
@@ -815,6 +816,8 @@ static void log_rejection(struct api *api, struct pending_write *write, struct s
         api->counters.puts_refused += err == ERR_NONE;
         rejection = added != NULL ? added : rejection;
     }
+    if (rejection != NULL)
+        limits_count_rejection(api, write, rejection);
     refuse_all(api, write, err != ERR_NONE ? err : ERR_REJECTED, NULL);
     if (rejection == NULL)
         return;

@@ -17,6 +17,61 @@ static struct judge_check *check_at(const struct judge *judge, uint32_t place)
     return &judge->checks[judge->first + place];
 }
 
+static bool has_tag(const struct change *change, struct span term)
+{
+    for (uint32_t i = 0; i < change->tags.count; i++)
+        if (filter_term_matches(term, change->tags.at[i]))
+            return true;
+    return term.size == 0;
+}
+
+static uint64_t find_concerned(const struct judge *judge, struct span record)
+{
+    struct entry entry;
+    struct change_walk walk;
+    struct change change;
+    uint64_t concerned = 0;
+    if (entry_decode(record, &entry) != ERR_NONE)
+        return 0;
+    change_walk_begin(&walk, entry.body);
+    while (change_walk_next(&walk, &change))
+        for (uint32_t i = 0; i < judge->table.count; i++)
+            if (has_tag(&change, validator_tag(&judge->table.at[i])))
+                concerned |= bit(i);
+    return concerned;
+}
+
+/* ---- room ------------------------------------------------------------------------------------ */
+
+static bool has_room(const struct judge *judge, uint64_t concerned)
+{
+    for (uint32_t i = 0; i < judge->table.count; i++) {
+        const struct judge_validator *state = &judge->states[i];
+        if ((concerned & bit(i)) != 0 && (state->waiting + judge->count >= JUDGE_CHECKS_MAX ||
+                                          state->waiting_bytes + judge->bytes >= JUDGE_BYTES_MAX))
+            return false;
+    }
+    return judge->count < JUDGE_CHECKS_MAX;
+}
+
+/* Counts the put for these validators, in place of those that it was counted for. */
+static void count_for(struct judge *judge, struct judge_check *check, uint64_t validators)
+{
+    for (uint32_t i = 0; i < judge->table.count; i++) {
+        size_t before = check->counted >> i & 1, after = validators >> i & 1;
+        judge->states[i].waiting += after - before;
+        judge->states[i].waiting_bytes += (after - before) * check->record.size;
+    }
+    check->counted = validators;
+}
+
+static void release(struct judge *judge, struct judge_check *check)
+{
+    count_for(judge, check, 0);
+    judge->bytes -= check->record.size;
+    bytes_close(&check->record);
+}
+
 /* ---- the table ------------------------------------------------------------------------------ */
 
 void judge_close(struct judge *judge)
@@ -44,6 +99,8 @@ enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applie
     judge->applied = applied;
     if (span_equal(saved, table_save(&validators_table, &old)))
         return ERR_NONE;
+    for (uint32_t i = 0; i < judge->count; i++)
+        count_for(judge, check_at(judge, i), 0);
     memcpy(states, judge->states, sizeof states);
     memset(judge->states, 0, sizeof judge->states);
     TRY(table_load(&validators_table, &judge->table, saved));
@@ -51,8 +108,11 @@ enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applie
     for (uint64_t i = 0; i < judge->table.count; i++)
         judge->states[i].calls = 0; /* their replies do not count any more */
     judge->version++;
-    for (uint32_t i = 0; i < judge->count; i++)
-        check_at(judge, i)->judged = false;
+    for (uint32_t i = 0; i < judge->count; i++) {
+        struct judge_check *check = check_at(judge, i);
+        check->judged = false;
+        count_for(judge, check, find_concerned(judge, bytes_span(&check->record)));
+    }
     return ERR_NONE;
 }
 
@@ -62,30 +122,6 @@ void judge_set_applied(struct judge *judge, uint64_t applied)
 }
 
 /* ---- puts ------------------------------------------------------------------------------------ */
-
-static bool has_tag(const struct change *change, struct span term)
-{
-    for (uint32_t i = 0; i < change->tags.count; i++)
-        if (filter_term_matches(term, change->tags.at[i]))
-            return true;
-    return term.size == 0;
-}
-
-static uint64_t find_concerned(const struct judge *judge, struct span record)
-{
-    struct entry entry;
-    struct change_walk walk;
-    struct change change;
-    uint64_t concerned = 0;
-    if (entry_decode(record, &entry) != ERR_NONE)
-        return 0;
-    change_walk_begin(&walk, entry.body);
-    while (change_walk_next(&walk, &change))
-        for (uint32_t i = 0; i < judge->table.count; i++)
-            if (has_tag(&change, validator_tag(&judge->table.at[i])))
-                concerned |= bit(i);
-    return concerned;
-}
 
 static struct judge_check *find(struct judge *judge, uint64_t ticket)
 {
@@ -120,8 +156,7 @@ static void begin(struct judge *judge, struct judge_check *check)
 {
     if (check->original != 0 && find(judge, check->original) == NULL)
         check->original = 0; /* that had its verdict before this one could be judged */
-    check->concerned = check->unasked =
-        check->original == 0 ? find_concerned(judge, bytes_span(&check->record)) : 0;
+    check->concerned = check->unasked = check->original == 0 ? check->counted : 0;
     check->pending = check->failed = 0;
     check->err = ERR_NONE;
     check->detail[0] = '\0';
@@ -138,7 +173,8 @@ static void begin_waiting(struct judge *judge)
 
 bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span record)
 {
-    if (judge->count == JUDGE_CHECKS_MAX)
+    uint64_t concerned = find_concerned(judge, record);
+    if (!has_room(judge, concerned))
         return false;
     if (judge->checks == NULL)
         judge->checks = bytes_zeroed(JUDGE_CHECKS_MAX, sizeof *judge->checks);
@@ -149,6 +185,8 @@ bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span
     struct judge_check *check = check_at(judge, judge->count++);
     *check = (struct judge_check){.ticket = ticket, .index = index};
     bytes_append_span(&check->record, record);
+    judge->bytes += record.size;
+    count_for(judge, check, concerned);
     if (record.size >= ENTRY_HEADER_SIZE)
         memcpy(check->txid, entry_txid_of(record), sizeof check->txid);
     find_original(judge, check);
@@ -158,7 +196,7 @@ bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span
 void judge_forget_all(struct judge *judge)
 {
     for (uint32_t i = 0; i < judge->count; i++)
-        bytes_close(&check_at(judge, i)->record);
+        release(judge, check_at(judge, i));
     judge->first = judge->count = 0;
 }
 
@@ -278,7 +316,7 @@ static bool is_decided(const struct judge_check *check)
 static void remove_at(struct judge *judge, uint32_t place)
 {
     struct judge_check *check = check_at(judge, place);
-    bytes_close(&check->record);
+    release(judge, check);
     judge->count--;
     if (place == 0)
         judge->first++;

@@ -3,19 +3,23 @@
  * All that match are asked at once. One refusal refuses the put. Verdicts leave in the order in
  * which the puts came, as far as these concern the same validators. Copies of a put, as a client
  * sends them when it tries again, share one verdict. When the table changes, all puts that wait are
- * judged anew. Requests are sent in http_calls.h. */
+ * judged anew. Requests are sent in http_calls.h.
+ *
+ * A put stays here after the leader has given it up. So that those of a slow validator leave room
+ * for the others, a validator gets more puts only while it has fewer than there is room for. */
 #ifndef VALIDATOR_JUDGE_H
 #define VALIDATOR_JUDGE_H
 
 #include "protocol/tables/validators.h"
 
 enum {
-    JUDGE_CHECKS_MAX = 4096, /* puts that wait */
-    JUDGE_CALLS_MAX = 64,    /* requests at a time for each validator */
-    JUDGE_FAILURES_DOWN = 5, /* in a row: then the validator is down */
-    JUDGE_PROBE_MS = 1000,   /* one request in this time finds out whether it is up again */
-    JUDGE_DETAIL_MAX = 320,  /* a name, and 256 bytes of the validator's reply */
-    JUDGE_REASON_MAX = 96,   /* why a request failed */
+    JUDGE_CHECKS_MAX = 8192,     /* puts that wait; half for one validator */
+    JUDGE_BYTES_MAX = 128 << 20, /* their bytes; the same */
+    JUDGE_CALLS_MAX = 64,        /* requests at a time for each validator */
+    JUDGE_FAILURES_DOWN = 5,     /* in a row: then the validator is down */
+    JUDGE_PROBE_MS = 1000,       /* one request in this time finds out whether it is up again */
+    JUDGE_DETAIL_MAX = 320,      /* a name, and 256 bytes of the validator's reply */
+    JUDGE_REASON_MAX = 96,       /* why a request failed */
 };
 
 /* What a request to a validator came to. */
@@ -28,14 +32,16 @@ struct judge_check {
     struct bytes record;
     uint8_t txid[16]; /* of the record */
     uint64_t concerned, unasked, pending, failed;
-    bool judged;     /* by the present table */
-    bool has_copies; /* that may share its verdict */
+    uint64_t counted; /* the validators whose `waiting` includes it */
+    bool judged;      /* by the present table */
+    bool has_copies;  /* that may share its verdict */
     enum err err;
     char detail[JUDGE_DETAIL_MAX];
 };
 
 struct judge_validator {
     uint32_t calls, failures;         /* under way; in a row */
+    size_t waiting, waiting_bytes;    /* puts that concern it, copies included */
     uint64_t probe_ms;                /* when the next probe is due, while it is down */
     uint64_t asked, rejected, failed; /* counters */
     char reason[JUDGE_REASON_MAX];    /* of the last failure */
@@ -48,6 +54,7 @@ struct judge {
     struct judge_validator states[VALIDATORS_MAX];
     struct judge_check *checks; /* in the order of their arrival, from `first` on */
     uint32_t first, count;
+    size_t bytes; /* of their records */
 };
 
 /* A request to be sent. */
@@ -71,7 +78,8 @@ void judge_close(struct judge *judge);
 MUST_USE enum err judge_set_table(struct judge *judge, struct span saved, uint64_t applied);
 void judge_set_applied(struct judge *judge, uint64_t applied);
 
-/* Takes a put to be judged. False: there are too many. */
+/* Takes a put to be judged. Returns false if too many wait, in total or for a validator that it
+ * concerns. */
 bool judge_add(struct judge *judge, uint64_t ticket, uint64_t index, struct span record);
 void judge_forget_all(struct judge *judge); /* who wanted the verdicts is gone */
 

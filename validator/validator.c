@@ -134,13 +134,13 @@ static enum err on_check(void *owner, uint32_t neighbour, const struct message *
 {
     struct validator_process *self = owner;
     const struct message_check *check = &message->check;
-    /* Consensus has the same limit, but does not count the puts that it has given up. */
     if (!judge_add(&self->judge, check->ticket, check->index, check->record))
         send_verdict(self,
-                     &(struct judge_verdict){.ticket = check->ticket,
-                                             .index = check->index,
-                                             .err = ERR_BUSY,
-                                             .detail = "too many puts are waiting for validators"});
+                     &(struct judge_verdict){
+                         .ticket = check->ticket,
+                         .index = check->index,
+                         .err = ERR_BUSY,
+                         .detail = "too many puts are waiting for the validator of this put"});
     return ERR_NONE;
 }
 

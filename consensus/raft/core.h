@@ -7,6 +7,7 @@
 #include "consensus/raft/peers.h"
 #include "consensus/raft/raft.h"
 #include "consensus/raft/raft_log.h"
+#include "consensus/raft/writer_shares.h"
 #include "protocol/log/members.h"
 
 enum {
@@ -20,8 +21,8 @@ enum {
     RAFT_TAIL_BYTES = 16 << 20,    /* entries kept in memory */
     RAFT_FORWARD_BYTES = 4 << 20,  /* of one FORWARD */
     RAFT_HELD_BYTES = 8 << 20,     /* proposals that wait for the end of a transfer */
-    RAFT_OPEN_WRITES_MAX = 4096,   /* writes with a deadline at the leader */
-    RAFT_PUT_CHECKS_MAX = 4096,    /* puts that wait there for a verdict */
+    RAFT_OPEN_WRITES_MAX = 8192,   /* writes with a deadline at the leader; half for one writer */
+    RAFT_PUT_CHECKS_MAX = 8192,    /* puts that wait there for a verdict; the same */
     RAFT_RETRY_MS = 500,           /* until MEET, NOTE, LOAD and FETCH are repeated */
     RAFT_CUT_MS = 1000,            /* between two questions whether the log can be cut */
     RAFT_FEATURES_MS = 1000,       /* how old the report of a feature level can be */
@@ -237,7 +238,7 @@ struct raft {
     struct open_writes {
         struct open_write *at; /* in the order of their arrival */
         uint32_t count;
-        size_t bytes;         /* of all records */
+        struct writer_shares shares;
         uint64_t due_ms;      /* not above the first end */
         uint64_t flushed;     /* last log index at the last flush */
         struct bytes refused; /* refusals that are not sent yet (open_writes.c) */
@@ -249,7 +250,7 @@ struct raft {
         uint64_t ticket;      /* the last one */
         struct put_check *at; /* in the order of their arrival */
         uint32_t count;
-        size_t bytes;
+        struct writer_shares shares;
     } put_checks;
     struct reads {
         struct read_request at[RAFT_READS_MAX]; /* those of the current round first */

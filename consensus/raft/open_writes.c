@@ -17,7 +17,7 @@ bool open_writes_add(struct raft *raft, uint32_t slot, const struct peer_head *h
                      struct span record)
 {
     struct open_writes *open = &raft->open_writes;
-    if (open->count == RAFT_OPEN_WRITES_MAX)
+    if (!writer_shares_add(&open->shares, record, RAFT_OPEN_WRITES_MAX, RAFT_WAITING_BYTES))
         return false;
     if (open->at == NULL)
         open->at = bytes_zeroed(RAFT_OPEN_WRITES_MAX, sizeof *open->at);
@@ -31,7 +31,6 @@ bool open_writes_add(struct raft *raft, uint32_t slot, const struct peer_head *h
         .end_ms = raft->now_ms + (deadline > ts ? (deadline - ts) / MS_NS : 0),
     };
     bytes_append_span(&write->record, record);
-    open->bytes += record.size;
     if (open->count == 1 || write->end_ms < open->due_ms)
         open->due_ms = write->end_ms;
     return true;
@@ -39,7 +38,7 @@ bool open_writes_add(struct raft *raft, uint32_t slot, const struct peer_head *h
 
 void open_writes_finish(struct raft *raft, struct open_write *write)
 {
-    raft->open_writes.bytes -= write->record.size;
+    writer_shares_remove(&raft->open_writes.shares, bytes_span(&write->record));
     bytes_close(&write->record);
 }
 
@@ -112,6 +111,7 @@ void open_writes_close(struct raft *raft)
     for (uint32_t i = 0; i < open->count; i++)
         bytes_close(&open->at[i].record);
     bytes_free(open->at);
+    writer_shares_close(&open->shares);
     bytes_close(&open->refused);
     *open = (struct open_writes){0};
 }

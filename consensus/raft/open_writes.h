@@ -7,7 +7,7 @@
 
 #include "consensus/raft/core.h"
 
-/* Copies a proposal with a deadline. False: there are too many. */
+/* Copies a proposal with a deadline. Returns false if its writer has too many. */
 bool open_writes_add(struct raft *raft, uint32_t slot, const struct peer_head *head,
                      struct span record);
 

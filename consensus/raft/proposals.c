@@ -49,12 +49,13 @@ static bool is_full(const struct raft *raft, size_t more)
     if (raft->applied < from)
         from = raft->applied;
     uint64_t waiting = raft_log_bytes(&raft->log, from + 1, raft->log.last);
-    waiting = waiting == UINT64_MAX ? waiting : waiting + raft->put_checks.bytes;
-    return waiting == UINT64_MAX || waiting + raft->open_writes.bytes + more > RAFT_WAITING_BYTES ||
+    waiting = waiting == UINT64_MAX ? waiting : waiting + raft->put_checks.shares.bytes;
+    return waiting == UINT64_MAX ||
+           waiting + raft->open_writes.shares.bytes + more > RAFT_WAITING_BYTES ||
            raft->commit - raft->applied > RAFT_ENTRIES_LAG_MAX;
 }
 
-/* Returns false if the put has to wait and there is no room for it. */
+/* Returns false if the put has to wait and its writer has no room for it. */
 static bool take_one(struct raft *raft, uint32_t slot, const struct peer_head *head,
                      struct span record, uint64_t now)
 {
@@ -79,9 +80,14 @@ void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *he
             core_refuse(raft, slot, head, before, ERR_NOSPACE);
             break;
         }
-        if (is_full(raft, record.size) || !take_one(raft, slot, head, record, now)) {
+        if (is_full(raft, record.size)) {
             core_refuse(raft, slot, head, before, ERR_BUSY);
             break;
+        }
+        if (!take_one(raft, slot, head, record, now)) { /* other writers may still have room */
+            open_writes_note_refusal(raft, slot, head != NULL ? head->from : 0,
+                                     head != NULL ? head->from_incarnation : 0, record, ERR_BUSY);
+            continue;
         }
         raft->counters.proposals++;
         raft->proposed_ms = raft->now_ms;
@@ -93,7 +99,7 @@ static bool hold_one(struct raft *raft, uint32_t slot, const struct peer_head *h
                      struct span record)
 {
     struct bytes *held = &raft->transfer.held;
-    if (held->size + raft->open_writes.bytes + record.size > RAFT_HELD_BYTES)
+    if (held->size + raft->open_writes.shares.bytes + record.size > RAFT_HELD_BYTES)
         return false;
     if (entry_deadline_of(record) != 0)
         return open_writes_add(raft, slot, head, record);

@@ -13,7 +13,7 @@ bool put_checks_add(struct raft *raft, uint32_t slot, const struct peer_head *he
                     struct span record)
 {
     struct put_checks *checks = &raft->put_checks;
-    if (checks->count == RAFT_PUT_CHECKS_MAX)
+    if (!writer_shares_add(&checks->shares, record, RAFT_PUT_CHECKS_MAX, RAFT_WAITING_BYTES))
         return false;
     if (checks->at == NULL)
         checks->at = bytes_zeroed(RAFT_PUT_CHECKS_MAX, sizeof *checks->at);
@@ -25,14 +25,13 @@ bool put_checks_add(struct raft *raft, uint32_t slot, const struct peer_head *he
         .since_ms = raft->now_ms,
     };
     bytes_append_span(&check->record, record);
-    checks->bytes += record.size;
     raft->dirty = true;
     return true;
 }
 
 void put_checks_finish(struct raft *raft, struct put_check *check)
 {
-    raft->put_checks.bytes -= check->record.size;
+    writer_shares_remove(&raft->put_checks.shares, bytes_span(&check->record));
     bytes_close(&check->record);
 }
 
@@ -105,5 +104,6 @@ void put_checks_close(struct raft *raft)
     for (uint32_t i = 0; i < checks->count; i++)
         bytes_close(&checks->at[i].record);
     bytes_free(checks->at);
+    writer_shares_close(&checks->shares);
     *checks = (struct put_checks){0};
 }

@@ -33,7 +33,7 @@ static inline void put_checks_on_append(struct raft *raft, struct span record)
         raft->put_checks.after = entry_index_of(record);
 }
 
-/* Copies a put, to be judged. False: too many wait. */
+/* Copies a put, to be judged. Returns false if its writer has too many waiting. */
 bool put_checks_add(struct raft *raft, uint32_t slot, const struct peer_head *head,
                     struct span record);
 

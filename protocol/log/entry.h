@@ -122,6 +122,10 @@ static inline const uint8_t *entry_txid_of(struct span record)
 {
     return record.data + 64;
 }
+static inline const uint8_t *entry_writer_of(struct span record)
+{
+    return record.data + 80;
+}
 static inline const uint8_t *entry_hash_of(struct span record)
 {
     return record.data + 96;

@@ -238,3 +238,18 @@ def test_replies_that_a_client_does_not_read_are_limited(sandbox):
     check_served(tenant(node, "south"), "south")
     pipeline.socket.close()
     wait_for("the replies to be dropped", 10, lambda: "error" not in app.ask("get", id=1), every=0.02)
+
+
+def test_a_slow_validator_leaves_room_for_the_puts_of_other_tenants(sandbox):
+    node, validators = open_node(sandbox), {"north": Validator(), "south": Validator()}
+    for name, validator in validators.items():
+        node.run("operator", "validator", "set", name, "--url", validator.url, "--tag", name + "/*",
+                 "--check-timeout", "3000")
+    validators["north"].gate.clear()
+    south, north = tenant(node, "south"), Pipeline(node, tenant(node, "north"))
+    north.send([north.put({"changes": [{"tags": ["north/a"], "data": '{"eur": 1}'}]}) for _ in range(4200)])
+    check(north.receive()[0].get("error") == "E_BUSY", "the puts of one client are not limited")
+    for _ in range(3):
+        done = south.put(tags=["south/a"], data='{"eur": 1}')
+        check(done["verb"] == "put_done", "another tenant's put: %r" % done)
+    validators["north"].gate.set()

@@ -24,7 +24,7 @@ static void add(const char *name, const char *tag, uint64_t on_failure)
           ERR_NONE);
 }
 
-static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)
+static bool try_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)
 {
     SCOPED(bytes) body = {0}, record = {0};
     const struct change change = {.tags = {.at = {SPAN_TEXT(tag)}, .count = 1}};
@@ -34,7 +34,12 @@ static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t 
     save_u64(entry.txid, txid);
     entry.body = bytes_span(&body);
     entry_encode(&entry, &record);
-    CHECK(judge_add(&judge, ticket, judge.applied, bytes_span(&record)));
+    return judge_add(&judge, ticket, judge.applied, bytes_span(&record));
+}
+
+static void check_copy(uint64_t ticket, const char *tag, uint64_t txid, uint8_t writer)
+{
+    CHECK(try_copy(ticket, tag, txid, writer));
 }
 
 static void check_put(uint64_t ticket, const char *tag)
@@ -219,7 +224,25 @@ TEST(a_put_waits_for_a_table_that_is_new_enough)
 }
 
 #define F(name) T_FIXTURE(name, NULL, tear_down)
-TEST_MAIN(F(only_those_that_match_are_asked), F(one_refusal_is_enough_and_says_why),
+TEST(a_slow_validator_leaves_room_for_the_others)
+{
+    uint64_t ticket = 1;
+    add("slow", "north", 0);
+    while (try_copy(ticket, "north", ticket / 2, 0))
+        ticket++;
+    CHECK(judge.count == JUDGE_CHECKS_MAX / 2);
+    add("fast", "south", 0); /* moves the row of the other */
+    CHECK(!try_copy(ticket, "north", ticket, 0) && try_copy(ticket, "south", ticket, 0));
+    CHECK(take_calls(0) > 0);
+    reply(0, REPLY_ACCEPTS, "");
+    CHECK(judge_next_verdict(&judge, &verdict));
+    CHECK(judge.states[0].waiting == 1 && judge.states[1].waiting == JUDGE_CHECKS_MAX / 2 - 1);
+    judge_forget_all(&judge);
+    CHECK(judge.bytes == 0 && judge.states[1].waiting_bytes == 0);
+}
+
+TEST_MAIN(T_FIXTURE(a_slow_validator_leaves_room_for_the_others, NULL, tear_down),
+          F(only_those_that_match_are_asked), F(one_refusal_is_enough_and_says_why),
           F(puts_of_one_validator_keep_their_order_and_others_pass),
           F(copies_of_a_put_share_one_verdict),
           F(a_put_of_another_writer_or_with_other_changes_is_no_copy),

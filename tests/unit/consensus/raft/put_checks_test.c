@@ -92,7 +92,7 @@ TEST(a_refusal_tells_the_client_why)
     CHECK(refused != NULL && span_is(refused->refused.error, "E_REJECTED"));
     CHECK(span_is(refused->refused.detail, "why"));
     kit_flush(&kit);
-    CHECK(kit.raft->log.last == last && kit.raft->put_checks.bytes == 0);
+    CHECK(kit.raft->log.last == last && kit.raft->put_checks.shares.bytes == 0);
 }
 
 TEST(a_verdict_by_an_older_table_does_not_count)
@@ -201,7 +201,7 @@ TEST(a_process_that_is_started_anew_is_asked_again)
 TEST(a_put_that_finds_no_room_to_wait_may_be_sent_again)
 {
     open_with_validator();
-    for (uint64_t i = 0; i < RAFT_PUT_CHECKS_MAX; i++)
+    for (uint64_t i = 0; i < RAFT_PUT_CHECKS_MAX / 2; i++)
         propose(ENTRY_DATA, 2 + i, 0);
     for (uint64_t deadline_ms = 0; deadline_ms <= 1000; deadline_ms += 1000) {
         propose(ENTRY_DATA, 9000 + deadline_ms, deadline_ms);
@@ -209,6 +209,21 @@ TEST(a_put_that_finds_no_room_to_wait_may_be_sent_again)
         CHECK(refused != NULL && span_is(refused->refused.error, "E_BUSY"));
         CHECK(kit.raft->open_writes.count == 0);
     }
+}
+
+TEST(a_writer_without_room_does_not_affect_another_in_the_same_proposal)
+{
+    SCOPED(bytes) records = {0};
+    open_with_validator();
+    for (uint64_t i = 0; i < RAFT_PUT_CHECKS_MAX / 2; i++)
+        propose(ENTRY_DATA, 2 + i, 0);
+    entry_encode(&(struct entry){.kind = ENTRY_DATA, .born = 1, .txid = {[15] = 1}}, &records);
+    entry_encode(&(struct entry){.kind = ENTRY_DATA, .born = 1, .writer = {1}}, &records);
+    struct message message = {.type = MESSAGE_PROPOSE, .propose.records = bytes_span(&records)};
+    kit_tell(&kit, INPUT_PROPOSE, &message);
+    struct span refused = kit_out(&kit, MESSAGE_REFUSED, 0)->refused.txids;
+    CHECK(refused.size == TXID_SIZE && refused.data[15] == 1);
+    CHECK(kit.raft->put_checks.count == RAFT_PUT_CHECKS_MAX / 2 + 1);
 }
 
 /* Returns the ticket of the put. */
@@ -260,7 +275,9 @@ TEST(a_rejected_put_releases_the_later_puts_of_its_sender)
 }
 
 #define F(name) T_FIXTURE(name, NULL, tear_down)
-TEST_MAIN(F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client_why),
+TEST_MAIN(T_FIXTURE(a_writer_without_room_does_not_affect_another_in_the_same_proposal, NULL,
+                    tear_down),
+          F(a_put_enters_the_log_with_its_verdict), F(a_refusal_tells_the_client_why),
           F(a_verdict_by_an_older_table_does_not_count),
           F(a_verdict_can_become_too_old_behind_a_prepare),
           F(a_new_leader_applies_what_it_has_loaded_first),

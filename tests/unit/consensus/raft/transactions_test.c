@@ -46,7 +46,7 @@ TEST(the_changes_follow_a_committed_entry)
     CHECK(kit.raft->log.last == 3); /* not before it is committed */
     kit_store_together(&kit);
     CHECK(kit.raft->log.last == 4 && kind_at(&kit, 4) == ENTRY_DATA);
-    CHECK(kit.raft->open_writes.count == 0 && kit.raft->open_writes.bytes == 0);
+    CHECK(kit.raft->open_writes.count == 0 && kit.raft->open_writes.shares.bytes == 0);
     kit_close(&kit);
 }
 
