@@ -139,16 +139,6 @@ enum err database_open(struct database *database, const char *postgres)
     return ERR_NONE;
 }
 
-void database_close(struct database *database)
-{
-    PQclear(database->result);
-    PQclear(database->rows);
-    PQfinish(database->connection);
-    bytes_close(&database->seen);
-    bytes_close(&database->snapshot);
-    *database = (struct database){0};
-}
-
 bool database_is_open(const struct database *database)
 {
     return database->connection != NULL;

@@ -45,7 +45,6 @@ struct noted_put {
 
 /* Connects as libpq does with this text. ERR_CLOSED: it failed; the log has the details. */
 MUST_USE enum err database_open(struct database *database, const char *postgres);
-void database_close(struct database *database);
 bool database_is_open(const struct database *database);
 
 /* The next two functions return ERR_LOCKED if another relay has the lock, and ERR_CLOSED if the

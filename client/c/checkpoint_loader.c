@@ -1,13 +1,14 @@
 #include "client/c/checkpoint_loader.h"
 
 #include "client/c/checkpoint_reply.h"
+#include "common/text.h"
 
 #include <stdio.h>
 
 static void note_failure(struct checkpoint_loader *loader, enum err err, const char *reason)
 {
     loader->failure = err;
-    client_copy_text(loader->reason, sizeof loader->reason, SPAN_TEXT(reason));
+    span_to_string(loader->reason, sizeof loader->reason, SPAN_TEXT(reason));
 }
 
 /* ---- the list -------------------------------------------------------------------------------- */

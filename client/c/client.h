@@ -149,9 +149,6 @@ enum ca_code client_no_memory(struct ca *ca);
 /* Passes a line to the log of the program, the same one at most once a minute. */
 void client_log(struct ca *ca, const char *event, const char *about);
 
-/* Copies a text, cut to fit, and adds a NUL. */
-void client_copy_text(char *to, size_t capacity, struct span text);
-
 /* ---- requests.c, requests_receive.c -------------------------------------------------------- */
 
 /* Gives a request of this type with everything else zero. NULL: out of memory, or too many. */

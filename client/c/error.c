@@ -3,6 +3,7 @@
 #include "client/c/client.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdio.h>
 
@@ -35,8 +36,8 @@ enum ca_code client_fail(struct ca *ca, enum ca_code code, enum err err, const c
 {
     const char *sentence = detail != NULL ? detail : err_sentence(err);
     ca->error = (struct ca_error){.code = code};
-    client_copy_text(ca->error.name, sizeof ca->error.name, SPAN_TEXT(err_name(err)));
-    client_copy_text(ca->error.detail, sizeof ca->error.detail, SPAN_TEXT(sentence));
+    span_to_string(ca->error.name, sizeof ca->error.name, SPAN_TEXT(err_name(err)));
+    span_to_string(ca->error.detail, sizeof ca->error.detail, SPAN_TEXT(sentence));
     return code;
 }
 
@@ -60,12 +61,4 @@ void client_log(struct ca *ca, const char *event, const char *about)
     if (!log_limit_allows(&ca->log_limit, line, clock_now_ms()))
         return;
     ca->options.log(ca->options.log_owner, line);
-}
-
-void client_copy_text(char *to, size_t capacity, struct span text)
-{
-    size_t size = text.size < capacity ? text.size : capacity - 1;
-    if (size > 0)
-        memcpy(to, text.data, size);
-    to[size] = 0;
 }

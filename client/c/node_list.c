@@ -1,6 +1,7 @@
 #include "client/c/node_list.h"
 
 #include "client/c/client.h"
+#include "common/text.h"
 
 #include <stdlib.h>
 
@@ -13,7 +14,7 @@ static enum err connect_node(struct ca *ca, const char *endpoint)
     struct node *node = &ca->nodes[ca->endpoints.count];
     const uint8_t *server = ca->keys.server != NULL ? ca->server_key : NULL;
     *node = (struct node){.conn.user = node};
-    client_copy_text(node->endpoint, sizeof node->endpoint, SPAN_TEXT(endpoint));
+    span_to_string(node->endpoint, sizeof node->endpoint, SPAN_TEXT(endpoint));
     enum err err = conn_connect(&ca->socket, &node->conn, node->endpoint, server);
     if (err == ERR_NONE)
         ca->endpoints.at[ca->endpoints.count++] = (struct endpoint){0};
@@ -28,7 +29,7 @@ void node_list_add(struct ca *ca, struct span endpoint)
             return;
     if (ca->endpoints.count == ENDPOINTS_MAX || endpoint.size == 0 || endpoint.size >= sizeof text)
         return;
-    client_copy_text(text, sizeof text, endpoint);
+    span_to_string(text, sizeof text, endpoint);
     if (connect_node(ca, text) == ERR_NONE)
         client_log(ca, "another node:", text);
 }
@@ -91,7 +92,7 @@ static enum ca_code begin_lookup(struct ca *ca, const char *name)
 {
     if (ca->srv.name[0] != '\0' || name[0] == '\0')
         return CA_USAGE; /* one name is enough: it stands for all servers */
-    client_copy_text(ca->srv.name, sizeof ca->srv.name, SPAN_TEXT(name));
+    span_to_string(ca->srv.name, sizeof ca->srv.name, SPAN_TEXT(name));
     ca->srv.lookup = srv_lookup_open(name, NULL);
     return ca->srv.lookup != NULL ? CA_OK : CA_USAGE;
 }

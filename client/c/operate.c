@@ -2,6 +2,7 @@
 #include "client/c/client.h"
 
 #include "client/c/reply_rows.h"
+#include "common/text.h"
 
 #include <stdlib.h>
 
@@ -12,7 +13,7 @@ static enum err copy_node(void *into, const struct message *reply)
     const struct message_node_is *is = &reply->node_is;
     struct ca_node *node = into;
     *node = (struct ca_node){.term = is->term, .took_ms = is->took_ms, .drained = is->drained};
-    client_copy_text(node->leader, sizeof node->leader, is->leader);
+    span_to_string(node->leader, sizeof node->leader, is->leader);
     return ERR_NONE;
 }
 
@@ -128,7 +129,7 @@ static enum err copy_members(void *into, const struct message *reply)
                                    .stale = is->stale,
                                    .index = is->index,
                                    .since = is->since};
-    client_copy_text(members->waits_for, sizeof members->waits_for, is->detail);
+    span_to_string(members->waits_for, sizeof members->waits_for, is->detail);
     return reply_rows_copy(&rows, is->members, &members->count);
 }
 

@@ -1,6 +1,7 @@
 /* page.c - the result of a read: one copy of the reply, and rows that point into it. */
 #include "client/c/client.h"
 
+#include "common/text.h"
 #include "protocol/log/change.h"
 #include "protocol/wire.h"
 
@@ -89,8 +90,8 @@ enum err page_open(struct span rows, bool single, struct ca_page **page)
 
 void page_set_info(struct ca_page *page, const struct message_list_is *reply)
 {
-    client_copy_text(page->next, sizeof page->next, reply->next);
-    client_copy_text(page->prev, sizeof page->prev, reply->prev);
+    span_to_string(page->next, sizeof page->next, reply->next);
+    span_to_string(page->prev, sizeof page->prev, reply->prev);
     page->info = (struct ca_page_info){
         .at_start = reply->at_start,
         .at_end = reply->at_end,
@@ -106,7 +107,7 @@ void page_set_info(struct ca_page *page, const struct message_list_is *reply)
 void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply)
 {
     size_t size = reply->next.size < CHANGE_KEY_MAX ? reply->next.size : CHANGE_KEY_MAX;
-    client_copy_text(page->next_key, sizeof page->next_key, reply->next);
+    span_to_string(page->next_key, sizeof page->next_key, reply->next);
     page->info = (struct ca_page_info){.at_end = reply->at_end,
                                        .last_id = reply->last_id,
                                        .next = page->next,

@@ -2,6 +2,7 @@
 #include "client/c/stream.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 enum {
     TICK_MS = 10,
@@ -89,8 +90,8 @@ static bool is_denied(const struct ca *ca)
 static void deny(struct ca *ca, struct client_request *request)
 {
     struct ca_error *error = &request->result.error;
-    client_copy_text(error->name, sizeof error->name, SPAN_TEXT(err_name(ERR_DENIED)));
-    client_copy_text(
+    span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(ERR_DENIED)));
+    span_to_string(
         error->detail, sizeof error->detail,
         SPAN_TEXT(ca->denial[0] != '\0'
                       ? ca->denial

@@ -1,6 +1,7 @@
 /* put.c - writes: sends changes as a put, and returns its result. */
 #include "client/c/client.h"
 
+#include "common/text.h"
 #include "protocol/tables/registry.h"
 #include "common/clock.h"
 #include "protocol/log/change.h"
@@ -97,8 +98,8 @@ static void copy_result(struct ca_result *result, const struct message *reply)
     result->ts = done->ts;
     if (done->hash.size == sizeof result->hash)
         memcpy(result->hash, done->hash.data, sizeof result->hash);
-    client_copy_text(result->history, sizeof result->history, done->history);
-    client_copy_text(result->cursor, sizeof result->cursor, done->cursor);
+    span_to_string(result->history, sizeof result->history, done->history);
+    span_to_string(result->cursor, sizeof result->cursor, done->cursor);
     result->ack = CA_ACK_QUORUM;
     for (enum ca_ack ack = CA_ACK_SENT; ack <= CA_ACK_ALL; ack++)
         if (span_is(done->ack, ack_names[ack]))

@@ -1,6 +1,7 @@
 /* read.c - get, scan, list, head and status. */
 #include "client/c/client.h"
 
+#include "common/text.h"
 #include "protocol/log/change.h"
 
 #include <stdlib.h>
@@ -153,7 +154,7 @@ static enum err copy_head(void *into, const struct message *reply)
     *head = (struct ca_head){.id = is->id, .ts = is->ts, .stale = is->stale};
     if (is->hash.size == sizeof head->hash)
         memcpy(head->hash, is->hash.data, sizeof head->hash);
-    client_copy_text(head->cursor, sizeof head->cursor, is->cursor);
+    span_to_string(head->cursor, sizeof head->cursor, is->cursor);
     return ERR_NONE;
 }
 
@@ -168,7 +169,7 @@ enum ca_code ca_head(struct ca *ca, struct ca_head *head)
 }
 
 #define COPY_FIELD(status, is, field) \
-    client_copy_text((status)->field, sizeof(status)->field, (is)->field)
+    span_to_string((status)->field, sizeof(status)->field, (is)->field)
 
 static enum err copy_status(void *into, const struct message *reply)
 {

@@ -1,11 +1,12 @@
 #include "client/c/reply_rows.h"
 
 #include "client/c/client.h"
+#include "common/text.h"
 
 static void copy_value(const struct reply_column *column, void *to, const struct wire_value *value)
 {
     if (column->kind == WIRE_TEXT)
-        client_copy_text(to, column->size, value->bytes);
+        span_to_string(to, column->size, value->bytes);
     else if (column->kind == WIRE_U64)
         *(uint64_t *)to = value->number;
     else if (column->kind == WIRE_BOOL)

@@ -3,6 +3,7 @@
 #include "client/c/client.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -168,12 +169,12 @@ static void explain(const struct ca *ca, struct client_request *request)
     bool unknown_name = request->attempt.error == ERR_BAD_MESSAGE && error->name[0] != 0;
     if (unknown_name || strcmp(error->name, name) == 0)
         return;
-    client_copy_text(error->name, sizeof error->name, SPAN_TEXT(name));
-    client_copy_text(error->detail, sizeof error->detail,
-                     SPAN_TEXT(err_sentence(request->attempt.error)));
+    span_to_string(error->name, sizeof error->name, SPAN_TEXT(name));
+    span_to_string(error->detail, sizeof error->detail,
+                   SPAN_TEXT(err_sentence(request->attempt.error)));
     if (request->attempt.is_write && request->attempt.error == ERR_ABORTED)
-        client_copy_text(error->detail, sizeof error->detail,
-                         SPAN_TEXT("the write was not done by its deadline, and will not be"));
+        span_to_string(error->detail, sizeof error->detail,
+                       SPAN_TEXT("the write was not done by its deadline, and will not be"));
     if (request->attempt.error == ERR_TIMEOUT || request->attempt.error == ERR_ABORTED)
         add_failures(ca, request, error->detail, sizeof error->detail);
 }
@@ -238,9 +239,9 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
         return false;
     if (ca->log_now == 0) {
         struct ca_error *error = &request->result.error;
-        client_copy_text(error->name, sizeof error->name, SPAN_TEXT(err_name(ERR_UNSUPPORTED)));
-        client_copy_text(error->detail, sizeof error->detail,
-                         SPAN_TEXT("deadline: this server is too old; upgrade all of them"));
+        span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(ERR_UNSUPPORTED)));
+        span_to_string(error->detail, sizeof error->detail,
+                       SPAN_TEXT("deadline: this server is too old; upgrade all of them"));
         attempt_unsupported(&request->attempt);
         return false;
     }

@@ -4,6 +4,7 @@
 #include "client/c/client.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdio.h>
 
@@ -32,7 +33,7 @@ static void note_log_now(struct ca *ca, uint64_t log_now)
 static void resolve_stream(struct node *node, struct span stream)
 {
     char text[CLIENT_TEXT_MAX + 1], peer[ADDRESS_TEXT_MAX];
-    client_copy_text(text, sizeof text, stream);
+    span_to_string(text, sizeof text, stream);
     conn_peer(&node->conn, peer);
     const char *port = strrchr(text, ':'), *own_port = strrchr(peer, ':');
     bool any = strncmp(text, "tcp://*:", 8) == 0 || strncmp(text, "tcp://0.0.0.0:", 14) == 0 ||
@@ -67,7 +68,7 @@ static uint64_t *min_id_of(struct message *request)
 static void note_history(struct ca *ca, struct span history)
 {
     bool is_replaced = ca->history[0] != 0 && !span_is(history, ca->history);
-    client_copy_text(ca->history, sizeof ca->history, history);
+    span_to_string(ca->history, sizeof ca->history, history);
     if (!is_replaced)
         return;
     ca->seen = 0;
@@ -82,7 +83,7 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
 {
     struct node *node = &ca->nodes[slot];
     char cluster[sizeof ca->cluster];
-    client_copy_text(cluster, sizeof cluster, hello->cluster);
+    span_to_string(cluster, sizeof cluster, hello->cluster);
     if (cluster[0] != 0 && ca->cluster[0] != 0 && strcmp(cluster, ca->cluster) != 0) {
         endpoints_foreign(&ca->endpoints, slot);
         client_log(ca, "endpoint belongs to another cluster, not used:", node->endpoint);
@@ -112,7 +113,7 @@ static void on_hello_failed(struct ca *ca, uint32_t slot, const struct message_f
     if (!span_is(failed->error, err_name(ERR_DENIED)))
         return;
     ca->nodes[slot].denials++;
-    client_copy_text(ca->denial, sizeof ca->denial, failed->detail);
+    span_to_string(ca->denial, sizeof ca->denial, failed->detail);
     credentials_renewal_request(ca);
 }
 
@@ -240,8 +241,8 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
         .outcome = outcome_by_name(failed->outcome, err),
         .retry_after_ms = failed->retry_after_ms,
     };
-    client_copy_text(error->name, sizeof error->name, failed->error);
-    client_copy_text(error->detail, sizeof error->detail, failed->detail);
+    span_to_string(error->name, sizeof error->name, failed->error);
+    span_to_string(error->detail, sizeof error->detail, failed->detail);
     error->first_id = failed->first_id;
     error->unmet = (uint32_t)failed->unmet;
     error->current = failed->current;

@@ -5,6 +5,7 @@
 #include "client/c/stream_place.h"
 #include "client/c/stream_state.h"
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <stdlib.h>
 
@@ -18,9 +19,8 @@ enum { LIST_BYTES = 1 << 20, LIST_LIMIT = 2000, BLOCK_MS = 5000 };
 static void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err)
 {
     follow->error.code = code;
-    client_copy_text(follow->error.name, sizeof follow->error.name, SPAN_TEXT(err_name(err)));
-    client_copy_text(follow->error.detail, sizeof follow->error.detail,
-                     SPAN_TEXT(err_sentence(err)));
+    span_to_string(follow->error.name, sizeof follow->error.name, SPAN_TEXT(err_name(err)));
+    span_to_string(follow->error.detail, sizeof follow->error.detail, SPAN_TEXT(err_sentence(err)));
 }
 
 /* A node that lags refuses, with E_AHEAD, the position that another node has shown to us. */
@@ -131,8 +131,8 @@ static void prove_position(struct ca_follow *follow)
         return;
     if (!at.has_hash || at.id != follow->core.position)
         position_move(&at, follow->core.position, SPAN(not_compared, HASH_SIZE));
-    client_copy_text(follow->position.start, sizeof follow->position.start,
-                     SPAN_TEXT(position_print(&at, follow->ca->cluster, at.history)));
+    span_to_string(follow->position.start, sizeof follow->position.start,
+                   SPAN_TEXT(position_print(&at, follow->ca->cluster, at.history)));
 }
 
 /* The reply fills follow->page, or `error`. */
@@ -358,8 +358,8 @@ static void check_rights(struct ca_follow *follow, uint64_t now)
     if (ca->denied && follow->error.code == CA_OK) {
         stream_fail(follow, CA_REFUSED, ERR_DENIED);
         if (ca->denial[0] != '\0')
-            client_copy_text(follow->error.detail, sizeof follow->error.detail,
-                             SPAN_TEXT(ca->denial));
+            span_to_string(follow->error.detail, sizeof follow->error.detail,
+                           SPAN_TEXT(ca->denial));
     }
     if (ca->reads_some && !follow->topics.by_pages)
         use_pages(follow, now);

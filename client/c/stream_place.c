@@ -2,6 +2,7 @@
 
 #include "client/c/reply_rows.h"
 #include "common/clock.h"
+#include "common/text.h"
 #include "protocol/tables/consumers.h"
 
 #include <stdio.h>
@@ -257,7 +258,7 @@ enum ca_code stream_place_open(struct ca_follow *follow, const struct ca_follow_
     follow->place = calloc(1, sizeof *follow->place);
     if (follow->place == NULL)
         return CA_NOMEM;
-    client_copy_text(follow->place->name, sizeof follow->place->name, SPAN_TEXT(options->consumer));
+    span_to_string(follow->place->name, sizeof follow->place->name, SPAN_TEXT(options->consumer));
     follow->place->hold_s = options->hold_s > 0 ? options->hold_s : CONSUMER_UNCHANGED;
     follow->tick = stream_place_step;
     return CA_OK;

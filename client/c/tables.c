@@ -2,6 +2,7 @@
 #include "client/c/client.h"
 
 #include "client/c/reply_rows.h"
+#include "common/text.h"
 #include "protocol/tables/registry.h"
 
 #include <stdlib.h>
@@ -81,7 +82,7 @@ static enum err copy_settings(void *into, const struct message *reply)
         if (!wire_next(&rest, &name) || name.kind != WIRE_TEXT || !wire_next(&rest, &value) ||
             value.kind != WIRE_U64)
             return ERR_BAD_MESSAGE;
-        client_copy_text(setting->name, sizeof setting->name, name.bytes);
+        span_to_string(setting->name, sizeof setting->name, name.bytes);
         setting->value = value.number;
     }
     return ERR_NONE;
@@ -183,7 +184,7 @@ enum ca_code ca_rule_remove(struct ca *ca, const char *tag, struct ca_result *re
 {
     struct ca_rule rule = {
         .keep_s = CA_UNCHANGED, .changes_s = CA_UNCHANGED, .bytes_s = CA_UNCHANGED};
-    client_copy_text(rule.tag, sizeof rule.tag, client_text(tag));
+    span_to_string(rule.tag, sizeof rule.tag, client_text(tag));
     return put_rule(ca, &rule, result);
 }
 
@@ -218,7 +219,7 @@ enum ca_code ca_client_remove(struct ca *ca, const char *name, struct ca_result 
 {
     struct ca_client client = {
         .changes_s = CA_UNCHANGED, .bytes_s = CA_UNCHANGED, .is_operator = CA_UNCHANGED};
-    client_copy_text(client.name, sizeof client.name, client_text(name));
+    span_to_string(client.name, sizeof client.name, client_text(name));
     return ca_client_set(ca, &client, result);
 }
 

@@ -13,7 +13,6 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
-#include <time.h>
 
 /* ---- lists ----------------------------------------------------------------------------------- */
 
@@ -60,13 +59,10 @@ static const char *number_or_dash(uint64_t value, char text[24])
 static void print_holder(const struct ca_holder *holder, uint64_t log_ahead_ns)
 {
     uint64_t end = holder->until > log_ahead_ns ? holder->until - log_ahead_ns : 0;
-    time_t seconds = (time_t)(end / 1000000000u);
-    struct tm utc;
-    char text[32] = "-";
-    if (gmtime_r(&seconds, &utc) != NULL)
-        strftime(text, sizeof text, "%Y-%m-%dT%H:%M:%SZ", &utc);
+    char text[TIME_TEXT_SIZE];
+    time_text(end, text);
     print_cell(holder->name, 32);
-    printf("  %12" PRIu64 "  %-20s%s\n", holder->from, text,
+    printf("  %12" PRIu64 "  %.19sZ%s\n", holder->from, text,
            end <= clock_wall_ns(NULL) ? "  ended" : "");
 }
 
