@@ -1,7 +1,9 @@
 """The ways in which tenant A reaches a cluster. Each sends a request and later returns its reply as a tree."""
+import contextlib
 import json
 import re
 import socket
+import subprocess
 import time
 
 import msgpack
@@ -99,12 +101,16 @@ class TenantGateway:
     def send(self, request):
         headers = {**self.headers, **request["headers"], "Content-Length": len(request["body"])}
         lines = ["%(method)s %(path)s HTTP/1.0" % request, *("%s: %s" % header for header in headers.items())]
-        check(self.gateway.process.poll() is None, "the %s has exited: %s" % (self.name, self.gateway.log))
         line = socket.create_connection(("127.0.0.1", self.gateway.port), PATIENCE_S)
         line.sendall(("\r\n".join(lines) + "\r\n\r\n" + request["body"]).encode())
         if re.search(r"block=1\b", request["path"]) and "Accept" not in headers:
             line.shutdown(socket.SHUT_WR)  # ends the long poll as soon as it would wait
         return line, re.match(r"/\w*", request["path"]).group(), bytearray()
+
+    def has_exited(self):
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            self.gateway.process.wait(2)
+        return self.gateway.process.returncode is not None
 
     @staticmethod
     def read(sent, end):

@@ -10,7 +10,7 @@ import msgpack
 import names
 from access import PATIENCE_S, Certificate, TenantGateway, Token
 from gateway_kit import EVENTS
-from harness import check
+from harness import Failed, check
 from neighbor import Neighbor, list_checkpoint
 from values import Draw, Probe
 from world import Credentials, World
@@ -51,12 +51,22 @@ class Play:
             world.read_new_rows()
         check(self.worlds[0].last_id == self.worlds[1].last_id, "a write of A took effect in only one cluster")
 
-    def exchange(self, pair, target, make, field, draw=Draw):
-        """Sends one request to both clusters. Returns true if it succeeded."""
+    def exchange(self, pair, *case):
+        """Returns true if the request succeeded. If a gateway crashes, the seed continues without it."""
+        try:
+            return pair in self.accesses and self.compare_replies(pair, *case)
+        except (Failed, ConnectionError):
+            if isinstance(pair[0], Certificate) or not any(access.has_exited() for access in pair):
+                raise
+        self.report("%s: the gateway has exited" % pair[0].name, "")
+        self.accesses.remove(pair)
+        return False
+
+    def compare_replies(self, pair, target, make, field, draw=Draw):
         seed = self.chance.getrandbits(64)
         requests = [make(draw(random.Random(seed), world, self), field) for world in self.worlds]
         writes = "'put'" in repr(requests[0]) or requests[0].get("method") not in (None, "GET", "HEAD")
-        for _ in range(5):
+        for _ in range(20):
             begun = time.monotonic()
             sent = [access.send(request) for access, request in zip(pair, requests)]
             replies = [access.receive(one) for access, one in zip(pair, sent)]
@@ -145,11 +155,11 @@ class Play:
 
     def ask_cached_routes(self):
         self.operator_writes({"tags": ["south/a"], "data": "newest"})
-        for world in self.worlds:
+        cases = [case for case in self.cases() if self.is_cached(*case[:2])]
+        for world in self.worlds if cases else ():
             world.wait_gateway_status()
-        for case in self.cases():
-            if self.is_cached(*case[:2]):
-                self.try_case(*case)
+        for case in cases:
+            self.try_case(*case)
 
     def trim(self, first_id):
         for world in self.worlds:

@@ -88,6 +88,7 @@ class World:
         page = {}
         while not page.get("at_end"):
             page = self.operator("list", since=self.last_id, headers_only=True)
+            check(page["verb"] == "list_is", "the operator cannot read: %r" % page)
             self.rows += page["changes"]
 
     def cursor(self, position, digest=bytes(32)):
