@@ -186,7 +186,8 @@ static const struct frontend_handlers frontend_handlers = {on_request,
                                                            subscriptions_on_topic,
                                                            listeners_key_is_allowed,
                                                            limits_admit_connection,
-                                                           requesters_on_detached};
+                                                           requesters_on_detached,
+                                                           stream_limits_allow_connection};
 
 static void on_flush(void *owner)
 {
@@ -263,6 +264,7 @@ static enum err api_open(void *owner)
     random_fill(api->fingerprint_key, sizeof api->fingerprint_key);
     node_state_open(api);
     api->write_queues.ticket = random_u64() / 2;
+    random_fill(api->pending_writes.hash_key, sizeof api->pending_writes.hash_key);
     pending_writes_open(&api->pending_writes);
     pending_writes_open(&api->pending_aborts);
     pending_writes_open(&api->pending_rejections);
@@ -293,6 +295,7 @@ static void api_close(void *owner)
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);
     subscriptions_close(api);
+    stream_limits_close(api);
     usage_table_close(&api->limits.usage);
     accepted_keys_close(&api->accepted_keys);
     reply_filter_close(&api->reply_filter);

@@ -15,6 +15,7 @@ struct feed_topic {
     bool requested; /* last_id, from storage */
     bool dirty;     /* it had a change since its last progress frame */
     bool joining;   /* it waits for feed_resume */
+    struct usage_hold hold;
     uint16_t size;
     uint8_t name[]; /* as subscribed: `t` + tag + NUL, `a`, `h` */
 };
@@ -91,6 +92,7 @@ static void drop(struct feed *feed, struct feed_topic *topic)
     if (topic->next != NULL)
         topic->next->previous = topic->previous;
     recount(feed, name, false);
+    usage_release(&topic->hold);
     bytes_free(topic);
 }
 
@@ -179,6 +181,18 @@ void feed_pause(struct feed *feed)
         at->known = at->requested = false;
         at->dirty = at->dirty && at->name[0] != 't';
     }
+}
+
+bool feed_has_topic(struct feed *feed, struct span name)
+{
+    return find(feed, name) != NULL;
+}
+
+void feed_add_topic(struct feed *feed, struct span name, struct usage *usage)
+{
+    struct feed_topic *topic = is_topic(name) ? add(feed, name) : NULL;
+    if (topic != NULL)
+        topic->hold = usage_hold(usage, LIMIT_STREAM_TOPICS, 1);
 }
 
 uint32_t feed_take_unknown_tags(struct feed *feed, struct span *tags, uint32_t max)

@@ -7,6 +7,7 @@
 #define API_FEED_H
 
 #include "api/node_state.h"
+#include "api/usage.h"
 #include "protocol/log/effect.h"
 
 enum { FEED_TOPICS_MAX = 65536, FEED_TOPIC_BYTES_MAX = 300 };
@@ -38,6 +39,12 @@ void feed_pause(struct feed *feed);
  * change must be learned from storage before its progress frame can be sent. */
 bool feed_subscribe(struct feed *feed, struct span topic, bool on, const struct node_state *state,
                     uint64_t contact_ms);
+
+bool feed_has_topic(struct feed *feed, struct span topic);
+
+/* Adds a topic ahead of its first feed_subscribe, and counts it for a client until it has no
+ * subscribers. Does nothing if the topic is invalid or the table is full. */
+void feed_add_topic(struct feed *feed, struct span topic, struct usage *usage);
 
 /* Lends at most `max` of those tags until their last subscriber leaves. Each is returned once. */
 uint32_t feed_take_unknown_tags(struct feed *feed, struct span *tags, uint32_t max);

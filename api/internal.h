@@ -111,6 +111,13 @@ struct limits {
     uint64_t reached[CLIENT_LIMIT_COUNT]; /* how often, since the start of this process */
 };
 
+/* The counted connections of the live stream (stream_limits.c). */
+struct stream_limits {
+    struct stream_connection *by_fd;
+    size_t capacity;
+    uint64_t check_ms; /* they are not checked for closed ones before this time */
+};
+
 /* Since the start of this process; part of the reply to `status`. */
 struct api_counters {
     uint64_t puts, puts_done, puts_refused, puts_open, puts_over_quota, proposed_again;
@@ -140,6 +147,7 @@ struct api {
     struct write_queues write_queues;
     struct quota quota;
     struct limits limits;
+    struct stream_limits stream_limits;
     struct pending_reads pending_reads;
     struct admin admin;
     struct backup backup;
@@ -249,6 +257,13 @@ struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SI
 /* Returns the usage of a client, or NULL if it has no limits or has disconnected. */
 struct usage *limits_usage(struct api *api, const struct frontend_route *route);
 
+/* Returns the usage of a key, even if it has no limits, or NULL if the key is neither listed nor
+ * has shown a certificate. */
+struct usage *limits_usage_of_key(struct api *api, const uint8_t *key);
+
+/* Counts and logs that a client has reached a limit. */
+void limits_note_reached(struct api *api, struct usage *usage, enum client_limit limit);
+
 /* Each of these returns false if the client has reached a limit, and has then sent the error. */
 bool limits_check(struct api *api, const struct frontend_route *route, uint64_t request,
                   enum client_limit limit, struct usage_pool pool);
@@ -285,12 +300,24 @@ void limits_count_failure(struct api *api, const struct pending_write *write);
 void limits_count_rejection(struct api *api, const struct pending_write *put,
                             struct pending_write *rejection);
 
+/* ---- stream_limits.c ------------------------------------------------------------------------- */
+
+void stream_limits_close(struct api *api);
+
+/* The handler `has_stream_room` of frontend.h. */
+bool stream_limits_allow_connection(void *owner, const uint8_t key[KEY_SIZE]);
+
+/* Counts the connection, and the topic if it is new. Returns false if the topic must be ignored. */
+bool stream_limits_on_subscription(struct api *api, const struct frontend_subscriber *subscriber,
+                                   struct span topic);
+
 /* ---- subscriptions.c ------------------------------------------------------------------------- */
 
 void subscriptions_open(struct api *api);
 void subscriptions_close(struct api *api);
 /* Somebody subscribed to a topic (`on`), or nobody is left. */
-void subscriptions_on_topic(void *owner, struct span topic, bool on);
+void subscriptions_on_topic(void *owner, struct span topic, bool on,
+                            const struct frontend_subscriber *subscriber);
 /* From now on, the feed of storage contains changes. */
 void subscriptions_resume(struct api *api);
 /* Asks storage for the newest change of followed tags where it is unknown. Does nothing while such

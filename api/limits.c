@@ -23,7 +23,7 @@ static void send_error(struct api *api, const struct frontend_route *route, uint
     frontend_reply(&api->frontend, route, &message);
 }
 
-static void note_reached(struct api *api, struct usage *usage, enum client_limit limit)
+void limits_note_reached(struct api *api, struct usage *usage, enum client_limit limit)
 {
     api->limits.reached[limit]++;
     if (api->base.loop.now_ms < usage->quiet_until_ms)
@@ -56,7 +56,7 @@ static void reply_at_limit(struct api *api, const struct frontend_route *route, 
                            struct usage *usage, enum client_limit limit, uint64_t wait_ms)
 {
     char detail[DETAIL_MAX];
-    note_reached(api, usage, limit);
+    limits_note_reached(api, usage, limit);
     explain_limit(api, usage, limit, detail);
     send_error(api, route, request, wait_ms > 0 ? ERR_QUOTA : ERR_BUSY, detail, wait_ms);
 }
@@ -98,8 +98,7 @@ static void update(struct api *api, struct usage *usage)
     usage_set_limits(usage, own, &api->limits.of_node);
 }
 
-/* Returns NULL if the key is neither listed nor has shown a certificate. */
-static struct usage *usage_of_key(struct api *api, const uint8_t *key)
+struct usage *limits_usage_of_key(struct api *api, const uint8_t *key)
 {
     if (clients_of_key(&api->state.clients, key) == NULL &&
         accepted_keys_find(&api->accepted_keys, key) == NULL)
@@ -114,7 +113,7 @@ static void sweep(void *owner)
     struct api *api = owner;
     for (struct usage *usage = api->limits.usage.first; usage != NULL; usage = usage->next)
         for (; usage->connections.closed > 0; usage->connections.closed--)
-            note_reached(api, usage, LIMIT_INCOMPLETE_BYTES);
+            limits_note_reached(api, usage, LIMIT_INCOMPLETE_BYTES);
     usage_table_remove_idle(&api->limits.usage, api->base.loop.now_ms);
 }
 
@@ -154,7 +153,7 @@ void limits_on_hello(struct api *api, const struct frontend_route *route)
 
 struct conn_group *limits_admit_connection(void *owner, const uint8_t key[KEY_SIZE])
 {
-    struct usage *usage = usage_of_key(owner, key);
+    struct usage *usage = limits_usage_of_key(owner, key);
     bool has_room = usage != NULL && usage->connections.count < usage->limits.at[LIMIT_CONNECTIONS];
     return has_room ? &usage->connections : NULL;
 }
@@ -165,7 +164,7 @@ bool limits_check_connection(struct api *api, const struct frontend_route *route
 {
     if (!route->keyed || frontend_admit(&api->frontend, route))
         return true;
-    struct usage *usage = usage_of_key(api, frontend_peer_key(&api->frontend, route));
+    struct usage *usage = limits_usage_of_key(api, frontend_peer_key(&api->frontend, route));
     if (usage == NULL || message->type == MESSAGE_HELLO)
         return true;
     reply_at_limit(api, route, message->request, usage, LIMIT_CONNECTIONS, 0);
@@ -279,7 +278,7 @@ bool limits_check_ack(struct api *api, const struct frontend_route *route)
     const struct usage_pool pool = {api->ack_all.count, ACK_ALL_MAX};
     if (usage == NULL || usage_check(usage, LIMIT_PENDING_ACKS, pool) == USAGE_ALLOWED)
         return true;
-    note_reached(api, usage, LIMIT_PENDING_ACKS);
+    limits_note_reached(api, usage, LIMIT_PENDING_ACKS);
     return false;
 }
 

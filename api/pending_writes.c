@@ -5,12 +5,11 @@
 
 enum { BUCKETS = 16384 };
 
-/* A txid should be random. Clients that choose them otherwise slow down their own requests: the
- * table is bounded. */
+/* Clients choose their txids, and a long chain would slow down all of them. */
 static struct pending_write **bucket_of(struct pending_writes *writes,
                                         const uint8_t txid[TXID_SIZE])
 {
-    return &writes->buckets[(load_u64(txid) ^ load_u64(txid + 8)) % BUCKETS];
+    return &writes->buckets[hash_keyed(writes->hash_key, SPAN(txid, TXID_SIZE)) % BUCKETS];
 }
 
 void pending_writes_open(struct pending_writes *writes)

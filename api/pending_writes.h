@@ -53,6 +53,7 @@ struct pending_writes {
     struct pending_write *oldest, *newest, **buckets;
     uint32_t count, deadlines; /* deadlines: how many have one */
     size_t bytes;
+    uint8_t hash_key[HASH_KEY_SIZE]; /* may be set to a secret before the first write is added */
 };
 
 void pending_writes_open(struct pending_writes *writes);

@@ -77,9 +77,12 @@ enum err subscriptions_on_tag_heads(void *owner, uint32_t neighbour, const struc
     return ERR_NONE;
 }
 
-void subscriptions_on_topic(void *owner, struct span topic, bool on)
+void subscriptions_on_topic(void *owner, struct span topic, bool on,
+                            const struct frontend_subscriber *subscriber)
 {
     struct api *api = owner;
+    if (subscriber != NULL && !stream_limits_on_subscription(api, subscriber, topic))
+        return;
     if (feed_subscribe(&api->feed, topic, on, &api->state, contact_ms(api)))
         subscriptions_request_tag_heads(api);
 }

@@ -151,7 +151,10 @@ static bool is_following(const struct frontend *frontend, const uint8_t key[KEY_
 static bool may_follow(void *owner, const uint8_t key[KEY_SIZE])
 {
     struct frontend *frontend = owner;
-    bool allowed = frontend->handlers->is_allowed(frontend->owner, key, true);
+    const struct frontend_handlers *handlers = frontend->handlers;
+    bool allowed =
+        handlers->is_allowed(frontend->owner, key, true) &&
+        (handlers->has_stream_room == NULL || handlers->has_stream_room(frontend->owner, key));
     if (allowed && !is_following(frontend, key))
         bytes_append(&frontend->stream_keys, key, KEY_SIZE);
     return allowed;
@@ -290,21 +293,40 @@ void frontend_reply(struct frontend *frontend, const struct frontend_route *rout
 
 /* ---- the stream ------------------------------------------------------------------------------ */
 
+/* The user id is the key that zap.h has accepted. */
+static bool read_subscriber(const zmq_msg_t *frame, struct frontend_subscriber *subscriber)
+{
+    const char *user = zmq_msg_gets(frame, "User-Id");
+    subscriber->fd = zmq_msg_get(frame, ZMQ_SRCFD);
+    return user != NULL && keys_parse(SPAN_TEXT(user), subscriber->key) == ERR_NONE;
+}
+
+static void on_subscription(struct frontend *frontend, zmq_msg_t *frame)
+{
+    struct frontend_subscriber subscriber;
+    const uint8_t *data = zmq_msg_data(frame);
+    size_t size = zmq_msg_size(frame);
+    if (size < 1 || size > FRONTEND_TOPIC_MAX + 1 || data[0] > 1) {
+        note_refusal(frontend, "not a subscription", ERR_BAD_MESSAGE);
+        return;
+    }
+    bool on = data[0] == 1;
+    frontend->handlers->subscribed(frontend->owner, SPAN(data + 1, size - 1), on,
+                                   on && read_subscriber(frame, &subscriber) ? &subscriber : NULL);
+}
+
 static uint32_t drain_stream(void *owner)
 {
     struct frontend *frontend = owner;
-    uint8_t frame[FRONTEND_TOPIC_MAX + 1];
+    zmq_msg_t frame;
     uint32_t found = 0;
+    zmq_msg_init(&frame);
     for (; found < LOOP_DRAIN_MAX; found++) {
-        int size = zmq_recv(frontend->stream.socket, frame, sizeof frame, ZMQ_DONTWAIT);
-        if (size < 0)
+        if (zmq_msg_recv(&frame, frontend->stream.socket, ZMQ_DONTWAIT) < 0)
             break;
-        if (size < 1 || (size_t)size > sizeof frame || frame[0] > 1)
-            note_refusal(frontend, "not a subscription", ERR_BAD_MESSAGE);
-        else
-            frontend->handlers->subscribed(frontend->owner, SPAN(frame + 1, (size_t)size - 1),
-                                           frame[0] == 1);
+        on_subscription(frontend, &frame);
     }
+    zmq_msg_close(&frame);
     return found;
 }
 

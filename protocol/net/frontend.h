@@ -17,14 +17,22 @@
 
 enum { FRONTEND_TOPIC_MAX = 300, FRONTEND_BATCH_MAX = 256 };
 
+/* A connection to the keyed stream. libzmq owns the descriptor, and may have closed it already. */
+struct frontend_subscriber {
+    uint8_t key[KEY_SIZE];
+    int fd;
+};
+
 struct frontend_handlers {
     /* Never a batch: each of its requests comes here. */
     void (*request)(void *owner, const struct frontend_route *route, const struct message *message);
     /* A message that is no valid request. `field`: the one that is wrong; may be NULL. */
     void (*refuse)(void *owner, const struct frontend_route *route, uint64_t request, enum err err,
                    const char *field);
-    /* A client subscribed to the topic, or the last one unsubscribed. */
-    void (*subscribed)(void *owner, struct span topic, bool on);
+    /* A client subscribed to the topic, or the last one unsubscribed. `subscriber` is NULL unless a
+     * client with a key subscribed. */
+    void (*subscribed)(void *owner, struct span topic, bool on,
+                       const struct frontend_subscriber *subscriber);
     /* May the client that proved this key connect, to send requests or for the stream? */
     bool (*is_allowed)(void *owner, const uint8_t key[KEY_SIZE], bool for_stream);
     /* Returns the group that a new connection of this key joins. If it returns NULL, the connection
@@ -32,6 +40,8 @@ struct frontend_handlers {
     struct conn_group *(*admit)(void *owner, const uint8_t key[KEY_SIZE]);
     /* An attachment was replaced, or its connection ended. frontend_close does not call this. */
     void (*detached)(void *owner, void *attachment);
+    /* May a key that is allowed open another connection to the stream? NULL: always. */
+    bool (*has_stream_room)(void *owner, const uint8_t key[KEY_SIZE]);
 };
 
 /* Endpoints to listen at. Both of a pair are NULL if it is not open. */

@@ -70,12 +70,15 @@ static bool is_accepted(const struct zap *zap, const struct request *request)
 
 static void reply(void *socket, const struct request *request, bool accepted)
 {
+    char user[KEY_TEXT_SIZE] = "";
+    if (accepted && frame_is(request, MECHANISM, "CURVE"))
+        keys_print(request->at[CREDENTIAL], user);
     zmq_send(socket, "1.0", 3, ZMQ_SNDMORE);
     zmq_send(socket, request->at[REQUEST_ID],
              request->count > REQUEST_ID ? request->size[REQUEST_ID] : 0, ZMQ_SNDMORE);
     zmq_send(socket, accepted ? "200" : REFUSED, 3, ZMQ_SNDMORE);
     zmq_send(socket, "", 0, ZMQ_SNDMORE); /* X7: no details for unknown clients */
-    zmq_send(socket, "", 0, ZMQ_SNDMORE);
+    zmq_send(socket, user, strlen(user), ZMQ_SNDMORE);
     zmq_send(socket, "", 0, 0);
 }
 

@@ -10,7 +10,7 @@
 #include "common/loop.h"
 
 /* The ZAP domain of clients. On a plain endpoint everybody may connect, on a keyed one those whose
- * key is allowed. */
+ * key is allowed. The messages of such a client have its key, as text, in the property User-Id. */
 #define ZAP_CLIENT "client"
 
 typedef bool zap_allow(void *owner, const uint8_t key[KEY_SIZE]);

@@ -215,6 +215,28 @@ def test_a_key_has_a_limited_number_of_connections(sandbox):
     check_served(first, "app")
 
 
+def test_a_key_has_a_limited_number_of_stream_connections_and_topics(sandbox):
+    node = open_node(sandbox, ["limit = stream_connections=1", "limit = stream_topics=2"])
+    node.authority.client("app", ["*"])
+    app = Client(node, "app")
+    app.ask("head")
+
+    def subscribe(client, *topics):
+        stream = client.connect(zmq.SUB, node.stream)
+        for topic in topics:
+            stream.subscribe(topic)
+        return stream
+    first = subscribe(app, b"ta\0", b"tb\0", b"tc\0")
+    wait_for("the limit of topics", 10, lambda: counters(node)["limited_stream_topics"] == 1, every=0.02)
+    check(counters(node)["topics"] == 2, "a topic above the limit was added")
+    second = subscribe(app, b"td\0")
+    wait_for("the limit of connections", 10, lambda: counters(node)["limited_stream_connections"], every=0.02)
+    others = [subscribe(node.operator, b"t%d\0" % number) for number in range(3)]
+    check(all(stream.poll(10000) for stream in others) and not second.poll(0), "the wrong client is limited")
+    first.close()
+    check(second.poll(10000) and second.recv() == b"td\0", "a closed connection still counts")
+
+
 def test_a_listed_client_has_the_limits_of_the_node_until_it_is_an_operator(sandbox):
     node = open_node(sandbox, ["limit = pending_reads=1"])
     client = tenant(node, "app", "pending_reads=9")

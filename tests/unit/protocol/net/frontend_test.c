@@ -42,7 +42,8 @@ static void on_refuse(void *owner, const struct frontend_route *route, uint64_t 
     frontend_reply(&fixture->frontend, route, &answer);
 }
 
-static void on_subscribed(void *owner, struct span topic, bool on)
+static void on_subscribed(void *owner, struct span topic, bool on,
+                          const struct frontend_subscriber *subscriber)
 {
     ((struct fixture *)owner)->subscribed += on;
 }
@@ -64,8 +65,8 @@ static void make_keys(struct keys *keys)
 
 static struct fixture *fixture_open_at(const char *stream)
 {
-    static const struct frontend_handlers rules = {on_ask,   on_refuse, on_subscribed,
-                                                   is_known, NULL,      NULL};
+    static const struct frontend_handlers rules = {on_ask, on_refuse, on_subscribed, is_known,
+                                                   NULL,   NULL,      NULL};
     struct fixture *fixture = calloc(1, sizeof *fixture);
     fixture->context = zmq_ctx_new();
     make_keys(&fixture->server);
