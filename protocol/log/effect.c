@@ -2,7 +2,7 @@
 
 #include <assert.h>
 
-enum { LINK_HEAD_SIZE = HASH_SIZE + 2 };
+enum { LINK_HEAD_SIZE = HASH_SIZE + 2, SCOPE_RECORD_SIZE = EFFECT_HEADER_SIZE + 4, IS_SCOPE = 2 };
 
 void effect_link_append(struct bytes *links, const uint8_t hash[HASH_SIZE],
                         const uint64_t *previous, uint16_t tag_count)
@@ -28,6 +28,22 @@ bool effect_link_next(struct span *links, struct effect_link *link)
 
 _Static_assert(ERR_COUNT <= UINT8_MAX, "an error is one byte");
 
+static void append_scope(uint64_t scope, struct bytes *out)
+{
+    uint8_t record[SCOPE_RECORD_SIZE] = {SCOPE_RECORD_SIZE, [4] = ERR_UNSUPPORTED, [5] = IS_SCOPE};
+    save_u64(record + 40, scope);
+    bytes_append(out, record, sizeof record);
+}
+
+static uint64_t take_scope(struct span *rest)
+{
+    const uint8_t *at = rest->data;
+    if (rest->size < SCOPE_RECORD_SIZE || at[5] != IS_SCOPE)
+        return 0;
+    *rest = SPAN(at + SCOPE_RECORD_SIZE, rest->size - SCOPE_RECORD_SIZE);
+    return load_u64(at + 40);
+}
+
 void effect_encode(const struct effect *effect, struct bytes *out)
 {
     size_t size = EFFECT_HEADER_SIZE + 4 + effect->links.size + effect->body.size;
@@ -44,11 +60,12 @@ void effect_encode(const struct effect *effect, struct bytes *out)
     save_u64(at + 40, effect->body_hash);
     memcpy(at + 48, effect->txid, sizeof effect->txid);
     memcpy(at + 64, effect->writer, sizeof effect->writer);
-    save_u64(at + 80, effect->scope);
     save_u32(at + EFFECT_HEADER_SIZE, (uint32_t)effect->links.size);
     out->size += EFFECT_HEADER_SIZE + 4;
     bytes_append_span(out, effect->links);
     bytes_append_span(out, effect->body);
+    if (effect->scope != 0)
+        append_scope(effect->scope, out);
 }
 
 bool effect_next(struct span *rest, struct effect *effect)
@@ -72,10 +89,10 @@ bool effect_next(struct span *rest, struct effect *effect)
     effect->body_hash = load_u64(at + 40);
     memcpy(effect->txid, at + 48, sizeof effect->txid);
     memcpy(effect->writer, at + 64, sizeof effect->writer);
-    effect->scope = load_u64(at + 80);
     effect->links = SPAN(at + EFFECT_HEADER_SIZE + 4, links);
     effect->body = SPAN(at + EFFECT_HEADER_SIZE + 4 + links, size - EFFECT_HEADER_SIZE - 4 - links);
     *rest = SPAN(at + size, rest->size - size);
+    effect->scope = take_scope(rest);
     return true;
 }
 

@@ -5,13 +5,15 @@
  *   4  1  0 committed, else enum err   48 16  txid
  *   5  1  1: unchecked
  *   6  2  change count                 64 16  writer (key id, zeros: none)
- *   8  8  log index                    80  8  scope of the request (entry.h)
- *  16  8  first change id              88  4  size of the links that follow:
- *  24  8  ts                                  per change: hash 32, tag count 2, previous id of
- *  32  8  last change id                      each of its tags 8
- *                                             then the body (may be absent: outcomes)
+ *   8  8  log index                    80  4  size of the links that follow:
+ *  16  8  first change id                     per change: hash 32, tag count 2, previous id of
+ *  24  8  ts                                  each of its tags 8
+ *  32  8  last change id                      then the body (may be absent: outcomes)
  *
- * Both processes are of the same version, so enum err is sent as a number. */
+ * During an upgrade the two processes can be of different releases, so this layout and the numbers
+ * of enum err are fixed. A scope other than 0 (entry.h) follows in a record of its own, with 2 at
+ * offset 5 and the scope at offset 40. An earlier release reads that record as an error for a txid
+ * of zeros, and ignores it. */
 #ifndef PROTOCOL_LOG_EFFECT_H
 #define PROTOCOL_LOG_EFFECT_H
 
@@ -19,7 +21,7 @@
 #include "common/err.h"
 #include "common/hash.h"
 
-enum { EFFECT_HEADER_SIZE = 88 };
+enum { EFFECT_HEADER_SIZE = 80 };
 
 /* The error of a put whose inherited tags are out of date, or that came before the write that it
  * must follow (inheritance.h). It is not an outcome, and first_id is the ticket of the put. */
