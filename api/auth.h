@@ -23,7 +23,7 @@ struct requester {
     const struct certificate *certificate; /* of the connection or its key; NULL: none */
     struct span silent_key; /* of a silent member with the name in the certificate; empty: none */
     bool needs_certificate; /* this node has an authority, so a key need not be in the list */
-    uint64_t now_ns;        /* log time of this moment */
+    uint64_t now_ns;        /* the time by which certificates expire */
 };
 
 /* Checked for each request, so that a key has no rights once it left the list, or its certificate

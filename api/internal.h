@@ -161,6 +161,9 @@ struct api {
     struct reply_texts texts;
     struct bytes proposals;   /* sent at the end of the turn */
     uint64_t log_now_ms;      /* when state.log_now was reported */
+    uint64_t clock_now;       /* the clocks of a majority, as last reported; 0: never */
+    uint64_t clock_now_ms;    /* when that was */
+    uint64_t revoked_until;   /* see revocation_floor.h */
     uint64_t contact_ms;      /* when a leader was last known */
     uint64_t behind_since_ms; /* 0: all that the leader committed is applied */
     uint64_t synced_at;       /* the first commit index that a leader reported */
@@ -353,6 +356,10 @@ link_handler ack_all_on_members; /* also to the requests of admin_members.c */
 
 /* Log time of this moment; the own clock while no leader has reported it. */
 uint64_t log_time_now(const struct api *api);
+
+/* The time by which certificates expire: that of the clocks of a majority, or of the local clock
+ * until a leader has reported it. It is never so early that a dropped revocation would matter. */
+uint64_t log_time_for_certificates(const struct api *api);
 
 /* ---- writes.c -------------------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 #include "api/internal.h"
 
 #include "common/text.h"
+#include "protocol/tables/revocation_floor.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -41,6 +42,10 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     state->disk_low = is->disk > 0;
     state->log_now = is->log_now;
     api->log_now_ms = api->base.loop.now_ms;
+    if (is->clock_now != 0) {
+        api->clock_now = is->clock_now;
+        api->clock_now_ms = api->base.loop.now_ms;
+    }
     state->disk_full = is->disk > 1;
     admin_set_drained(api, is->drained);
     span_to_string(state->role, sizeof state->role, is->role);
@@ -96,6 +101,7 @@ static enum err load_tables(struct api *api, const struct message_watching *watc
 #define LOAD(NAME, name, flag) TRY(table_load(&name##_table, &api->state.name, watching->name));
     MARK_TABLES(LOAD)
     FEED_TABLES(LOAD)
+    api->revoked_until = revocation_floor_take(&api->state.revocations);
     on_lists_changed(api);
     return ERR_NONE;
 }
@@ -107,8 +113,10 @@ static enum err replace_table(struct api *api, const struct table_def *def, void
     if (def == &checkpoints_table)
         return checkpoints_on_feed(api, saved);
     TRY(table_load(def, table, saved));
-    if (def == &revocations_table)
+    if (def == &revocations_table) {
+        api->revoked_until = revocation_floor_take(table);
         check_keys(api);
+    }
     return ERR_NONE;
 }
 

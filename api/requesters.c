@@ -22,7 +22,7 @@ static struct requester describe(struct api *api, const uint8_t *key,
                               .certificate = used != NULL ? &used->certificate : NULL,
                               .silent_key = member_list_find_silent(&api->member_list, name),
                               .needs_certificate = api->authorities.count > 0,
-                              .now_ns = log_time_now(api)};
+                              .now_ns = log_time_for_certificates(api)};
 }
 
 struct requester requesters_of_key(struct api *api, const uint8_t key[KEY_SIZE])
@@ -72,7 +72,7 @@ static struct refusal check_and_add(struct api *api, const uint8_t *key, struct 
         return deny(api, "it is for another key; copy the whole credentials file again");
     if (accepted_keys_add(&api->accepted_keys, bytes_span(&body), text, added, &reason) != ERR_NONE)
         return deny(api, reason);
-    warn_of_end(&shown, log_time_now(api));
+    warn_of_end(&shown, log_time_for_certificates(api));
     return allowed;
 }
 

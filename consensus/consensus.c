@@ -187,8 +187,11 @@ static void log_feature_level(struct consensus *self, const struct raft_status *
 static void read_status(const struct consensus *self, struct raft_status *status)
 {
     raft_status(self->raft, status);
+    uint64_t passed = (self->base.loop.now_ms - status->now_ms) * 1000000;
     if (status->log_now != 0)
-        status->log_now += (self->base.loop.now_ms - status->now_ms) * 1000000;
+        status->log_now += passed;
+    if (status->clock_now != 0)
+        status->clock_now += passed;
 }
 
 static void on_status_timer(void *owner)

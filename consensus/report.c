@@ -26,6 +26,7 @@ void report_leader(const struct raft_status *status, char cluster[REPORT_CLUSTER
     is->disk = status->disk;
     is->history = status->history;
     is->log_now = status->log_now;
+    is->clock_now = status->clock_now;
 }
 
 bool report_differs(const struct raft_status *a, const struct raft_status *b)
@@ -33,7 +34,7 @@ bool report_differs(const struct raft_status *a, const struct raft_status *b)
     return a->epoch != b->epoch || a->role != b->role || a->role_name != b->role_name ||
            a->term != b->term || a->leader != b->leader || a->has_cluster != b->has_cluster ||
            a->history != b->history || a->drained != b->drained || a->disk != b->disk ||
-           strcmp(a->waits_for, b->waits_for) != 0;
+           (a->clock_now == 0) != (b->clock_now == 0) || strcmp(a->waits_for, b->waits_for) != 0;
 }
 
 void report_counters(const struct raft *raft, const struct peer_link *peers, struct span more,

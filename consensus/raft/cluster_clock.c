@@ -41,6 +41,15 @@ uint64_t cluster_clock_now(const struct raft *raft)
     return apart > APART_NS ? others : own;
 }
 
+uint64_t cluster_clock_reported(const struct raft *raft)
+{
+    if (raft->role == ROLE_LEADER)
+        return cluster_clock_now(raft);
+    if (raft->leader == RAFT_NOBODY || raft->leader_clock == 0)
+        return 0;
+    return raft->leader_clock + (raft->now_ms - raft->leader_log_time_ms) * MS_NS;
+}
+
 /* While the clocks show `now`. */
 static uint64_t log_time_at(const struct raft *raft, uint64_t now)
 {

@@ -18,6 +18,10 @@ void cluster_clock_on_peer_time(const struct raft *raft, struct peer *peer, uint
  * and 0 while too few are known. */
 uint64_t cluster_clock_now(const struct raft *raft);
 
+/* The same at any node, as the leader has reported it; 0 without a leader or a report. Unlike log
+ * time it falls when the clocks are set back. */
+uint64_t cluster_clock_reported(const struct raft *raft);
+
 /* The time that an entry would get now. */
 uint64_t cluster_clock_log_time(const struct raft *raft);
 

@@ -180,6 +180,7 @@ struct raft {
     uint64_t commit, commit_emitted, applied;
     uint64_t leader_commit; /* the highest commit index that a leader has reported */
     uint64_t leader_log_time, leader_log_time_ms; /* as the leader reported it, and when; or 0 */
+    uint64_t leader_clock;                        /* cluster_clock_now() in the same report */
     struct store_mark stores[RAFT_STORES_MAX];
     uint32_t store_first, store_count;
     struct bytes store_scratch;

@@ -206,6 +206,7 @@ void follower_on_append(struct raft *raft, const struct raft_input *in)
     note_sender(raft, in);
     if (append->log_now != 0) {
         raft->leader_log_time = append->log_now;
+        raft->leader_clock = append->clock_now;
         raft->leader_log_time_ms = raft->now_ms;
     }
     if (append->commit_index > raft->leader_commit) /* also while the own log is far behind */

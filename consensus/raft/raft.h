@@ -185,6 +185,7 @@ struct raft_status {
     uint64_t last_index, stored_index, applied_index;
     uint64_t feature_level; /* applied here; 0: not known yet */
     uint64_t log_now;       /* log time at now_ms; 0: no leader has reported it */
+    uint64_t clock_now;     /* the clocks of a majority at now_ms; 0: not known */
     uint64_t now_ms;        /* of the last input */
     bool drained;
     uint64_t disk; /* a state of DISK_IS */

@@ -192,6 +192,7 @@ void raft_status(const struct raft *raft, struct raft_status *status)
         .incoming_size = raft->incoming_size,
         .log_ahead_ms = cluster_clock_ahead_ms(raft),
         .log_now = cluster_clock_log_now(raft),
+        .clock_now = cluster_clock_reported(raft),
         .now_ms = raft->now_ms,
         .has_cluster = members->count > 0,
         .has_validators =

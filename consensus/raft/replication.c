@@ -250,8 +250,10 @@ static void send_append(struct raft *raft, uint32_t slot, uint64_t prev, uint64_
         append->commit_hash =
             SPAN(entry_hash_of(raft_log_record(&raft->log, raft->commit)), HASH_SIZE);
     peer->next = last + 1;
-    if (peer->heartbeat_due)
+    if (peer->heartbeat_due) {
         append->log_now = cluster_clock_log_time(raft);
+        append->clock_now = cluster_clock_now(raft);
+    }
     if (!append->quiet) /* a quiet append gets no reply, so it does not replace a heartbeat */
         peer->sent_ms = raft->now_ms;
     peer->commit_sent = raft->commit;

@@ -1,5 +1,8 @@
 #include "protocol/tables/revocations.h"
 
+#include "protocol/tables/revocation_floor.h"
+#include "protocol/tables/settings.h"
+
 _Static_assert(sizeof(struct revocation) == REVOCATION_WRITER_SIZE + 8, "rows have no padding");
 
 static const char form_rule[] =
@@ -23,8 +26,13 @@ static enum err apply(void *table, const struct table_request *request,
                       const struct table_context *context)
 {
     const struct revocation *values = (const void *)request->values;
-    table_remove_if(&revocations_table, table, has_expired, context->ts / TABLE_NS_PER_S);
+    uint64_t now_s = context->ts / TABLE_NS_PER_S;
+    bool has_floor = context->feature_level >= SETTINGS_LEVEL_CLOCK_EXPIRY;
+    if (!has_floor)
+        table_remove_if(&revocations_table, table, has_expired, now_s);
     struct revocation *row = table_upsert(&revocations_table, table, values->writer);
+    if (row == NULL && has_floor && revocation_floor_make_room(table, now_s))
+        row = table_upsert(&revocations_table, table, values->writer);
     if (row == NULL)
         return ERR_LIMIT;
     if (values->until > row->until)

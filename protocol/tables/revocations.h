@@ -3,7 +3,8 @@
  *
  * The body of an entry that changes it, and of the request for it, is a msgpack map {writer,
  * until}: the first 16 bytes of the public key, and the end of its last certificate in seconds
- * since 1970. After that the row goes by itself, with the next entry. */
+ * since 1970. Below feature level 4 the next entry after that time removes the row; for later
+ * levels see revocation_floor.h. */
 #ifndef PROTOCOL_TABLES_REVOCATIONS_H
 #define PROTOCOL_TABLES_REVOCATIONS_H
 

@@ -66,6 +66,7 @@ struct table_request {
 struct table_context {
     uint64_t ts, first_id, last_id, history;
     struct span owner; /* the name of the sending client; empty for an operator or without a key */
+    uint64_t feature_level;
 };
 
 struct table_error {

@@ -1,6 +1,7 @@
 #include "storage/apply/apply.h"
 
 #include "protocol/log/conditions.h"
+#include "protocol/tables/revocation_floor.h"
 #include "storage/apply/apply_inheritance.h"
 #include "storage/apply/retention.h"
 
@@ -284,6 +285,7 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
         .last_id = at->last_id,
         .history = at->history,
         .owner = owner_of(at, entry),
+        .feature_level = at->settings.feature_level,
     };
     uint8_t known = apply->limits.conditional ? ENTRY_CERTIFIED : 0;
     if ((entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) ||
@@ -291,7 +293,12 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
         return ERR_UNSUPPORTED;
     if (apply_tables_has(entry->kind))
         return apply_tables_change(&apply->tables, entry, &context);
-    return table_apply(def, table_in_mark(at, def), entry->body, &context);
+    TRY(table_apply(def, table_in_mark(at, def), entry->body, &context));
+    if (context.feature_level < SETTINGS_LEVEL_CLOCK_EXPIRY &&
+        at->settings.feature_level >= SETTINGS_LEVEL_CLOCK_EXPIRY &&
+        revocation_floor_begin(&apply->tables.revocations, entry->ts / TABLE_NS_PER_S))
+        apply->tables.changed[APPLY_TABLE_REVOCATIONS] = entry->index;
+    return ERR_NONE;
 }
 
 /* Settings and all tables have outcomes like a put, and create no change. */

@@ -83,6 +83,23 @@ TEST(a_follower_whose_clock_is_ahead_says_so)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(a_follower_whose_clock_is_ahead_says_so), T(a_status_says_how_far_log_time_is_ahead),
+TEST(a_follower_reports_the_clocks_of_the_majority_and_not_log_time)
+{
+    static const uint64_t hour = 3600ull * 1000000000;
+    struct kit kit;
+    kit_open(&kit);
+    CHECK(status_of(&kit).clock_now == 0);
+    for (uint64_t hours = 9; hours > 7; hours--) {
+        struct message append = kit_append(&kit, SLOT_2, 1, (struct span){0});
+        append.append.log_now = 1000 * hour;
+        append.append.clock_now = hours * hour;
+        kit_peer(&kit, SLOT_2, &append);
+        CHECK(status_of(&kit).clock_now / hour == hours);
+    }
+    kit_close(&kit);
+}
+
+TEST_MAIN(T(a_follower_reports_the_clocks_of_the_majority_and_not_log_time),
+          T(a_follower_whose_clock_is_ahead_says_so), T(a_status_says_how_far_log_time_is_ahead),
           T(a_status_says_what_is_waited_for_and_as_whom),
           T(a_status_names_the_disk_that_lacks_room))

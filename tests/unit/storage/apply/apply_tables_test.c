@@ -221,6 +221,32 @@ TEST(a_revoked_key_writes_nothing_more)
     CHECK(put_by(9, 8, ENTRY_CERTIFIED) == ERR_NONE);
 }
 
+static void set_level(uint64_t txid, uint64_t level)
+{
+    SCOPED(bytes) body = {0};
+    struct entry entry = {.kind = ENTRY_SETTINGS, .born = bench.apply.at.ts};
+    wire_pack_map(&body, 1);
+    wire_pack_counter(&body, "cluster.feature_level", level);
+    entry.body = bytes_span(&body);
+    kit_txid(txid, entry.txid);
+    CHECK(run(&bench, kit_append(&bench.kit, &entry)) == ERR_NONE && bench.effect.err == ERR_NONE);
+}
+
+TEST(from_feature_level_4_on_log_time_drops_no_revocation)
+{
+    const struct revocations *table = &bench.apply.tables.revocations;
+    const uint64_t ahead_s = UINT32_MAX + UINT64_C(5);
+    open_at_level(3);
+    bench.kit.ts = ahead_s * 1000000000;
+    CHECK(run(&bench, kit_append(&bench.kit, &(struct entry){.kind = ENTRY_NOOP})) == ERR_NONE);
+    CHECK(revoke(2, 7) == ERR_NONE && revoke(3, 8) == ERR_NONE && table->count == 1);
+    set_level(4, 4);
+    CHECK(table->count == 1 && table->at[0].until == ahead_s); /* the floor */
+    CHECK(bench.apply.tables.changed[APPLY_TABLE_REVOCATIONS] == bench.apply.at.index);
+    CHECK(revoke(5, 9) == ERR_NONE && revoke(6, 10) == ERR_NONE);
+    CHECK(put_by(7, 9, ENTRY_CERTIFIED) == ERR_DENIED);
+}
+
 TEST(a_table_reads_back_from_its_bytes)
 {
     static struct apply_tables back;
@@ -246,4 +272,5 @@ TEST_MAIN(F(a_record_has_an_outcome_and_changes_no_id),
           F(servers_of_level_1_do_not_know_that_a_cut_was_made_by_bytes),
           F(a_validator_is_set_by_an_entry), F(a_client_that_is_no_operator_has_its_own_consumers),
           F(the_log_is_kept_for_the_lowest_of_all_holds), F(a_revoked_key_writes_nothing_more),
+          F(from_feature_level_4_on_log_time_drops_no_revocation),
           F(a_table_reads_back_from_its_bytes))
