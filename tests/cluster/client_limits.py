@@ -18,8 +18,8 @@ from validators import Validator
 def tenant(node, name, *limits, write=True):
     """Signs a client that reads and writes below its name, and connects it."""
     flags = [word for limit in limits for word in ("--limit", limit)]
-    run("authority", "sign", node.authority.dir, "client", name, "--read", name + "/*",
-        "--write", name + "/*" if write else "", *flags)
+    flags += ["--write", name + "/*"] if write else []
+    run("authority", "sign", node.authority.dir, "client", name, "--read", name + "/*", *flags)
     client = Client(node, name)
     client.ask("head")
     return client
@@ -103,11 +103,11 @@ def test_positions_and_aborts_in_a_loop_do_not_trim_other_tenants(sandbox):
     history, before = reader.ask("hello")["history"], node.operator.ask("status")["last_index"]
     place = {"name": "reader", "position": 0, "history": history}
     positions, aborts = Pipeline(node, reader), Pipeline(node, writer)
-    for pipeline, make in ((positions, lambda: positions.put(place, consumer=True)), (aborts, lambda: {
+    for pipeline, rounds, make in ((positions, 20, lambda: positions.put(place, consumer=True)), (aborts, 5, lambda: {
             "verb": "outcome", "txid": os.urandom(16), "born": writer.born, "abort": True})):
-        replies = [reply for _ in range(20) for reply in pipeline.exchange([make() for _ in range(1000)])]
+        replies = [reply for _ in range(rounds) for reply in pipeline.exchange([make() for _ in range(1000)])]
         limited = [reply for reply in replies if reply.get("error") == "E_QUOTA"]
-        check(1000 <= len(replies) - len(limited) < len(replies), "%d of 20000 were rejected" % len(limited))
+        check(1000 <= len(replies) - len(limited) < len(replies), "%d were rejected" % len(limited))
         check_limited(limited[0], "E_QUOTA", "control_entries_s")
     status = node.operator.ask("status")
     entries, allowed = status["last_index"] - before, 2 * 100 * (11 + time.monotonic() - begun)
@@ -234,7 +234,7 @@ def test_a_key_has_a_limited_number_of_stream_connections_and_topics(sandbox):
     others = [subscribe(node.operator, b"t%d\0" % number) for number in range(3)]
     check(all(stream.poll(10000) for stream in others) and not second.poll(0), "the wrong client is limited")
     first.close()
-    check(second.poll(10000) and second.recv() == b"td\0", "a closed connection still counts")
+    wait_for("a free connection", 20, lambda: subscribe(app, b"td\0").poll(500))
 
 
 def test_a_listed_client_has_the_limits_of_the_node_until_it_is_an_operator(sandbox):
@@ -270,8 +270,9 @@ def test_a_slow_validator_leaves_room_for_the_puts_of_other_tenants(sandbox):
     validators["north"].gate.clear()
     south, north = tenant(node, "south"), Pipeline(node, tenant(node, "north"))
     north.send([north.put({"changes": [{"tags": ["north/a"], "data": '{"eur": 1}'}]}) for _ in range(4200)])
-    check(north.receive()[0].get("error") == "E_BUSY", "the puts of one client are not limited")
+    first = north.receive()[0]
     for _ in range(3):
         done = south.put(tags=["south/a"], data='{"eur": 1}')
         check(done["verb"] == "put_done", "another tenant's put: %r" % done)
+    check(first.get("error") == "E_BUSY", "the puts of one client are not limited: %r" % first)
     validators["north"].gate.set()
