@@ -48,6 +48,12 @@ const char *err_outcome_name(enum err err)
     return outcome_names[err_outcome(err)];
 }
 
+bool err_blames_request(enum err err)
+{
+    return err == ERR_BAD_REQUEST || err == ERR_LIMIT || err == ERR_RESERVED_TYPE ||
+           err == ERR_UNSUPPORTED || err == ERR_DENIED;
+}
+
 enum err err_by_name(const char *name, size_t size)
 {
     for (unsigned i = 0; i < ERR_COUNT; i++)

@@ -34,10 +34,14 @@ void write_name_explain(const struct ca_result *result)
         result->attempts == 0)
         return;
     write_name_print(&result->write, name);
-    if (strcmp(error->name, err_name(ERR_REJECTED)) == 0)
+    enum err err = err_by_name(error->name, strlen(error->name));
+    if (err == ERR_REJECTED)
         print_stderr("this attempt was rejected and the write is not in the log, but an earlier "
                      "attempt with the same name may still be in flight");
-    else if (strcmp(error->name, err_name(ERR_ABORTED)) != 0)
+    else if (err_blames_request(err))
+        print_stderr("this attempt was rejected, but an earlier attempt with the same name may "
+                     "have taken effect");
+    else if (err != ERR_ABORTED)
         print_stderr("to go on, put the same again with --write %s", name);
     print_stderr("to see what became of it: changeagent write outcome %s", name);
     print_stderr("to make sure that it never happens: changeagent write abort %s", name);

@@ -131,6 +131,11 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
                  "%s (this attempt was rejected, but an earlier attempt of the same write may "
                  "still be in flight)",
                  error->detail);
+    else if (error->code == CA_OPEN && err_blames_request(err))
+        snprintf(sentence, sizeof sentence,
+                 "%s (this attempt was rejected, but an earlier attempt of the same write may "
+                 "have taken effect)",
+                 error->detail);
     struct json_out json = begin_error(reply, status, sentence, name, outcomes[outcome]);
     if (error->code == CA_TRUNCATED)
         json_out_number(&json, "firstId", error->first_id);

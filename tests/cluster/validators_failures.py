@@ -11,6 +11,7 @@ import threading
 
 import msgpack
 from deletions import Connection, changes_of, delete, put, start
+from gateway import Gateway
 from harness import ROOT, Skipped, check, log_of, run_tool, tool, wait_for, wait_leader
 from transactions import level_2
 from validators import manual, schema_example, set_validator
@@ -262,6 +263,17 @@ def test_a_put_does_not_get_the_error_of_a_concurrent_one_of_the_same_name(sandb
     check(reply.get("error") == "E_PRECONDITION", "%r" % reply)
     reply = writer.reply(held)
     check(reply.get("error") == "E_TXID_REUSED", "a put without a condition: %r" % reply)
+
+
+def test_a_named_put_above_a_limit_is_given_the_reason_and_no_advice_to_retry(sandbox):
+    node, _ = start(sandbox, 1)
+    check(run_tool(node, "cluster", "config", "set", "limits.tags=1")[0] == 0, "the limit was not set")
+    name = "%s.%d" % (os.urandom(16).hex(), Connection(node).born)
+    error = run_tool(node, "put", "1", "--tag", "a", "--tag", "b", "--write", name)[2]
+    check("E_LIMIT" in error and "put the same again" not in error, error)
+    text = Gateway(sandbox, [node]).ask("POST", "/changes", '{"tags": ["a", "b"]}', {
+        "Content-Type": "application/json", "Idempotency-Key": "k"})[2]
+    check(b"limits.tags" in text and b"send it again" not in text, "%r" % text)
 
 
 def test_an_import_that_a_validator_rejects_fails_definitely(sandbox):
