@@ -1,10 +1,14 @@
 """The tables from which a seed draws its scenario, and the pairs of choices that cannot occur together."""
+import functools
 import itertools
 import random
 from collections import namedtuple
 
 import events
 import programs
+import write_events
+import writers
+from validator import Behavior
 
 # starts: the words of STARTS that it knows. is_costly: it starts a process for each change.
 Consumer = namedtuple("Consumer", "command starts prints_positions is_costly", defaults=(True, False))
@@ -57,8 +61,23 @@ CREDENTIALS = {
 }
 
 WRITERS = {
-    "protocol": programs.write_by_protocol,
-    "command line": programs.write_by_command_line,
+    "protocol": writers.Protocol,
+    "command line": functools.partial(writers.CommandLine, is_named=False),
+    "command line, named": functools.partial(writers.CommandLine, is_named=True),
+    "gateway POST": functools.partial(writers.GatewayPost, is_named=False),
+    "gateway POST, named": functools.partial(writers.GatewayPost, is_named=True),
+    "gateway PUT": functools.partial(writers.GatewayPut, is_named=False),
+    "gateway PUT, named": functools.partial(writers.GatewayPut, is_named=True),
+}
+
+VALIDATORS = {
+    "none": None,
+    "accepting": Behavior(rejects=False),
+    "rejecting": Behavior(),
+    "slow": Behavior(delay_s=0.06),
+    "failing, on_failure reject": Behavior(failure_rate=0.2),
+    "failing, on_failure accept": Behavior(failure_rate=0.2, on_failure="accept"),
+    "dead, on_failure accept": Behavior(is_dead=True, on_failure="accept"),
 }
 
 LOGS = {
@@ -81,7 +100,6 @@ EVENTS = {
     "quiet trim": events.quiet_trim,
     "checkpoint": events.checkpoint,
     "restore": events.restore,
-    "validator": events.validator,
     "renewed certificate": events.renewed_certificate,
     "new key": events.new_key,
     "killed node": events.killed_node,
@@ -89,13 +107,23 @@ EVENTS = {
     "cancelled consumer": events.cancelled_consumer,
     "paused consumer": events.paused_consumer,
     "slow consumer": events.slow_consumer,
+    "new validator": write_events.new_validator,
+    "reused name": write_events.reused_name,
+    "conditions": write_events.conditions,
+    "pipeline": write_events.pipeline,
+    "flood": write_events.flood,
+    "quota": write_events.quota,
+    "node killed in flight": write_events.node_killed_in_flight,
+    "gateway killed in flight": write_events.gateway_killed_in_flight,
+    "validator killed in flight": write_events.validator_killed_in_flight,
 }
 
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
-              "log": LOGS, "nodes": NODES}
+              "validator": VALIDATORS, "log": LOGS, "nodes": NODES}
 # All others have the weight 1. Choices that need more processes are drawn less often.
-WEIGHTS = {("nodes", "three"): 0.15, ("writer", "command line"): 0.25,
+WEIGHTS = {("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
+           ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
            ("event", "trim"): 2, ("event", "killed consumer"): 2}
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
@@ -106,6 +134,14 @@ CONFLICTS = [
      lambda consumer, start: "name" in start and "name" not in CONSUMERS[consumer].starts),
     ("without credentials there is no certificate", "credentials", "event",
      lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
+    ("only a write with a name can be sent again", "writer", "event",
+     lambda writer, event: event == "reused name" and writer != "protocol" and "named" not in writer),
+    ("the writer uses no gateway", "writer", "event",
+     lambda writer, event: event == "gateway killed in flight" and "gateway" not in writer),
+    ("no validator is running", "validator", "event",
+     lambda validator, event: event == "validator killed in flight" and (validator == "none" or "dead" in validator)),
+    ("a flood is cheap only if a failed validator keeps it out of the log", "validator", "event",
+     lambda validator, event: event == "flood" and (validator == "none" or "on_failure accept" in validator)),
 ]
 
 

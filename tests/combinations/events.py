@@ -2,7 +2,6 @@
 import signal
 import time
 
-from harness import check
 from model import Draft
 from oracle import Fault
 
@@ -15,6 +14,8 @@ LARGE = 32 << 10  # two such changes fill a pipe
 def writes(play):
     for _ in range(play.random.randint(1, 4)):
         play.write(play.random.randint(1, 4))
+    if play.world.validator and play.world.validator.rejects and play.random.random() < 0.3:
+        play.writing.send(play.new_write(is_invalid=True))
 
 
 def burst(play):
@@ -46,14 +47,6 @@ def quiet(play):
     for _ in range(3):
         play.write(2, matching=False)
         time.sleep(seconds / 3)
-
-
-def validator(play):
-    play.world.set_validator()
-    change = {"tags": list(play.draw_tags(matching=True)), "data": "invalid"}
-    reply = play.world.put({"changes": [change]}, may_fail=True)
-    check(reply.get("error") == "E_REJECTED", "the validator did not reject a put: %r" % reply)
-    writes(play)
 
 
 # ---- the log ----
@@ -111,6 +104,7 @@ def restore(play):
     play.note("the backup is restored")
     play.world.restore(fork_id)
     play.oracle.newest_log = play.world.log
+    play.writing.forget_writes()
     writes(play)
 
 

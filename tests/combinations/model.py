@@ -1,10 +1,51 @@
-"""What the test has written, trimmed and restored. The oracle takes the truth from here, never from the product."""
+"""What the test has written, trimmed and restored. The consumer's oracle takes the truth from here."""
+import os
 from collections import namedtuple
 
 # A deletion whose `tags` are None is sent without tags.
 Draft = namedtuple("Draft", "key tags data delete")
 Change = namedtuple("Change", "id key tags data delete")
 Checkpoint = namedtuple("Checkpoint", "scope id trims")  # trims: how many trims came before it
+
+
+class Name:
+    """The name of a write: a txid, or an Idempotency-Key."""
+
+    def __init__(self):
+        self.txid = os.urandom(16)
+        self.attempts = 0
+        self.is_open = False  # an attempt got no definite reply
+        self.is_aborted = False
+
+
+class Condition(namedtuple("Condition", "kind name id")):
+    """`id` is the expected id of the newest change of a "key", a "tag" or a "path". The kind "exists" needs the key to
+    exist, and "malformed" is a condition on a key that is misspelled."""
+
+    def current(self, log, head):
+        if self.kind == "tag":
+            return log.newest(lambda change: self.name in change.tags, head).id
+        if self.kind == "path":
+            return log.newest(lambda change: any(tag.startswith(self.name[:-1]) for tag in change.tags), head).id
+        change = log.newest_of(self.name, head)
+        return 0 if change.delete else change.id
+
+    def holds(self, log, head):
+        return self.current(log, head) != 0 if self.kind == "exists" else self.current(log, head) == self.id
+
+
+class Write:
+    """One put. Sending the same object again repeats it; another object with the same name is another body."""
+
+    def __init__(self, drafts, name=None, condition=None):
+        self.drafts, self.name, self.condition = drafts, name, condition
+
+    def __str__(self):
+        first = self.drafts[0]
+        words = ["the write of %s" % ("a deletion" if first.delete else repr(first.data[:20])), "key %r" % first.key]
+        words += ["%d changes" % len(self.drafts)] if len(self.drafts) > 1 else []
+        words += ["name " + self.name.txid.hex()[:8]] if self.name else []
+        return ", ".join(words + (["if %s %s=%d" % self.condition] if self.condition else []))
 
 
 class Log:
@@ -27,11 +68,18 @@ class Log:
         return self.trims[-1] if self.trims else 1
 
     def append(self, drafts):
-        """Adds one put. A deletion without tags gets the tags of the change that it removes."""
+        """Adds one put. A deletion without tags gets the tags of the newest change of its key."""
         self.put_starts.append(self.head + 1)
         for draft in drafts:
-            tags = self.state()[draft.key].tags if draft.tags is None else draft.tags
+            tags = self.newest_of(draft.key, self.head).tags if draft.tags is None else draft.tags
             self.changes.append(Change(self.head + 1, draft.key, tuple(sorted(tags)), draft.data, draft.delete))
+
+    def newest(self, matches, until):
+        """The last matching change with id <= until; if there is none, an empty one with id 0."""
+        return next(filter(matches, reversed(self.changes[:until])), Change(0, "", (), "", False))
+
+    def newest_of(self, key, until):
+        return self.newest(lambda change: change.key == key, until)
 
     def first_match(self, matches, after, until=None):
         """The first matching change with after < id <= until, or None."""

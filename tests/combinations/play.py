@@ -2,11 +2,12 @@
 import random
 
 import choices
-from harness import check
 from model import Draft
 from oracle import Oracle
 from reader import CannotContinue, Reader
+from validator import INVALID, Validator
 from world import World
+from writing import Writing
 
 KEYS_PER_TAG_SET = 3
 
@@ -18,11 +19,10 @@ class Play:
         self.consumer = choices.CONSUMERS[chosen["consumer"]]
         self.filter = choices.FILTERS[chosen["filter"]]
         self.credentials = choices.CREDENTIALS[chosen["credentials"]]
-        self.writer = choices.WRITERS[chosen["writer"]]
         self.start_words = chosen["start"].split("+")
         tags = self.filter.options.get("tags", [])
         self.scope = tags[0] if len(tags) == 1 else "*"  # of the checkpoint that the consumer looks for first
-        self.world = self.oracle = self.reader = None
+        self.world = self.oracle = self.reader = self.writing = None
         self.cursors = []  # from before the start
         self.serial = 0  # makes the data of each change unique
         self.notes, self.occurred = [], list(chosen.items())
@@ -67,11 +67,22 @@ class Play:
     def put(self, drafts):
         if not drafts:
             return
-        last_id = self.writer(self.world, drafts)
-        self.world.log.append(drafts)
-        check(last_id == self.world.log.head, "a put ended at id %d instead of %d" % (last_id, self.world.log.head))
+        self.writing.put(drafts)
         if self.reader is None:
             self.cursors.append(self.world.head_cursor())
+
+    def new_write(self, is_invalid=False, name=None, condition=None, key=None):
+        """A write that the writer can send as one request. A validator rejects it if one change is invalid."""
+        count = 1 if key or self.writing.writer.is_single else self.random.randint(1, 3)
+        drafts = [self.draft(None, True, 0) for _ in range(count)]
+        drafts[-1] = drafts[-1]._replace(data=drafts[-1].data + INVALID * is_invalid)
+        if key:
+            drafts[0] = drafts[0]._replace(key=key, tags=choices.TAG_SETS[int(key[1:].split("/")[0])])
+        return self.writing.new_write(drafts, name, condition)
+
+    def set_validator(self, behavior):
+        self.world.set_validator(Validator(behavior, self.random.choice(("", "", "shop/*")), self.random.random()))
+        self.note("the validator has the tag %r" % self.world.validator.tag)
 
     # ---- the scenario ----
 
@@ -101,6 +112,9 @@ class Play:
         chosen = self.scenario.choices
         self.world = World(product, sandbox, choices.NODES[chosen["nodes"]], self.credentials.client, patience_s)
         self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes())
+        self.writing = Writing(self.world, choices.WRITERS[chosen["writer"]](self.world), self.note)
+        if choices.VALIDATORS[chosen["validator"]]:
+            self.set_validator(choices.VALIDATORS[chosen["validator"]])
         self.cursors.append(self.world.head_cursor())
         choices.LOGS[chosen["log"]](self)
         self.notes.append("start, with the log from %d to %d" % (self.world.log.first_id, self.world.log.head))

@@ -1,4 +1,4 @@
-"""How each kind of consumer is started, and how each kind of writer writes.
+"""How each kind of consumer is started.
 
 A consumer function gets the world and the options (since, cursor, now, oldest, consumer, checkpoint, tags), and returns
 a command. README.md describes what that command must print."""
@@ -54,25 +54,3 @@ def gateway_events(world, options):
     query += [(name, "true" if value is True else value) for name, value in options.items()
               if name not in ("tags", "now")]
     return [PYTHON, "-S", os.path.join(HERE, "consumer_events.py"), str(world.gateway()), urllib.parse.urlencode(query)]
-
-
-# ---- writers: each writes the drafts as one put, and returns the id of the last change ----
-
-
-def fields(draft):
-    named = {"key": draft.key, "tags": list(draft.tags or ()), "data": draft.data, "delete": draft.delete}
-    return {name: value for name, value in named.items() if value}
-
-
-def write_by_protocol(world, drafts):
-    return world.put({"changes": [fields(draft) for draft in drafts]})["last_id"]
-
-
-def write_by_command_line(world, drafts):
-    if all(draft.tags is None for draft in drafts):
-        words = ["delete", *(draft.key for draft in drafts)]
-    else:
-        words = ["put", "--changes", world.path("changes.ndjson")]
-        with open(words[-1], "w") as file:
-            file.writelines(json.dumps(fields(draft)) + "\n" for draft in drafts)
-    return json.loads(world.command(*words, "-o", "json"))["last_id"]

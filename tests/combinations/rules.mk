@@ -1,4 +1,4 @@
-# make combinations    seeded scenarios of consumers against real processes; tests/combinations/README.md has the options
+# make combinations    seeded scenarios of consumers and writers against real processes; tests/combinations/README.md has the options
 .PHONY: combinations
 combinations: $(if $(CHECKOUT),,all node-library)
 	@tests/combinations/run $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(if $(SEED),--seed $(SEED)) \

@@ -1,30 +1,16 @@
 """The cluster of one seed, and what can be done to it. Each operation also updates the model."""
-import http.server
 import os
 import re
 import shutil
 import subprocess
-import threading
 import time
 
 import msgpack
 from zmq.utils import z85
 
-from harness import ask, check, status, tool, wait_for
-from model import Checkpoint, Log
+from harness import ask, check, leader_of, status, tool, wait_for
+from model import Change, Checkpoint, Log
 from product import run
-
-
-class Validator(http.server.BaseHTTPRequestHandler):
-    """Rejects the puts that contain the word `invalid`."""
-
-    def do_POST(self):
-        body = self.rfile.read(int(self.headers["Content-Length"]))
-        self.send_response(422 if b"invalid" in body else 204)
-        self.end_headers()
-
-    def log_message(self, *arguments):
-        pass
 
 
 class World:
@@ -36,7 +22,7 @@ class World:
         self.api = {node: node.places()["api"] for node in self.nodes}
         self.endpoints = [self.configure(node) for node in self.nodes]  # for the consumer
         self.credentials, self.key, self.renewal = None, 0, 0
-        self.gateway_port = None
+        self.gateway_port = self.validator = None
         if client:
             self.install_certificate()
         for node in self.nodes:
@@ -54,7 +40,7 @@ class World:
 
     # ---- requests ----
 
-    def ask(self, verb, may_fail=False, **fields):
+    def ask(self, verb, **fields):
         """Repeats the request at one node after the other until the reply is definite."""
         attempts = []
 
@@ -64,7 +50,7 @@ class World:
             reply = ask(self.api[attempts[-1]], verb, 5, **fields, **more)
             return reply if reply and not reply.get("retryable") else None
         reply = self.wait("a reply to %s" % verb, attempt)
-        check(may_fail or reply["verb"] != "failed", "%s failed: %r" % (verb, reply))
+        check(reply["verb"] != "failed", "%s failed: %r" % (verb, reply))
         return reply
 
     def put(self, body, **fields):
@@ -76,6 +62,16 @@ class World:
 
     def head_cursor(self):
         return self.ask("head", min_id=self.log.head)["cursor"]
+
+    def read_new_changes(self):
+        """Returns the changes after the model's head, and the ids of those that are marked as unchecked."""
+        rows, page = [], {}
+        while not page.get("at_end"):
+            page = self.ask("list", since=self.log.head + len(rows), limit=10000, consistency="linearizable")
+            rows += page.get("changes", [])
+        changes = [Change(row["id"], row.get("key", ""), tuple(sorted(row.get("tags", ()))),
+                          row.get("data", b"").decode(), row.get("delete", False)) for row in rows]
+        return changes, {row["id"] for row in rows if row.get("unchecked")}
 
     def stored_position(self, name):
         rows = self.ask("consumers", consistency="linearizable").get("consumers", [])
@@ -107,6 +103,13 @@ class World:
         """Reads are local by default, so `now` and `oldest` are exact only when no node lags."""
         self.wait_all("the whole log", lambda state: state.get("last_id") == self.log.head and
                       max(1, state.get("first_id", 0)) >= self.log.first_id)
+
+    def wait_writes_settled(self):
+        """A node continues with a write whose client is gone."""
+        self.wait_all("the end of all writes", lambda state: state and not state["processes"]["api"]["waiting_writes"])
+
+    def leader(self):
+        return self.wait("a leader", lambda: leader_of(self.nodes))
 
     def kill_node(self, node):
         node.kill(60)
@@ -173,21 +176,24 @@ class World:
 
     # ---- other programs ----
 
-    def set_validator(self):
-        server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Validator)
-        threading.Thread(target=server.serve_forever, args=(60,), daemon=True).start()
-        url = "http://127.0.0.1:%d/" % server.server_port
-        self.put({"name": "test", "url": url, "timeout_ms": 3000}, validator=True)
+    def set_validator(self, validator):
+        self.put({"name": "test", "url": validator.url, "tag": validator.tag, "timeout_ms": 3000,
+                  "on_failure": int(validator.on_failure == "accept")}, validator=True)
+        self.validator = validator
+
+    def start_gateway(self, port, endpoints, *flags):
+        argv = [self.product.program("changeagent-gateway"), "--listen", "127.0.0.1:%d" % port,
+                "--endpoints", ",".join(endpoints), *flags]
+        with open(self.path("gateway-%d.log" % port), "ab") as log:
+            return self.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                    env=self.product.environment)
 
     def gateway(self):
-        """Starts the gateway at the first call, with the consumer's credentials. Returns its port."""
+        """Starts the consumer's gateway at the first call, with the consumer's credentials. Returns its port."""
         if self.gateway_port is None:
             self.gateway_port, = tool.free_ports(1)
-            argv = [self.product.program("changeagent-gateway"), "--listen", "127.0.0.1:%d" % self.gateway_port,
-                    "--endpoints", ",".join(self.endpoints)]
-            argv += ["--credentials", self.credentials] if self.client else []
-            with open(self.path("gateway.log"), "ab") as log:
-                self.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log, env=self.product.environment)
+            flags = ["--credentials", self.credentials] if self.client else []
+            self.start_gateway(self.gateway_port, self.endpoints, *flags)
         return self.gateway_port
 
     # ---- certificates ----
