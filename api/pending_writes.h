@@ -33,7 +33,7 @@ struct pending_write {
     uint8_t txid[TXID_SIZE];
     uint64_t scope;      /* of the txid (entry.h) */
     struct bytes record; /* the encoded entry */
-    struct bytes reason; /* of a rejection: what the validator said, with a NUL */
+    struct bytes reason; /* what a validator said when it rejected a copy, with a NUL */
     uint64_t since_ms;
     uint64_t deadline_ms; /* 0: none */
     uint64_t body_hash;   /* of a put: as in each of its waiters */

@@ -574,11 +574,12 @@ static void answer_ended(struct api *api, const struct effect *effect)
         entry.born >= effect->ts)
         return;
     limits_count_failure(api, write);
+    const char *detail = write->reason.size > 0
+                             ? (const char *)write->reason.data
+                             : "a validator rejected another attempt of this write, which ended "
+                               "this attempt too; send the write again";
     for (uint32_t i = 0; i < write->waiter_count; i++) {
-        answer_failed(&api->state, ERR_REJECTED,
-                      "a validator rejected another attempt of this write, which ended this "
-                      "attempt too; send the write again",
-                      &reply);
+        answer_failed(&api->state, ERR_REJECTED, detail, &reply);
         reply.failed.rejected_at = effect->ts;
         if (write->waiters[i].settles)
             reply.failed.outcome = SPAN_TEXT("final");
@@ -827,6 +828,15 @@ static void log_rejection(struct api *api, struct pending_write *write, struct s
         writes_propose(api, rejection);
 }
 
+/* One of several copies was rejected. The put waits on, and answer_ended() may need the reason. */
+static void keep_reason(struct pending_write *put, struct span reason)
+{
+    if (put == NULL || put->reason.size > 0)
+        return;
+    bytes_append_span(&put->reason, reason);
+    bytes_append(&put->reason, "", 1);
+}
+
 /* Consensus refused one copy before it reached a log. If it was the only one, the write was not
  * done; another copy may still succeed. Without a leader the write waits for the next one. */
 static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, enum err err,
@@ -834,6 +844,8 @@ static void refuse_copy(struct api *api, const uint8_t *txid, uint64_t scope, en
 {
     char text[512 + 1];
     struct pending_write *write = find_only_copy(api, txid, scope);
+    if (write == NULL && err == ERR_REJECTED)
+        keep_reason(pending_writes_find(&api->pending_writes, txid, scope), detail);
     if (write == NULL)
         return;
     if (err == ERR_NO_LEADER) {

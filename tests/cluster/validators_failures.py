@@ -12,7 +12,7 @@ import threading
 import msgpack
 from deletions import Connection, changes_of, delete, put, start
 from gateway import Gateway
-from harness import ROOT, Skipped, check, log_of, run_tool, tool, wait_for, wait_leader
+from harness import ROOT, Skipped, check, log_of, put_map, run_tool, tool, wait_for, wait_leader
 from transactions import level_2
 from validators import manual, schema_example, set_validator
 
@@ -263,6 +263,22 @@ def test_a_put_does_not_get_the_error_of_a_concurrent_one_of_the_same_name(sandb
     check(reply.get("error") == "E_PRECONDITION", "%r" % reply)
     reply = writer.reply(held)
     check(reply.get("error") == "E_TXID_REUSED", "a put without a condition: %r" % reply)
+
+
+def test_a_put_that_was_proposed_to_two_leaders_is_given_the_reason(sandbox):
+    leader, followers = start(sandbox, 3)
+    writer, server, txid = Connection(followers[0]), Server(), os.urandom(16)
+    server.status = 422
+    validate(leader, writer, "a", server.url)
+    server.gate.clear()
+    first = writer.send(price("a"), txid=txid)
+    wait_for("a request of the first leader", 20, lambda: server.asked == 1)
+    leader.kill()
+    server.gate.set()
+    wait_for("a request of the next leader", 20, lambda: server.asked > 1 or writer.socket.poll(0))
+    put_map(followers[1].places()["api"], {"changes": [price("a")]}, txid=txid, attempt=2, settle=True)
+    reply = writer.reply(first)
+    check(reply["retryable"] or "too cheap" in reply["detail"], "%r" % reply)
 
 
 def test_a_named_put_above_a_limit_is_given_the_reason_and_no_advice_to_retry(sandbox):
