@@ -25,10 +25,11 @@ def is_content_of(write, rows):
 
 
 def may_miss_a_copy(attempt):
-    """Whether this attempt failed in a way that says nothing about an earlier copy of the write."""
+    """A rejection of the first attempt says nothing about a retry that has left. A malformed write with a name may have
+    been accepted earlier by a node of another version."""
     write, answer = attempt.write, attempt.answer
     if answer.error == "E_REJECTED":
-        return answer.is_late
+        return answer.is_late and not write.name
     return write.name and answer.error == "E_BAD_REQUEST" and answer.error in attempt.excuses
 
 
@@ -55,7 +56,9 @@ class WriteOracle:
             rows = rows[len(write.drafts):]
         just_done = {write for first_id, write in done.items() if first_id > head}
         for attempt in attempts:
-            self.check_answer(attempt, validator, just_done)
+            self.check_answer(attempt, just_done)
+            if attempt.answer.error == "E_REJECTED":
+                self.check_reason(attempt, attempts, validator)
 
     # ---- each change of the log ----
 
@@ -95,7 +98,7 @@ class WriteOracle:
 
     # ---- each answer ----
 
-    def check_answer(self, attempt, validator, just_done):
+    def check_answer(self, attempt, just_done):
         """A write in `just_done` may have been sent twice at the same time, and one attempt may have failed first."""
         write, answer = attempt.write, attempt.answer
         if answer.outcome == DONE:
@@ -103,10 +106,6 @@ class WriteOracle:
                 kind = "done with a wrong id" if write in self.ids else "done, but not in the log"
                 raise Fault(kind, describe(attempt))
             return
-        if answer.error == "E_REJECTED":
-            reasons = validator.reasons_for(write.drafts) if validator else []
-            if not any(reason in answer.detail for reason in reasons):
-                raise Fault("rejected without the reason", "the validator said %s; %s" % (reasons, describe(attempt)))
         if answer.outcome == UNKNOWN:
             if UNKNOWN not in attempt.excuses and not may_miss_a_copy(attempt):
                 raise Fault("unknown without a fault", describe(attempt))
@@ -114,6 +113,17 @@ class WriteOracle:
             raise Fault("not done, but in the log", "it has id %d; %s" % (self.ids[write][0], describe(attempt)))
         elif answer.error not in attempt.excuses and not self.is_justified(write, answer):
             raise Fault("write failed with an unjustified %s" % answer.error, describe(attempt))
+
+    def check_reason(self, attempt, attempts, validator):
+        """A rejection ends all attempts of a name that are in flight, and only the rejected one has the reason."""
+        write, answer = attempt.write, attempt.answer
+        reasons = validator.reasons_for(write.drafts) if validator else []
+        if any(reason in answer.detail for reason in reasons):
+            return
+        rivals = [other.write for other in attempts if other is not attempt and write.name is other.write.name]
+        rivals = (rivals if write.name else []) + ([write] if answer.is_late else [])
+        if "another attempt" not in answer.detail or not any(validator.reasons_for(one.drafts) for one in rivals):
+            raise Fault("rejected without the reason", "the validator said %s; %s" % (reasons, describe(attempt)))
 
     def is_justified(self, write, answer):
         if answer.error == "E_PRECONDITION" and write.condition:
