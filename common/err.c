@@ -48,7 +48,7 @@ const char *err_outcome_name(enum err err)
     return outcome_names[err_outcome(err)];
 }
 
-bool err_blames_request(enum err err)
+bool err_is_request_error(enum err err)
 {
     return err == ERR_BAD_REQUEST || err == ERR_LIMIT || err == ERR_RESERVED_TYPE ||
            err == ERR_UNSUPPORTED || err == ERR_DENIED;

@@ -103,7 +103,7 @@ bool err_retryable(enum err err);
 enum err_outcome err_outcome(enum err err);
 
 /* Returns true if the same request fails again until it, a limit or a permission is changed. */
-bool err_blames_request(enum err err);
+bool err_is_request_error(enum err err);
 
 /* "none", "open" or "final". */
 const char *err_outcome_name(enum err err);

@@ -38,7 +38,7 @@ void write_name_explain(const struct ca_result *result)
     if (err == ERR_REJECTED)
         print_stderr("this attempt was rejected and the write is not in the log, but an earlier "
                      "attempt with the same name may still be in flight");
-    else if (err_blames_request(err))
+    else if (err_is_request_error(err))
         print_stderr("this attempt was rejected, but an earlier attempt with the same name may "
                      "have taken effect");
     else if (err != ERR_ABORTED)

@@ -131,7 +131,7 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
                  "%s (this attempt was rejected, but an earlier attempt of the same write may "
                  "still be in flight)",
                  error->detail);
-    else if (error->code == CA_OPEN && err_blames_request(err))
+    else if (error->code == CA_OPEN && err_is_request_error(err))
         snprintf(sentence, sizeof sentence,
                  "%s (this attempt was rejected, but an earlier attempt of the same write may "
                  "have taken effect)",
