@@ -30,8 +30,6 @@ struct consumers {
     uint64_t count;
 };
 
-enum { CONSUMERS_SAVED_MAX = CONSUMERS_MAX * sizeof(struct consumer) };
-
 extern const struct table_def consumers_table;
 
 /* True if the body is valid and `owner` may send it. A client may only change the consumer of its

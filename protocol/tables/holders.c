@@ -58,11 +58,6 @@ static enum err apply(void *table, const struct table_request *parsed,
     return ERR_NONE;
 }
 
-struct span holder_name(const struct holder *holder)
-{
-    return SPAN(holder->name, strnlen(holder->name, sizeof holder->name));
-}
-
 uint64_t holders_floor(const struct holders *holders, uint64_t ts)
 {
     uint64_t floor = 0;

@@ -33,9 +33,6 @@ struct holders {
 
 extern const struct table_def holders_table;
 
-/* Lends the name without its padding. */
-struct span holder_name(const struct holder *holder);
-
 /* The first change that a holder needs at log time `ts`; 0: none does. */
 uint64_t holders_floor(const struct holders *holders, uint64_t ts);
 

@@ -10,6 +10,7 @@ static const char form_rule[] =
 
 enum { WRITER, UNTIL };
 
+/* Both fields are required, and neither may be repeated in another msgpack encoding. */
 static enum err check(const struct table_request *request, const char **detail)
 {
     if (request->field_count != 2 || !table_given(request, UNTIL))
@@ -71,7 +72,7 @@ const struct table_def revocations_table = {
     .columns = columns,
     .body_max = ENTRY_BODY_MAX,
     .rule = form_rule,
-    .binary_names = true,
+    .binary_names = true, /* feature level 2 accepts them, so every node must */
     .check = check,
     .apply = apply,
     .errors = errors,

@@ -145,8 +145,7 @@ TEST(the_table_has_1024_rows_and_reads_back)
         CHECK(memcmp(table.at[i - 1].name, table.at[i].name, CONSUMER_NAME_MAX) < 0);
     CHECK(place("more", 20) == ERR_LIMIT && place("c5", 21) == ERR_NONE);
     struct span saved = table_save(&consumers_table, &table);
-    CHECK(saved.size == CONSUMERS_SAVED_MAX &&
-          table_load(&consumers_table, &back, saved) == ERR_NONE);
+    CHECK(saved.size == sizeof table.at && table_load(&consumers_table, &back, saved) == ERR_NONE);
     CHECK(memcmp(&back, &table, sizeof table) == 0);
     CHECK(table_load(&consumers_table, &back, SPAN(saved.data, 55)) == ERR_BAD_MESSAGE);
     CHECK(table_load(&consumers_table, &back, SPAN(NULL, 0)) == ERR_NONE && back.count == 0);

@@ -8,6 +8,11 @@
 
 #define SECOND UINT64_C(1000000000)
 
+static struct span holder_name(const struct holder *holder)
+{
+    return SPAN(holder->name, strnlen(holder->name, sizeof holder->name));
+}
+
 static struct table_context at_log = {.ts = 100 * SECOND, .first_id = 10, .last_id = 1000};
 
 static enum err hold(struct holders *holders, const char *name, uint64_t from, uint64_t for_s)
