@@ -26,6 +26,11 @@ uint64_t clock_now_us(void)
     return read_ns(CLOCK_MONOTONIC) / 1000u;
 }
 
+uint64_t clock_thread_us(void)
+{
+    return read_ns(CLOCK_THREAD_CPUTIME_ID) / 1000u;
+}
+
 uint64_t clock_wall_ns(uint64_t *error_ns)
 {
     struct timex state = {0};

@@ -7,8 +7,9 @@
 #include <stddef.h>
 #include <stdint.h>
 
-uint64_t clock_now_ms(void); /* CLOCK_BOOTTIME: includes the time that the machine sleeps */
-uint64_t clock_now_us(void); /* CLOCK_MONOTONIC */
+uint64_t clock_now_ms(void);    /* CLOCK_BOOTTIME: includes the time that the machine sleeps */
+uint64_t clock_now_us(void);    /* CLOCK_MONOTONIC */
+uint64_t clock_thread_us(void); /* CPU time of the calling thread; costs a system call */
 /* CLOCK_REALTIME, nanoseconds since 1970. *error_ns (may be NULL): the kernel's bound for the error
  * of this clock; 0: not known, because no time service keeps it right. */
 uint64_t clock_wall_ns(uint64_t *error_ns);

@@ -2,9 +2,6 @@
 
 #include "common/clock.h"
 
-/* Other processes take a second of silence for the end of this one, so a read must be shorter. */
-enum { READ_MS = 250 };
-
 void read_service_close(struct read_service *service)
 {
     bytes_close(&service->buffers.rows);
@@ -38,25 +35,38 @@ static enum err prove_unmatched(void *owner, const struct filter *filter, uint64
     return trimmed_tags_prove(&writer->trimmed, &writer->state.store, filter, since, clear_to);
 }
 
-static bool is_timed_out(void *owner)
+static uint64_t value_or_default(uint64_t value, uint64_t default_value, uint64_t max)
 {
-    const struct read_service *service = owner;
-    return clock_now_ms() >= service->due_ms;
+    return value == 0 ? default_value : value < max ? value : max;
+}
+
+/* Returns the value for cpu_since. The CPU time is measured only for a request with a limit. */
+static uint64_t begin_query(struct read_service *service, uint64_t limit_us)
+{
+    query_timer_start(&service->timer, clock_now_us,
+                      value_or_default(limit_us, QUERY_TIME_US, QUERY_TIME_US));
+    return limit_us > 0 ? clock_thread_us() : 0;
+}
+
+static uint64_t cpu_since(uint64_t began_us)
+{
+    return began_us > 0 ? clock_thread_us() - began_us : 0;
 }
 
 bool read_service_read(struct read_service *service, uint32_t neighbour,
                        const struct message_read *read)
 {
-    const struct query_callbacks callbacks = {find_tag_start, find_newest, is_timed_out, service,
+    const struct query_callbacks callbacks = {find_tag_start, find_newest, &service->timer, service,
                                               prove_unmatched};
     struct message reply = {.type = MESSAGE_PAGE};
-    service->due_ms = clock_now_ms() + READ_MS;
+    uint64_t began_us = begin_query(service, read->limit_us);
     if (service->writer->lost) {
         reply.page.ticket = read->ticket;
         reply.page.error = SPAN_TEXT(err_name(ERR_BEHIND));
     } else {
         query_read(service->segments, &callbacks, read, &service->buffers, &reply.page);
     }
+    reply.page.cpu_us = cpu_since(began_us);
     link_notify(service->link, neighbour, &reply);
     service->reads++;
     service->rows += reply.page.count;
@@ -67,20 +77,18 @@ bool read_service_count(struct read_service *service, uint32_t neighbour,
                         const struct message_weigh *request)
 {
     struct message reply = {.type = MESSAGE_WEIGHED};
+    uint64_t began_us = begin_query(service, request->limit_us);
     if (service->writer->lost) {
         reply.weighed.ticket = request->ticket;
         reply.weighed.error = SPAN_TEXT(err_name(ERR_BEHIND));
     } else {
-        query_count_read(service->segments, request, &service->buffers, &reply.weighed);
+        query_count_read(service->segments, request, &service->timer, &service->buffers,
+                         &reply.weighed);
     }
+    reply.weighed.cpu_us = cpu_since(began_us);
     link_notify(service->link, neighbour, &reply);
     service->reads++;
     return span_is(reply.weighed.error, "E_CORRUPT");
-}
-
-static uint64_t value_or_default(uint64_t value, uint64_t default_value, uint64_t max)
-{
-    return value == 0 ? default_value : value < max ? value : max;
 }
 
 static enum err find_key(struct read_service *service, const struct message_scan_keys *request,
@@ -105,6 +113,7 @@ static enum err scan_keys(struct read_service *service, const struct message_sca
         .prefix = request->prefix,
         .limit = value_or_default(request->limit, COLLECTION_LIMIT_PRESET, COLLECTION_LIMIT_MAX),
         .bytes = value_or_default(request->bytes, MiB(1), COLLECTION_BYTES_MAX),
+        .timer = &service->timer,
         .rows = &service->buffers.rows,
         .next = &service->next,
     };
@@ -120,6 +129,7 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
 {
     struct message reply = {.type = MESSAGE_KEYS_ARE};
     struct message_keys_are *keys = &reply.keys_are;
+    uint64_t began_us = begin_query(service, request->limit_us);
     enum err err = service->writer->lost ? ERR_BEHIND
                    : request->exact      ? find_key(service, request, keys)
                                          : scan_keys(service, request, keys);
@@ -127,6 +137,7 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
         keys->rows = bytes_span(&service->buffers.rows);
     else
         *keys = (struct message_keys_are){.error = SPAN_TEXT(err_name(err))};
+    keys->cpu_us = cpu_since(began_us);
     keys->ticket = request->ticket;
     keys->last_id = service->segments->last_id;
     link_notify(service->link, neighbour, &reply);

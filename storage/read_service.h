@@ -14,9 +14,9 @@ struct read_service {
     struct segment_set *segments;
     struct link *link;
     struct query_buffers buffers;
-    struct bytes next;    /* key */
-    uint64_t due_ms;      /* when the present read must end */
-    uint64_t reads, rows; /* counters */
+    struct bytes next;        /* key */
+    struct query_timer timer; /* of the present query */
+    uint64_t reads, rows;     /* counters */
 };
 
 void read_service_close(struct read_service *service);

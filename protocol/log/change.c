@@ -432,6 +432,15 @@ bool change_walk_next(struct change_walk *walk, struct change *change)
     return read_fields(&walk->rest, &change_limits_default, change).err == ERR_NONE;
 }
 
+bool change_walk_skip(struct change_walk *walk)
+{
+    struct span skipped;
+    if (walk->left == 0)
+        return false;
+    walk->left--;
+    return wire_take(&walk->rest, &skipped);
+}
+
 struct span change_writer(const uint8_t writer[16])
 {
     static const uint8_t none[16];

@@ -121,6 +121,7 @@ struct change_walk {
 };
 void change_walk_begin(struct change_walk *walk, struct span body);
 bool change_walk_next(struct change_walk *walk, struct change *change);
+bool change_walk_skip(struct change_walk *walk); /* much cheaper than reading the change */
 
 /* Encodes a body: first the count, with the terms if there are any, then each change. Its id, ts
  * and hash are included if set. */

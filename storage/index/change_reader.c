@@ -43,11 +43,11 @@ static enum err find_change(struct change_reader *reader, uint32_t ordinal, stru
         change_walk_begin(&reader->walk, reader->record.body);
         reader->ordinal = 0;
     }
-    do {
-        if (!change_walk_next(&reader->walk, change))
+    for (; reader->ordinal < ordinal; reader->ordinal++)
+        if (!change_walk_skip(&reader->walk))
             return ERR_CORRUPT;
-    } while (reader->ordinal++ < ordinal);
-    return ERR_NONE;
+    reader->ordinal++;
+    return change_walk_next(&reader->walk, change) ? ERR_NONE : ERR_CORRUPT;
 }
 
 static enum err open_lookup(struct change_reader *reader, uint64_t id, struct index_lookup *lookup)

@@ -1,9 +1,12 @@
 #include "storage/index/filter_scan.h"
 
+#include "common/hash.h"
 #include "storage/index/bloom.h"
 
 /* A search downwards from one of this many newest changes of a segment tries them first. */
 enum { TAIL_CHANGES = 256 };
+
+enum { STEPS_PER_CLOCK = 2048, READ_AHEAD = 1000 };
 
 /* ---- the lists of one segment ---------------------------------------------------------------- */
 
@@ -13,11 +16,13 @@ static void unload_lists(struct filter_scan *scan)
         index_lookup_ids_close(&scan->lists[i]);
     scan->list_count = 0;
     scan->handle = NULL;
+    scan->reads_changes = false;
 }
 
 void filter_scan_close(struct filter_scan *scan)
 {
     unload_lists(scan);
+    bytes_close(&scan->records);
 }
 
 void filter_scan_reset(struct filter_scan *scan)
@@ -51,9 +56,28 @@ static bool may_match_filter(const struct filter_scan *scan, const struct segmen
 static enum err append_lists(struct filter_scan *scan, const struct index_lookup *lookup,
                              const struct texts *terms)
 {
-    for (uint32_t i = 0; i < terms->count; i++)
+    for (uint32_t i = 0; i < terms->count; i++) {
+        if (scan->list_count > 0 && query_timer_stops_lists(lookup->timer))
+            return ERR_TIMEOUT;
         TRY(index_lookup_tag(lookup, terms->at[i], scan->low, &scan->lists[scan->list_count++]));
+    }
     return ERR_NONE;
+}
+
+static enum err append_all_lists(struct filter_scan *scan, const struct index_lookup *lookup)
+{
+    TRY(append_lists(scan, lookup, scan->filter.any));
+    TRY(append_lists(scan, lookup, scan->filter.all));
+    return append_lists(scan, lookup, scan->filter.none);
+}
+
+static void give_up_lists(struct filter_scan *scan, struct segment_handle *handle)
+{
+    unload_lists(scan);
+    scan->handle = handle;
+    scan->low = 0;
+    scan->reads_changes = true;
+    scan->reader = (struct change_reader){.segments = scan->segments, .records = &scan->records};
 }
 
 /* Loads the lists of ids of all terms from the index of a segment, at least from the offset `low`
@@ -61,14 +85,17 @@ static enum err append_lists(struct filter_scan *scan, const struct index_lookup
 static enum err load_lists(struct filter_scan *scan, struct segment_handle *handle, uint64_t low)
 {
     struct index_lookup lookup;
-    if (scan->handle == handle && scan->low <= low)
+    if (scan->handle == handle && scan->low <= low && !(scan->reads_changes && scan->needs_lists))
         return ERR_NONE;
     unload_lists(scan);
     TRY(segment_set_lookup(scan->segments, handle, &lookup));
     scan->low = lookup.file != NULL ? 0 : (uint32_t)low;
-    TRY(append_lists(scan, &lookup, scan->filter.any));
-    TRY(append_lists(scan, &lookup, scan->filter.all));
-    TRY(append_lists(scan, &lookup, scan->filter.none));
+    lookup.timer = scan->needs_lists ? NULL : scan->timer;
+    enum err err = append_all_lists(scan, &lookup);
+    if (err == ERR_TIMEOUT)
+        give_up_lists(scan, handle);
+    else
+        TRY(err);
     scan->handle = handle;
     return ERR_NONE;
 }
@@ -115,8 +142,11 @@ static bool is_match(const struct filter_scan *scan, uint64_t offset)
 
 static bool out_of_steps(struct filter_scan *scan, uint64_t id)
 {
+    uint32_t before = scan->steps;
     scan->steps += scan->list_count + 1;
-    if (scan->steps < FILTER_SCAN_STEPS_MAX)
+    bool reads_clock =
+        scan->reads_changes || scan->steps / STEPS_PER_CLOCK > before / STEPS_PER_CLOCK;
+    if (scan->steps < FILTER_SCAN_STEPS_MAX && !(reads_clock && query_timer_is_late(scan->timer)))
         return false;
     scan->stopped = true;
     scan->reached = id;
@@ -126,23 +156,49 @@ static bool out_of_steps(struct filter_scan *scan, uint64_t id)
 static bool out_of_segments(struct filter_scan *scan)
 {
     uint32_t most = scan->segments_max > 0 ? scan->segments_max : FILTER_SCAN_SEGMENTS_MAX;
-    return ++scan->segments_read == most || (scan->is_late != NULL && scan->is_late(scan->owner));
+    return ++scan->segments_read == most || query_timer_is_late(scan->timer);
 }
 
-/* The nearest match from `id` on within the loaded segment; 0: there is none. */
-static uint64_t search(struct filter_scan *scan, uint64_t id, bool forwards)
+static uint64_t search_lists(struct filter_scan *scan, uint64_t id, uint64_t last, bool forwards)
 {
-    uint64_t offset = id - scan->first, end = scan->next - scan->first, at;
-    while (find_candidate(scan, forwards, offset, &at) && at >= scan->low && at < end) {
+    uint64_t offset = id - scan->first, end = last - scan->first, at;
+    while (find_candidate(scan, forwards, offset, &at) && at >= scan->low &&
+           (forwards ? at <= end : at >= end)) {
         if (is_match(scan, at))
             return scan->first + at;
-        if ((forwards && at + 1 == end) || (!forwards && at == 0))
+        if (at == end || out_of_steps(scan, scan->first + at))
             return 0;
         offset = forwards ? at + 1 : at - 1;
-        if (out_of_steps(scan, scan->first + at))
-            return 0;
     }
     return 0;
+}
+
+static enum err search_changes(struct filter_scan *scan, uint64_t id, uint64_t last, bool forwards,
+                               uint64_t *found)
+{
+    struct change change;
+    struct change_time time;
+    uint8_t hash[HASH_SIZE];
+    scan->reader.read_ahead = forwards ? READ_AHEAD : 0;
+    for (;; id = forwards ? id + 1 : id - 1) {
+        TRY(change_reader_read(&scan->reader, id, &change, &time, hash));
+        *found = filter_matches(&scan->filter, &change.tags) ? id : 0;
+        if (*found != 0 || id == last || out_of_steps(scan, id))
+            return ERR_NONE;
+    }
+}
+
+/* Finds the nearest match from `id` to `last`, both in the loaded segment; 0: there is none. */
+static enum err search(struct filter_scan *scan, uint64_t id, uint64_t last, bool forwards,
+                       uint64_t *found)
+{
+    *found = 0;
+    if (forwards ? id > last : id < last)
+        return ERR_NONE;
+    if (scan->reads_changes)
+        return search_changes(scan, id, last, forwards, found);
+    *found = search_lists(scan, id, last, forwards);
+    return ERR_NONE;
 }
 
 /* ---- from segment to segment ----------------------------------------------------------------- */
@@ -155,30 +211,57 @@ static bool may_contain_match(struct filter_scan *scan, struct segment_handle *h
     return first < next && may_match_filter(scan, handle);
 }
 
+/* The pages of one reader have the same terms and the same time limit. */
+static uint64_t identify(const struct filter_scan *scan)
+{
+    const struct texts *lists[] = {scan->filter.any, scan->filter.all, scan->filter.none};
+    uint64_t hash = scan->timer->limit_us;
+    for (size_t list = 0; list < COUNT_OF(lists); list++)
+        for (uint32_t i = 0; i < lists[list]->count; i++)
+            hash = 31 * hash + hash_short(lists[list]->at[i]);
+    return hash;
+}
+
+/* If a page had to give up the lists, the next ones in this segment do not try them again. */
+static enum err load_unless_costly(struct filter_scan *scan, struct segment_handle *handle,
+                                   uint64_t low)
+{
+    if (scan->handle == handle || scan->timer == NULL || scan->needs_lists)
+        return load_lists(scan, handle, low);
+    if (handle->costly_scan != 0 && handle->costly_scan == identify(scan))
+        give_up_lists(scan, handle);
+    TRY(load_lists(scan, handle, low));
+    if (scan->reads_changes)
+        handle->costly_scan = identify(scan);
+    return ERR_NONE;
+}
+
 static enum err search_upwards(struct filter_scan *scan, struct segment_handle *handle, uint64_t id,
-                               uint64_t *found)
+                               uint64_t upto, uint64_t *found)
 {
     segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
     uint64_t from = id > scan->first ? id : scan->first;
-    TRY(load_lists(scan, handle, from - scan->first));
-    *found = search(scan, from, true);
+    TRY(load_unless_costly(scan, handle, from - scan->first));
+    TRY(search(scan, from, upto < scan->next ? upto : scan->next - 1, true, found));
+    if (scan->reads_changes && (*found == 0 ? !scan->stopped : *found + 1 == scan->next))
+        handle->costly_scan = 0;
     return ERR_NONE;
 }
 
 static enum err search_downwards(struct filter_scan *scan, struct segment_handle *handle,
-                                 uint64_t id, uint64_t *found)
+                                 uint64_t id, uint64_t downto, uint64_t *found)
 {
     segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
     uint64_t from = id < scan->next ? id : scan->next - 1, count = scan->next - scan->first;
+    uint64_t last = downto > scan->first ? downto : scan->first;
     bool in_tail = count > TAIL_CHANGES && scan->next - from <= TAIL_CHANGES;
     TRY(load_lists(scan, handle, in_tail ? count - TAIL_CHANGES : 0));
-    *found = search(scan, from, false);
-    if (*found != 0 || scan->stopped || scan->low == 0)
+    TRY(search(scan, from, last, false, found));
+    if (*found != 0 || scan->stopped || scan->first + scan->low <= last)
         return ERR_NONE;
     from = scan->first + scan->low - 1;
     TRY(load_lists(scan, handle, 0));
-    *found = search(scan, from, false);
-    return ERR_NONE;
+    return search(scan, from, last, false, found);
 }
 
 enum err filter_scan_next(struct filter_scan *scan, uint64_t id, uint64_t upto, uint64_t *found)
@@ -201,9 +284,7 @@ enum err filter_scan_next(struct filter_scan *scan, uint64_t id, uint64_t upto, 
             return ERR_NONE;
         if (!may_contain_match(scan, handle))
             continue;
-        TRY(search_upwards(scan, handle, id + 1, found));
-        if (*found > upto)
-            *found = 0;
+        TRY(search_upwards(scan, handle, id + 1, upto, found));
         if (*found != 0 || scan->stopped || next > upto)
             return ERR_NONE;
         if (out_of_segments(scan)) {
@@ -238,9 +319,7 @@ enum err filter_scan_previous(struct filter_scan *scan, uint64_t id, uint64_t do
             return ERR_NONE;
         if (!may_contain_match(scan, handle))
             continue;
-        TRY(search_downwards(scan, handle, id - 1, found));
-        if (*found != 0 && *found < downto)
-            *found = 0;
+        TRY(search_downwards(scan, handle, id - 1, downto, found));
         if (*found != 0 || scan->stopped || first <= downto)
             return ERR_NONE;
         if (out_of_segments(scan)) {
@@ -260,8 +339,12 @@ static enum err is_any_term_used(struct filter_scan *scan, struct segment_handle
     segment_set_ids(scan->segments, handle, &first, &next);
     uint32_t end = (uint32_t)((upto < next ? upto + 1 : next) - first);
     TRY(segment_set_lookup(scan->segments, handle, &lookup));
-    for (uint32_t i = 0; i < scan->filter.any->count && !*found; i++)
+    lookup.timer = scan->timer;
+    for (uint32_t i = 0; i < scan->filter.any->count && !*found; i++) {
+        if (i > 0 && query_timer_stops_lists(scan->timer))
+            return ERR_TIMEOUT;
         TRY(index_lookup_is_used(&lookup, scan->filter.any->at[i], end, found));
+    }
     return ERR_NONE;
 }
 
@@ -283,8 +366,10 @@ enum err filter_scan_exists(struct filter_scan *scan, uint64_t upto, bool *found
         struct segment_handle *handle = scan->segments->handles[slot];
         if (!may_contain_match(scan, handle))
             continue;
-        TRY(is_any_term_used(scan, handle, upto, found));
-        scan->stopped = !*found && slot > 0 && out_of_segments(scan);
+        enum err err = is_any_term_used(scan, handle, upto, found);
+        if (err != ERR_TIMEOUT)
+            TRY(err);
+        scan->stopped = err == ERR_TIMEOUT || (!*found && slot > 0 && out_of_segments(scan));
     }
     return ERR_NONE;
 }
@@ -300,18 +385,19 @@ static void copy_list(const struct filter_scan *scan, uint64_t from, uint64_t up
         bytes_append(offsets, list->offsets + begin, (end - begin) * sizeof *list->offsets);
 }
 
-static void search_all(struct filter_scan *scan, uint64_t from, uint64_t upto,
-                       struct bytes *offsets)
+static enum err search_all(struct filter_scan *scan, uint64_t from, uint64_t upto,
+                           struct bytes *offsets)
 {
     for (uint64_t found; from <= upto; from = found + 1) {
-        found = search(scan, from, true);
-        if (found == 0 || found > upto)
-            return;
+        TRY(search(scan, from, upto, true, &found));
+        if (found == 0)
+            break;
         uint32_t offset = (uint32_t)(found - scan->first);
         bytes_append(offsets, &offset, sizeof offset);
         if (out_of_steps(scan, found))
-            return;
+            break;
     }
+    return ERR_NONE;
 }
 
 enum err filter_scan_collect(struct filter_scan *scan, struct segment_handle *handle, uint64_t from,
@@ -325,6 +411,6 @@ enum err filter_scan_collect(struct filter_scan *scan, struct segment_handle *ha
     if (scan->list_count == 1 && scan->filter.none->count == 0)
         copy_list(scan, from, upto, offsets);
     else
-        search_all(scan, from, upto, offsets);
+        TRY(search_all(scan, from, upto, offsets));
     return ERR_NONE;
 }

@@ -2,12 +2,13 @@
  *
  * It goes from segment to segment and combines the lists of ids that index_lookup_tag() gives for
  * each tag; no change is read. A scan is bounded: when it takes too long it stops and reports how
- * far it came. */
+ * far it came. If the lists of a segment cannot be loaded in time, it reads the changes instead,
+ * which is slower but can stop anywhere. */
 #ifndef STORAGE_INDEX_FILTER_SCAN_H
 #define STORAGE_INDEX_FILTER_SCAN_H
 
 #include "protocol/log/filter.h"
-#include "storage/index/segment_set.h"
+#include "storage/index/change_reader.h"
 
 enum {
     FILTER_SCAN_TERMS_MAX = 3 * TEXTS_MAX,
@@ -23,10 +24,13 @@ struct filter_scan {
     uint64_t first, next;          /* its change ids */
     struct index_lookup_ids lists[FILTER_SCAN_TERMS_MAX]; /* of `any`, then `all`, then `none` */
     uint32_t list_count;
-    uint32_t low;                 /* the lists are complete from this offset on */
-    uint32_t segments_max;        /* 0: FILTER_SCAN_SEGMENTS_MAX */
-    bool (*is_late)(void *owner); /* true: no further segment is read; NULL: there is no deadline */
-    void *owner;
+    uint32_t low;              /* the lists are complete from this offset on */
+    uint32_t segments_max;     /* 0: FILTER_SCAN_SEGMENTS_MAX */
+    struct query_timer *timer; /* may be NULL */
+    bool needs_lists;          /* the changes may be trimmed, so they cannot replace the lists */
+    bool reads_changes;        /* of `handle`, whose lists were given up */
+    struct change_reader reader;
+    struct bytes records;
     uint32_t segments_read, steps;
     bool stopped; /* a bound was reached: ids beyond `reached` were not looked at */
     uint64_t reached;

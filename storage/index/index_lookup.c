@@ -2,8 +2,6 @@
 
 #include "protocol/log/filter.h"
 
-#include <stdlib.h>
-
 enum err index_lookup_find(const struct index_lookup *lookup, uint64_t id, uint64_t *log_index,
                            uint32_t *ordinal)
 {
@@ -28,26 +26,32 @@ enum err index_lookup_hash(const struct index_lookup *lookup, uint64_t id, uint8
     return ERR_NONE;
 }
 
-static int compare(const void *a, const void *b)
-{
-    uint32_t left, right;
-    memcpy(&left, a, sizeof left);
-    memcpy(&right, b, sizeof right);
-    return left < right ? -1 : left > right;
-}
-
-/* Sorts the ids, and keeps one of each: a change may have several tags below the prefix. */
+/* Sorts the ids, and keeps one of each: a change may have several tags below the prefix. A bitmap
+ * takes linear time, which matters because this cannot be interrupted. */
 static void sort_ids(struct index_lookup_ids *ids)
 {
-    uint32_t *offsets = (uint32_t *)(void *)ids->own.data, count = 0;
+    uint32_t *offsets = (uint32_t *)(void *)ids->own.data, low = UINT32_MAX, high = 0, count = 0;
     size_t found = ids->own.size / sizeof *offsets;
-    if (found > 1)
-        qsort(offsets, found, sizeof *offsets, compare);
+    for (size_t i = 0; i < found; i++) {
+        low = offsets[i] < low ? offsets[i] : low;
+        high = offsets[i] > high ? offsets[i] : high;
+    }
+    uint32_t word_count = found > 0 ? (high - low) / 64 + 1 : 0;
+    uint64_t *words = bytes_zeroed(word_count, sizeof *words);
     for (size_t i = 0; i < found; i++)
-        if (count == 0 || offsets[count - 1] != offsets[i])
-            offsets[count++] = offsets[i];
+        words[(offsets[i] - low) / 64] |= UINT64_C(1) << (offsets[i] - low) % 64;
+    for (uint32_t word = 0; word < word_count; word++)
+        for (uint64_t bits = words[word]; bits != 0; bits &= bits - 1)
+            offsets[count++] = low + 64 * word + (uint32_t)__builtin_ctzll(bits);
+    bytes_free(words);
     ids->offsets = offsets;
     ids->count = count;
+}
+
+/* For loops over memory, whose steps are much shorter than reading the clock. */
+static bool must_stop(const struct index_lookup *lookup, size_t step)
+{
+    return step % 1024 == 1023 && query_timer_stops_lists(lookup->timer);
 }
 
 static bool is_below(const struct segment_index *index, uint32_t number, struct span prefix)
@@ -57,31 +61,38 @@ static bool is_below(const struct segment_index *index, uint32_t number, struct 
 }
 
 /* Reads the tags of the changes from `from` on, or all tags of the segment if those are fewer. */
-static void find_prefix_in_memory(const struct segment_index *index, struct span prefix,
-                                  uint32_t from, struct bytes *offsets)
+static enum err find_prefix_in_memory(const struct index_lookup *lookup, struct span prefix,
+                                      uint32_t from, struct bytes *offsets)
 {
+    const struct segment_index *index = lookup->memory;
     const struct segment_index_use *uses;
     size_t count;
     if (segment_index_recent_uses(index, from, &uses, &count) && count <= index->tags.count) {
-        for (size_t i = 0; i < count; i++)
+        for (size_t i = 0; i < count; i++) {
+            if (must_stop(lookup, i))
+                return ERR_TIMEOUT;
             if (is_below(index, uses[i].number, prefix))
                 bytes_append(offsets, &uses[i].offset, sizeof uses[i].offset);
-        return;
+        }
+        return ERR_NONE;
     }
     for (uint32_t number = 0; number < index->tags.count; number++) {
         const struct segment_index_list *list = &index->lists[number];
+        if (must_stop(lookup, number))
+            return ERR_TIMEOUT;
         if (is_below(index, number, prefix))
             bytes_append(offsets, list->offsets, list->count * sizeof *list->offsets);
     }
+    return ERR_NONE;
 }
 
 static enum err find_prefix(const struct index_lookup *lookup, struct span prefix, uint32_t from,
                             struct index_lookup_ids *ids)
 {
     if (lookup->file != NULL)
-        TRY(index_reader_prefix(lookup->file, prefix, &ids->own));
+        TRY(index_reader_prefix(lookup->file, prefix, lookup->timer, &ids->own));
     else
-        find_prefix_in_memory(lookup->memory, prefix, from, &ids->own);
+        TRY(find_prefix_in_memory(lookup, prefix, from, &ids->own));
     sort_ids(ids);
     return ERR_NONE;
 }
@@ -112,12 +123,17 @@ void index_lookup_ids_close(struct index_lookup_ids *ids)
     *ids = (struct index_lookup_ids){0};
 }
 
-static bool is_prefix_used(const struct segment_index *index, struct span prefix, uint32_t end)
+static enum err is_prefix_used(const struct index_lookup *lookup, struct span prefix, uint32_t end,
+                               bool *used)
 {
-    for (uint32_t number = 0; number < index->tags.count; number++)
-        if (is_below(index, number, prefix) && index->lists[number].offsets[0] < end)
-            return true;
-    return false;
+    const struct segment_index *index = lookup->memory;
+    *used = false;
+    for (uint32_t number = 0; number < index->tags.count && !*used; number++) {
+        if (must_stop(lookup, number))
+            return ERR_TIMEOUT;
+        *used = is_below(index, number, prefix) && index->lists[number].offsets[0] < end;
+    }
+    return ERR_NONE;
 }
 
 enum err index_lookup_is_used(const struct index_lookup *lookup, struct span term, uint32_t end,
@@ -131,9 +147,8 @@ enum err index_lookup_is_used(const struct index_lookup *lookup, struct span ter
         return ERR_NONE;
     }
     if (lookup->file != NULL)
-        return index_reader_prefix_is_used(lookup->file, prefix, end, used);
-    *used = is_prefix_used(lookup->memory, prefix, end);
-    return ERR_NONE;
+        return index_reader_prefix_is_used(lookup->file, prefix, end, lookup->timer, used);
+    return is_prefix_used(lookup, prefix, end, used);
 }
 
 uint64_t index_lookup_tag_count(const struct index_lookup *lookup)

@@ -12,6 +12,7 @@
 struct index_lookup {
     const struct segment_index *memory;
     struct index_reader *file;
+    const struct query_timer *timer; /* may be NULL */
 };
 
 /* The changes of one segment that have a tag: their ids less the first id of the segment, rising,
@@ -24,13 +25,13 @@ struct index_lookup_ids {
 
 /* Finds the changes with a tag, or with any tag below a prefix: `term` is as in filter.h.
  * Offsets below `from` may be left out, which makes a prefix cheap near the end of the log.
- * ERR_CORRUPT, ERR_IO. */
+ * ERR_CORRUPT, ERR_IO; ERR_TIMEOUT if the timer stops it. */
 MUST_USE enum err index_lookup_tag(const struct index_lookup *lookup, struct span term,
                                    uint32_t from, struct index_lookup_ids *ids);
 void index_lookup_ids_close(struct index_lookup_ids *ids);
 
 /* Finds out whether `term` matches a change with an offset below `end`. For a prefix it stops at
- * the first tag that does. ERR_CORRUPT, ERR_IO. */
+ * the first tag that does. ERR_CORRUPT, ERR_IO, ERR_TIMEOUT. */
 MUST_USE enum err index_lookup_is_used(const struct index_lookup *lookup, struct span term,
                                        uint32_t end, bool *used);
 

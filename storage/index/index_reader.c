@@ -228,11 +228,14 @@ static bool is_below(const struct index_reader *reader, uint64_t rank, struct sp
            memcmp(reader->tag.data, prefix.data, prefix.size) == 0;
 }
 
-enum err index_reader_prefix(struct index_reader *reader, struct span prefix, struct bytes *offsets)
+enum err index_reader_prefix(struct index_reader *reader, struct span prefix,
+                             const struct query_timer *timer, struct bytes *offsets)
 {
     uint64_t rank, previous;
     TRY(find_rank(reader, prefix, &rank));
     while (is_below(reader, rank, prefix)) {
+        if (query_timer_stops_lists(timer))
+            return ERR_TIMEOUT;
         TRY(read_ids(reader, rank, &previous, offsets));
         if (++rank < reader->tag_count)
             TRY(read_name(reader, rank));
@@ -241,13 +244,15 @@ enum err index_reader_prefix(struct index_reader *reader, struct span prefix, st
 }
 
 enum err index_reader_prefix_is_used(struct index_reader *reader, struct span prefix, uint32_t end,
-                                     bool *used)
+                                     const struct query_timer *timer, bool *used)
 {
     SCOPED(bytes) offsets = {0};
     uint64_t rank, previous;
     *used = false;
     TRY(find_rank(reader, prefix, &rank));
     while (!*used && is_below(reader, rank, prefix)) {
+        if (query_timer_stops_lists(timer))
+            return ERR_TIMEOUT;
         bytes_clear(&offsets);
         TRY(read_ids(reader, rank, &previous, &offsets));
         *used = offsets.size > 0 && load_u32(offsets.data) < end;

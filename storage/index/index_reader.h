@@ -7,6 +7,7 @@
 #ifndef STORAGE_INDEX_INDEX_READER_H
 #define STORAGE_INDEX_INDEX_READER_H
 
+#include "storage/index/query_timer.h"
 #include "storage/index/index_file.h"
 
 struct index_reader {
@@ -44,13 +45,16 @@ MUST_USE enum err index_reader_hash(struct index_reader *reader, uint64_t id,
 MUST_USE enum err index_reader_tag(struct index_reader *reader, struct span tag,
                                    struct bytes *offsets);
 
-/* Appends those of every tag that begins with `prefix`, tag after tag. ERR_CORRUPT. */
+/* Appends those of every tag that begins with `prefix`, tag after tag. ERR_CORRUPT,
+ * ERR_TIMEOUT. */
 MUST_USE enum err index_reader_prefix(struct index_reader *reader, struct span prefix,
-                                      struct bytes *offsets);
+                                      const struct query_timer *timer, struct bytes *offsets);
 
-/* Finds out whether a tag with this prefix has an offset below `end`. ERR_CORRUPT, ERR_IO. */
+/* Finds out whether a tag with this prefix has an offset below `end`. ERR_CORRUPT, ERR_IO,
+ * ERR_TIMEOUT. */
 MUST_USE enum err index_reader_prefix_is_used(struct index_reader *reader, struct span prefix,
-                                              uint32_t end, bool *used);
+                                              uint32_t end, const struct query_timer *timer,
+                                              bool *used);
 
 /* Appends those of the tag with this rank, which is below tag_count, and copies the tag to
  * reader->tag. ERR_CORRUPT. */

@@ -1,5 +1,6 @@
 #include "storage/index/query.h"
 
+#include "common/clock.h"
 #include "storage/index/filter_scan.h"
 #include "storage/index/change_reader.h"
 
@@ -70,10 +71,16 @@ static enum err no_trimmed_match(struct query *query, uint64_t since, bool *none
     if (*none || segment_set_find_id(query->segments, at + 1) == NULL)
         return ERR_NONE;
     filter_scan_reset(&query->scan);
-    TRY(filter_scan_next(&query->scan, at, last, &found));
+    struct query_timer timer; /* with a short limit, the proof would fail by chance */
+    query_timer_start(&timer, clock_now_us, QUERY_TIME_US);
+    query->scan.timer = &timer;
+    query->scan.needs_lists = true;
+    enum err err = filter_scan_next(&query->scan, at, last, &found);
     *none = found == 0 && !query->scan.stopped;
+    query->scan.timer = callbacks->timer;
+    query->scan.needs_lists = false;
     filter_scan_reset(&query->scan);
-    return ERR_NONE;
+    return err;
 }
 
 /* Moves the start past the trimmed changes if none of them matches. */
@@ -258,7 +265,7 @@ static enum err no_match_before(struct query *query, uint64_t since, bool *none)
 static bool is_full(struct query *query, const struct message_page *page)
 {
     bool spent = query->rows_read == ROWS_READ_MAX || query->reader.bytes >= query->read_max ||
-                 query->callbacks->is_late(query->callbacks->owner);
+                 query_timer_is_late(query->callbacks->timer);
     return page->count == query->limit || (query->rows_read++ > 0 && spent);
 }
 
@@ -381,8 +388,7 @@ static void query_open(struct query *query, struct segment_set *segments,
     };
     query->scan.segments = query->reader.segments = segments;
     query->scan.filter = (struct filter){&request->tags, &request->all_tags, &request->no_tags};
-    query->scan.is_late = callbacks->is_late;
-    query->scan.owner = callbacks->owner;
+    query->scan.timer = callbacks->timer;
     query->reader.records = &buffers->records;
     bool neighbours = filter_is_empty(&query->scan.filter) && !query->backwards && !request->exact;
     query->reader.read_ahead = neighbours ? lower(query->limit, READ_AHEAD_MAX) : 0;

@@ -14,6 +14,8 @@ enum {
     QUERY_LIMIT_MAX = 10000,
     QUERY_BYTES_MAX = 4 << 20,
     QUERY_READ_MAX = 8 << 20, /* bytes of the log read for one page, and one record more */
+    /* Other processes take a second of silence for the end of this one. */
+    QUERY_TIME_US = 250000,
 };
 
 /* What a query needs from state.db, which is above this folder. */
@@ -22,8 +24,7 @@ struct query_callbacks {
     enum err (*first_use)(void *owner, struct span tag, uint64_t *id);
     /* The newest change of the key; 0: none. */
     enum err (*newest_of_key)(void *owner, struct span key, uint64_t *id);
-    /* True: time is up, and the page ends with what it has. */
-    bool (*is_late)(void *owner);
+    struct query_timer *timer; /* may be NULL */
     void *owner;
     /* Finds an id such that no trimmed change above `since` and up to it matches. May be NULL. */
     enum err (*prove_unmatched)(void *owner, const struct filter *filter, uint64_t since,

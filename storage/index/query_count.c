@@ -42,7 +42,8 @@ static uint64_t match_at(const struct matches *matches, uint64_t slot)
 
 static bool is_bound_reached(const struct query_count *count)
 {
-    return count->rows_read >= QUERY_COUNT_ROWS_MAX || count->bytes_read >= QUERY_COUNT_BYTES_MAX;
+    return count->rows_read >= QUERY_COUNT_ROWS_MAX || count->bytes_read >= QUERY_COUNT_BYTES_MAX ||
+           (count->scan.segments_read > 0 && query_timer_is_late(count->scan.timer));
 }
 
 static enum err read_size(struct query_count *count, uint64_t id, uint64_t *size)
@@ -205,7 +206,8 @@ static enum err count_all(struct query_count *count)
 }
 
 void query_count_read(struct segment_set *segments, const struct message_weigh *request,
-                      struct query_buffers *buffers, struct message_weighed *reply)
+                      struct query_timer *timer, struct query_buffers *buffers,
+                      struct message_weighed *reply)
 {
     struct query_count *count = bytes_zeroed(1, sizeof *count);
     *reply = (struct message_weighed){.ticket = request->ticket, .exact = true};
@@ -213,6 +215,7 @@ void query_count_read(struct segment_set *segments, const struct message_weigh *
         .segments = segments, .request = request, .buffers = buffers, .reply = reply};
     count->scan.segments = count->reader.segments = segments;
     count->scan.filter = (struct filter){&request->tags, &request->all_tags, &request->no_tags};
+    count->scan.timer = timer;
     count->scan.steps = FILTER_SCAN_STEPS_MAX - QUERY_COUNT_STEPS_MAX;
     count->reader.records = &buffers->records;
     enum err err = count_all(count);

@@ -16,8 +16,9 @@ enum {
     QUERY_COUNT_STEPS_MAX = 1 << 18, /* searches in lists of ids */
 };
 
-/* Fills the reply; an error is reported in weighed->error. */
+/* Fills the reply; an error is reported in weighed->error. `timer` may be NULL. */
 void query_count_read(struct segment_set *segments, const struct message_weigh *request,
-                      struct query_buffers *buffers, struct message_weighed *weighed);
+                      struct query_timer *timer, struct query_buffers *buffers,
+                      struct message_weighed *weighed);
 
 #endif

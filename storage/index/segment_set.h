@@ -33,6 +33,7 @@ struct segment_handle {
     struct segment *writer;            /* from the journal, to seal the segment; NULL: none */
     uint64_t index_used, reader_used;  /* lru_clock when they were last used */
     uint64_t first_ts;                 /* log time of its first change; 0: not read yet */
+    uint64_t costly_scan; /* identifies the last scan that gave up its lists; see filter_scan.c */
 };
 
 struct segment_set {

@@ -163,6 +163,8 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
             return ERR_NONE;
         bytes_clear(page->next);
         bytes_append_span(page->next, text);
+        if (query_timer_is_late(page->timer))
+            break;
     }
     return ERR_NONE;
 }

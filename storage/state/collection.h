@@ -7,6 +7,7 @@
 #define STORAGE_STATE_COLLECTION_H
 
 #include "protocol/log/change.h"
+#include "storage/index/query_timer.h"
 #include "storage/state/state_keys.h"
 #include "common/string_table.h"
 
@@ -53,6 +54,7 @@ struct collection_page {
     /* set by the caller */
     struct span after, prefix; /* only keys after this one; only those that begin so */
     uint64_t limit, bytes;
+    struct query_timer *timer; /* may be NULL */
     struct bytes *rows, *next;
     /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
      * else `after`; a client must not learn any other key from it. */

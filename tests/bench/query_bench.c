@@ -176,11 +176,6 @@ static enum err newest(void *owner, struct span key, uint64_t *id)
     return ERR_NONE;
 }
 
-static bool never_late(void *owner)
-{
-    return false;
-}
-
 /* Reads of this process so far, this one not yet among them. */
 static uint64_t count_reads(void)
 {
@@ -195,7 +190,7 @@ static uint64_t count_reads(void)
 
 static double ask(struct bench *bench, const struct message_read *read, uint64_t wanted)
 {
-    const struct query_callbacks calls = {first_use, newest, never_late, bench, NULL};
+    const struct query_callbacks calls = {first_use, newest, NULL, bench, NULL};
     struct message_page page;
     uint64_t reads = count_reads(), begin = clock_now_us();
     query_read(&bench->segments, &calls, read, &bench->buffers, &page);

@@ -33,8 +33,9 @@ struct node {
     struct query_buffers buffers;
     struct message page;
     uint64_t durable;
-    bool filling;             /* one transaction for many records */
-    uint32_t patience, asked; /* a read is late the n-th time that it asks; 0: never */
+    bool filling;      /* one transaction for many records */
+    uint32_t patience; /* a query is late after reading the clock this often; 0: never */
+    struct query_timer timer;
 };
 
 static inline enum err find_waiting(void *owner, uint64_t index, struct outcome *out)
@@ -257,19 +258,24 @@ static inline enum err newest_of(void *owner, struct span key, uint64_t *id)
     return ERR_NONE;
 }
 
-static inline bool is_late(void *owner)
+static inline uint64_t ticking_clock_us(void)
 {
-    struct node *node = owner;
-    return node->patience > 0 && ++node->asked >= node->patience;
+    static uint64_t now_us;
+    return now_us += 1000;
+}
+
+static inline struct query_timer *start_timer(struct node *node)
+{
+    query_timer_start(&node->timer, ticking_clock_us, 1000 * node->patience);
+    return node->patience > 0 ? &node->timer : NULL;
 }
 
 static inline const struct message_page *ask(struct node *node, struct message_read read,
                                              const char *tag)
 {
-    const struct query_callbacks calls = {first_use, newest_of, is_late, node, NULL};
+    const struct query_callbacks calls = {first_use, newest_of, start_timer(node), node, NULL};
     if (tag != NULL)
         read.tags.at[read.tags.count++] = SPAN_TEXT(tag);
-    node->asked = 0;
     query_read(&node->segments, &calls, &read, &node->buffers, &node->page.page);
     return &node->page.page;
 }

@@ -10,7 +10,7 @@ enum { MANY = 8192, MANY_A_PUT = 1024 };
 static struct message_weighed weigh(struct node *node, struct message_weigh ask)
 {
     struct message_weighed weighed;
-    query_count_read(&node->segments, &ask, &node->buffers, &weighed);
+    query_count_read(&node->segments, &ask, start_timer(node), &node->buffers, &weighed);
     return weighed;
 }
 
@@ -96,6 +96,24 @@ static void check_ranges(struct node *node)
     for (uint64_t time = ts - 220; time < ts + 10; time += 17)
         check(node, (struct message_weigh){
                         .since_time = time, .until_time = time + 90, .tags = texts_of("odd/*")});
+}
+
+TEST(hurried_counts_add_up)
+{
+    struct node node;
+    node_open(&node, PARTS);
+    seal_all(&node);
+    const struct message_weigh filters[] = {
+        {.tags = texts_of("third")},
+        {.tags = texts_of("odd/*"), .since = 30, .until = 200},
+        {.tags = texts_of("never odd/* rare"),
+         .all_tags = texts_of("all"),
+         .no_tags = texts_of("third")},
+    };
+    for (node.patience = 1; node.patience <= 8; node.patience++)
+        for (size_t i = 0; i < COUNT_OF(filters); i++)
+            check(&node, filters[i]);
+    node_close(&node);
 }
 
 TEST(counts_are_what_a_walk_finds)
@@ -260,7 +278,7 @@ TEST(what_is_none_is_refused_and_what_is_damaged_is_told)
     node_close(&node);
 }
 
-TEST_MAIN(T(counts_are_what_a_walk_finds), T(many_are_counted_exactly_and_weighed_by_some),
-          T(large_changes_end_an_ask_early), T(a_count_that_is_cut_short_goes_on),
-          T(what_was_cut_is_not_counted_and_never_skipped),
+TEST_MAIN(T(counts_are_what_a_walk_finds), T(hurried_counts_add_up),
+          T(many_are_counted_exactly_and_weighed_by_some), T(large_changes_end_an_ask_early),
+          T(a_count_that_is_cut_short_goes_on), T(what_was_cut_is_not_counted_and_never_skipped),
           T(what_is_none_is_refused_and_what_is_damaged_is_told))

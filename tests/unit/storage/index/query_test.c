@@ -156,6 +156,18 @@ TEST(hurried_pages_show_everything_once)
     }
 }
 
+TEST(a_hurried_page_reads_changes_if_its_lists_take_too_long)
+{
+    struct node node;
+    open_node(&node, true);
+    node.patience = 1;
+    const struct message_read read = {.tags = texts_of("never odd/* rare third"), .until = 20};
+    const struct message_page *page = ask(&node, read, NULL);
+    CHECK(page->error.size == 0 && !page->at_end && page->next_id > 0 && page->next_id < 20);
+    CHECK(node.segments.handles[0]->costly_scan != 0);
+    node_close(&node);
+}
+
 TEST(times_and_ranges_find_what_a_walk_finds)
 {
     struct node node;
@@ -345,6 +357,7 @@ TEST(a_page_reads_little_however_little_it_shows)
 }
 
 TEST_MAIN(T(filters_match_what_a_walk_finds), T(hurried_pages_show_everything_once),
+          T(a_hurried_page_reads_changes_if_its_lists_take_too_long),
           T(times_and_ranges_find_what_a_walk_finds), T(reverse_turns_the_rows_and_nothing_else),
           T(headers_alone_tell_the_size_of_the_data),
           T(a_tag_without_a_match_moves_the_cursor_to_the_head),

@@ -1,0 +1,27 @@
+/* query_timer.h - the time limit of one query.
+ *
+ * The state thread runs one query at a time, so every loop whose length depends on the data asks
+ * the timer whether to stop. A query that stops reports how far it came. Each function accepts
+ * NULL, which means that there is no limit. */
+#ifndef STORAGE_INDEX_QUERY_TIMER_H
+#define STORAGE_INDEX_QUERY_TIMER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct query_timer {
+    uint64_t (*now_us)(void);
+    uint64_t limit_us, due_us;
+    bool is_reading; /* query_timer_is_late was called */
+};
+
+void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us);
+
+/* Returns true if the query must end with what it has. The first call leaves at least half of the
+ * limit, so that a query makes progress even if its lists of ids took all the time. */
+bool query_timer_is_late(struct query_timer *timer);
+
+/* Returns true if loading lists of ids must be given up. That loses work, so it happens later. */
+bool query_timer_stops_lists(const struct query_timer *timer);
+
+#endif
