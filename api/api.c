@@ -47,10 +47,21 @@ static void on_hello(struct api *api, const struct frontend_route *route,
     reply_send(api, route, message->request, &reply);
 }
 
+static void on_put(struct api *api, const struct frontend_route *route,
+                   const struct message *message)
+{
+    uint64_t began_us, pending = api->pending_writes.count;
+    if (!cpu_limits_check_put(api, route, message, &began_us))
+        return;
+    writes_put(api, route, message);
+    if (api->pending_writes.count == pending)
+        cpu_limits_count_rejection(api, route, began_us);
+}
+
 /* The other requests list a table, and go to tables_list(). */
 static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_HELLO] = on_hello,
-    [MESSAGE_PUT] = writes_put,
+    [MESSAGE_PUT] = on_put,
     [MESSAGE_GET] = reads_get,
     [MESSAGE_LIST] = reads_list,
     [MESSAGE_HEAD] = reads_head,
@@ -95,6 +106,8 @@ static void on_request(void *owner, const struct frontend_route *route,
         admin_refuse_stopping(api, route, message->request);
     else if (limits_check_connection(api, route, message))
         handle(owner, route, message);
+    if (refusal.err == ERR_NONE)
+        cpu_limits_note_request(api, route, message);
 }
 
 static void on_refuse(void *owner, const struct frontend_route *route, uint64_t request,
@@ -116,10 +129,12 @@ static enum err on_page(void *owner, uint32_t neighbour, const struct message *m
     struct pending_read *pending = pending_reads_find(&api->pending_reads, page->ticket);
     if (pending == NULL || pending->state != PENDING_READ_STORAGE)
         return ERR_NONE;
-    if (pending->verb == MESSAGE_PUT || pending->verb == MESSAGE_OUTCOME)
+    if (pending->verb == MESSAGE_PUT || pending->verb == MESSAGE_OUTCOME) {
+        cpu_limits_end_query(api, pending, page->cpu_us, 0);
         writes_on_page(api, pending, page);
-    else
+    } else {
         reads_on_page(api, pending, page);
+    }
     return ERR_NONE;
 }
 
@@ -196,6 +211,7 @@ static void on_flush(void *owner)
         reads_wake(api);
         read_barrier_flush(api);
     }
+    reads_start_due(api);
     interest_raise(api);
     deletions_flush(api);
     writes_flush(api);

@@ -108,6 +108,8 @@ struct limits {
     struct option_list options;
     struct client_limits of_node; /* from the options */
     struct usage_table usage;
+    struct usage *waiting; /* the keys whose queries wait for their turn */
+    uint32_t query_timer;
     uint64_t reached[CLIENT_LIMIT_COUNT]; /* how often, since the start of this process */
 };
 
@@ -267,6 +269,10 @@ struct usage *limits_usage_of_key(struct api *api, const uint8_t *key);
 /* Counts and logs that a client has reached a limit. */
 void limits_note_reached(struct api *api, struct usage *usage, enum client_limit limit);
 
+/* Sends the error for a limit. A wait of 0 means E_BUSY, and any other E_QUOTA. */
+void limits_reply(struct api *api, const struct frontend_route *route, uint64_t request,
+                  struct usage *usage, enum client_limit limit, uint64_t wait_ms);
+
 /* Each of these returns false if the client has reached a limit, and has then sent the error. */
 bool limits_check(struct api *api, const struct frontend_route *route, uint64_t request,
                   enum client_limit limit, struct usage_pool pool);
@@ -313,6 +319,30 @@ bool stream_limits_allow_connection(void *owner, const uint8_t key[KEY_SIZE]);
 /* Counts the connection, and the topic if it is new. Returns false if the topic must be ignored. */
 bool stream_limits_on_subscription(struct api *api, const struct frontend_subscriber *subscriber,
                                    struct span topic);
+
+/* ---- cpu_limits.c ---------------------------------------------------------------------------- */
+
+request_handler cpu_limits_note_request;
+
+/* Returns false, and sends the error, if the put is large and the client has used up its time for
+ * rejected ones. If the put is rejected later in its checks, pass `*began_us` on. */
+bool cpu_limits_check_put(struct api *api, const struct frontend_route *route,
+                          const struct message *message, uint64_t *began_us);
+void cpu_limits_count_rejection(struct api *api, const struct frontend_route *route,
+                                uint64_t began_us);
+
+/* Returns true if the query may be sent to storage. Otherwise cpu_limits_next_query returns it when
+ * its turn has come; call that in each turn of the loop until it returns NULL. */
+bool cpu_limits_begin_query(struct api *api, struct pending_read *pending);
+struct pending_read *cpu_limits_next_query(struct api *api);
+
+/* Sets the time limit of a query that is being sent, and may lower `*bytes`, which may be NULL. */
+void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t *limit_us,
+                        uint64_t *bytes);
+
+/* Counts the reply of storage. Returns the cost in microseconds if the client has asked for it. */
+uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
+                              size_t reply_bytes);
 
 /* ---- subscriptions.c ------------------------------------------------------------------------- */
 
@@ -408,8 +438,9 @@ request_handler reads_settings;
 /* Begins a read that is allowed: sends the query to storage as soon as enough is applied here. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
-/* Sends the query to storage, or refuses the read if storage is not there. */
+/* Sends the query to storage when it is its turn, or fails the read if storage is not there. */
 void reads_query_storage(struct api *api, struct pending_read *pending);
+void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
 link_handler reads_on_keys, reads_on_estimate;
 void reads_on_effect(struct api *api, const struct effect *effect);

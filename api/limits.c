@@ -51,9 +51,8 @@ static void explain_limit(const struct api *api, const struct usage *usage, enum
                  info->name);
 }
 
-/* A wait of 0 means E_BUSY, and any other E_QUOTA. */
-static void reply_at_limit(struct api *api, const struct frontend_route *route, uint64_t request,
-                           struct usage *usage, enum client_limit limit, uint64_t wait_ms)
+void limits_reply(struct api *api, const struct frontend_route *route, uint64_t request,
+                  struct usage *usage, enum client_limit limit, uint64_t wait_ms)
 {
     char detail[DETAIL_MAX];
     limits_note_reached(api, usage, limit);
@@ -130,8 +129,14 @@ enum err limits_read_options(struct api *api)
     return ERR_NONE;
 }
 
+/* The turn of the loop that this timer causes ends by starting the queries that are due. */
+static void wake(void *owner)
+{
+}
+
 enum err limits_open(struct api *api)
 {
+    api->limits.query_timer = loop_add_timer(&api->base.loop, 0, 0, wake, api);
     loop_add_timer(&api->base.loop, SWEEP_MS, SWEEP_MS, sweep, api);
     return limits_read_options(api);
 }
@@ -167,7 +172,7 @@ bool limits_check_connection(struct api *api, const struct frontend_route *route
     struct usage *usage = limits_usage_of_key(api, frontend_peer_key(&api->frontend, route));
     if (usage == NULL || message->type == MESSAGE_HELLO)
         return true;
-    reply_at_limit(api, route, message->request, usage, LIMIT_CONNECTIONS, 0);
+    limits_reply(api, route, message->request, usage, LIMIT_CONNECTIONS, 0);
     return false;
 }
 
@@ -186,7 +191,7 @@ bool limits_check(struct api *api, const struct frontend_route *route, uint64_t 
     struct usage *usage = limits_usage(api, route);
     enum usage_verdict verdict = usage != NULL ? usage_check(usage, limit, pool) : USAGE_ALLOWED;
     if (verdict == USAGE_AT_LIMIT)
-        reply_at_limit(api, route, request, usage, limit, 0);
+        limits_reply(api, route, request, usage, limit, 0);
     else if (verdict == USAGE_ONLY_RESERVE_LEFT)
         reply_only_reserve_left(api, route, request, limit);
     return verdict == USAGE_ALLOWED;
@@ -198,7 +203,7 @@ bool limits_check_rate(struct api *api, const struct frontend_route *route, uint
     struct usage *usage = limits_usage(api, route);
     uint64_t wait_ms = usage != NULL ? usage_wait_ms(usage, limit, api->base.loop.now_ms) : 0;
     if (wait_ms > 0)
-        reply_at_limit(api, route, request, usage, limit, wait_ms);
+        limits_reply(api, route, request, usage, limit, wait_ms);
     return wait_ms == 0;
 }
 
@@ -291,6 +296,6 @@ bool limits_check_reply(struct api *api, const struct frontend_route *route,
     struct usage *usage = limits_usage(api, route);
     if (usage == NULL || usage->connections.unsent < usage->connections.unsent_max)
         return true;
-    reply_at_limit(api, route, reply->request, usage, LIMIT_UNREAD_BYTES, 0);
+    limits_reply(api, route, reply->request, usage, LIMIT_UNREAD_BYTES, 0);
     return false;
 }

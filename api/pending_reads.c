@@ -119,13 +119,14 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
 {
     uint32_t slot = (uint32_t)(pending->ticket % PENDING_READS_MAX);
     assert(reads->slots[slot] == pending);
-    reads->polling -= pending->state == PENDING_READ_MATCH;
+    pending_reads_set_state(reads, pending, PENDING_READ_BARRIER);
     reads->slots[slot] = NULL;
     remove_terms(pending);
     reads->low = slot < reads->low ? slot : reads->low;
     reads->count--;
     reads->counts[pending->kind]--;
     usage_release(&pending->hold);
+    query_lane_remove(&pending->turn);
     while (reads->high > 0 && reads->slots[reads->high - 1] == NULL)
         reads->high--;
     bytes_close(&pending->texts);
@@ -150,6 +151,8 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
 {
     reads->polling += state == PENDING_READ_MATCH;
     reads->polling -= pending->state == PENDING_READ_MATCH;
+    reads->querying += state == PENDING_READ_STORAGE;
+    reads->querying -= pending->state == PENDING_READ_STORAGE;
     pending->state = state;
 }
 

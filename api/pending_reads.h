@@ -44,6 +44,8 @@ struct pending_read {
      */
     enum message_type verb;
     struct read_query query;
+    struct query_turn turn; /* of a client with limits, while the state is PENDING_READ_STORAGE */
+    bool is_short;          /* its page was limited to a small size */
     bool needs_index, has_index;       /* a read index; see read_barrier.c */
     uint64_t index_ticket, read_index; /* requested under; received */
     uint64_t ticket, deadline_ms, poll_until_ms;
@@ -62,8 +64,9 @@ struct pending_reads {
     struct poll_term *buckets[PENDING_READS_BUCKETS];
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
     uint32_t counts[READ_KIND_COUNT];
-    uint32_t polling; /* how many wait for a match */
-    bool woken;       /* one of them has it */
+    uint32_t polling;  /* how many wait for a match */
+    uint32_t querying; /* how many wait for storage */
+    bool woken;        /* one of them has it */
     uint64_t sequence;
     uint64_t seen_id; /* no change up to this one matches a poll that still waits */
 };
@@ -92,10 +95,10 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
  * that passes the position where the poll began would fail it. */
 void pending_reads_advance(struct pending_read *pending, uint64_t id);
 
-/* True if a read waits for something else than its first match. */
+/* True if a read waits for something else than storage or its first match. */
 static inline bool pending_reads_is_busy(const struct pending_reads *reads)
 {
-    return reads->woken || reads->count > reads->polling;
+    return reads->woken || reads->count > reads->polling + reads->querying;
 }
 
 /* Ends the wait (deadline_ms = 0) of all long polls that a change of this effect matches, or may

@@ -38,39 +38,77 @@ static uint64_t needed_index(const struct api *api, const struct pending_read *p
     return is_newer ? 0 : api->state.applied_index;
 }
 
-void reads_query_storage(struct api *api, struct pending_read *pending)
+static void send_or_fail(struct api *api, struct pending_read *pending, struct link *link,
+                         const struct message *message)
+{
+    bool is_up = pending->born == 0 || api->state.storage_up;
+    if (is_up && link_send(link, 0, message) == ERR_NONE)
+        return;
+    reply_error(api, &pending->route, pending->request, ERR_NOT_READY, "storage is starting");
+    pending_reads_remove(&api->pending_reads, pending);
+}
+
+static void send_query(struct api *api, struct pending_read *pending)
 {
     struct message message = {.type = MESSAGE_READ, .read = pending->query.read};
     uint64_t needed = needed_index(api, pending);
-    message.read.ticket = pending->ticket;
-    message.read.applied_index = needed;
-    if (pending->query.has_since_hash)
-        message.read.since_hash = SPAN(pending->query.since_hash, HASH_SIZE);
     if (pending->query.by_key) {
         message = (struct message){.type = MESSAGE_SCAN_KEYS, .scan_keys = pending->query.keys};
         message.scan_keys.ticket = pending->ticket;
         message.scan_keys.applied_index = needed;
-    }
-    if (pending->query.counts_only)
+        cpu_limits_shorten(api, pending, &message.scan_keys.limit_us, &message.scan_keys.bytes);
+    } else if (pending->query.counts_only) {
         fill_estimate(pending, needed, &message);
-    bool for_outcome = pending->born != 0;
-    if (for_outcome) {
+        cpu_limits_shorten(api, pending, &message.weigh.limit_us, NULL);
+    } else {
+        message.read.ticket = pending->ticket;
+        message.read.applied_index = needed;
+        if (pending->query.has_since_hash)
+            message.read.since_hash = SPAN(pending->query.since_hash, HASH_SIZE);
+        cpu_limits_shorten(api, pending, &message.read.limit_us, &message.read.bytes);
+    }
+    send_or_fail(api, pending, &api->state_thread, &message);
+}
+
+/* Outcomes and consumers are in the memory of the apply thread. */
+static void send_lookup(struct api *api, struct pending_read *pending)
+{
+    struct message message = {.type = MESSAGE_READ_CONSUMERS,
+                              .read_consumers.ticket = pending->ticket};
+    if (pending->born != 0) {
         message = (struct message){.type = MESSAGE_OUTCOMES};
         message.outcomes.txids = SPAN(pending->outcome.txid, TXID_SIZE);
         message.outcomes.scopes = SPAN(&pending->outcome.scope, sizeof pending->outcome.scope);
         message.outcomes.ticket = pending->ticket;
     }
-    bool for_places = pending->verb == MESSAGE_CONSUMERS;
-    if (for_places)
-        message = (struct message){.type = MESSAGE_READ_CONSUMERS,
-                                   .read_consumers.ticket = pending->ticket};
-    struct link *link = for_outcome || for_places ? &api->apply_thread : &api->state_thread;
+    send_or_fail(api, pending, &api->apply_thread, &message);
+}
+
+/* A client that has disconnected has no limits left, so its queries must not run. */
+static bool drop_if_gone(struct api *api, struct pending_read *pending)
+{
+    bool is_gone = pending->route.keyed && !frontend_is_connected(&api->frontend, &pending->route);
+    if (is_gone)
+        pending_reads_remove(&api->pending_reads, pending);
+    return is_gone;
+}
+
+void reads_query_storage(struct api *api, struct pending_read *pending)
+{
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
     pending->deadline_ms = now_ms(api) + STORAGE_REPLY_MS;
-    if ((!for_outcome || api->state.storage_up) && link_send(link, 0, &message) == ERR_NONE)
-        return;
-    reply_error(api, &pending->route, pending->request, ERR_NOT_READY, "storage is starting");
-    pending_reads_remove(&api->pending_reads, pending);
+    if (pending->born != 0 || pending->verb == MESSAGE_CONSUMERS)
+        send_lookup(api, pending);
+    else if (!drop_if_gone(api, pending) && cpu_limits_begin_query(api, pending))
+        send_query(api, pending);
+}
+
+void reads_start_due(struct api *api)
+{
+    struct pending_read *pending;
+    while (api->limits.waiting != NULL && (pending = cpu_limits_next_query(api)) != NULL)
+        if (!drop_if_gone(api, pending))
+            send_query(api, pending);
 }
 
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
@@ -203,11 +241,14 @@ static void wait_for_match(struct api *api, struct pending_read *pending,
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page)
 {
     struct message reply;
+    uint64_t cpu_us = cpu_limits_end_query(api, pending, page->cpu_us, page->rows.size);
     if (starts_polling(api, pending, page)) {
         wait_for_match(api, pending, page);
         return;
     }
     answer_page(&api->state, pending->verb, page, &api->texts, &reply);
+    if (reply.type == MESSAGE_LIST_IS)
+        reply.list_is.cpu_us = cpu_us;
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);
@@ -221,7 +262,11 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     struct message reply;
     if (pending == NULL || pending->state != PENDING_READ_STORAGE || !pending->query.by_key)
         return ERR_NONE;
-    answer_keys(&api->state, pending->verb, &message->keys_are, &api->texts, &reply);
+    const struct message_keys_are *keys = &message->keys_are;
+    uint64_t cpu_us = cpu_limits_end_query(api, pending, keys->cpu_us, keys->rows.size);
+    answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
+    if (reply.type == MESSAGE_SCAN_IS)
+        reply.scan_is.cpu_us = cpu_us;
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);
     return ERR_NONE;
@@ -234,6 +279,7 @@ enum err reads_on_estimate(void *owner, uint32_t neighbour, const struct message
     struct message reply;
     if (pending == NULL || pending->state != PENDING_READ_STORAGE || !pending->query.counts_only)
         return ERR_NONE;
+    cpu_limits_end_query(api, pending, message->weighed.cpu_us, 0);
     answer_estimate(&api->state, &message->weighed, &reply);
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);

@@ -167,9 +167,11 @@ void reply_filter_apply(struct reply_filter *filter, const struct terms *read,
         filter_list(filter, 0, read, may_see_change, &reply->list_is.changes);
         hide_cursor(filter, 0, &reply->list_is.next);
         hide_cursor(filter, 1, &reply->list_is.prev);
+        reply->list_is.cpu_us = 0;
         break;
     case MESSAGE_SCAN_IS:
         filter_list(filter, 0, read, may_see_change, &reply->scan_is.changes);
+        reply->scan_is.cpu_us = 0;
         break;
     case MESSAGE_RULES_ARE:
         filter_list(filter, 0, read, may_see_tag, &reply->rules_are.rules);

@@ -246,7 +246,7 @@ struct refusal request_list(const struct node_state *state, const struct message
         refusal = check_list_limits(list);
     if (refusal.err != ERR_NONE)
         return refusal;
-    *out = (struct read_query){.block_ms = list->block_ms};
+    *out = (struct read_query){.block_ms = list->block_ms, .limit_us = list->limit_us};
     out->read.limit = list->limit != 0 ? list->limit : REQUEST_LIMIT_DEFAULT;
     out->read.bytes = list->bytes != 0 ? list->bytes : REQUEST_BYTES_DEFAULT;
     set_range(list, out);
@@ -309,7 +309,8 @@ struct refusal request_scan(const struct node_state *state, const struct message
         return REFUSED(ERR_LIMIT, "limit: at most 10000 keys");
     if (scan->bytes > REQUEST_BYTES_MAX)
         return REFUSED(ERR_LIMIT, "bytes: at most 4194304");
-    *out = (struct read_query){.wait_for_id = scan->min_id, .by_key = true};
+    *out = (struct read_query){
+        .wait_for_id = scan->min_id, .by_key = true, .limit_us = scan->limit_us};
     out->keys = (struct message_scan_keys){
         .after = scan->after, .prefix = scan->prefix, .limit = scan->limit, .bytes = scan->bytes};
     return set_consistency(scan->consistency, scan->max_lag_ms, out);

@@ -51,6 +51,7 @@ struct read_query {
     bool counts_only;              /* the changes of `read` are only counted */
     bool exact;                    /* counts_only: and each is read for its size */
     struct message_scan_keys keys; /* without ticket */
+    uint64_t limit_us;             /* the time limit that the client has asked for; 0: none */
     bool from_head;                /* read.since is the newest change when the read begins */
 };
 

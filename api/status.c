@@ -119,7 +119,7 @@ void status_request(struct api *api, const struct frontend_route *route,
         limits_add_read(api, route, message->request, MESSAGE_STATUS, NULL);
     if (pending == NULL)
         return;
-    pending->state = PENDING_READ_STORAGE;
+    pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
     pending->deadline_ms = api->base.loop.now_ms + REPLY_MS;
     pending->has_consensus_counters = link_send(&api->consensus, 0, &count) != ERR_NONE;
     pending->has_storage_counters = link_send(&api->state_thread, 0, &tally) != ERR_NONE;

@@ -25,7 +25,8 @@ static void remove_at(struct usage_table *table, struct usage **link)
 
 static bool is_idle(const struct usage *usage, uint64_t now_ms)
 {
-    if (usage->connections.count > 0)
+    if (usage->connections.count > 0 || usage->is_waiting || usage->queries.running > 0 ||
+        usage->queries.stalls.paid_ms > now_ms || usage->rejected_puts.paid_ms > now_ms)
         return false;
     for (uint32_t limit = 0; limit < CLIENT_LIMIT_COUNT; limit++)
         if (usage->held[limit] > 0 || usage->rates[limit].paid_ns > now_ms * MS_NS)
@@ -75,6 +76,11 @@ struct usage *usage_of_connections(struct conn_group *connections)
     return (struct usage *)connections;
 }
 
+struct usage *usage_of_queries(struct query_lane *queries)
+{
+    return (struct usage *)(void *)((char *)queries - offsetof(struct usage, queries));
+}
+
 static uint64_t choose(enum client_limit limit, const struct client_limits *own,
                        const struct client_limits *node)
 {
@@ -95,6 +101,7 @@ void usage_set_limits(struct usage *usage, const struct client_limits *own,
         usage->limits.at[limit] = value;
     }
     usage->is_exempt = own == NULL;
+    usage->connections.cpu_percent = usage->is_exempt ? 0 : usage->limits.at[LIMIT_CPU_PERCENT];
     usage->connections.unsent_max = usage->limits.at[LIMIT_UNREAD_BYTES];
     usage->connections.incomplete_max = usage->limits.at[LIMIT_INCOMPLETE_BYTES];
 }

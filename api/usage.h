@@ -6,6 +6,7 @@
 #ifndef API_USAGE_H
 #define API_USAGE_H
 
+#include "api/query_lane.h"
 #include "common/keys.h"
 #include "protocol/log/certificate.h"
 #include "protocol/zmtp/conn_group.h"
@@ -30,6 +31,10 @@ struct usage {
     struct client_limits limits;         /* all are set */
     uint64_t held[CLIENT_LIMIT_COUNT];
     struct usage_rate rates[CLIENT_LIMIT_COUNT];
+    struct query_lane queries;
+    struct cpu_stalls rejected_puts;
+    bool is_waiting; /* it is in the list of keys whose queries wait */
+    struct usage *next_waiting;
     uint64_t quiet_until_ms; /* no warning about this client is logged until then */
     struct usage *chain, *next;
 };
@@ -60,8 +65,9 @@ void usage_table_close(struct usage_table *table);
 struct usage *usage_table_get(struct usage_table *table, const uint8_t key[KEY_SIZE]);
 void usage_table_remove_idle(struct usage_table *table, uint64_t now_ms);
 
-/* Returns the entry whose connections these are. */
+/* Returns the entry whose connections or queries these are. */
 struct usage *usage_of_connections(struct conn_group *connections);
+struct usage *usage_of_queries(struct query_lane *queries);
 
 /* Each limit is taken from `own`, else from `node`, else from client_limits.def. `own` is NULL for
  * a key that has no limits. A rate that changes starts with its full burst. */

@@ -19,4 +19,8 @@ void put_order_waive(struct ca *ca, uint64_t number);
  * the put has finished, gets the delay. Call it as put_order_waive. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
+/* Later calls of ca_list and ca_scan ask the node to end each page after about this much work, and
+ * add the CPU time that it reports to *cpu_us. A node may do neither. 0 asks for nothing. */
+void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
+
 #endif

@@ -65,13 +65,13 @@ static void run_timers(struct loop *loop)
 
 static uint64_t wait_for(const struct loop *loop, uint64_t max_wait_ms)
 {
-    uint64_t wait = max_wait_ms;
+    uint64_t wait = max_wait_ms, now_ms = clock_now_ms();
     for (uint32_t i = 0; i < LOOP_TIMERS_MAX; i++) {
         uint64_t due = loop->timers[i].due_ms;
-        if (due != 0 && due <= loop->now_ms)
+        if (due != 0 && due <= now_ms)
             return 0;
-        if (due != 0 && due - loop->now_ms < wait)
-            wait = due - loop->now_ms;
+        if (due != 0 && due - now_ms < wait)
+            wait = due - now_ms;
     }
     return wait;
 }
@@ -85,7 +85,8 @@ static void sleep_on(struct loop *loop, uint64_t wait_ms)
     int rc = poll(fds, loop->source_count, (int)wait_ms);
     assert(rc >= 0 || errno == EINTR);
     for (uint32_t i = 0; i < loop->source_count && rc > 0; i++)
-        loop->sources[i].marked = fds[i].revents != 0;
+        loop->sources[i].marked |= fds[i].revents != 0;
+    loop->polled_ms = loop->now_ms;
 }
 
 void loop_add_socket(struct loop *loop, void *socket, loop_drain *drain, void *owner)
@@ -209,6 +210,7 @@ static void mark_all(struct loop *loop)
 void loop_turn(struct loop *loop, uint64_t max_wait_ms)
 {
     loop->now_ms = clock_now_ms();
+    loop->turns++;
     mark_all(loop);
     drain_marked(loop);
     run_timers(loop);
@@ -217,6 +219,8 @@ void loop_turn(struct loop *loop, uint64_t max_wait_ms)
     push_all(loop);
     if (!loop->stopped && !is_marked(loop))
         sleep_on(loop, wait_for(loop, max_wait_ms));
+    else if (!loop->stopped && loop->polled_ms != loop->now_ms)
+        sleep_on(loop, 0); /* a source that always has more must not starve the others */
 }
 
 int loop_run(struct loop *loop)

@@ -50,6 +50,8 @@ struct loop {
     void *flush_owner;
     struct loop_push pushes[LOOP_PUSHES_MAX];
     uint64_t now_ms;        /* when this turn began */
+    uint64_t turns;         /* how many have begun */
+    uint64_t polled_ms;     /* `now_ms` of the last turn that polled the sources */
     uint64_t marked_all_ms; /* when all sources were marked last */
     bool stopped;
     int exit_code;

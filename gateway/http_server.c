@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "common/text.h"
 #include "gateway/admission.h"
+#include "gateway/cluster/cpu_limit.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/http/client_certificate.h"
 #include "gateway/http/client_id.h"
@@ -145,7 +146,8 @@ static bool take_body(struct http_request *request, const char *data, size_t siz
     gateway_count(&request->gateway->counters.bytes_received, size);
     bool is_kept = !request->refused && request->received <= request->body_max &&
                    route_is_write(request->route);
-    if (is_kept && !admission_count_body(request, request->received)) {
+    if (is_kept &&
+        !(admission_count_body(request, request->received) && cpu_limit_check_upload(request))) {
         request->refused = true;
         request->step = http_request_is_ready;
     }
@@ -154,6 +156,16 @@ static bool take_body(struct http_request *request, const char *data, size_t siz
     else
         bytes_close(&request->body);
     return request->received < DISCARDED_MAX;
+}
+
+static enum MHD_Result send_when_due(struct http_request *request)
+{
+    uint64_t delay_us = request->stream == NULL ? cpu_limit_end(request) : 0;
+    if (delay_us == 0)
+        return send_reply(request);
+    request->has_reply = true;
+    http_loop_delay(request->loop, request, delay_us);
+    return MHD_YES;
 }
 
 static enum MHD_Result begin(struct http_server *server, struct http_request *request,
@@ -191,7 +203,11 @@ static enum MHD_Result on_request(void *owner, struct MHD_Connection *connection
                          "the body has more than %llu bytes; split it into several writes",
                          (unsigned long long)request->body_max);
     }
-    return request->step(request) == HTTP_REPLY ? send_reply(request) : MHD_YES;
+    if (request->has_reply)
+        return send_reply(request);
+    bool is_allowed = request->has_body || cpu_limit_begin(request);
+    request->has_body = true;
+    return !is_allowed || request->step(request) == HTTP_REPLY ? send_when_due(request) : MHD_YES;
 }
 
 /* Idle connections give way to new ones. libmicrohttpd closes a socket that was shut down. */

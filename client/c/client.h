@@ -98,9 +98,10 @@ struct ca {
     struct pipeline pipeline;
     struct client_request *unused; /* to be used again */
     struct txid_pool *txids;
-    uint64_t born;    /* newest log time that a node reported; 0: none yet */
-    uint64_t born_ms; /* when a node last reported one */
-    uint64_t seen;    /* highest change id that this handle has written or read */
+    uint64_t born;                        /* newest log time that a node reported; 0: none yet */
+    uint64_t born_ms;                     /* when a node last reported one */
+    uint64_t read_limit_us, *read_cpu_us; /* see reads_limit_time */
+    uint64_t seen; /* highest change id that this handle has written or read */
     uint64_t tick_due_ms, born_due_ms;
     uint64_t received_ms;         /* when the sockets were last read: later replies are no older */
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
@@ -246,6 +247,7 @@ enum ca_code put_table(struct ca *ca, const struct ca_write *write, const struct
 MUST_USE enum err page_open(struct span rows, bool single, struct ca_page **page);
 
 /* For ca_page_info. */
+uint64_t page_cpu_us(const struct ca_page *page);
 void page_set_info(struct ca_page *page, const struct message_list_is *reply);
 void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply);
 

@@ -12,6 +12,7 @@ struct ca_page {
     struct ca_row *rows;
     struct ca_bytes *tags; /* of all rows */
     uint32_t count;
+    uint64_t cpu_us;
     struct ca_page_info info;
     char next[CLIENT_TEXT_MAX], prev[CLIENT_TEXT_MAX], next_key[CHANGE_KEY_MAX + 1];
 };
@@ -88,8 +89,14 @@ enum err page_open(struct span rows, bool single, struct ca_page **page)
     return err;
 }
 
+uint64_t page_cpu_us(const struct ca_page *page)
+{
+    return page->cpu_us;
+}
+
 void page_set_info(struct ca_page *page, const struct message_list_is *reply)
 {
+    page->cpu_us = reply->cpu_us;
     span_to_string(page->next, sizeof page->next, reply->next);
     span_to_string(page->prev, sizeof page->prev, reply->prev);
     page->info = (struct ca_page_info){
@@ -107,6 +114,7 @@ void page_set_info(struct ca_page *page, const struct message_list_is *reply)
 void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply)
 {
     size_t size = reply->next.size < CHANGE_KEY_MAX ? reply->next.size : CHANGE_KEY_MAX;
+    page->cpu_us = reply->cpu_us;
     span_to_string(page->next_key, sizeof page->next_key, reply->next);
     page->info = (struct ca_page_info){.at_end = reply->at_end,
                                        .last_id = reply->last_id,

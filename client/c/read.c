@@ -50,6 +50,16 @@ enum ca_code ca_get_key(struct ca *ca, const char *key, struct ca_page **page)
     return client_call(ca, request, copy_get, page);
 }
 
+static enum ca_code read_page(struct ca *ca, struct client_request *request,
+                              enum err (*copy)(void *into, const struct message *reply),
+                              struct ca_page **page)
+{
+    enum ca_code code = client_call(ca, request, copy, page);
+    if (*page != NULL && ca->read_cpu_us != NULL)
+        *ca->read_cpu_us += page_cpu_us(*page);
+    return code;
+}
+
 static enum err copy_scan(void *into, const struct message *reply)
 {
     struct ca_page **page = into;
@@ -73,7 +83,8 @@ enum ca_code ca_scan(struct ca *ca, const struct ca_scan *scan, struct ca_page *
     request->message.scan.bytes = scan->bytes;
     request->message.scan.min_id = ca->seen;
     request->message.scan.consistency = client_consistency(ca, &request->message.scan.max_lag_ms);
-    return client_call(ca, request, copy_scan, page);
+    request->message.scan.limit_us = ca->read_limit_us;
+    return read_page(ca, request, copy_scan, page);
 }
 
 static enum err copy_list(void *into, const struct message *reply)
@@ -140,7 +151,8 @@ enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page
     request->message.list.min_id = ca->seen;
     request->message.list.consistency = client_consistency(ca, &request->message.list.max_lag_ms);
     request->patience_ms = ca->options.patience_ms + query->block_ms;
-    enum ca_code code = client_call(ca, request, copy_list, page);
+    request->message.list.limit_us = ca->read_limit_us;
+    enum ca_code code = read_page(ca, request, copy_list, page);
     uint32_t count = *page != NULL ? ca_page_count(*page) : 0;
     if (count > 0)
         client_note_seen(ca, ca_page_row(*page, query->reverse ? 0 : count - 1)->id);

@@ -26,7 +26,8 @@ struct gateway {
     struct change_follower follower;
     struct node_watch watch;
     pthread_mutex_t tokens_lock;
-    struct tokens *tokens; /* NULL: none are used */
+    struct tokens *tokens;        /* NULL: none are used */
+    struct cpu_activity activity; /* of the tokens; under their lock */
     struct gateway_counters counters;
     struct option_list cors_origins;
     const char *scheme, *prefix; /* of its URLs; the prefix may be empty */

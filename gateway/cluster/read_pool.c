@@ -1,10 +1,19 @@
 #include "gateway/cluster/read_pool.h"
 
-enum { READ_TIMEOUT_MS = 5000 };
+#include "client/private.h"
+#include "common/clock.h"
+#include "gateway/cluster/cpu_limit.h"
+
+#include <unistd.h>
+
+enum { READ_TIMEOUT_MS = 5000, THREADS_FOR_COSTLY_JOBS = 1 };
 
 struct ca *reader_handle(struct reader *reader)
 {
-    return cluster_handle_get(&reader->handle);
+    struct ca *ca = cluster_handle_get(&reader->handle);
+    if (ca != NULL)
+        reads_limit_time(ca, reader->limit_us, &reader->node_cpu_us);
+    return ca;
 }
 
 void reader_reset(struct reader *reader)
@@ -30,14 +39,38 @@ static bool take(struct read_pool *pool, struct fair_item *item)
     return found;
 }
 
+static void run_job(struct reader *reader, struct http_request *request)
+{
+    if (!cpu_limit_check_write(request) || request->job(request, reader))
+        http_request_resume(request);
+}
+
+/* The thread pauses before it finishes the item, so it does not start another one of this client.
+ */
+static void run_counted_job(struct reader *reader, struct http_request *request)
+{
+    struct gateway *gateway = request->gateway;
+    struct rights *rights = rights_acquire(request->rights); /* the job may end the request */
+    uint64_t percent = request->limits.at[HTTP_LIMIT_CPU_PERCENT], began_us = clock_thread_us();
+    reader->node_cpu_us = 0;
+    run_job(reader, request);
+    uint64_t cost_us = clock_thread_us() - began_us + reader->node_cpu_us;
+    uint64_t pause_us = cpu_limit_count_read(gateway, rights, percent, cost_us);
+    rights_release(rights);
+    if (pause_us > 0)
+        usleep((useconds_t)pause_us);
+}
+
 static int run(void *self)
 {
     struct reader *reader = self;
     struct fair_item item = {0};
     while (take(reader->pool, &item)) {
-        struct http_request *request = item.owner;
-        if (request->job(request, reader))
-            http_request_resume(request);
+        reader->limit_us = cpu_limit_of_reads(item.owner);
+        if (reader->limit_us > 0)
+            run_counted_job(reader, item.owner);
+        else
+            run_job(reader, item.owner);
     }
     reader_reset(reader);
     return 0;
@@ -82,9 +115,12 @@ void read_pool_close(struct read_pool *pool)
 void read_pool_submit(struct read_pool *pool, struct http_request *request,
                       bool (*job)(struct http_request *request, struct reader *reader))
 {
+    uint64_t threads = request->is_large_write || cpu_limit_of_reads(request) == CPU_SHORT_QUERY_US
+                           ? THREADS_FOR_COSTLY_JOBS
+                           : request->limits.at[HTTP_LIMIT_READ_THREADS];
     const struct fair_item item = {
         .client = request->client,
-        .running_max = pool->factor * request->limits.at[HTTP_LIMIT_READ_THREADS],
+        .running_max = pool->factor * threads,
         .bytes_max = UINT64_MAX,
         .owner = request,
     };

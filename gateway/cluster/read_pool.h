@@ -17,6 +17,7 @@ struct reader {
     struct read_pool *pool;
     struct worker worker;
     struct cluster_handle handle;
+    uint64_t limit_us, node_cpu_us; /* of the present job; see cpu_limit.h */
 };
 
 struct read_pool {

@@ -1,5 +1,6 @@
 #include "gateway/http/http_loop.h"
 
+#include "common/clock.h"
 #include "gateway/http/http_request.h"
 
 #include <microhttpd.h>
@@ -7,7 +8,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64, OWN_FDS = 3 };
+enum { WAIT_MAX_MS = 200, HANGUPS_MAX = 64, OWN_FDS = 3, RESUMED_PER_PASS = 8 };
 
 static int socket_of(const struct http_request *request)
 {
@@ -25,18 +26,56 @@ static void report_hangups(struct http_loop *loop)
     }
 }
 
+/* libmicrohttpd serves all resumed requests before it looks for new ones. If thousands of one token
+ * end together, such as long polls, another token would wait for all of them. */
+static bool must_defer(struct http_loop *loop, struct rights *rights, uint64_t now_ms)
+{
+    if (rights == NULL)
+        return false;
+    cpu_activity_note(&loop->activity, (uintptr_t)rights, now_ms);
+    rights->cpu.resumed = rights->cpu.pass == loop->passes ? rights->cpu.resumed + 1 : 1;
+    rights->cpu.pass = loop->passes;
+    return rights->cpu.resumed > RESUMED_PER_PASS &&
+           cpu_activity_has_other(&loop->activity, (uintptr_t)rights, now_ms);
+}
+
+static void defer(struct http_loop *loop, struct http_request *request)
+{
+    request->next = NULL;
+    *(loop->deferred != NULL ? &loop->last_deferred->next : &loop->deferred) = request;
+    loop->last_deferred = request;
+}
+
 static void resume_all(struct http_loop *loop)
 {
     struct http_request *request;
+    uint64_t now_ms = clock_now_ms();
+    loop->passes++;
     while ((request = queue_pop(&loop->resumed)) != NULL)
+        if (must_defer(loop, request->rights, now_ms))
+            defer(loop, request);
+        else
+            MHD_resume_connection(request->connection);
+    for (int i = 0; i < RESUMED_PER_PASS && (request = loop->deferred) != NULL; i++) {
+        loop->deferred = request->next;
         MHD_resume_connection(request->connection);
+    }
+    while ((request = loop->delayed) != NULL && request->due_us <= clock_now_us()) {
+        loop->delayed = request->next;
+        MHD_resume_connection(request->connection);
+    }
 }
 
 static int wait_ms(struct http_loop *loop)
 {
     MHD_UNSIGNED_LONG_LONG due_ms;
     bool is_due = MHD_get_timeout(loop->daemon, &due_ms) == MHD_YES && due_ms < WAIT_MAX_MS;
-    return is_due ? (int)due_ms : WAIT_MAX_MS;
+    due_ms = loop->deferred != NULL ? 0 : is_due ? due_ms : WAIT_MAX_MS;
+    if (loop->delayed == NULL)
+        return (int)due_ms;
+    uint64_t now_us = clock_now_us(), due_us = loop->delayed->due_us;
+    uint64_t left_ms = due_us > now_us ? (due_us - now_us + 999) / 1000 : 0;
+    return (int)(left_ms < due_ms ? left_ms : due_ms);
 }
 
 static int run(void *self)
@@ -83,6 +122,17 @@ void http_loop_close(struct http_loop *loop)
 void http_loop_resume(struct http_loop *loop, struct http_request *request)
 {
     queue_push_now(&loop->resumed, request, 0);
+}
+
+void http_loop_delay(struct http_loop *loop, struct http_request *request, uint64_t delay_us)
+{
+    struct http_request **link = &loop->delayed;
+    request->due_us = clock_now_us() + delay_us;
+    while (*link != NULL && (*link)->due_us <= request->due_us)
+        link = &(*link)->next;
+    request->next = *link;
+    *link = request;
+    MHD_suspend_connection(request->connection);
 }
 
 void http_loop_linger(struct http_loop *loop, struct http_request *request)

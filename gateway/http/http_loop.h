@@ -6,6 +6,7 @@
 #ifndef GATEWAY_HTTP_HTTP_LOOP_H
 #define GATEWAY_HTTP_HTTP_LOOP_H
 
+#include "common/cpu_budget.h"
 #include "common/worker.h"
 #include "gateway/http/lingering.h"
 
@@ -16,9 +17,14 @@ struct http_loop {
     struct MHD_Daemon *daemon; /* NULL: not open */
     struct worker worker;
     struct lingering lingering;
-    struct queue resumed; /* requests that other threads have given back */
-    int hangups;          /* epoll descriptor with the sockets of the watched requests */
-    bool stops;           /* atomic */
+    struct queue resumed;         /* requests that other threads have given back */
+    struct http_request *delayed; /* suspended until their due_us, the earliest first */
+    /* Requests that are resumed in a later pass, because their token has many at once. */
+    struct http_request *deferred, *last_deferred;
+    struct cpu_activity activity; /* of the tokens whose requests are resumed */
+    uint64_t passes;
+    int hangups; /* epoll descriptor with the sockets of the watched requests */
+    bool stops;  /* atomic */
 };
 
 /* Starts the thread. The daemon must use MHD_USE_EPOLL without an internal thread.
@@ -30,6 +36,9 @@ void http_loop_close(struct http_loop *loop);
 
 /* Resumes a suspended request. Any thread may call this. */
 void http_loop_resume(struct http_loop *loop, struct http_request *request);
+
+/* Suspends a request for this long. Only the loop's thread may call this. */
+void http_loop_delay(struct http_loop *loop, struct http_request *request, uint64_t delay_us);
 
 /* Until http_loop_unwatch, calls request->on_hangup when the client closes its side of the
  * connection, and again when the connection is reset. Only the loop's thread may call these. */

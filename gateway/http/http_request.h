@@ -37,8 +37,12 @@ struct http_request {
     bool began, refused, is_head;
     bool skips_body; /* the reply is sent without reading the body, and ends the connection */
     bool closes;     /* the connection ends after the reply */
-    struct http_connection *socket; /* only for the thread of libmicrohttpd */
-    uint64_t client;                /* its id; this and the next three are set by admission.h */
+    bool has_body;   /* it has arrived completely */
+    bool has_reply;  /* which was delayed */
+    bool is_large_write, is_write_counted; /* see token_cpu_begin_write */
+    uint64_t due_us;                       /* of a reply that is delayed */
+    struct http_connection *socket;        /* only for the thread of libmicrohttpd */
+    uint64_t client; /* its id; this and the next three are set by admission.h */
     struct http_limits limits;
     uint64_t used[HTTP_LIMIT_COUNT];
     struct bytes over_limit; /* why a stream cannot begin; empty: it can */

@@ -13,17 +13,19 @@
 #include "common/err.h"
 #include "common/hash.h"
 #include "gateway/http/http_limits.h"
+#include "gateway/http/token_cpu.h"
 #include "protocol/log/terms.h"
 
 enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 256 };
 
-/* What one token may do. Shared by its requests; only `references` changes. */
+/* What one token may do. Shared by its requests; only `references` and `cpu` change. */
 struct rights {
     uint32_t references;
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
     struct terms read, write;
     struct http_limits limits;
+    struct token_cpu cpu;
     struct bytes text; /* of the terms */
 };
 

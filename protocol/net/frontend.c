@@ -91,13 +91,27 @@ static enum err check_batch(struct span requests)
     return ERR_NONE;
 }
 
-static void handle_batch(struct frontend *frontend, const struct frontend_route *route,
-                         const struct message *batch)
+/* Handles the requests in from->rest, until the turn of the connection is over. */
+static void continue_batch(struct frontend *frontend, const struct frontend_route *route,
+                           struct conn *from)
 {
-    struct span rest = batch->batch.requests;
     struct wire_value item;
     struct message message;
     const char *field;
+    while (wire_next(&from->rest, &item)) {
+        frontend->received++;
+        enum err err = message_decode_map(item.bytes, &message, &field);
+        handle(frontend, route, &message, err, field);
+        if (route->keyed && conn_turn_is_over(from))
+            return;
+    }
+}
+
+static void handle_batch(struct frontend *frontend, const struct frontend_route *route,
+                         struct conn *from, const struct message *batch)
+{
+    struct span rest = batch->batch.requests;
+    struct wire_value item;
     enum err err = check_batch(rest);
     if (err != ERR_NONE) {
         refuse(frontend, route, batch->request, err, "requests");
@@ -105,11 +119,8 @@ static void handle_batch(struct frontend *frontend, const struct frontend_route 
     }
     frontend->received--;          /* its requests count in its place */
     (void)wire_next(&rest, &item); /* the head of the list */
-    while (wire_next(&rest, &item)) {
-        frontend->received++;
-        err = message_decode_map(item.bytes, &message, &field);
-        handle(frontend, route, &message, err, field);
-    }
+    from->rest = rest;
+    continue_batch(frontend, route, from);
 }
 
 static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
@@ -118,6 +129,10 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
     struct message message;
     struct frontend_route route = {.conn = from->id, .keyed = from->zmtp.secure};
     const char *field;
+    if (from->rest.size > 0 && keep_route(&route, frames)) {
+        continue_batch(frontend, &route, from);
+        return;
+    }
     frontend->received++;
     if (frames->count > ZMTP_FRAMES_MAX) {
         note_refusal(frontend, "too many frames", ERR_LIMIT);
@@ -127,7 +142,7 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
     if (!keep_route(&route, frames))
         refuse_envelope(frontend, &route, message.request, frames);
     else if (err == ERR_NONE && message.type == MESSAGE_BATCH)
-        handle_batch(frontend, &route, &message);
+        handle_batch(frontend, &route, from, &message);
     else
         handle(frontend, &route, &message, err, field);
 }

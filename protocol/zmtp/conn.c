@@ -12,7 +12,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { SETTLE_MS = 500 };
+enum { SETTLE_MS = 500, TURN_RECEIVE_MAX = 256 << 10 };
 
 /* ---- the table of connections ---------------------------------------------------------------- */
 
@@ -114,6 +114,35 @@ void conn_cancel_flush(struct conn *conn)
     conn->needs_flush = false;
 }
 
+void conn_enqueue(struct conn *conn)
+{
+    struct conn_group_turns *turns = &conn->group->turns;
+    if (turns->first == NULL) {
+        turns->next = conn->socket->waiting;
+        conn->socket->waiting = conn->group;
+    }
+    conn->next_paused = NULL;
+    *(turns->first != NULL ? &turns->last->next_paused : &turns->first) = conn;
+    turns->last = conn;
+}
+
+void conn_dequeue(struct conn *conn)
+{
+    struct conn_group_turns *turns = &conn->group->turns;
+    struct conn *previous = NULL;
+    for (struct conn *at = turns->first; at != conn; at = at->next_paused)
+        previous = at;
+    *(previous != NULL ? &previous->next_paused : &turns->first) = conn->next_paused;
+    if (turns->last == conn)
+        turns->last = previous;
+    if (turns->first != NULL)
+        return;
+    struct conn_group **link = &conn->socket->waiting;
+    while (*link != conn->group)
+        link = &(*link)->turns.next;
+    *link = turns->next;
+}
+
 /* ---- the end of a connection ----------------------------------------------------------------- */
 
 /* Also keeps the sums of the socket and of the group. */
@@ -140,6 +169,9 @@ bool conn_count_incomplete(struct conn *conn)
 
 void conn_set_group(struct conn *conn, struct conn_group *group)
 {
+    if (conn->is_paused)
+        conn_dequeue(conn);
+    conn->is_paused = conn->is_paused && group != NULL;
     if (conn->group != NULL) {
         conn->group->count--;
         conn->group->unsent -= conn->unsent;
@@ -151,6 +183,8 @@ void conn_set_group(struct conn *conn, struct conn_group *group)
         group->count++;
         group->unsent += conn->unsent;
     }
+    if (conn->is_paused)
+        conn_enqueue(conn);
 }
 
 /* The connection keeps its id, and may be opened again. */
@@ -293,6 +327,12 @@ static void conn_watch(struct conn *conn, int operation, uint32_t events)
     conn->ended = conn->ended || rc != 0;
 }
 
+static void watch_open(struct conn *conn)
+{
+    conn_watch(conn, EPOLL_CTL_MOD,
+               (conn->is_paused ? 0 : EPOLLIN) | (conn->blocked ? EPOLLOUT : 0));
+}
+
 enum err conn_check_writable(const struct conn *conn)
 {
     if (!conn->up)
@@ -324,7 +364,57 @@ void conn_flush(struct conn *conn)
     if (conn->blocked == (left.size > 0))
         return;
     conn->blocked = !conn->blocked;
-    conn_watch(conn, EPOLL_CTL_MOD, conn->blocked ? EPOLLIN | EPOLLOUT : EPOLLIN);
+    watch_open(conn);
+}
+
+/* ---- receiving ------------------------------------------------------------------------------- */
+
+bool conn_receive(struct conn *conn)
+{
+    size_t capacity;
+    uint8_t *at = zmtp_receive_buffer(&conn->zmtp, &capacity);
+    if (conn->group != NULL && capacity > TURN_RECEIVE_MAX)
+        capacity = TURN_RECEIVE_MAX;
+    ssize_t size = at != NULL ? recv(conn->fd, at, capacity, MSG_DONTWAIT) : 0;
+    if (size > 0) {
+        zmtp_received(&conn->zmtp, (size_t)size);
+        conn->heard_ms = clock_now_ms();
+    } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
+        conn->ended = true;
+    }
+    return size == (ssize_t)capacity;
+}
+
+enum err conn_next(struct conn *conn, struct zmtp_message *message)
+{
+    enum err err = zmtp_next(&conn->zmtp, message);
+    if (zmtp_waiting(&conn->zmtp).size > 0)
+        conn_flush_later(conn); /* a step of the handshake, or a PONG */
+    return err;
+}
+
+void conn_end_delivery(struct conn *conn, enum err err)
+{
+    if (err == ERR_NOT_FOUND && !conn_count_incomplete(conn))
+        err = ERR_LIMIT;
+    if (err != ERR_NOT_FOUND || conn->ended)
+        conn_end(conn, err == ERR_NOT_FOUND ? ERR_CLOSED : err);
+}
+
+/* The time in which a connection was not read is no silence of its peer. */
+void conn_set_paused(struct conn *conn, bool is_paused)
+{
+    if (conn->is_paused == is_paused)
+        return;
+    conn->is_paused = is_paused;
+    if (!is_paused)
+        conn->heard_ms = clock_now_ms();
+    watch_open(conn);
+}
+
+bool conn_turn_is_over(const struct conn *conn)
+{
+    return conn->turn_end_us != 0 && clock_now_us() >= conn->turn_end_us;
 }
 
 /* ---- the handshake --------------------------------------------------------------------------- */

@@ -38,6 +38,21 @@ void conn_end(struct conn *conn, enum err err);
  * must end, because that is too much for its group. */
 bool conn_count_incomplete(struct conn *conn);
 
+/* Reads from the descriptor once. Returns true if there may be more. */
+bool conn_receive(struct conn *conn);
+
+/* As zmtp_next; also sends what the protocol itself has to reply. */
+MUST_USE enum err conn_next(struct conn *conn, struct zmtp_message *message);
+
+/* Called when conn_next has returned this error. Ends the connection unless it waits for more. */
+void conn_end_delivery(struct conn *conn, enum err err);
+
+/* A paused connection is not read. It is in the queue of its group, and the group is in that of the
+ * socket. */
+void conn_set_paused(struct conn *conn, bool is_paused);
+void conn_enqueue(struct conn *conn);
+void conn_dequeue(struct conn *conn);
+
 void conn_flush(struct conn *conn);
 void conn_cancel_flush(struct conn *conn);
 void conn_set_ready(struct conn *conn); /* something was received */

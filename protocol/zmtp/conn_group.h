@@ -1,15 +1,28 @@
-/* conn_group.h - connections that share a budget for buffered bytes, such as those of one client.
+/* conn_group.h - connections that share a budget for buffered bytes and for CPU time, such as those
+ * of one client.
  *
  * A connection joins a group with conn_set_group (zmtp_socket.h), and leaves it when it ends. */
 #ifndef PROTOCOL_ZMTP_CONN_GROUP_H
 #define PROTOCOL_ZMTP_CONN_GROUP_H
 
-#include <stdint.h>
+#include "common/cpu_budget.h"
 
 /* A connection with fewer bytes of an incomplete message is never closed for them. */
 enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
 
+struct conn;
+
+/* How the group takes turns with the others; see conn_turns.h. */
+struct conn_group_turns {
+    struct cpu_share share;
+    uint64_t loop_turn, used_us; /* the time that it has used in that turn of the loop */
+    struct conn *first, *last;   /* the paused connections */
+    struct conn_group *next;     /* among the groups that have some */
+};
+
 struct conn_group {
+    uint64_t cpu_percent; /* its share while another group is active; 0: no limit */
+    struct conn_group_turns turns;
     uint64_t count;
     /* Bytes that the peers have not read. At the maximum, connections that have such bytes are not
      * writable. */

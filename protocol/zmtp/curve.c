@@ -303,6 +303,53 @@ void curve_seal(struct curve *curve, uint8_t *body, size_t size, uint8_t flags)
     crypto_box_detached_afternm(body - 1, mac, body - 1, size + 1, nonce, curve->shared);
 }
 
+/* The steps of crypto_box_open_detached_afternm, for a message in parts. The first 32 bytes of the
+ * key stream are the key of the MAC, so every part but the last ends 32 bytes into a block. */
+enum { BLOCK_SIZE = 64, MAC_KEY_SIZE = crypto_onetimeauth_KEYBYTES, AHEAD_MIN = 65536 };
+
+_Static_assert(sizeof(crypto_onetimeauth_state) == sizeof((struct curve){0}.mac_state), "fits");
+
+static void unseal_part(struct curve *curve, uint8_t *command, size_t end)
+{
+    uint8_t nonce[NONCE_SIZE], *sealed = command + CURVE_HEAD_SIZE + CURVE_MAC_SIZE;
+    crypto_onetimeauth_state *mac = (void *)curve->mac_state;
+    make_nonce(nonce, prefix_of(!curve->server), command + 8);
+    if (curve->unsealed == 0) {
+        uint8_t block[BLOCK_SIZE] = {0};
+        curve->unsealed = BLOCK_SIZE - MAC_KEY_SIZE;
+        memcpy(block + MAC_KEY_SIZE, sealed, curve->unsealed);
+        crypto_stream_xsalsa20_xor(block, block, sizeof block, nonce, curve->shared);
+        crypto_onetimeauth_init(mac, block);
+        crypto_onetimeauth_update(mac, sealed, curve->unsealed);
+        memcpy(sealed, block + MAC_KEY_SIZE, curve->unsealed);
+        sodium_memzero(block, sizeof block);
+    }
+    assert(end >= curve->unsealed);
+    uint8_t *at = sealed + curve->unsealed;
+    crypto_onetimeauth_update(mac, at, end - curve->unsealed);
+    crypto_stream_xsalsa20_xor_ic(at, at, end - curve->unsealed, nonce,
+                                  (MAC_KEY_SIZE + curve->unsealed) / BLOCK_SIZE, curve->shared);
+    curve->unsealed = end;
+}
+
+/* Returns true if the message is authentic. */
+static bool unseal_rest(struct curve *curve, uint8_t *command, size_t sealed)
+{
+    uint8_t mac[CURVE_MAC_SIZE];
+    unseal_part(curve, command, sealed);
+    crypto_onetimeauth_final((void *)curve->mac_state, mac);
+    curve->unsealed = 0;
+    return crypto_verify_16(mac, command + CURVE_HEAD_SIZE) == 0;
+}
+
+void curve_unseal_ahead(struct curve *curve, uint8_t *command, size_t arrived)
+{
+    if (curve->step != CURVE_DONE || arrived < AHEAD_MIN)
+        return;
+    size_t sealed = arrived - CURVE_HEAD_SIZE - CURVE_MAC_SIZE;
+    unseal_part(curve, command, sealed - (MAC_KEY_SIZE + sealed) % BLOCK_SIZE);
+}
+
 enum err curve_unseal(struct curve *curve, uint8_t *command, size_t size, uint8_t *flags,
                       struct span *body)
 {
@@ -312,8 +359,11 @@ enum err curve_unseal(struct curve *curve, uint8_t *command, size_t size, uint8_
         return ERR_BAD_MESSAGE;
     make_nonce(nonce, prefix_of(!curve->server), command + 8);
     size_t sealed = size - CURVE_HEAD_SIZE - CURVE_MAC_SIZE;
-    if (crypto_box_open_detached_afternm(sealed_at, sealed_at, mac, sealed, nonce, curve->shared) !=
-        0)
+    bool is_authentic = curve->unsealed > 0
+                            ? unseal_rest(curve, command, sealed)
+                            : crypto_box_open_detached_afternm(sealed_at, sealed_at, mac, sealed,
+                                                               nonce, curve->shared) == 0;
+    if (!is_authentic)
         return ERR_BAD_MESSAGE;
     curve->received = load_nonce(command + 8);
     *flags = sealed_at[0];

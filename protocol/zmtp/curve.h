@@ -35,7 +35,9 @@ struct curve {
     uint8_t short_public[KEY_SIZE], short_secret[KEY_SIZE], peer_short[KEY_SIZE];
     uint8_t shared[KEY_SIZE]; /* secret, from the two short-term keys */
     uint8_t cookie[CURVE_COOKIE_SIZE];
-    uint64_t sent, received; /* the last nonce in each direction */
+    uint64_t sent, received;             /* the last nonce in each direction */
+    size_t unsealed;                     /* bytes of the arriving message that are decrypted */
+    _Alignas(16) uint8_t mac_state[256]; /* of those bytes */
 };
 
 /* `server`: the key that the server must prove; NULL: we are the server. */
@@ -58,5 +60,9 @@ void curve_seal(struct curve *curve, uint8_t *body, size_t size, uint8_t flags);
  * changed on the way, or a repeated one. */
 MUST_USE enum err curve_unseal(struct curve *curve, uint8_t *command, size_t size, uint8_t *flags,
                                struct span *body);
+
+/* Decrypts in place what has arrived of a large MESSAGE command, so that little work remains for
+ * curve_unseal. Nothing is authenticated, or may be used, until that has succeeded. */
+void curve_unseal_ahead(struct curve *curve, uint8_t *command, size_t arrived);
 
 #endif

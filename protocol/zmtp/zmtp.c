@@ -175,6 +175,16 @@ size_t zmtp_incomplete_size(const struct zmtp *zmtp)
     return zmtp->in.size - zmtp->kept_from;
 }
 
+void zmtp_decrypt_ahead(struct zmtp *zmtp)
+{
+    struct frame frame;
+    if (!zmtp->secure || zmtp->step != ZMTP_READY ||
+        parse_frame_head(zmtp, &frame) != ERR_NOT_FOUND || frame.size == 0)
+        return;
+    size_t begin = zmtp->parsed + frame.head;
+    curve_unseal_ahead(&zmtp->curve, zmtp->in.data + begin, zmtp->in.size - begin);
+}
+
 struct span zmtp_waiting(const struct zmtp *zmtp)
 {
     size_t left = zmtp->out.size - zmtp->sent;

@@ -66,6 +66,9 @@ void zmtp_received(struct zmtp *zmtp, size_t size);
 /* After zmtp_next has returned ERR_NOT_FOUND: the bytes that have arrived of the next message. */
 size_t zmtp_incomplete_size(const struct zmtp *zmtp);
 
+/* After zmtp_next has returned ERR_NOT_FOUND: decrypts what has arrived of a large frame. */
+void zmtp_decrypt_ahead(struct zmtp *zmtp);
+
 /* Lends the next message. ERR_NOT_FOUND: more must be received first; `step` may have become
  * ZMTP_READY. All other errors end the connection:
  * ERR_BAD_MESSAGE: not ZMTP 3, or not allowed here.  ERR_LIMIT: a frame or message is too large.

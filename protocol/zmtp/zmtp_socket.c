@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "protocol/zmtp/conn.h"
+#include "protocol/zmtp/conn_turns.h"
 #include "protocol/zmtp/listener.h"
 #include "protocol/zmtp/zmtp_frame.h"
 
@@ -20,17 +21,19 @@ enum { EVENTS_MAX = 64 };
 /* True: there may be more to receive. */
 static bool receive(struct conn *conn)
 {
-    size_t capacity;
-    uint8_t *at = zmtp_receive_buffer(&conn->zmtp, &capacity);
-    ssize_t size = at != NULL ? recv(conn->fd, at, capacity, MSG_DONTWAIT) : 0;
-    if (size > 0) {
-        zmtp_received(&conn->zmtp, (size_t)size);
-        conn->heard_ms = clock_now_ms();
-    } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
-        conn->ended = true;
-    }
     conn_set_ready(conn);
-    return size == (ssize_t)capacity;
+    return conn_receive(conn);
+}
+
+/* epoll reports a reset also for a paused connection, whose requests can get no reply then. */
+static void on_input(struct conn *conn, uint32_t events)
+{
+    if (conn->is_paused && (events & (EPOLLHUP | EPOLLERR)))
+        conn_end(conn, ERR_CLOSED);
+    else if (conn->group == NULL)
+        receive(conn);
+    else if (!conn->is_paused)
+        conn_turns_on_readable(conn);
 }
 
 static void on_event(struct zmtp_socket *socket, const struct epoll_event *event)
@@ -44,7 +47,7 @@ static void on_event(struct zmtp_socket *socket, const struct epoll_event *event
         if (event->events & EPOLLOUT)
             conn_flush_later(conn);
         if (event->events & ~(uint32_t)EPOLLOUT)
-            receive(conn);
+            on_input(conn, event->events);
     }
 }
 
@@ -89,9 +92,7 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
 {
     socket->lending = NULL;
     for (struct conn *conn; (conn = socket->ready) != NULL;) {
-        enum err err = zmtp_next(&conn->zmtp, message);
-        if (zmtp_waiting(&conn->zmtp).size > 0)
-            conn_flush_later(conn); /* a step of the handshake, or a PONG */
+        enum err err = conn_next(conn, message);
         if ((err == ERR_NONE || err == ERR_NOT_FOUND) && !report_up(conn))
             continue;
         if (err == ERR_NONE) {
@@ -99,10 +100,7 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
             return true;
         }
         conn_clear_ready(conn);
-        if (err == ERR_NOT_FOUND && !conn_count_incomplete(conn))
-            err = ERR_LIMIT;
-        if (err != ERR_NOT_FOUND || conn->ended)
-            conn_end(conn, err == ERR_NOT_FOUND ? ERR_CLOSED : err);
+        conn_end_delivery(conn, err);
     }
     return false;
 }
@@ -117,7 +115,7 @@ static void tick_up(struct conn *conn, uint64_t now_ms)
     if (!conn->zmtp.knows_ping && !conn->blocked)
         conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
     uint64_t last_ms = conn->heard_ms > conn->pinged_ms ? conn->heard_ms : conn->pinged_ms;
-    if (now_ms >= conn->heard_ms + handlers->silence_ms) {
+    if (now_ms >= conn->heard_ms + handlers->silence_ms && !conn->is_paused) {
         conn_end(conn, ERR_TIMEOUT);
         return;
     }
@@ -241,6 +239,11 @@ static void on_timer(void *owner)
     zmtp_socket_tick(owner);
 }
 
+static void on_turn_timer(void *owner)
+{
+    conn_turns_continue(owner);
+}
+
 static void on_push(void *owner)
 {
     zmtp_socket_flush(owner);
@@ -268,6 +271,8 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
         loop_add_fd(loop, socket->epoll, on_epoll, socket);
     loop_add_push(loop, on_push, socket);
     socket->timer = loop_add_timer(loop, 0, 0, on_timer, socket);
+    if (!handlers->in_loop)
+        socket->turn_timer = loop_add_timer(loop, 0, 0, on_turn_timer, socket);
     return ERR_NONE;
 }
 

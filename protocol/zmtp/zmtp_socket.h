@@ -71,7 +71,7 @@ struct conn {
     bool accepted, up;
     bool ended;   /* the peer closed it; messages that it sent before are still to be delivered */
     bool blocked; /* the kernel takes no more until the peer reads */
-    bool is_ready, needs_flush;
+    bool is_ready, needs_flush, is_paused;
     struct conn *next_ready, *next_to_flush;
     size_t unsent;            /* bytes left by the last flush */
     size_t incomplete;        /* bytes of a message that has arrived in part */
@@ -88,6 +88,12 @@ struct conn {
     const char *failure;
     uint8_t server_key[KEY_SIZE];
     struct address_lookup *lookup;
+    /* The turns of a connection with a group. */
+    struct conn *next_paused;
+    uint64_t turn_end_us; /* 0: it is not having its turn */
+    struct span rest;     /* see conn_turn_is_over */
+    bool has_message;     /* `message` is not completely handled yet */
+    struct zmtp_message message;
 };
 
 struct conn_slot {
@@ -102,8 +108,10 @@ struct zmtp_socket {
     struct loop *loop;
     int epoll, listener;     /* -1: none */
     loop_drain *on_readable; /* of connections that the loop polls */
-    uint32_t timer;
-    uint64_t due_ms; /* of the next tick */
+    uint32_t timer, turn_timer;
+    struct cpu_activity activity; /* noted by the owner; a client is the address of its group */
+    struct conn_group *waiting;   /* the groups with paused connections */
+    uint64_t due_ms;              /* of the next tick */
     struct bytes slots;
     uint32_t slot_count, accepted; /* accepted: connections that we did not open */
     size_t unsent;
@@ -146,8 +154,13 @@ void conn_peer(const struct conn *conn, char text[ADDRESS_TEXT_MAX]);
 
 struct conn *conn_find(const struct zmtp_socket *socket, uint64_t id);
 
-/* Moves a connection to a group, which must exist until it leaves. `group` may be NULL. */
+/* Moves a connection to a group, which must exist until it leaves. Groups take turns, which
+ * needs a loop and no `in_loop`. `group` is NULL only for a connection that ends. */
 void conn_set_group(struct conn *conn, struct conn_group *group);
+
+/* For the handler of a message with several parts. If this returns true, it may store the remaining
+ * parts in conn->rest and return. It then gets the message again, until it leaves `rest` empty. */
+bool conn_turn_is_over(const struct conn *conn);
 
 /* Called before a message is written by zmtp_frame_begin and _end. ERR_CLOSED: the connection is
  * not up.  ERR_BUSY: the peer does not read. */

@@ -63,6 +63,30 @@ TEST(boxes_of_every_size_go_both_ways)
     }
 }
 
+TEST(a_box_that_is_decrypted_in_parts_is_still_authenticated)
+{
+    static uint8_t body[KiB(200)];
+    SCOPED(handshake) handshake = {0};
+    SCOPED(bytes) box = {0};
+    struct span got;
+    uint8_t flags;
+    randombytes_buf(body, sizeof body);
+    handshake_open(&handshake);
+    for (size_t turn = 0; turn < 260; turn++) {
+        struct span sent = SPAN(body, sizeof body - turn / 2);
+        bool is_changed = turn % 2 == 1;
+        seal(&handshake.client, &box, sent, 1);
+        box.data[turn < 130 ? 16 + turn : box.size - 1 - 1000 * (turn - 130)] ^= is_changed;
+        for (size_t arrived = turn; arrived < box.size; arrived += 30001)
+            curve_unseal_ahead(&handshake.server, box.data, arrived);
+        curve_unseal_ahead(&handshake.server, box.data, box.size - 1);
+        CHECK(handshake.server.unsealed > 0);
+        enum err err = curve_unseal(&handshake.server, box.data, box.size, &flags, &got);
+        CHECK(is_changed ? err == ERR_BAD_MESSAGE
+                         : err == ERR_NONE && flags == 1 && span_equal(got, sent));
+    }
+}
+
 TEST(closing_wipes)
 {
     SCOPED(handshake) handshake = {0};
@@ -251,7 +275,8 @@ TEST(a_box_sent_back_to_its_sender_is_refused)
 
 TEST_MAIN(T(both_sides_finish_and_hear_what_the_other_tells), T(metadata_may_be_empty_and_large),
           T(what_is_told_and_said_is_not_seen_on_the_way), T(boxes_of_every_size_go_both_ways),
-          T(closing_wipes), T(each_conversation_has_keys_of_its_own),
+          T(closing_wipes), T(a_box_that_is_decrypted_in_parts_is_still_authenticated),
+          T(each_conversation_has_keys_of_its_own),
           T(a_flipped_bit_anywhere_in_the_handshake_is_refused),
           T(a_key_that_means_the_same_is_refused_by_its_vouch),
           T(a_flipped_bit_anywhere_in_a_box_is_refused),

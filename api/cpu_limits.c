@@ -1,0 +1,176 @@
+/* cpu_limits.c - applies the limit cpu_percent (cpu_budget.h) to queries and to large puts.
+ *
+ * The time for receiving and handling requests is shared out by conn_turns.h. */
+#include "api/internal.h"
+
+#include "common/clock.h"
+
+/* How many queries of a key may be in storage at a time. */
+enum { RUNNING_CHEAP = 4, RUNNING_CHEAP_ALONE = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
+
+enum {
+    SHORT_PAGE_BYTES = 128 << 10,
+    REPLY_BYTES_PER_US = 256, /* that the api filters, encrypts and sends */
+    PUT_FREE_US = 5000,       /* enough to reject the largest put, unless it is mostly tags */
+};
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t now_ms(const struct api *api)
+{
+    return api->base.loop.now_ms;
+}
+
+static bool is_contended(const struct api *api, const struct usage *usage)
+{
+    return cpu_activity_has_other(&api->frontend.keyed.activity, (uintptr_t)&usage->connections,
+                                  now_ms(api));
+}
+
+static bool is_limited(const struct api *api, const struct usage *usage)
+{
+    return usage->limits.at[LIMIT_CPU_PERCENT] < CPU_UNLIMITED_PERCENT && is_contended(api, usage);
+}
+
+static bool has_costly_queries(const struct api *api, const struct usage *usage)
+{
+    return cpu_stalls_wait_ms(&usage->queries.stalls, now_ms(api)) > 0;
+}
+
+/* Monitoring and connecting do not make a client active. */
+void cpu_limits_note_request(struct api *api, const struct frontend_route *route,
+                             const struct message *message)
+{
+    if (message->type == MESSAGE_STATUS || message->type == MESSAGE_HELLO ||
+        message->type == MESSAGE_MEMBERS)
+        return;
+    struct conn_group *group = route->keyed ? frontend_group(&api->frontend, route) : NULL;
+    cpu_activity_note(&api->frontend.keyed.activity, (uintptr_t)group, now_ms(api));
+}
+
+/* ---- puts ------------------------------------------------------------------------------------ */
+
+bool cpu_limits_check_put(struct api *api, const struct frontend_route *route,
+                          const struct message *message, uint64_t *began_us)
+{
+    bool is_large = message->put.body.size > CPU_LARGE_PUT_BYTES;
+    struct usage *usage = is_large ? limits_usage(api, route) : NULL;
+    *began_us = 0;
+    if (usage == NULL || !is_limited(api, usage))
+        return true;
+    uint64_t wait_ms = cpu_stalls_wait_ms(&usage->rejected_puts, now_ms(api));
+    if (wait_ms > 0)
+        limits_reply(api, route, message->request, usage, LIMIT_CPU_PERCENT, wait_ms);
+    *began_us = clock_thread_us();
+    return wait_ms == 0;
+}
+
+void cpu_limits_count_rejection(struct api *api, const struct frontend_route *route,
+                                uint64_t began_us)
+{
+    uint64_t cost_us = began_us > 0 ? clock_thread_us() - began_us : 0;
+    if (cost_us > PUT_FREE_US)
+        cpu_stalls_charge(&limits_usage(api, route)->rejected_puts, cost_us - PUT_FREE_US,
+                          now_ms(api));
+}
+
+/* ---- queries --------------------------------------------------------------------------------- */
+
+/* The key of a gateway mixes the queries of many clients, so one cheap query reopens the window. */
+static bool has_room(const struct api *api, const struct usage *usage)
+{
+    uint32_t running = usage->queries.running;
+    if (usage->queries.was_long && has_costly_queries(api, usage))
+        return running < (is_contended(api, usage) ? RUNNING_COSTLY : RUNNING_COSTLY_ALONE);
+    return running < (is_contended(api, usage) ? RUNNING_CHEAP : RUNNING_CHEAP_ALONE);
+}
+
+/* Returns the time until the next query may start, or UINT64_MAX if it waits for a reply. */
+static uint64_t wait_us(const struct api *api, const struct usage *usage)
+{
+    return has_room(api, usage) ? cpu_share_wait_us(&usage->queries.share, clock_now_us())
+                                : UINT64_MAX;
+}
+
+bool cpu_limits_begin_query(struct api *api, struct pending_read *pending)
+{
+    struct usage *usage = limits_usage(api, &pending->route);
+    if (usage == NULL)
+        return true;
+    query_lane_add(&usage->queries, &pending->turn, pending);
+    if (usage->queries.first == &pending->turn && wait_us(api, usage) == 0)
+        return query_lane_start(&usage->queries) != NULL;
+    if (!usage->is_waiting) {
+        usage->next_waiting = api->limits.waiting;
+        api->limits.waiting = usage;
+    }
+    usage->is_waiting = true;
+    return false;
+}
+
+struct pending_read *cpu_limits_next_query(struct api *api)
+{
+    uint64_t soonest_us = UINT64_MAX;
+    for (struct usage **link = &api->limits.waiting, *usage; (usage = *link) != NULL;) {
+        usage->is_waiting = usage->queries.first != NULL;
+        if (!usage->is_waiting) {
+            *link = usage->next_waiting;
+            continue;
+        }
+        soonest_us = lower(soonest_us, wait_us(api, usage));
+        if (soonest_us == 0)
+            return query_lane_start(&usage->queries);
+        link = &usage->next_waiting;
+    }
+    if (soonest_us != UINT64_MAX)
+        loop_move_timer(&api->base.loop, api->limits.query_timer, (soonest_us + 999) / 1000);
+    return NULL;
+}
+
+static bool asks_for_short(const struct read_query *query)
+{
+    return query->limit_us > 0 && query->limit_us <= CPU_SHORT_QUERY_US;
+}
+
+void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t *limit_us,
+                        uint64_t *bytes)
+{
+    const struct usage *usage =
+        pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
+    bool is_cut = usage != NULL && is_limited(api, usage) && has_costly_queries(api, usage);
+    *limit_us = pending->query.limit_us;
+    if (usage != NULL && (*limit_us == 0 || is_cut))
+        *limit_us = is_cut ? CPU_SHORT_QUERY_US : CPU_LONG_QUERY_US;
+    api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
+    pending->is_short = is_cut || asks_for_short(&pending->query);
+    if (bytes != NULL && pending->is_short)
+        *bytes = *bytes == 0 ? SHORT_PAGE_BYTES : lower(*bytes, SHORT_PAGE_BYTES);
+}
+
+static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
+{
+    struct query_lane *lane = &usage->queries;
+    lane->was_long = cost_us >= CPU_STALL_MIN_US;
+    if (lane->was_long)
+        cpu_stalls_charge(&lane->stalls, cost_us, now_ms(api));
+    if (is_limited(api, usage))
+        cpu_share_charge(&lane->share, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
+                         clock_now_us());
+}
+
+/* A full short page counts as a long query. Else a client that keeps asking for the largest pages
+ * would get one now and then. */
+uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
+                              size_t reply_bytes)
+{
+    uint64_t cost_us = cpu_us + reply_bytes / REPLY_BYTES_PER_US;
+    if (pending->is_short && reply_bytes >= SHORT_PAGE_BYTES / 2 && cost_us < CPU_STALL_MIN_US)
+        cost_us = CPU_STALL_MIN_US;
+    if (pending->turn.lane != NULL)
+        charge(api, usage_of_queries(pending->turn.lane), cost_us);
+    query_lane_remove(&pending->turn);
+    return pending->query.limit_us > 0 ? cost_us : 0;
+}

@@ -1,0 +1,38 @@
+/* query_lane.h - PURE: the queries of one client key that wait for storage, or are running there.
+ *
+ * Storage runs queries in the order of their arrival. So each key has only a few there at a time,
+ * and the rest waits here, in order. cpu_limits.c decides when the next one starts. */
+#ifndef API_QUERY_LANE_H
+#define API_QUERY_LANE_H
+
+#include "common/cpu_budget.h"
+
+struct pending_read;
+
+/* Zeroed, it is in no lane. */
+struct query_turn {
+    struct query_lane *lane;
+    struct pending_read *read;
+    struct query_turn *previous, *next;
+    bool is_running;
+};
+
+/* Zeroed is empty. */
+struct query_lane {
+    struct query_turn *first, *last; /* those that wait */
+    uint32_t running;
+    bool was_long; /* the last query that ended */
+    struct cpu_share share;
+    struct cpu_stalls stalls;
+};
+
+/* Adds a query at the end of those that wait. */
+void query_lane_add(struct query_lane *lane, struct query_turn *turn, struct pending_read *read);
+
+/* Returns the first waiting query, which then counts as running. There must be one. */
+struct pending_read *query_lane_start(struct query_lane *lane);
+
+/* Removes a waiting or running query. Does nothing if it is in no lane. */
+void query_lane_remove(struct query_turn *turn);
+
+#endif

@@ -1,0 +1,9 @@
+#include "client/private.h"
+
+#include "client/c/client.h"
+
+void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us)
+{
+    ca->read_limit_us = limit_us;
+    ca->read_cpu_us = cpu_us;
+}

@@ -1,0 +1,58 @@
+#include "common/cpu_budget.h"
+
+enum { BURST_US = 2000, COST_MAX_US = 50000 };
+enum { STALL_FACTOR = 400, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 20000 };
+
+static uint64_t lower(uint64_t a, uint64_t b)
+{
+    return a < b ? a : b;
+}
+
+static uint64_t excess(uint64_t value, uint64_t limit)
+{
+    return value > limit ? value - limit : 0;
+}
+
+void cpu_activity_note(struct cpu_activity *activity, uintptr_t client, uint64_t now_ms)
+{
+    if (client != activity->client)
+        activity->other_until_ms = activity->until_ms;
+    activity->client = client;
+    activity->until_ms = now_ms + CPU_ACTIVE_MS;
+}
+
+bool cpu_activity_has_other(const struct cpu_activity *activity, uintptr_t client, uint64_t now_ms)
+{
+    return now_ms < (client == activity->client ? activity->other_until_ms : activity->until_ms);
+}
+
+/* The cost is capped, so that the pause after one long piece of work causes no timeout. */
+void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us)
+{
+    if (percent >= CPU_UNLIMITED_PERCENT)
+        return;
+    cost_us = lower(cost_us, COST_MAX_US);
+    share->paid_us += excess(excess(now_us, cost_us + BURST_US), share->paid_us);
+    share->paid_us += cost_us * 100 / percent;
+}
+
+uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us)
+{
+    return excess(share->paid_us, now_us);
+}
+
+void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms)
+{
+    uint64_t debt_ms = excess(stalls->paid_ms, now_ms) + cost_us * STALL_FACTOR / 1000;
+    stalls->paid_ms = now_ms + lower(debt_ms, STALLS_DEBT_MAX_MS);
+}
+
+void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us)
+{
+    stalls->paid_ms = excess(stalls->paid_ms, cost_us * STALL_FACTOR / 1000);
+}
+
+uint64_t cpu_stalls_wait_ms(const struct cpu_stalls *stalls, uint64_t now_ms)
+{
+    return excess(stalls->paid_ms, now_ms + STALLS_FREE_MS);
+}

@@ -1,0 +1,51 @@
+/* cpu_budget.h - PURE: accounting for the CPU time that one client takes from a shared thread.
+ *
+ * A client delays the others in two ways: by keeping the thread busy, and by single pieces of work
+ * that cannot be interrupted. There is a budget for each. Both apply only while another client is
+ * active, so a client that is alone runs at full speed. Each struct starts zeroed. */
+#ifndef COMMON_CPU_BUDGET_H
+#define COMMON_CPU_BUDGET_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum {
+    CPU_UNLIMITED_PERCENT = 100, /* from this share on, no budget applies */
+    CPU_ACTIVE_MS = 2000,        /* a client counts as active for this long after a request */
+    CPU_SHORT_QUERY_US = 2000,   /* the time limit of queries once the stalls are used up */
+    CPU_LONG_QUERY_US = 250000,  /* and before that */
+    CPU_STALL_MIN_US = 1500,     /* a shorter query is not a stall */
+    CPU_LARGE_PUT_BYTES = 65536, /* a smaller put is cheap to reject */
+};
+
+/* The last two clients that were active. A client is any number, such as an address. */
+struct cpu_activity {
+    uintptr_t client;
+    uint64_t until_ms, other_until_ms;
+};
+
+void cpu_activity_note(struct cpu_activity *activity, uintptr_t client, uint64_t now_ms);
+bool cpu_activity_has_other(const struct cpu_activity *activity, uintptr_t client, uint64_t now_ms);
+
+/* A share of the thread's time. The client pauses after its work until it is within the share. */
+struct cpu_share {
+    uint64_t paid_us;
+};
+
+/* Counts work that has just ended. `percent` is above 0. */
+void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us);
+uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
+
+/* Long pieces of work may take 1/400 of the time, which keeps them out of the 99th percentile of
+ * other clients' latency. The first 10 ms are free, and no debt lasts longer than 20 s. */
+struct cpu_stalls {
+    uint64_t paid_ms;
+};
+
+void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
+void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us);
+
+/* Returns the time until the client may cause another stall; 0 if it may immediately. */
+uint64_t cpu_stalls_wait_ms(const struct cpu_stalls *stalls, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,28 @@
+/* cpu_limit.h - applies token_cpu.h to requests. Without tokens, or while only one of them is
+ * active, these functions restrict nothing. */
+#ifndef GATEWAY_CLUSTER_CPU_LIMIT_H
+#define GATEWAY_CLUSTER_CPU_LIMIT_H
+
+#include "gateway/http/http_request.h"
+
+/* Called for each part of a body before it is stored. Returns false if the request is rejected. */
+bool cpu_limit_check_upload(struct http_request *request);
+
+/* Called once the body has arrived. Returns false if the request is rejected; its reply says why.
+ */
+bool cpu_limit_begin(struct http_request *request);
+
+/* The same for a request that has waited: an earlier write may have been rejected meanwhile. */
+bool cpu_limit_check_write(struct http_request *request);
+
+/* Called once the reply is ready. Returns how many microseconds it must be delayed. */
+uint64_t cpu_limit_end(struct http_request *request);
+
+/* Returns the time limit for the pages of this request, or 0 if its reads are not counted. */
+uint64_t cpu_limit_of_reads(const struct http_request *request);
+
+/* Counts a read that had a limit, and returns how many microseconds its thread pauses. */
+uint64_t cpu_limit_count_read(struct gateway *gateway, struct rights *rights, uint64_t percent,
+                              uint64_t cost_us);
+
+#endif

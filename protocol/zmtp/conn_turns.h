@@ -1,0 +1,18 @@
+/* conn_turns.h - groups of connections take turns at having their messages handled.
+ *
+ * In each turn of the loop, a group gets a slice of time, however many connections it has. While
+ * another group is active, the slice is short and the group also keeps to its share of the CPU time
+ * (cpu_budget.h). A connection that has to wait is paused: it is not read, so TCP slows its peer
+ * down. Connections without a group are not affected. Private to this folder. */
+#ifndef PROTOCOL_ZMTP_CONN_TURNS_H
+#define PROTOCOL_ZMTP_CONN_TURNS_H
+
+#include "protocol/zmtp/zmtp_socket.h"
+
+/* Handles what has arrived on a connection with a group, or pauses the connection. */
+void conn_turns_on_readable(struct conn *conn);
+
+/* Continues the paused connections whose groups have time again. */
+void conn_turns_continue(struct zmtp_socket *socket);
+
+#endif

@@ -1,0 +1,65 @@
+/* cpu_budget_test.c - who is active, shares of time, and stalls. */
+#include "common/cpu_budget.h"
+#include "tests/kit/test.h"
+
+enum { START = 1000000 };
+
+TEST(a_client_is_alone_until_another_one_is_active)
+{
+    struct cpu_activity activity = {0};
+    cpu_activity_note(&activity, 1, START);
+    CHECK(!cpu_activity_has_other(&activity, 1, START));
+    CHECK(cpu_activity_has_other(&activity, 2, START));
+    cpu_activity_note(&activity, 0, START + 10);
+    cpu_activity_note(&activity, 1, START + 20);
+    cpu_activity_note(&activity, 1, START + 30);
+    CHECK(cpu_activity_has_other(&activity, 1, START + 9 + CPU_ACTIVE_MS));
+    CHECK(!cpu_activity_has_other(&activity, 1, START + 10 + CPU_ACTIVE_MS));
+}
+
+/* Returns the percentage of the time that a client gets if it always has work. */
+static uint64_t run_flat_out(uint64_t cost_us, uint64_t percent)
+{
+    struct cpu_share share = {0};
+    uint64_t now_us = START;
+    for (int i = 0; i < 1000; i++) {
+        now_us += cost_us;
+        cpu_share_charge(&share, cost_us, percent, now_us);
+        now_us += cpu_share_wait_us(&share, now_us);
+    }
+    return 100 * 1000 * cost_us / (now_us - START);
+}
+
+TEST(a_client_that_always_has_work_gets_its_share)
+{
+    CHECK(run_flat_out(500, 50) == 50);
+    CHECK(run_flat_out(30000, 10) == 10);
+    CHECK(run_flat_out(500, 100) == 100);
+}
+
+TEST(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up)
+{
+    struct cpu_share share = {0};
+    cpu_share_charge(&share, 1000, 50, START);
+    CHECK(cpu_share_wait_us(&share, START) == 0);
+    cpu_share_charge(&share, 10000, 50, 100 * START);
+    CHECK(cpu_share_wait_us(&share, 100 * START) == 8000);
+}
+
+TEST(stalls_have_an_allowance_and_a_longest_debt)
+{
+    struct cpu_stalls stalls = {0};
+    cpu_stalls_charge(&stalls, 10000, START);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 0);
+    cpu_stalls_charge(&stalls, 5000, START);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 2000);
+    cpu_stalls_refund(&stalls, 5000);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 0);
+    cpu_stalls_charge(&stalls, 9000000, START);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 16000);
+}
+
+TEST_MAIN(T(a_client_is_alone_until_another_one_is_active),
+          T(a_client_that_always_has_work_gets_its_share),
+          T(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up),
+          T(stalls_have_an_allowance_and_a_longest_debt))
