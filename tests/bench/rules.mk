@@ -80,6 +80,11 @@ bench-validators: all $(OUT)/tests/bench/validator_server
 bench-gateway: all
 	@/usr/bin/python3 tests/bench/gateway_bench.py $(GATEWAY)
 
+# make bench-neighbors    a quiet tenant beside a busy one; NEIGHBORS="pages gateway --seconds 2" for less
+.PHONY: bench-neighbors
+bench-neighbors: all
+	@/usr/bin/python3 tests/bench/neighbors_bench.py $(NEIGHBORS)
+
 # make bench-checkpoint   what checkpoints cost; CHECKPOINT="--changes 30000 --keys 15000 --seconds 2 --pairs 1" for less
 .PHONY: bench-checkpoint
 bench-checkpoint: all

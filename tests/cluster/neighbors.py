@@ -1,0 +1,63 @@
+"""While one tenant does its worst, the requests of another succeed. tests/bench/neighbors_bench.py times them."""
+import collections
+
+from busy_tenant import AT_GATEWAY, AT_NODE
+from client_limits import Pipeline, check_limited, open_node, tenant
+from harness import check, wait_for
+from neighbors_kit import QuietTenant, Tenants
+
+
+def test_a_busy_tenant_makes_no_request_of_another_fail(sandbox):
+    tenants = Tenants(sandbox)
+    quiet = QuietTenant(tenants)
+    alone = [([name], []) for name in AT_NODE] + [([], [name]) for name in AT_GATEWAY]
+    for at_node, at_gateway in sandbox.times([], alone) + [(AT_NODE, AT_GATEWAY)]:
+        with tenants.busy(at_node, at_gateway, 100) as report:
+            times, failures = quiet.run(sandbox.times(3, 5), 25)
+        sandbox.say("slowest in ms: %s; replies to the busy tenant: %d" % (
+            {name: round(max(each)) for name, each in times.items()},
+            sum(sum(kinds.values()) for kinds in report["replies"].values())))
+        check(not failures, "beside %s: %s" % (list(report["replies"]), dict(collections.Counter(failures))))
+
+
+def test_long_pages_are_shortened_only_beside_another_client(sandbox):
+    node = open_node(sandbox)
+    other = tenant(node, "other")
+    for name, limits, is_short in (("plain", (), True), ("raised", ("cpu_percent=100",), False)):
+        client = tenant(node, name, *limits)
+        ids = [client.put(tags=[name + "/a"], data=bytes(200000))["id"] for _ in range(15)]
+
+        def page_size(client=client):
+            return len(client.ask("list", bytes=4 << 20)["changes"])
+        sizes = [other.ask("head") and page_size() for _ in range(4)]
+        check((sizes[-1] == 1) == is_short, "%s got pages of %s changes" % (name, sizes))
+        read, page = [], {"next": ""}
+        while not page.get("at_end"):
+            page = other.ask("head") and client.ask("list", cursor=page["next"])
+            read += [change["id"] for change in page["changes"]]
+        check(read == ids, "%s read %s" % (name, read))
+        wait_for("a whole page while no other client is active", 10, lambda: page_size() == 15, every=0.2)
+
+
+def test_costly_rejected_writes_block_only_large_writes_of_their_key(sandbox):
+    node = open_node(sandbox)
+    client, other = tenant(node, "busy"), tenant(node, "other")
+    line = Pipeline(node, client)
+    costly = {"changes": [{"tags": ["busy/%d" % (tag % 64) for tag in range(256)]}] * 1023 + [{"tags": ["other/a"]}]}
+
+    def limited():
+        reply = other.ask("head") and line.exchange([line.put(costly)])[0]
+        return reply["error"] != "E_DENIED" and reply
+    check_limited(wait_for("the limit", 20, limited), "E_QUOTA", "cpu_percent")
+    check(client.put(tags=["busy/a"])["verb"] == "put_done", "a small write is rejected")
+    check(other.put(tags=["other/a"], data=bytes(200000))["verb"] == "put_done", "another key's write is rejected")
+
+
+def test_batches_that_are_interrupted_keep_their_order(sandbox):
+    node = open_node(sandbox)
+    client, other = tenant(node, "busy", "cpu_percent=10"), tenant(node, "other")
+    line = Pipeline(node, client)
+    other.ask("head")
+    replies = line.exchange([line.put({"changes": [{"tags": ["busy/a"]}]}, req=number) for number in range(3000)])
+    ids = [reply.get("id") for reply in sorted(replies, key=lambda reply: reply["req"])]
+    check(ids == list(range(1, 3001)), "the puts got the ids %.300r" % ids)
