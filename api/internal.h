@@ -285,6 +285,9 @@ bool limits_check_reply(struct api *api, const struct frontend_route *route,
 /* A retry of a write that is still in `writes` is always allowed. */
 bool limits_check_write(struct api *api, const struct frontend_route *route, uint64_t request,
                         struct pending_writes *writes, const struct entry *entry);
+/* The same for a put. It also keeps the order of a pipeline; see awaited_puts.h. */
+bool limits_check_put(struct api *api, const struct frontend_route *route,
+                      const struct message *message, const struct entry *entry);
 
 /* Returns false if a committed put may not wait for all voters. Sends no error. */
 bool limits_check_ack(struct api *api, const struct frontend_route *route);

@@ -247,6 +247,29 @@ bool limits_check_write(struct api *api, const struct frontend_route *route, uin
                         (struct usage_pool){writes->bytes, PENDING_WRITES_BYTES_MAX});
 }
 
+/* A client that does not count its attempts is not expected to retry. */
+bool limits_check_put(struct api *api, const struct frontend_route *route,
+                      const struct message *message, const struct entry *entry)
+{
+    struct pending_writes *writes = &api->pending_writes;
+    uint64_t now_ms = api->base.loop.now_ms;
+    bool is_ordered =
+        entry_is_write(entry->kind) && message->put.attempt > 0 && !message->put.unordered;
+    struct usage *usage = is_ordered ? limits_usage(api, route) : NULL;
+    if (usage != NULL && !awaited_puts_allow(&usage->awaited, route->conn, entry->txid, now_ms) &&
+        pending_writes_find(writes, entry->txid, entry->scope) == NULL) {
+        send_error(api, route, message->request, ERR_BUSY,
+                   "an earlier write of this connection was rejected at a limit of the client; "
+                   "retry that one first, and then this one",
+                   0);
+        return false;
+    }
+    bool is_allowed = limits_check_write(api, route, message->request, writes, entry);
+    if (!is_allowed && usage != NULL)
+        awaited_puts_add(&usage->awaited, route->conn, entry->txid, now_ms);
+    return is_allowed;
+}
+
 void limits_count_write(struct api *api, const struct frontend_route *route,
                         struct pending_write *write)
 {

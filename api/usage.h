@@ -6,6 +6,7 @@
 #ifndef API_USAGE_H
 #define API_USAGE_H
 
+#include "api/awaited_puts.h"
 #include "api/query_lane.h"
 #include "common/keys.h"
 #include "protocol/log/certificate.h"
@@ -36,6 +37,7 @@ struct usage {
     bool is_waiting; /* it is in the list of keys whose queries wait */
     struct usage *next_waiting;
     uint64_t quiet_until_ms; /* no warning about this client is logged until then */
+    struct awaited_puts awaited;
     struct usage *chain, *next;
 };
 

@@ -200,6 +200,25 @@ def test_pending_requests_are_limited_and_released(sandbox):
         check("all" in acks and "quorum" in acks, "pending_acks: %r" % acks)
 
 
+def test_pipelined_puts_do_not_overtake_one_that_was_rejected_at_a_limit(sandbox):
+    node = open_node(sandbox)
+    app = tenant(node, "app", "pending_write_bytes=1000")
+    pipeline, other = Pipeline(node, app), Pipeline(node, app)
+    puts = [pipeline.put({"changes": [{"tags": ["app/a"], "data": bytes(1000)}]}, attempt=1) for _ in range(6)]
+    rejected, done = pipeline.exchange(puts[:2])
+    check_limited(rejected, "E_BUSY", "pending_write_bytes")
+    late = pipeline.exchange(puts[2:3])[0]  # it was in flight when the second one was rejected
+    check(late.get("error") == "E_BUSY" and late["outcome"] == "none", "it has overtaken the second: %r" % late)
+    ids = [pipeline.exchange([dict(put, attempt=2)])[0].get("id") for put in puts[1:3]]
+    check([done["id"]] + ids == [1, 2, 3], "the retries: %r" % ids)
+
+    check("error" in pipeline.exchange(puts[3:5])[0], "the limit was not reached")  # this put is never sent again
+    body = {"changes": [{"tags": ["app/a"]}]}
+    for sender, fields in ((other, {"attempt": 1}), (pipeline, {"attempt": 1, "unordered": True}), (pipeline, {})):
+        check("id" in sender.exchange([sender.put(body, **fields)])[0], "a put with %r has to wait" % fields)
+    wait_for("the connection to write again", 20, lambda: "id" in pipeline.exchange(puts[5:])[0], every=0.1)
+
+
 def test_a_key_has_a_limited_number_of_connections(sandbox):
     node = open_node(sandbox, ["limit = connections=2"])
     first = tenant(node, "app")
