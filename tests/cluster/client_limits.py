@@ -9,6 +9,7 @@ import msgpack
 import zmq
 from certificates import certificate_of
 from harness import ROOT, check, wait_for
+from node_programs import keyed_node, run_functions
 from python_kit import changeagent
 from trust import COMMAND, Client, Node, run
 from upgrade import PREVIOUS, older_programs
@@ -141,6 +142,15 @@ def test_named_consumers_survive_the_rate_of_their_key(sandbox):
         use_up_rate()
         follow(name)
         check(len(app.ask("consumers", name=name)["consumers"]) == 1, "%s has no position" % name)
+
+
+def test_a_node_consumer_survives_the_rate_of_its_key(sandbox):
+    node, settings = keyed_node(sandbox)
+    shop = tenant(node, "shop", "control_entries_s=1")
+    pipeline, place = Pipeline(node, shop), {"name": "shop", "position": 0, "history": shop.ask("hello")["history"]}
+    pipeline.exchange([pipeline.put(place, consumer=True) for _ in range(10)])
+    run_functions(sandbox, "node_followers.mjs", "outlastsTheRateOfPositions", **settings)
+    check(counters(node)["limited_control_entries_s"] > 0, "the rate was not reached")
 
 
 def test_failed_and_duplicate_writes_have_a_rate_and_others_have_none(sandbox):

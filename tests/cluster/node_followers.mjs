@@ -180,8 +180,20 @@ async function quietTenantAdvances() {
   await tenant.close();
 }
 
+/** The key may store one position a second, so some of these requests time out. */
+async function outlastsTheRateOfPositions() {
+  const tenant = new Client(settings.api, { credentials: settings.tenant, timeout: 1000 }), [id] = await write(client, "shop/a", 1);
+  const names = ["shop.a", "shop.b", "shop.c", "shop.d"];
+  const followers = names.map((consumer) => tenant.follow({ tags: ["shop/*"], consumer, since: 0 }));
+  assert.deepEqual(await Promise.all(followers.map(nextId)), names.map(() => id));
+  const waiting = followers.map((follower) => follower.next());
+  for (const name of names) await waitFor(`the position of ${name}`, () => storedPosition(name) === id);
+  await Promise.all([...followers.map((follower) => follower.close()), ...waiting]);
+  await tenant.close();
+}
+
 await main({ startsAtPositionZero, storesItsStartFirst, startsNowBeforeItsOwnWrites, doesNotStoreABadStart, losesNothingInARace,
   doesNotCountAChangeThatLostARace, givesConcurrentCallsDifferentChanges, countsAChangeThatWonARace, crashingConsumer,
   storesWhileChangesWait, storesWhileAHandlerRuns, stopsAtASignalDuringABurst, storesTheChangeInHandAfterAnAbort, warnsOfASharedName,
-  startsAtTheOldest, readsBackToATrim, quietTenantAdvances });
+  startsAtTheOldest, readsBackToATrim, quietTenantAdvances, outlastsTheRateOfPositions });
 await client.close();
