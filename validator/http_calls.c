@@ -1,5 +1,6 @@
 #include "validator/http_calls.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/version.h"
 
@@ -20,6 +21,7 @@ struct http_calls {
     const char *ca_file;
     http_calls_result *result;
     void *owner;
+    uint64_t probed_ms[VALIDATORS_MAX]; /* when each was last down; 0: never */
 };
 
 struct http_call {
@@ -195,6 +197,20 @@ static void set_options(const struct http_calls *calls, CURL *easy, struct http_
     set_trust(calls, easy);
 }
 
+/* A firewall can drop a connection silently, and libcurl keeps an HTTP/2 connection after timeouts.
+ * So a validator that is down is probed on a new connection, and older ones are not used again. */
+static void set_reuse(struct http_calls *calls, CURL *easy, const struct judge_call *call)
+{
+    uint64_t now_ms = clock_now_ms(), *probed_ms = &calls->probed_ms[call->validator];
+    if (call->is_probe) {
+        *probed_ms = now_ms;
+        curl_easy_setopt(easy, CURLOPT_FRESH_CONNECT, 1L);
+    } else if (*probed_ms != 0) {
+        long age_s = (long)((now_ms - *probed_ms) / 1000);
+        curl_easy_setopt(easy, CURLOPT_MAXLIFETIME_CONN, age_s > 1 ? age_s : 1L);
+    }
+}
+
 void http_calls_send(struct http_calls *calls, const struct judge_call *judged,
                      const struct validator *validator, const char *bearer, struct span body)
 {
@@ -206,6 +222,7 @@ void http_calls_send(struct http_calls *calls, const struct judge_call *judged,
     if (easy != NULL) {
         add_headers(call, bearer);
         set_options(calls, easy, call, validator);
+        set_reuse(calls, easy, judged);
         if (curl_multi_add_handle(calls->multi, easy) == CURLM_OK)
             return;
         curl_easy_cleanup(easy);

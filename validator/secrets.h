@@ -11,6 +11,8 @@ struct secrets {
     struct {
         char name[VALIDATOR_NAME_MAX];
         char value[SECRET_BYTES_MAX + 1];
+        const char *path; /* borrowed from the options */
+        bool failed;      /* the file could not be read the last time */
     } at[OPTION_LIST_MAX];
     uint32_t count;
 };
@@ -20,6 +22,9 @@ MUST_USE enum err secrets_read(struct secrets *secrets, const struct option_list
 
 /* Lends the secret that a validator names; NULL: this node does not have it. */
 const char *secrets_find(const struct secrets *secrets, const char name[VALIDATOR_NAME_MAX]);
+
+/* Reads the files again. If one is unusable, that is logged once and its secret is kept. */
+void secrets_reload(struct secrets *secrets);
 
 void secrets_close(struct secrets *secrets); /* wipes them from memory */
 

@@ -9,7 +9,7 @@
 
 #include <stdio.h>
 
-enum { COUNTERS_MS = 1000, FAILURE_LOG_MS = 10000 };
+enum { COUNTERS_MS = 1000, SECRETS_MS = 1000, FAILURE_LOG_MS = 10000 };
 
 struct validator_process {
     struct service_base base;
@@ -243,6 +243,12 @@ static enum err check(void *owner)
     return secrets_read(&self->secrets, &self->secret_list);
 }
 
+static void on_secrets_timer(void *owner)
+{
+    struct validator_process *self = owner;
+    secrets_reload(&self->secrets);
+}
+
 static enum err open_validator(void *owner)
 {
     struct validator_process *self = owner;
@@ -258,6 +264,7 @@ static enum err open_validator(void *owner)
     link_connect(&self->apply_thread, &base->loop, apply_thread, &apply_options, self);
     loop_set_flush(&base->loop, on_flush, self);
     loop_add_timer(&base->loop, COUNTERS_MS, COUNTERS_MS, on_counters, self);
+    loop_add_timer(&base->loop, SECRETS_MS, SECRETS_MS, on_secrets_timer, self);
     return ERR_NONE;
 }
 

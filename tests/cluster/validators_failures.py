@@ -2,6 +2,7 @@
 import ctypes
 import http.server
 import os
+import select
 import shutil
 import socket
 import ssl
@@ -28,6 +29,7 @@ class Server(http.server.ThreadingHTTPServer):
     class Handler(http.server.BaseHTTPRequestHandler):
         def do_POST(self):
             self.rfile.read(int(self.headers["Content-Length"]))
+            self.server.authorization = self.headers["Authorization"]
             self.server.asked += 1
             self.server.gate.wait(30)
             self.send_response(self.server.status)
@@ -40,6 +42,7 @@ class Server(http.server.ThreadingHTTPServer):
     def __init__(self, certificate=None):
         super().__init__(("127.0.0.1", 0), self.Handler)
         self.status, self.asked, self.gate = 204, 0, threading.Event()
+        self.authorization = None
         self.gate.set()
         self.url = "%s://127.0.0.1:%d/" % ("https" if certificate else "http", self.server_port)
         if certificate:
@@ -224,6 +227,78 @@ def test_a_validator_whose_dns_is_silent_delays_no_other_write(sandbox):
         reply = writer.reply(number)
         check(reply.get("error") == "E_VALIDATOR", "the timeout did not end the request: %r" % reply)
         writer.write(price("other"))
+
+
+class Firewall(threading.Thread):
+    """Forwards connections to a port. After `forget`, the existing ones stay open but carry nothing."""
+
+    def __init__(self, target):
+        super().__init__(daemon=True)
+        self.listener, self.target = socket.create_server(("127.0.0.1", 0), backlog=256), target
+        self.port, self.peers, self.forgotten = self.listener.getsockname()[1], {}, set()
+        self.start()
+
+    def forget(self):
+        self.forgotten = set(self.peers)
+
+    def run(self):
+        while True:
+            for line in select.select([self.listener, *self.peers], [], [])[0]:
+                if line is self.listener:
+                    near, far = line.accept()[0], socket.create_connection(("127.0.0.1", self.target))
+                    self.peers.update({near: far, far: near})
+                    continue
+                try:
+                    data = line.recv(65536)
+                    if line not in self.forgotten:
+                        self.peers.get(line, line).sendall(data)
+                except OSError:
+                    data = b""
+                if not data:
+                    self.peers.pop(line)
+
+
+def test_a_validator_recovers_when_a_firewall_drops_its_connections(sandbox):
+    nginx = shutil.which("nginx", path=os.environ["PATH"] + ":/usr/sbin")
+    if nginx is None:
+        raise Skipped("this needs nginx")
+    certificate, port = make_certificate(sandbox, "own"), tool.free_ports(1)[0]
+    folders = "".join("%s_temp_path .; " % name for name in ("client_body", "proxy", "fastcgi", "uwsgi", "scgi"))
+    config = write_file(os.path.join(sandbox.dir, "nginx.conf"), """
+        daemon off; master_process off; pid nginx.pid; events {}
+        http { access_log off; %s server {
+            listen 127.0.0.1:%d ssl http2; ssl_certificate %s; ssl_certificate_key %s.key; return 204; } }
+        """ % (folders, port, certificate, certificate))
+    sandbox.run([nginx, "-p", sandbox.dir, "-e", "nginx.log", "-c", config])
+    wait_for("nginx", 10, lambda: is_listening(port))
+    node = wait_leader(sandbox.cluster(1, {"validator": {"ca_file": certificate}}).nodes)
+    level_2([node])
+    writer, firewall = Connection(node), Firewall(port)
+    validate(node, writer, "a", "https://127.0.0.1:%d/" % firewall.port, timeout_ms=300)
+
+    def accepts_several():
+        return all(writer.ask(price("a"))["verb"] == "put_done" for _ in range(10))
+    wait_for("the validator", 10, accepts_several)
+    firewall.forget()
+    wait_for("the validator to recover", 15, accepts_several, every=0.1)
+
+
+def test_a_validator_gets_a_secret_that_was_replaced(sandbox):
+    path = os.path.join(sandbox.dir, "token")
+    os.chmod(write_file(path, "first\n"), 0o600)
+    node = wait_leader(sandbox.cluster(1, {"validator": {"secret": "token " + path}}).nodes)
+    level_2([node])
+    writer, server = Connection(node), Server()
+    validate(node, writer, "a", server.url, secret="token")
+
+    def sent():
+        writer.write(price("a"))
+        return server.authorization
+    write_file(path, "")
+    wait_for("a warning", 10, lambda: "validator_secret_unreadable" in log_of(node))
+    check(sent() == "Bearer first", "an empty file has replaced the secret")
+    write_file(path, "second\n")
+    wait_for("the new secret", 10, lambda: sent() == "Bearer second", every=0.1)
 
 
 def test_a_rejected_put_is_not_mistaken_for_an_earlier_one_of_the_same_name(sandbox):
