@@ -188,15 +188,24 @@ static void write_by_ids(struct salvage_dump *dump, uint64_t id, uint64_t ts,
     write_with_id(dump, id, ts, has_hash ? hash : is_known ? known : NULL, change);
 }
 
-/* True: an earlier entry has the same txid and scope: a write, or its abort. */
-static bool is_duplicate(struct salvage_dump *dump, const struct entry *entry)
+/* True if an earlier entry had this txid and qualifier. Records the pair. */
+static bool was_seen(struct salvage_dump *dump, const struct entry *entry, uint64_t qualifier)
 {
-    uint64_t fingerprint = outcomes_fingerprint(&dump->seen, entry->txid) ^ entry->scope, index;
+    uint64_t fingerprint = outcomes_fingerprint(&dump->seen, entry->txid) ^ qualifier, index;
     uint32_t cursor = 0;
     if (outcomes_next(&dump->seen, fingerprint, &cursor, &index))
         return true;
     outcomes_add(&dump->seen, fingerprint, entry->index, entry->ts);
     return false;
+}
+
+/* True if an earlier write or abort has the same txid, and the same scope or body. */
+static bool is_duplicate(struct salvage_dump *dump, const struct entry *entry)
+{
+    bool has_scope = was_seen(dump, entry, entry->scope);
+    bool has_body =
+        entry->kind == ENTRY_DATA && was_seen(dump, entry, change_body_hash(entry->body, true));
+    return has_scope || has_body;
 }
 
 static void write_without_id(struct salvage_dump *dump, uint64_t ts, const struct change *change)
