@@ -800,13 +800,14 @@ static bool needs_settling(const struct api *api, const struct pending_write *wr
  * quota is not refunded, because this costs an entry. */
 static void log_rejection(struct api *api, struct pending_write *write, struct span reason)
 {
-    uint64_t ticket = random_u64(), now_ms = api->base.loop.now_ms;
+    const struct entry_rejection body = {.ticket = random_u64(), .put_hash = write->body_hash};
+    uint64_t now_ms = api->base.loop.now_ms;
     struct pending_writes *rejections = &api->pending_rejections;
     struct pending_write *rejection = NULL, *added;
     struct entry entry;
     enum err err = entry_decode(bytes_span(&write->record), &entry);
     entry.kind = ENTRY_REJECTION;
-    entry.body = SPAN(&ticket, sizeof ticket);
+    entry.body = SPAN(&body, sizeof body);
     entry.index = entry.deadline = entry.change_count = 0;
     if (pending_writes_find(rejections, write->txid, write->scope) != NULL)
         err = ERR_BUSY;

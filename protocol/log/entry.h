@@ -19,7 +19,8 @@
  * log hash = BLAKE2b-256(previous log hash, the record with crc and hash zeroed)
  * clock error: n: the error of ts is less than 2^n ns. 0: not known.
  * scope: the tenant that the txid belongs to, from feature level 4 on. Equal txids name the same
- * write unless they have different scopes, neither of which is 0.
+ * write unless they have different scopes, neither of which is 0. Even then, a put whose body has
+ * taken effect under its txid is not repeated.
  * In a proposal, index, term, ts and hash are zero: the leader sets them with entry_stamp.
  * The index of a proposed put may instead identify its sender (consensus/raft/put_checks.h). */
 #ifndef PROTOCOL_LOG_ENTRY_H
@@ -54,6 +55,12 @@ enum entry_kind {
     ENTRY_CONSUMER = 15,   /* the place of a consumer (consumers.h) */
     ENTRY_REVOCATION = 16, /* a key that lost its rights (revocations.h) */
     ENTRY_REJECTION = 17,  /* copies of a put whose `born` is before this entry never take effect */
+};
+
+/* The body of an ENTRY_REJECTION. */
+struct entry_rejection {
+    uint64_t ticket;   /* a random number */
+    uint64_t put_hash; /* change_body_hash() of the rejected put */
 };
 
 /* True if the entry contains changes. */

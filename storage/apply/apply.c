@@ -241,7 +241,25 @@ static void repeat_outcome(const struct outcome *first, enum entry_kind kind, st
     effect_encode(effect, effects);
 }
 
-/* The body of a rejection is a random number, so an equal one was only proposed twice. */
+/* A client may write the changes in its put, so it is no stranger to a client that has written the
+ * same ones under the same txid: they are one write. Other bodies prove no such permission. */
+static enum err find_earlier(const struct apply *apply, const struct entry *entry,
+                             const struct effect *effect, const struct apply_source *source,
+                             struct apply_earlier *earlier)
+{
+    struct effect request = *effect;
+    bool is_rejection =
+        entry->kind == ENTRY_REJECTION && entry->body.size == sizeof(struct entry_rejection);
+    if (is_rejection)
+        request.body_hash = load_u64(entry->body.data + offsetof(struct entry_rejection, put_hash));
+    TRY(apply_find_earlier(apply, &request, source, earlier));
+    if (earlier->outcome.index == 0 && (entry->kind == ENTRY_DATA || is_rejection))
+        earlier->outcome = earlier->elsewhere;
+    return ERR_NONE;
+}
+
+/* The body of a rejection has a random number, so an equal one was only proposed twice. It is not
+ * kept if it would not end the copies of its put, whose `born` is ahead of log time. */
 static void apply_rejection(struct apply *apply, const struct entry *entry,
                             const struct apply_earlier *earlier, struct effect *effect,
                             struct bytes *effects)
@@ -250,10 +268,10 @@ static void apply_rejection(struct apply *apply, const struct entry *entry,
         repeat_outcome(&earlier->rejection, entry->kind, effect, effects);
         return;
     }
-    bool has_room = earlier->rejection_count < APPLY_REJECTIONS_MAX;
-    effect->err = has_room ? ERR_REJECTED : ERR_OUTCOME_EXPIRED;
+    bool is_kept = earlier->rejection_count < APPLY_REJECTIONS_MAX && entry->born < entry->ts;
+    effect->err = is_kept ? ERR_REJECTED : ERR_OUTCOME_EXPIRED;
     effect_encode(effect, effects);
-    if (has_room)
+    if (is_kept)
         apply_add_outcome(apply, entry);
 }
 
@@ -359,7 +377,7 @@ static enum err apply_request(struct apply *apply, const struct entry *entry,
     if (entry->kind == ENTRY_SETTINGS &&
         settings_feature_level(entry->body) > SETTINGS_FEATURE_LEVEL)
         return ERR_VERSION; /* later entries may mean what is not known here */
-    TRY(apply_find_earlier(apply, &effect, source, &earlier));
+    TRY(find_earlier(apply, entry, &effect, source, &earlier));
     if (earlier.outcome.index != 0) {
         repeat_outcome(&earlier.outcome, entry->kind, &effect, effects);
     } else if (entry->born == 0 || entry->born < apply->at.outcome_floor) {

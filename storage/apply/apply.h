@@ -105,6 +105,7 @@ enum { APPLY_REJECTIONS_MAX = 64 };
 /* What earlier entries have decided about a txid. */
 struct apply_earlier {
     struct outcome outcome;   /* its index is 0 if there is none */
+    struct outcome elsewhere; /* the same body has made changes in another scope; or zeros */
     struct outcome rejection; /* the newest one; zeros if there is none */
     uint32_t rejection_count;
 };

@@ -29,10 +29,9 @@ void apply_prefetch(struct apply *apply, struct span record)
     outcomes_prefetch(&apply->outcomes, prefetched->fingerprint);
 }
 
-static bool is_same_write(const struct outcome *outcome, const struct effect *request)
+static bool is_in_scope(const struct outcome *outcome, uint64_t scope)
 {
-    return memcmp(outcome->txid, request->txid, TXID_SIZE) == 0 &&
-           (outcome->scope == request->scope || outcome->scope == 0 || request->scope == 0);
+    return outcome->scope == scope || outcome->scope == 0 || scope == 0;
 }
 
 static bool has_body(const struct outcome *outcome, uint64_t body_hash)
@@ -59,9 +58,13 @@ enum err apply_find_earlier(const struct apply *apply, const struct effect *requ
     while (outcomes_next(&apply->outcomes, fingerprint, &cursor, &index)) {
         struct outcome found;
         TRY(source->outcome(source->owner, index, &found));
-        if (!is_same_write(&found, request))
+        if (memcmp(found.txid, request->txid, TXID_SIZE) != 0)
             continue;
-        if (found.err == ERR_REJECTED) {
+        if (!is_in_scope(&found, request->scope)) {
+            if (found.change_count > 0 && found.body_hash == request->body_hash &&
+                found.index > out->elsewhere.index)
+                out->elsewhere = found;
+        } else if (found.err == ERR_REJECTED) {
             out->rejection_count++;
             if (found.index > out->rejection.index)
                 out->rejection = found;

@@ -2,11 +2,14 @@
 import concurrent.futures
 import os
 
+import certificate_clocks
 import msgpack
 from deletions import Connection, changes_of, start
-from gateway import Gateway
-from harness import check, run_tool, wait_for
+from gateway import JSON, Gateway
+from harness import check, run_tool, wait_for, wait_leader
+from outbox_kit import RELAY, Postgres, Relay
 from trust import Client, Node, run
+from upgrade import PREVIOUS, feature_level, older_programs
 from validators_failures import Server, price, validate
 
 
@@ -65,6 +68,58 @@ def test_a_pending_write_of_another_tenant_with_the_same_name_has_no_effect(sand
         check(pending.result()["verb"] == "put_done", "north: %r" % pending.result())
 
 
+def test_the_writes_of_a_tenant_are_not_repeated_after_an_upgrade_or_a_restart(sandbox):
+    authority, (node,) = certificate_clocks.start(sandbox, 1, older_programs(PREVIOUS))
+    for name in "north", "south":
+        authority.client(name, [name + "/*"], [name + "/*"])
+    before, after = os.urandom(16), os.urandom(16)
+    check(put_as(node.keyed, "north", before).get("id") == 1, "the first write failed")
+    for _ in range(2):
+        node.stop()
+        node.start()
+        wait_leader([node])
+        wait_for("feature level 4", 10, lambda: feature_level(node) >= 4)
+        ids = [put_as(node.keyed, name, txid).get("id")
+               for name, txid in (("north", before), ("north", after), ("south", after))]
+        check(ids == [1, 2, 3], "the ids are %r" % ids)
+
+
+def data_in(node):
+    return [change["data"] for change in node.operator.ask("list", since=0, consistency="linearizable")["changes"]]
+
+
+def test_gateways_with_different_names_write_a_request_once(sandbox):
+    node, server = tenants(sandbox), Server()
+    first, second = (
+        Gateway(sandbox, [], "--credentials", node.authority.client(name, ["shop"], ["shop"]), name=name, api=node.api)
+        for name in ("web1", "web2"))
+    request = {"tags": ["shop"], "data": 1}
+    done = first.write(request, **{"Idempotency-Key": "k"})["_id"]
+    check(second.write(request, **{"Idempotency-Key": "k"})["_id"] == done, "the write took effect twice")
+    server.status = 422
+    node.run("operator", "validator", "set", "shop", "--tag", "shop", "--url", server.url, "--check-timeout", "3000")
+    check(second.write(request, **{"Idempotency-Key": "k"})["_id"] == done, "a rejection hides the first write")
+    check(len(data_in(node)) == 1, "the log has %r" % data_in(node))
+
+
+def test_outbox_relays_with_different_names_write_a_row_once(sandbox):
+    node = tenants(sandbox)
+    with Postgres() as shop:
+        def relay(name):
+            argv = RELAY, "--endpoints", node.api, "--credentials", node.authority.client(name, ["shop"], ["shop"])
+            return Relay(sandbox, shop, [], name, argv=argv)
+        shop.sql("""INSERT INTO changeagent.outbox (data, tags) VALUES ('a', '{shop}');
+            CREATE FUNCTION fail() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN RAISE division_by_zero; END';
+            CREATE TRIGGER keep BEFORE DELETE ON changeagent.outbox FOR EACH ROW EXECUTE FUNCTION fail();""")
+        first = relay("first")
+        wait_for("the row", 20, lambda: data_in(node))
+        first.kill()
+        shop.sql("DROP TRIGGER keep ON changeagent.outbox")
+        relay("second")
+        shop.wait_empty()
+    check(data_in(node) == [b"a"], "the log has %r" % data_in(node))
+
+
 def rejecting(sandbox, count=1):
     leader, others = start(sandbox, count)
     server = Server()
@@ -115,3 +170,26 @@ def test_a_copy_that_arrives_after_a_definite_rejection_has_no_effect(sandbox):
     reply = wait_for("the reply to the late copy", 20, send_late_copy)
     check(reply.get("rejected_at"), "the late copy: %r" % reply)
     check(changes_of(leader, tags=["a"]) == [], "a write that was reported as rejected is in the log")
+
+
+def test_a_rejection_is_not_definite_if_it_cannot_end_other_copies(sandbox):
+    """After a restore, the `born` of a name can be ahead of log time."""
+    server, node, _ = rejecting(sandbox)
+    late, txid = Connection(node), os.urandom(16)
+    late.born += 3600 * 10**9
+    code, _, error = run_tool(node, "put", "1", "--tag", "a", "--write", "%s.%d" % (txid.hex(), late.born))
+    server.status = 204
+    is_written = late.ask(price("a"), txid=txid)["verb"] == "put_done"
+    check("too cheap" in error and (code, is_written) == (5, True), "%d, written: %r; %s" % (code, is_written, error))
+
+
+def test_an_older_gateway_repeats_a_request_that_a_newer_one_saw_rejected(sandbox):
+    server, node, _ = rejecting(sandbox)
+    old, new = Gateway(sandbox, [node], name="old", programs=older_programs(PREVIOUS)), Gateway(sandbox, [node])
+    request = "POST", "/changes", '{"tags": ["a"]}', {"Idempotency-Key": "k"}
+    old.json(*request, status=504)
+    new.json(*request, status=422)
+    server.status = 204
+    wait_for("the older gateway", 10, lambda: old.ask(*request[:3], {**JSON, **request[3]})[0] == 200)
+    new.json(*request)
+    check(len(changes_of(node, tags=["a"])) == 1, "the write did not take effect once")

@@ -65,6 +65,24 @@ TEST(a_txid_names_another_write_in_another_scope)
     bench_close(&bench);
 }
 
+TEST(the_same_changes_under_the_same_txid_are_one_write_in_all_scopes)
+{
+    struct bench bench;
+    SCOPED(bytes) body = {0};
+    kit_body(&body, 1, "red", "n");
+    struct entry_rejection rejection = {.put_hash = change_body_hash(bytes_span(&body), true)};
+    struct entry entry = {
+        .kind = ENTRY_REJECTION, .scope = SOUTH, .body = SPAN(&rejection, sizeof rejection)};
+    begin(&bench, 4);
+    CHECK(put_in(&bench, NORTH, 0, "n") == ERR_NONE);
+    CHECK(put_in(&bench, SOUTH, 0, "n") == ERR_NONE && bench.effect.first_id == 1);
+    CHECK(bench.effect.scope == SOUTH && bench.apply.at.last_id == 1);
+    CHECK(request(&bench, entry, 1) == ERR_NONE && bench.effect.first_id == 1);
+    entry = (struct entry){.kind = ENTRY_CONSUMER, .scope = SOUTH, .body = bytes_span(&body)};
+    CHECK(request(&bench, entry, 1) != ERR_NONE);
+    bench_close(&bench);
+}
+
 TEST(a_write_from_below_the_level_of_scopes_is_not_repeated)
 {
     struct bench bench;
@@ -72,6 +90,7 @@ TEST(a_write_from_below_the_level_of_scopes_is_not_repeated)
     CHECK(put_in(&bench, 0, 0, "n") == ERR_NONE);
     set_level(&bench, 4);
     CHECK(put_in(&bench, NORTH, 0, "n") == ERR_NONE && bench.effect.scope == NORTH);
+    CHECK(put_in(&bench, NORTH, 0, "other") == ERR_TXID_REUSED);
     CHECK(bench.apply.at.last_id == 1);
     bench_close(&bench);
 }
@@ -127,6 +146,7 @@ TEST(the_rejections_of_a_txid_are_limited)
 }
 
 TEST_MAIN(T(a_txid_names_another_write_in_another_scope),
+          T(the_same_changes_under_the_same_txid_are_one_write_in_all_scopes),
           T(a_write_from_below_the_level_of_scopes_is_not_repeated),
           T(below_feature_level_4_there_are_no_scopes_and_no_rejections),
           T(a_rejection_ends_older_copies_only),
