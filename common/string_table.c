@@ -3,6 +3,7 @@
 #include "common/hash.h"
 
 #include <assert.h>
+#include <stdlib.h>
 
 /* The slot of a string, or the free slot where it belongs. */
 static uint32_t probe(const struct string_table *table, uint64_t hash, struct span text)
@@ -84,4 +85,16 @@ struct span string_table_text(const struct string_table *table, uint32_t number)
 {
     assert(number < table->count);
     return SPAN(table->texts.data + table->entries[number].at, table->entries[number].size);
+}
+
+static int compare_strings(const void *a, const void *b, void *table)
+{
+    return span_compare(string_table_text(table, load_u32(a)),
+                        string_table_text(table, load_u32(b)));
+}
+
+void string_table_sort(const struct string_table *table, uint32_t *numbers, size_t count)
+{
+    struct string_table copy = *table; /* qsort_r takes no pointer to const */
+    qsort_r(numbers, count, sizeof *numbers, compare_strings, &copy);
 }

@@ -39,4 +39,7 @@ uint32_t string_table_add(struct string_table *table, struct span text);
 /* Lends the string until the next string_table_add. */
 struct span string_table_text(const struct string_table *table, uint32_t number);
 
+/* Sorts numbers of this table by the bytes of their strings. */
+void string_table_sort(const struct string_table *table, uint32_t *numbers, size_t count);
+
 #endif

@@ -3,7 +3,7 @@
 #include "common/utf8.h"
 #include "protocol/log/change.h"
 #include "protocol/log/entry.h"
-#include "protocol/log/filter.h"
+#include "validator/put_json.h"
 
 #include <stdio.h>
 
@@ -17,14 +17,6 @@ static struct judge_check *check_at(const struct judge *judge, uint32_t place)
     return &judge->checks[judge->first + place];
 }
 
-static bool has_tag(const struct change *change, struct span term)
-{
-    for (uint32_t i = 0; i < change->tags.count; i++)
-        if (filter_term_matches(term, change->tags.at[i]))
-            return true;
-    return term.size == 0;
-}
-
 static uint64_t find_concerned(const struct judge *judge, struct span record)
 {
     struct entry entry;
@@ -36,7 +28,7 @@ static uint64_t find_concerned(const struct judge *judge, struct span record)
     change_walk_begin(&walk, entry.body);
     while (change_walk_next(&walk, &change))
         for (uint32_t i = 0; i < judge->table.count; i++)
-            if (has_tag(&change, validator_tag(&judge->table.at[i])))
+            if (put_json_includes(&change, validator_tag(&judge->table.at[i])))
                 concerned |= bit(i);
     return concerned;
 }

@@ -4,7 +4,7 @@
 #include "protocol/log/entry.h"
 #include "protocol/log/filter.h"
 
-static bool is_concerned(const struct change *change, struct span tag)
+bool put_json_includes(const struct change *change, struct span tag)
 {
     for (uint32_t i = 0; i < change->tags.count; i++)
         if (filter_term_matches(tag, change->tags.at[i]))
@@ -30,7 +30,7 @@ void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record, 
     json_out_begin(&json, "changes", '[');
     change_walk_begin(&walk, entry.body);
     while (change_walk_next(&walk, &change))
-        if (is_concerned(&change, tag))
+        if (put_json_includes(&change, tag))
             change_json_write(0, 0, &change, json_out_value(&json, NULL));
     json_out_end(&json, ']');
     json_out_end(&json, '}');

@@ -36,11 +36,6 @@ static const char *const other_words[][2] = {
     {"config", "cluster config"},
 };
 
-static uint32_t least(uint32_t a, uint32_t b)
-{
-    return a < b ? a : b;
-}
-
 /* How many letters must be inserted, removed or replaced to make one word of the other. */
 static uint32_t distance(const char *one, size_t one_size, const char *other)
 {
@@ -55,7 +50,7 @@ static uint32_t distance(const char *one, size_t one_size, const char *other)
         for (size_t i = 0; i < size; i++) {
             uint32_t replaced = before + (one[at] != other[i]);
             before = row[i + 1];
-            row[i + 1] = least(replaced, least(before, row[i]) + 1);
+            row[i + 1] = (uint32_t)min_u64(replaced, min_u64(before, row[i]) + 1);
         }
     }
     return row[size];

@@ -566,12 +566,6 @@ static void pack_optional(struct bytes *out, const struct change *change)
     }
 }
 
-static void pack_number(struct bytes *out, const char *name, uint64_t number)
-{
-    wire_pack_text(out, SPAN_TEXT(name));
-    wire_pack_u64(out, number);
-}
-
 static void pack_hash(struct bytes *out, struct span hash)
 {
     wire_pack_text(out, SPAN("hash", 4));
@@ -592,9 +586,9 @@ static uint32_t position_fields(const struct change *change)
 static void pack_position(struct bytes *out, const struct change *change)
 {
     if (change->id != 0)
-        pack_number(out, "id", change->id);
+        wire_pack_counter(out, "id", change->id);
     if (change->ts != 0)
-        pack_number(out, "ts", change->ts);
+        wire_pack_counter(out, "ts", change->ts);
     if (change->hash.size > 0)
         pack_hash(out, change->hash);
 }
@@ -609,7 +603,7 @@ void change_body_add(struct bytes *out, const struct change *change)
     wire_pack_map(out, position + 1 + has_type + has_tags + optional_fields(change));
     pack_position(out, change);
     if (has_type)
-        pack_number(out, "type", change->type);
+        wire_pack_counter(out, "type", change->type);
     if (has_tags)
         pack_tags(out, &change->tags);
     pack_optional(out, change);
@@ -621,10 +615,10 @@ static void pack_row(struct bytes *out, uint64_t id, uint64_t ts, const uint8_t 
                      const struct change *change)
 {
     wire_pack_map(out, 6 + optional_fields(change) + (change->writer.size > 0) + change->unchecked);
-    pack_number(out, "id", id);
-    pack_number(out, "ts", ts);
+    wire_pack_counter(out, "id", id);
+    wire_pack_counter(out, "ts", ts);
     pack_hash(out, SPAN(hash, HASH_SIZE));
-    pack_number(out, "type", change->type);
+    wire_pack_counter(out, "type", change->type);
     pack_tags(out, &change->tags);
     pack_optional(out, change);
     if (change->writer.size > 0) {
@@ -648,5 +642,5 @@ void change_row_encode_without_data(uint64_t id, uint64_t ts, const uint8_t hash
                                     const struct change *change, struct bytes *out)
 {
     pack_row(out, id, ts, hash, change);
-    pack_number(out, "size", change->data.size);
+    wire_pack_counter(out, "size", change->data.size);
 }

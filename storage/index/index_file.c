@@ -62,14 +62,6 @@ static enum err write_runs(struct store *store, const struct segment_index *inde
     return err;
 }
 
-static int compare_tags(const void *a, const void *b, void *tags)
-{
-    uint32_t left, right;
-    memcpy(&left, a, sizeof left);
-    memcpy(&right, b, sizeof right);
-    return span_compare(string_table_text(tags, left), string_table_text(tags, right));
-}
-
 static enum err write_tag(struct store *store, sqlite3_stmt *name, sqlite3_stmt *ids, uint64_t rank,
                           struct span tag, const struct segment_index_list *list)
 {
@@ -107,10 +99,9 @@ static enum err write_sorted(struct store *store, const struct segment_index *in
 static enum err write_tags(struct store *store, const struct segment_index *index)
 {
     uint32_t count = index->tags.count, *order = bytes_zeroed(count + 1, sizeof *order);
-    struct string_table tags = index->tags; /* qsort_r wants it without const */
     for (uint32_t number = 0; number < count; number++)
         order[number] = number;
-    qsort_r(order, count, sizeof *order, compare_tags, &tags);
+    string_table_sort(&index->tags, order, count);
     enum err err = write_sorted(store, index, order);
     bytes_free(order);
     return err;

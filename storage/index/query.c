@@ -23,23 +23,13 @@ struct query {
     bool error_known; /* true while the error of every time that was used is known */
 };
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- the range ------------------------------------------------------------------------------- */
 
 static void note_error(struct query *query, struct message_page *page,
                        const struct change_time *time)
 {
     query->error_known = query->error_known && time->error_ns > 0;
-    page->clock_error_ns = query->error_known ? higher(page->clock_error_ns, time->error_ns) : 0;
+    page->clock_error_ns = query->error_known ? max_u64(page->clock_error_ns, time->error_ns) : 0;
 }
 
 /* Finds the first change at or after a time. The changes on both sides of the boundary decided it,
@@ -105,15 +95,15 @@ static enum err limit_by_time(struct query *query, struct message_page *page)
         TRY(find_time(query, request->since_time, page, &id));
         if (id == query->segments->first_id && query->since + 1 < id)
             TRY(skip_trimmed(query)); /* trimmed changes may be as recent */
-        query->since = higher(query->since, id - 1);
+        query->since = max_u64(query->since, id - 1);
     }
     if (request->until_time > 0) {
         TRY(find_time(query, request->until_time, page, &id));
-        query->end = lower(query->end, id - 1);
+        query->end = min_u64(query->end, id - 1);
     }
     if (request->at_time > 0) {
         TRY(find_time(query, request->at_time + 1, page, &id));
-        query->end = lower(query->end, id - 1);
+        query->end = min_u64(query->end, id - 1);
     }
     return ERR_NONE;
 }
@@ -154,9 +144,9 @@ static enum err find_range(struct query *query, struct message_page *page)
     query->since = request->since;
     query->end = query->segments->last_id;
     if (request->until > 0)
-        query->end = lower(query->end, request->until);
+        query->end = min_u64(query->end, request->until);
     if (request->before > 0)
-        query->end = lower(query->end, request->before - 1);
+        query->end = min_u64(query->end, request->before - 1);
     TRY(check_position(query));
     TRY(limit_by_time(query, page));
     return check_end(query);
@@ -288,7 +278,7 @@ static enum err read_forwards(struct query *query, struct message_page *page)
     bool stopped = query->scan.stopped;
     page->at_end = found == 0 && !stopped;
     page->scanned_to = page->at_end ? query->end : found == 0 ? query->scan.reached : at;
-    page->scanned_to = higher(page->scanned_to, query->since);
+    page->scanned_to = max_u64(page->scanned_to, query->since);
     page->next_id = page->scanned_to;
     page->at_start = query->request->since == 0 && query->request->since_time == 0;
     return page->at_start ? ERR_NONE : no_match_before(query, query->since, &page->at_start);
@@ -380,8 +370,8 @@ static void query_open(struct query *query, struct segment_set *segments,
         .request = request,
         .callbacks = callbacks,
         .buffers = buffers,
-        .limit = request->limit ? lower(request->limit, QUERY_LIMIT_MAX) : QUERY_LIMIT_PRESET,
-        .bytes_max = (size_t)(request->bytes ? lower(request->bytes, QUERY_BYTES_MAX) : MiB(1)),
+        .limit = request->limit ? min_u64(request->limit, QUERY_LIMIT_MAX) : QUERY_LIMIT_PRESET,
+        .bytes_max = (size_t)(request->bytes ? min_u64(request->bytes, QUERY_BYTES_MAX) : MiB(1)),
         .backwards =
             request->before > 0 || request->at_time > 0 || request->last || request->reverse,
         .error_known = true,
@@ -391,7 +381,7 @@ static void query_open(struct query *query, struct segment_set *segments,
     query->scan.timer = callbacks->timer;
     query->reader.records = &buffers->records;
     bool neighbours = filter_is_empty(&query->scan.filter) && !query->backwards && !request->exact;
-    query->reader.read_ahead = neighbours ? lower(query->limit, READ_AHEAD_MAX) : 0;
+    query->reader.read_ahead = neighbours ? min_u64(query->limit, READ_AHEAD_MAX) : 0;
 }
 
 void query_read(struct segment_set *segments, const struct query_callbacks *callbacks,

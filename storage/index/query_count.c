@@ -23,16 +23,6 @@ struct matches {
     uint64_t first, count;
 };
 
-static uint64_t lower(uint64_t a, uint64_t b)
-{
-    return a < b ? a : b;
-}
-
-static uint64_t higher(uint64_t a, uint64_t b)
-{
-    return a > b ? a : b;
-}
-
 /* ---- sizes ----------------------------------------------------------------------------------- */
 
 static uint64_t match_at(const struct matches *matches, uint64_t slot)
@@ -137,7 +127,7 @@ static enum err count_range(struct query_count *count)
     for (; slot < segments->count; slot++) {
         uint64_t first, next;
         segment_set_ids(segments, segments->handles[slot], &first, &next);
-        uint64_t from = higher(first, reply->scanned_to + 1), upto = lower(next - 1, count->end);
+        uint64_t from = max_u64(first, reply->scanned_to + 1), upto = min_u64(next - 1, count->end);
         if (first > count->end)
             break;
         if (from > upto)
@@ -148,7 +138,7 @@ static enum err count_range(struct query_count *count)
         if (reply->scanned_to < upto)
             return ERR_NONE;
     }
-    reply->scanned_to = higher(reply->scanned_to, count->end);
+    reply->scanned_to = max_u64(reply->scanned_to, count->end);
     reply->at_end = true;
     return ERR_NONE;
 }
@@ -166,17 +156,17 @@ static enum err find_range(struct query_count *count)
         return ERR_AHEAD;
     if (request->since > 0 && request->since + 1 < first)
         return ERR_TRUNCATED;
-    *since = higher(request->since, first - 1);
-    count->end = request->until > 0 ? lower(request->until, last) : last;
+    *since = max_u64(request->since, first - 1);
+    count->end = request->until > 0 ? min_u64(request->until, last) : last;
     if (request->since_time > 0) {
         TRY(change_reader_find_time(&count->reader, request->since_time, &id));
         if (id == first && id > 1) /* changes that were cut may be as recent */
             return ERR_TRUNCATED;
-        *since = higher(*since, id - 1);
+        *since = max_u64(*since, id - 1);
     }
     if (request->until_time > 0) {
         TRY(change_reader_find_time(&count->reader, request->until_time, &id));
-        count->end = lower(count->end, id - 1);
+        count->end = min_u64(count->end, id - 1);
     }
     return ERR_NONE;
 }
@@ -189,7 +179,7 @@ static void choose_sample_size(struct query_count *count)
     uint64_t segment_count = 1 + segment_set_slot_of_id(segments, count->end) - from;
     count->sample_size = QUERY_COUNT_ROWS_MAX;
     while (count->sample_size > 1 &&
-           count->sample_size * lower(segment_count, QUERY_COUNT_SEGMENTS_MAX) >
+           count->sample_size * min_u64(segment_count, QUERY_COUNT_SEGMENTS_MAX) >
                QUERY_COUNT_ROWS_MAX)
         count->sample_size /= 2;
 }

@@ -71,14 +71,6 @@ struct merge {
     struct state_key stored_row;
 };
 
-static int compare_keys(const void *a, const void *b, void *keys)
-{
-    uint32_t left, right;
-    memcpy(&left, a, sizeof left);
-    memcpy(&right, b, sizeof right);
-    return span_compare(string_table_text(keys, left), string_table_text(keys, right));
-}
-
 static bool begins_with(struct span key, struct span prefix)
 {
     return prefix.size == 0 ||
@@ -87,14 +79,14 @@ static bool begins_with(struct span key, struct span prefix)
 
 static void sort_pending_keys(struct merge *merge, const struct collection_page *page)
 {
-    struct string_table keys = merge->collection->keys; /* qsort_r wants it without const */
-    merge->order = bytes_zeroed(keys.count + 1, sizeof *merge->order);
-    for (uint32_t number = 0; number < keys.count; number++) {
-        struct span key = string_table_text(&keys, number);
+    const struct string_table *keys = &merge->collection->keys;
+    merge->order = bytes_zeroed(keys->count + 1, sizeof *merge->order);
+    for (uint32_t number = 0; number < keys->count; number++) {
+        struct span key = string_table_text(keys, number);
         if (begins_with(key, page->prefix) && span_compare(key, page->after) > 0)
             merge->order[merge->count++] = number;
     }
-    qsort_r(merge->order, merge->count, sizeof *merge->order, compare_keys, &keys);
+    string_table_sort(keys, merge->order, merge->count);
 }
 
 static enum err merge_begin(struct merge *merge, const struct collection_page *page)
