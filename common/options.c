@@ -153,7 +153,7 @@ static bool option_value_set(const struct option *option, void *target, const ch
     return false;
 }
 
-/* ---- the file -------------------------------------------------------------------------------- */
+/* ---- presets and errors ---------------------------------------------------------------------- */
 
 #undef LOG_INFO /* czmq includes <syslog.h>, whose macros have the names of our log levels */
 #undef LOG_DEBUG

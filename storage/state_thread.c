@@ -81,7 +81,7 @@ static enum err state_replies_repair(struct maintenance *maintenance, struct seg
     return ERR_NONE;
 }
 
-/* ---- the thread ------------------------------------------------------------------------------ */
+/* ---- the state of the thread ----------------------------------------------------------------- */
 
 enum { TICK_MS = 200 };
 

@@ -9,7 +9,7 @@
 
 #include <stdlib.h>
 
-/* ---- pages ----------------------------------------------------------------------------------- */
+/* ---- requesting pages ------------------------------------------------------------------------ */
 
 /* Pages of the log for followers: to catch up, and where there is no stream. */
 
@@ -171,11 +171,9 @@ static void stream_request_head(struct ca_follow *follow)
     requests_start(follow->ca, request, on_head, follow);
 }
 
-/* ---- the stream ------------------------------------------------------------------------------ */
+/* ---- moving to a node ------------------------------------------------------------------------ */
 
 enum { STEP_MS = 50, MOVE_MS = 1000 };
-
-/* ---- moving to a node ------------------------------------------------------------------------ */
 
 static bool subscribe_all(struct ca_follow *follow)
 {
@@ -241,7 +239,7 @@ static void find_node(struct ca_follow *follow, uint64_t now)
     move_to(follow, slot, now);
 }
 
-/* ---- pages ----------------------------------------------------------------------------------- */
+/* ---- delivering pages ------------------------------------------------------------------------ */
 
 static bool deliver(struct ca_follow *follow, const struct ca_row *row, const struct ca_row **out)
 {

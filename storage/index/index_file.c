@@ -14,7 +14,7 @@
 #include <stdlib.h>
 #include <unistd.h>
 
-/* ---- writing --------------------------------------------------------------------------------- */
+/* ---- writing the tables ---------------------------------------------------------------------- */
 
 /* Writes a segment_index as rows of an .index file.
  *
@@ -197,7 +197,7 @@ static enum err sync_directory_of(const char *path)
     return store_sync_directory(directory);
 }
 
-/* ---- writing --------------------------------------------------------------------------------- */
+/* ---- writing the summary and the file -------------------------------------------------------- */
 
 /* Returns the size. */
 static size_t encode_summary(const struct index_summary *summary, uint8_t content[SUMMARY_SIZE_MAX])

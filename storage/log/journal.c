@@ -88,8 +88,6 @@ static enum err lower_high_water(struct journal *journal, uint64_t from)
     return ERR_NONE;
 }
 
-/* ---- public, in header order ---------------------------------------------------------------- */
-
 /* Creates the file after the newest one as journal->spare, which must be NULL. It is not in use
  * yet. */
 static enum err journal_create_spare(struct journal *journal)
@@ -297,7 +295,7 @@ static enum err open_high_water(struct journal *journal)
     return high_water_open(journal->data_dir, &journal->high_water_fd);
 }
 
-/* ---- public, in header order ---------------------------------------------------------------- */
+/* ---- public: writing ------------------------------------------------------------------------- */
 
 void journal_open(struct journal *journal, struct recovery *recovery, struct queue *state_queue)
 {
@@ -467,7 +465,7 @@ static enum err newest_configs(struct journal *journal, uint64_t index, struct b
     return ERR_NONE;
 }
 
-/* ---- public, in header order ---------------------------------------------------------------- */
+/* ---- public: reading ------------------------------------------------------------------------- */
 
 enum err journal_look_up(struct journal *journal, uint64_t index, uint64_t *term,
                          uint8_t hash[HASH_SIZE])

@@ -20,10 +20,9 @@
 
 /* ---- the report ------------------------------------------------------------------------------ */
 
-/* Reports faults; see verify.h. */
-
-void verify_report_damage(struct verify *verify, const char *file, enum err err, const char *format,
-                          ...)
+/* Prints a fault of `file`, and counts it. */
+static __attribute__((format(printf, 4, 5))) void
+verify_report_damage(struct verify *verify, const char *file, enum err err, const char *format, ...)
 {
     char text[384];
     va_list values;
@@ -58,11 +57,10 @@ static void verify_wal(struct verify *verify, const char *path)
                              scan.bad_frame, scan.later_commits);
 }
 
-/* ---- the log --------------------------------------------------------------------------------- */
-
-/* Checks segments, their entries and their indexes; see verify.h. */
-
 /* ---- one entry ------------------------------------------------------------------------------- */
+
+/* Compares the mark of state.db when `apply` has reached it. */
+static void verify_state_mark(struct verify *verify);
 
 static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
 {
@@ -415,7 +413,7 @@ static bool has_same_tables(struct verify *verify)
     return same;
 }
 
-void verify_state_mark(struct verify *verify)
+static void verify_state_mark(struct verify *verify)
 {
     if (!verify->has_state || verify->apply.at.index != verify->mark.index)
         return;
@@ -502,20 +500,6 @@ void verify_state(struct verify *verify)
                verify->mark_checked ? ", in agreement with the log" : "");
 }
 
-/* ---- the directory --------------------------------------------------------------------------- */
-
-static void verify_close(struct verify *verify)
-{
-    apply_close(&verify->apply);
-    pending_outcomes_close(&verify->pending);
-    bytes_close(&verify->effects);
-    state_close(&verify->state);
-    segment_dir_close(&verify->dir);
-    ballot_close(&verify->ballot);
-    bytes_free(verify->home);
-    *verify = (struct verify){0};
-}
-
 /* ---- ballot and identity --------------------------------------------------------------------- */
 
 static void open_ballot(struct verify *verify)
@@ -566,6 +550,18 @@ static void check_ballot(struct verify *verify)
 }
 
 /* ---- the whole directory --------------------------------------------------------------------- */
+
+static void verify_close(struct verify *verify)
+{
+    apply_close(&verify->apply);
+    pending_outcomes_close(&verify->pending);
+    bytes_close(&verify->effects);
+    state_close(&verify->state);
+    segment_dir_close(&verify->dir);
+    ballot_close(&verify->ballot);
+    bytes_free(verify->home);
+    *verify = (struct verify){0};
+}
 
 static int print_result(const struct verify *verify)
 {

@@ -45,17 +45,11 @@ struct verify {
  * directory. */
 int verify_main(int argc, char **argv);
 
-/* Prints a fault of `file`, and counts it. */
-void verify_report_damage(struct verify *verify, const char *file, enum err err, const char *format,
-                          ...) __attribute__((format(printf, 4, 5)));
-
 /* Checks all segments, in order. */
 void verify_log(struct verify *verify);
 
-/* Opens state.db; compares its mark when `apply` has reached it; after the log,
- * checks the rest. */
+/* Opens state.db, before verify_log compares its mark; after the log, checks the rest. */
 void verify_open_state(struct verify *verify);
-void verify_state_mark(struct verify *verify);
 void verify_state(struct verify *verify);
 
 #endif

@@ -1,4 +1,5 @@
-/* doctor_rules.c - what each node says of itself, and how far the nodes agree. */
+/* doctor_rules.c - what the members say of the cluster, what each node says of itself, and how far
+ * the nodes agree. */
 #include "cmd/changeagent/admin/doctor_rules.h"
 
 #include "cmd/changeagent/status_counter.h"
@@ -12,8 +13,10 @@
 
 /* ---- findings -------------------------------------------------------------------------------- */
 
-void doctor_findings_add(struct doctor_findings *findings, enum doctor_level level,
-                         const char *subject, const char *remedy, const char *format, ...)
+/* Keeps the pointer to the remedy. */
+static __attribute__((format(printf, 5, 6))) void
+doctor_findings_add(struct doctor_findings *findings, enum doctor_level level, const char *subject,
+                    const char *remedy, const char *format, ...)
 {
     va_list list;
     if (level > findings->worst)
@@ -29,13 +32,9 @@ void doctor_findings_add(struct doctor_findings *findings, enum doctor_level lev
     va_end(list);
 }
 
-/* ---- the cluster ----------------------------------------------------------------------------- */
-
-/* What the members say of the cluster as a whole. */
+/* ---- members --------------------------------------------------------------------------------- */
 
 enum { SILENT_MS = 5000 }; /* a member that the leader has not heard for so long is down */
-
-/* ---- members --------------------------------------------------------------------------------- */
 
 /* A node that does not reply is known by its endpoint alone. */
 static bool is_listed(const struct doctor_facts *facts, const struct ca_member *member)

@@ -8,10 +8,6 @@
 
 #include <stdint.h>
 
-/* ---- findings -------------------------------------------------------------------------------- */
-
-/* What the verb doctor has found, for the files that judge. */
-
 enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
 
 struct doctor_finding {
@@ -29,11 +25,6 @@ struct doctor_findings {
     uint32_t count;
     enum doctor_level worst;
 };
-
-/* Keeps the pointer to the remedy. */
-void doctor_findings_add(struct doctor_findings *findings, enum doctor_level level,
-                         const char *subject, const char *remedy, const char *format, ...)
-    __attribute__((format(printf, 5, 6)));
 
 /* One endpoint. */
 struct doctor_node {
