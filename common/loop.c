@@ -89,6 +89,23 @@ static void sleep_on(struct loop *loop, uint64_t wait_ms)
     loop->polled_ms = loop->now_ms;
 }
 
+void loop_acquire_context(struct loop *loop)
+{
+    if (loop->context_users++ == 0)
+        loop->context = zmq_ctx_new();
+    assert(loop->context != NULL);
+}
+
+void loop_release_context(struct loop *loop)
+{
+    assert(loop->context_users > 0);
+    if (--loop->context_users > 0)
+        return;
+    while (zmq_ctx_term(loop->context) != 0 && errno == EINTR)
+        continue;
+    loop->context = NULL;
+}
+
 void loop_add_socket(struct loop *loop, void *socket, loop_drain *drain, void *owner)
 {
     int fd = -1;

@@ -15,7 +15,7 @@
 
 #include <stdint.h>
 
-enum { LOOP_SOURCES_MAX = 96, LOOP_TIMERS_MAX = 32, LOOP_PUSHES_MAX = 8, LOOP_DRAIN_MAX = 1024 };
+enum { LOOP_SOURCES_MAX = 96, LOOP_TIMERS_MAX = 64, LOOP_PUSHES_MAX = 8, LOOP_DRAIN_MAX = 1024 };
 
 /* Handles what has arrived, at most LOOP_DRAIN_MAX items, and returns how many. It is called again
  * in the next turn if a socket had LOOP_DRAIN_MAX items, or a descriptor had any. */
@@ -53,9 +53,17 @@ struct loop {
     uint64_t turns;         /* how many have begun */
     uint64_t polled_ms;     /* `now_ms` of the last turn that polled the sources */
     uint64_t marked_all_ms; /* when all sources were marked last */
+    void *context;          /* of libzmq; see loop_acquire_context */
+    uint32_t context_users;
     bool stopped;
     int exit_code;
 };
+
+/* Sets `context` to a libzmq context for the links of this loop. Its I/O thread is not shared with
+ * other loops or with the live stream, so that they cannot delay a write. The last release waits
+ * for the sockets that linger. */
+void loop_acquire_context(struct loop *loop);
+void loop_release_context(struct loop *loop);
 
 /* Adds a source. It is drained in the next turn, and then whenever it is ready. */
 void loop_add_socket(struct loop *loop, void *socket, loop_drain *drain, void *owner);

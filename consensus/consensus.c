@@ -105,19 +105,11 @@ struct consensus {
 
 /* ---- outputs --------------------------------------------------------------------------------- */
 
-static bool has_entries(const struct message *message)
-{
-    return message->type == MESSAGE_APPEND && message->append.entries.size > 0;
-}
-
 static void perform(struct consensus *self, const struct raft_output *output)
 {
     switch (output->kind) {
     case OUTPUT_SEND:
         peer_link_send(&self->peers, output->slot, &output->message);
-        if (has_entries(&output->message))
-            peer_link_flush(
-                &self->peers); /* it is on its way while the next message is encrypted */
         break;
     case OUTPUT_STORAGE:
         storage_link_send(&self->storage, &output->message);

@@ -404,7 +404,7 @@ static enum err bind_stream(struct frontend *frontend, const char *endpoint,
         return ERR_NONE;
     TRY(log_listen_error(pub_socket_bind(&frontend->stream, endpoint, keys), endpoint));
     snprintf(bound, 256, "%s",
-             keys != NULL ? frontend->stream.keyed.endpoint : frontend->stream.plain.endpoint);
+             keys != NULL ? frontend->stream.keyed.bound.text : frontend->stream.plain.bound.text);
     return ERR_NONE;
 }
 

@@ -3,39 +3,33 @@
 
 #include "common/clock.h"
 #include "common/log.h"
-#include "protocol/zmtp/zmtp_frame.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
 #include <unistd.h>
+#include <zmq.h>
 
-enum { DRAIN_MS = 50, RETRY_MS = 10, RETRY_MAX_MS = 200 };
+enum { RETRY_MS = 10, RETRY_MAX_MS = 200, READ_AHEAD = 64 };
+
+static const char *path_of(const struct link *link)
+{
+    return link->endpoint + strlen("ipc://");
+}
+
+static struct channel *channel_of(struct link *link)
+{
+    return link->binds ? &link->router : &link->dialer.channel;
+}
 
 /* ---- sending ------------------------------------------------------------------------------- */
-
-static enum err send_to(struct link_neighbour *to, const struct message *message)
-{
-    struct conn *conn = to->conn;
-    if (conn == NULL)
-        return ERR_CLOSED;
-    TRY(conn_check_writable(conn));
-    struct bytes *out = zmtp_frame_begin(&conn->zmtp);
-    size_t begin = out->size;
-    message_encode(message, out);
-    assert(out->size - begin <= FRAME_BYTES_MAX);
-    enum err err = zmtp_frame_end(&conn->zmtp, false);
-    assert(err == ERR_NONE); /* its memory is not soft */
-    conn_flush_later(conn);
-    return ERR_NONE;
-}
 
 enum err link_send(struct link *link, uint32_t neighbour, const struct message *message)
 {
     assert(neighbour < LINK_NEIGHBOURS_MAX);
-    if (!link->neighbours[neighbour].up)
+    if (!link_is_up(link, neighbour))
         return ERR_CLOSED;
-    enum err err = send_to(&link->neighbours[neighbour], message);
+    enum err err = channel_send(channel_of(link), &link->neighbours[neighbour].queue, message);
     link->sent += err == ERR_NONE;
     link->dropped += err != ERR_NONE;
     return err;
@@ -50,7 +44,20 @@ void link_notify(struct link *link, uint32_t neighbour, const struct message *me
 
 bool link_is_up(const struct link *link, uint32_t neighbour)
 {
-    return link->neighbours[neighbour].up;
+    return link->neighbours[neighbour].state == LINK_UP;
+}
+
+void link_flush(struct link *link)
+{
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        if (link->neighbours[i].queue.pending.size > 0)
+            channel_flush(channel_of(link), &link->neighbours[i].queue);
+}
+
+static void on_push(void *owner)
+{
+    link_flush(owner);
+    channel_end_turn(channel_of(owner));
 }
 
 static void send_signal(struct link *link, struct link_neighbour *to, enum message_type type)
@@ -59,8 +66,9 @@ static void send_signal(struct link *link, struct link_neighbour *to, enum messa
     if (type == MESSAGE_LINK_HELLO) {
         message.link_hello.life = link->options->life;
         message.link_hello.process = SPAN_TEXT(link->options->process);
+        message.link_hello.batches = true;
     }
-    enum err err = send_to(to, &message);
+    enum err err = channel_send(channel_of(link), &to->queue, &message);
     (void)err; /* the neighbour notices the silence */
 }
 
@@ -71,61 +79,55 @@ static uint32_t slot_of(const struct link *link, const struct link_neighbour *ne
     return (uint32_t)(neighbour - link->neighbours);
 }
 
+/* Messages that wait for it are lost, as when it dies. */
 static void mark_down(struct link *link, struct link_neighbour *neighbour, const char *reason)
 {
-    if (!neighbour->up)
+    bool was_up = neighbour->state == LINK_UP;
+    neighbour->state = LINK_FREE;
+    channel_queue_close(&neighbour->queue);
+    if (!was_up)
         return;
-    neighbour->up = false;
     log_info("link_down", kv_text("neighbour", neighbour->process), kv_text("reason", reason),
-             kv_text("path", link->path));
+             kv_text("path", path_of(link)));
     if (link->options->down != NULL)
         link->options->down(link->owner, slot_of(link, neighbour));
 }
 
-static void connect_again(struct link *link)
-{
-    char endpoint[LINK_PATH_MAX + 8];
-    snprintf(endpoint, sizeof endpoint, "ipc://%s", link->path);
-    enum err err = conn_connect(&link->socket, &link->server, endpoint, NULL);
-    if (err != ERR_NONE)
-        log_error("socket_failed", kv_text("path", link->path), kv_err(err));
-}
-
-/* Messages that wait for it are lost, as when it dies. */
+/* A ROUTER cannot close a connection, so it asks the neighbour to. One of an earlier release
+ * notices the silence instead. */
 static void hang_up(struct link *link, struct link_neighbour *neighbour, const char *reason)
 {
+    if (link->binds && neighbour->queue.batches)
+        channel_reply(&link->router, neighbour->queue.route,
+                      &(struct message){.type = MESSAGE_LINK_CLOSE});
     mark_down(link, neighbour, reason);
-    conn_close(neighbour->conn);
-    neighbour->conn = NULL;
     if (!link->binds)
-        connect_again(link);
+        dialer_hang_up(&link->dialer);
 }
 
-static void mark_up(struct link *link, struct link_neighbour *neighbour,
-                    const struct message *hello)
+static void mark_up(struct link *link, struct link_neighbour *neighbour)
 {
-    if (neighbour->up)
-        return;
-    struct span process = hello->link_hello.process;
-    neighbour->up = true;
-    size_t size =
-        process.size < sizeof neighbour->process ? process.size : sizeof neighbour->process - 1;
-    if (size > 0)
-        memcpy(neighbour->process, process.data, size);
-    neighbour->process[size] = '\0';
-    log_debug("link_up", kv_text("neighbour", neighbour->process),
-              kv_u64("life", hello->link_hello.life));
+    neighbour->state = LINK_UP;
+    neighbour->heard_ms = link->loop->now_ms;
+    log_debug("link_up", kv_text("neighbour", neighbour->process));
     if (link->binds)
         send_signal(link, neighbour, MESSAGE_LINK_HELLO);
     if (link->options->up != NULL)
         link->options->up(link->owner, slot_of(link, neighbour));
 }
 
+static void note_hello(struct link_neighbour *neighbour, const struct message_link_hello *hello)
+{
+    snprintf(neighbour->process, sizeof neighbour->process, "%.*s", (int)hello->process.size,
+             hello->process.size > 0 ? (const char *)hello->process.data : "");
+    neighbour->queue.batches = hello->batches;
+}
+
 static void send_alive(struct link *link, uint64_t now_ms)
 {
     link->alive_ms = now_ms;
     for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
-        if (link->neighbours[i].up)
+        if (link_is_up(link, i))
             send_signal(link, &link->neighbours[i], MESSAGE_LINK_ALIVE);
 }
 
@@ -149,10 +151,12 @@ static void on_tick(void *owner)
         struct link_neighbour *at = &link->neighbours[i];
         if (late_ms > 2 * LINK_ALIVE_MS) /* we did not listen: what they said may still wait */
             at->heard_ms = link->loop->now_ms;
-        if (at->conn != NULL && link->loop->now_ms - at->heard_ms > LINK_SILENCE_MS)
+        if (at->state != LINK_FREE && link->loop->now_ms - at->heard_ms > LINK_SILENCE_MS)
             hang_up(link, at, "silence");
     }
     send_alive(link, link->loop->now_ms);
+    if (link->binds)
+        channel_keep_path(&link->router);
 }
 
 /* ---- receiving ------------------------------------------------------------------------------ */
@@ -163,8 +167,27 @@ static void refuse(struct link *link, const char *reason, enum err err)
         log_warn("refused", kv_text("reason", reason), kv_err(err), kv_u64("count", link->refused));
 }
 
+static bool decode(struct link *link, struct span body, struct message *message)
+{
+    enum err err = message_decode(body, message);
+    link->received++;
+    if (err != ERR_NONE)
+        refuse(link, "not a message", err);
+    return err == ERR_NONE;
+}
+
+/* `from` is NULL if the sender has no session. */
 static void dispatch(struct link *link, struct link_neighbour *from, const struct message *message)
 {
+    bool is_signal = message->type == MESSAGE_LINK_HELLO || message->type == MESSAGE_LINK_ALIVE;
+    if (from == NULL || from->state != LINK_UP) {
+        if (!is_signal)
+            refuse(link, "no hello", ERR_BAD_MESSAGE);
+        return;
+    }
+    from->heard_ms = link->loop->now_ms;
+    if (is_signal)
+        return;
     link_handler *handler = link->options->handlers[message->type];
     if (handler == NULL) {
         refuse(link, message_info(message->type)->name, ERR_UNKNOWN_VERB);
@@ -176,121 +199,133 @@ static void dispatch(struct link *link, struct link_neighbour *from, const struc
                  kv_err(err));
 }
 
-/* The directory of the socket is private. But below /tmp others could take its place when it was
- * removed, so both ends check who the other one is (Z7). */
-static bool is_same_user(int fd)
+/* ---- the end that binds ---------------------------------------------------------------------- */
+
+static struct link_neighbour *find_route(struct link *link, uint64_t route)
 {
-    struct ucred peer;
-    socklen_t size = sizeof peer;
-    return getsockopt(fd, SOL_SOCKET, SO_PEERCRED, &peer, &size) == 0 && peer.uid == geteuid();
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        if (link->neighbours[i].state != LINK_FREE && link->neighbours[i].queue.route == route)
+            return &link->neighbours[i];
+    return NULL;
 }
 
-static void on_message(void *owner, struct conn *conn, const struct zmtp_message *frames)
+static void on_disconnected(void *owner, enum channel_event event, int fd)
 {
     struct link *link = owner;
-    struct link_neighbour *from = conn->user;
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        if (link->neighbours[i].fd == fd)
+            link->neighbours[i].has_ended = true;
+}
+
+static void on_settled(void *owner)
+{
+    struct link *link = owner;
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        if (link->neighbours[i].state != LINK_FREE && link->neighbours[i].has_ended)
+            hang_up(link, &link->neighbours[i], "it hung up");
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        if (link->neighbours[i].state == LINK_GREETING)
+            mark_up(link, &link->neighbours[i]);
+}
+
+/* A hello can overtake the last messages of the previous life of its process, and the event that
+ * this has ended. So it is answered only when the channel has settled. */
+static void accept_hello(struct link *link, uint64_t route, const struct message_link_hello *hello)
+{
+    struct link_neighbour *added = NULL;
+    channel_read_events(&link->router); /* of an earlier connection with the same descriptor */
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++) {
+        struct link_neighbour *at = &link->neighbours[i];
+        if (at->state == LINK_FREE && added == NULL)
+            added = at;
+        if (at->state != LINK_FREE && span_is(hello->process, at->process))
+            at->has_ended = true;
+    }
+    channel_settle(&link->router);
+    if (added == NULL) {
+        refuse(link, "too many neighbours", ERR_LIMIT);
+        return;
+    }
+    *added = (struct link_neighbour){.state = LINK_GREETING,
+                                     .fd = channel_sender_fd(&link->router),
+                                     .queue.route = route,
+                                     .heard_ms = link->loop->now_ms};
+    note_hello(added, hello);
+}
+
+static void on_routed_message(void *owner, uint64_t route, struct span body)
+{
+    struct link *link = owner;
+    struct link_neighbour *from = find_route(link, route);
     struct message message;
-    enum err err =
-        frames->count == 1 ? message_decode(frames->frames[0], &message) : ERR_BAD_MESSAGE;
-    link->received++;
-    if (err != ERR_NONE) {
-        refuse(link, "not a message", err);
+    if (!decode(link, body, &message))
         return;
-    }
-    if (!from->up && !is_same_user(conn->fd)) {
-        refuse(link, "another user", ERR_DENIED);
-        return;
-    }
-    if (message.type == MESSAGE_LINK_HELLO)
-        mark_up(link, from, &message);
-    if (!from->up) {
-        refuse(link, "no hello", ERR_BAD_MESSAGE);
-        return;
-    }
-    from->heard_ms = link->loop->now_ms;
-    if (message.type != MESSAGE_LINK_HELLO && message.type != MESSAGE_LINK_ALIVE)
+    if (from == NULL && message.type == MESSAGE_LINK_HELLO)
+        accept_hello(link, route, &message.link_hello);
+    else
         dispatch(link, from, &message);
 }
 
-/* ---- connections ---------------------------------------------------------------------------- */
+static const struct channel_handlers router_handlers = {.message = on_routed_message,
+                                                        .event = on_disconnected,
+                                                        .settled = on_settled,
+                                                        .read_ahead = READ_AHEAD};
 
-static bool may_connect(void *owner, int fd)
+/* ---- the end that connects ------------------------------------------------------------------- */
+
+/* The directory of the socket is private. But below /tmp others could take its place when it was
+ * removed, so both ends check who the other one is (Z7). libzmq reports HOST:UID:GID:PID. */
+static bool is_same_user(const struct channel *channel)
+{
+    char own[24];
+    const char *address = channel_sender_property(channel, "Peer-Address");
+    const char *user = address != NULL ? strchr(address, ':') : NULL;
+    int size = snprintf(own, sizeof own, ":%u:", geteuid());
+    return user != NULL && strncmp(user, own, (size_t)size) == 0;
+}
+
+static void on_connected(void *owner)
 {
     struct link *link = owner;
-    bool is_own = is_same_user(fd), has_place = link->socket.accepted < LINK_NEIGHBOURS_MAX;
-    if (!is_own)
+    link->neighbours[0] =
+        (struct link_neighbour){.state = LINK_GREETING, .heard_ms = link->loop->now_ms};
+    send_signal(link, &link->neighbours[0], MESSAGE_LINK_HELLO);
+}
+
+static void on_connection_lost(void *owner)
+{
+    struct link *link = owner;
+    mark_down(link, &link->neighbours[0], "it hung up");
+}
+
+static void on_dialed_message(void *owner, struct span body)
+{
+    struct link *link = owner;
+    struct link_neighbour *from = &link->neighbours[0];
+    struct message message;
+    if (!decode(link, body, &message))
+        return;
+    if (message.type == MESSAGE_LINK_CLOSE) {
+        hang_up(link, from, "it hung up");
+    } else if (from->state == LINK_UP || message.type != MESSAGE_LINK_HELLO) {
+        dispatch(link, from, &message);
+    } else if (!is_same_user(&link->dialer.channel)) {
         refuse(link, "another user", ERR_DENIED);
-    else if (!has_place)
-        refuse(link, "too many neighbours", ERR_LIMIT);
-    return is_own && has_place;
+    } else {
+        note_hello(from, &message.link_hello);
+        mark_up(link, from);
+    }
 }
 
-/* A process that dies during the handshake is not worth a line in the log. */
-static void note_broken(struct link *link, enum err err)
-{
-    if (err != ERR_CLOSED && err != ERR_TIMEOUT)
-        refuse(link, "not a frame", err);
-}
-
-static void on_refused(void *owner, enum err err)
-{
-    note_broken(owner, err);
-}
-
-static struct link_neighbour *free_slot(struct link *link)
-{
-    uint32_t i = 0;
-    while (link->neighbours[i].conn != NULL)
-        i++;
-    assert(i < LINK_NEIGHBOURS_MAX); /* may_connect counts */
-    return &link->neighbours[i];
-}
-
-static void on_up(void *owner, struct conn *conn)
-{
-    struct link *link = owner;
-    struct link_neighbour *neighbour = free_slot(link);
-    *neighbour = (struct link_neighbour){.conn = conn, .heard_ms = link->loop->now_ms};
-    conn->user = neighbour;
-    if (!link->binds)
-        send_signal(link, neighbour, MESSAGE_LINK_HELLO);
-}
-
-static void on_down(void *owner, struct conn *conn, enum err err)
-{
-    struct link *link = owner;
-    struct link_neighbour *neighbour = conn->user;
-    neighbour->conn = NULL;
-    note_broken(link, err);
-    mark_down(link, neighbour, err == ERR_CLOSED ? "it hung up" : "not a frame");
-}
-
-static const struct zmtp_options accepts = {
-    .type = "ROUTER", .listens = true, .frame_max = FRAME_BYTES_MAX};
-static const struct zmtp_options connects = {.type = "DEALER", .frame_max = FRAME_BYTES_MAX};
-static const struct zmtp_socket_handlers socket_handlers = {
-    .name = "link",
-    .accept_options = &accepts,
-    .connect_options = &connects,
-    .waiting_max = LINK_WAITING_MAX,
-    .handshake_ms = LINK_SILENCE_MS,
-    .retry_ms = RETRY_MS,
-    .retry_max_ms = RETRY_MAX_MS,
-    .in_loop = true,
-    .turn_ms = DRAIN_MS,
-    .may_connect = may_connect,
-    .refused = on_refused,
-    .message = on_message,
-    .up = on_up,
-    .down = on_down,
-};
+static const struct dialer_options dialer_options = {.up = on_connected,
+                                                     .down = on_connection_lost,
+                                                     .message = on_dialed_message,
+                                                     .read_ahead = READ_AHEAD,
+                                                     .connect_ms = LINK_SILENCE_MS,
+                                                     .retry_ms = RETRY_MS,
+                                                     .retry_max_ms = RETRY_MAX_MS};
 
 /* ---- opening -------------------------------------------------------------------------------- */
-
-void link_flush(struct link *link)
-{
-    zmtp_socket_flush(&link->socket);
-}
 
 /* Each socket of a process may serve a part of its messages. So this checks only that there is a
  * handler at all; the unit test of the table checks that each message has one. */
@@ -302,8 +337,8 @@ static void check_handlers(const struct link_options *options)
     assert(any);
 }
 
-static enum err set_up(struct link *link, struct loop *loop, const char *path,
-                       const struct link_options *options, void *owner)
+static void set_up(struct link *link, struct loop *loop, const char *path,
+                   const struct link_options *options, void *owner)
 {
     check_handlers(options);
     assert(!link->open);
@@ -311,40 +346,53 @@ static enum err set_up(struct link *link, struct loop *loop, const char *path,
     link->loop = loop;
     link->options = options;
     link->owner = owner;
-    snprintf(link->path, sizeof link->path, "%s", path);
+    snprintf(link->endpoint, sizeof link->endpoint, "ipc://%s", path);
+    loop_acquire_context(loop);
     loop_add_timer(loop, LINK_ALIVE_MS, LINK_ALIVE_MS, on_tick, link);
-    return zmtp_socket_open(&link->socket, &socket_handlers, NULL, loop, link);
+    loop_add_push(loop, on_push, link);
+}
+
+static enum err open_router(struct link *link)
+{
+    TRY(channel_open(&link->router, link->loop, true, &router_handlers, link));
+    channel_set_option(&link->router, ZMQ_IPC_FILTER_UID, (int)geteuid());
+    channel_set_option(&link->router, ZMQ_HANDSHAKE_IVL, LINK_SILENCE_MS);
+    return channel_listen(&link->router, link->endpoint);
 }
 
 enum err link_bind(struct link *link, struct loop *loop, const char *path,
                    const struct link_options *options, void *owner)
 {
-    char endpoint[ADDRESS_TEXT_MAX];
-    enum err err = set_up(link, loop, path, options, owner);
+    set_up(link, loop, path, options, owner);
     link->binds = true;
-    snprintf(endpoint, sizeof endpoint, "ipc://%s", path);
-    if (err == ERR_NONE)
-        err = zmtp_socket_listen(&link->socket, endpoint);
-    if (err == ERR_NONE)
+    if (open_router(link) == ERR_NONE)
         return ERR_NONE;
-    log_error("socket_failed", kv_text("path", path), kv_text("text", strerror(errno)));
+    int cause = errno;
+    log_error("socket_failed", kv_text("path", path), kv_text("text", strerror(cause)));
     link_close(link);
+    errno = cause;
     return ERR_SYSTEM;
 }
 
 void link_connect(struct link *link, struct loop *loop, const char *path,
                   const struct link_options *options, void *owner)
 {
-    enum err err = set_up(link, loop, path, options, owner);
-    assert(err == ERR_NONE); /* a socket that the loop polls needs no descriptor */
-    connect_again(link);
+    set_up(link, loop, path, options, owner);
+    enum err err =
+        dialer_open(&link->dialer, loop, link->endpoint, NULL, NULL, &dialer_options, link);
+    if (err != ERR_NONE)
+        log_error("socket_failed", kv_text("path", path), kv_err(err));
 }
 
 void link_close(struct link *link)
 {
     if (!link->open)
         return;
-    zmtp_socket_close(&link->socket);
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        channel_queue_close(&link->neighbours[i].queue);
+    channel_close(&link->router, true);
+    dialer_close(&link->dialer, true);
     loop_remove(link->loop, link);
+    loop_release_context(link->loop);
     *link = (struct link){0};
 }

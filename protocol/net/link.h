@@ -1,22 +1,23 @@
-/* link.h - messages between two processes of one node, by ZMTP over ipc://.
+/* link.h - messages between two processes of one node, on libzmq sockets over ipc://.
  *
- * One process binds and has many neighbours. The other one connects, again whenever the connection
- * ends, and has a single neighbour, number 0. Both send LINK_HELLO first, with the number of their
- * life (one run of a process), and LINK_ALIVE every 400 ms. The end of the connection and a silence
- * of 1 s are reported as `down`. Processes of other users are refused. What a message means is
- * known to the handlers. Clients are reached by frontend.h, other servers by peer_link.h. */
+ * One process binds a ROUTER and has many neighbours. The other one connects a DEALER, again
+ * whenever the connection ends, and has a single neighbour, number 0. Both send LINK_HELLO first,
+ * with the number of their life (one run of a process), and LINK_ALIVE every 400 ms. The end of the
+ * connection and a silence of 1 s are reported as `down`. The last messages of a process are
+ * handled before its `down`, and that comes before the `up` of its next life. Processes of other
+ * users are refused. What a message means is known to the handlers. Clients are reached by
+ * frontend.h, other servers by peer_link.h. */
 #ifndef PROTOCOL_NET_LINK_H
 #define PROTOCOL_NET_LINK_H
 
 #include "common/loop.h"
 #include "protocol/message.h"
-#include "protocol/zmtp/zmtp_socket.h"
+#include "protocol/net/dialer.h"
 
 enum {
     LINK_NEIGHBOURS_MAX = 16,
     LINK_SILENCE_MS = 1000,
     LINK_ALIVE_MS = 400,
-    LINK_PATH_MAX = 108 /* with the final zero, as in unix(7) */
 };
 
 /* The sockets of a node in its run directory, for service_path(). They keep the names that they had
@@ -26,9 +27,6 @@ enum {
 #define LINK_FILE_APPLY     "view.ipc"
 #define LINK_FILE_STATE     "keeper.ipc"
 
-/* Bytes that may wait for a neighbour that does not read. */
-#define LINK_WAITING_MAX MiB(64)
-
 struct link;
 
 /* Must not block. An error is logged with the name of the message. */
@@ -36,15 +34,23 @@ typedef enum err link_handler(void *owner, uint32_t neighbour, const struct mess
 typedef void link_event(void *owner, uint32_t neighbour);
 
 struct link_options {
-    const char *process;           /* own name, for the log of the neighbour */
+    const char *process;           /* own name; a neighbour keeps one session per name */
     link_handler *const *handlers; /* [MESSAGE_TYPE_MAX] */
     link_event *up, *down;         /* may be NULL */
     uint64_t life;
 };
 
+enum link_state {
+    LINK_FREE,
+    LINK_GREETING, /* one of the two hellos is outstanding */
+    LINK_UP,
+};
+
 struct link_neighbour {
-    struct conn *conn; /* NULL: none */
-    bool up;           /* its LINK_HELLO has arrived */
+    enum link_state state;
+    bool has_ended; /* its connection has, but its last messages may still be unread */
+    int fd;         /* of its connection to the ROUTER, which is all that an event names */
+    struct channel_queue queue;
     uint64_t heard_ms;
     char process[33];
 };
@@ -53,10 +59,10 @@ struct link {
     struct loop *loop;
     const struct link_options *options;
     void *owner;
-    char path[LINK_PATH_MAX];
+    char endpoint[ADDRESS_TEXT_MAX];
     bool binds, open;
-    struct zmtp_socket socket;
-    struct conn server; /* if it connects */
+    struct channel router; /* if it binds */
+    struct dialer dialer;  /* if it connects */
     struct link_neighbour neighbours[LINK_NEIGHBOURS_MAX];
     uint64_t alive_ms;                         /* LINK_ALIVE was sent last */
     uint64_t tick_ms;                          /* silence was looked for last */

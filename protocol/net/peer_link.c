@@ -1,19 +1,28 @@
-/* peer_link.c - connections to the peers in the list, and messages from them. */
+/* peer_link.c - connections to the peers in the list, and messages from them.
+ *
+ * A ROUTER answers every ping with a ping. It also sends one to a DEALER that understands batches
+ * but sends none, which then begins to send batches and pings. A server of an earlier release never
+ * sends that ping, so it gets neither. The heartbeats of libzmq are not used: they can abort the
+ * process. */
 #include "protocol/net/peer_link.h"
 
 #include "common/log.h"
-#include "protocol/zmtp/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_socket.h"
 
 #include <assert.h>
 #include <errno.h>
 #include <stdio.h>
+#include <zmq.h>
 
 enum {
-    HANDSHAKE_MS = 1000, /* a peer that does not know our key yet does not reply: try again soon */
+    HANDSHAKE_MS = 1000,
     HEARTBEAT_MS = 1000,
     SILENCE_MS = 3000,
     RETRY_MS = 20,
     RETRY_MAX_MS = 500,
+    /* Raft limits what is in flight. libzmq must not stop reading: it aborts if it then finds the
+     * ZMTP PING of an earlier release on a connection that has been reset. */
+    READ_AHEAD = 1 << 16,
 };
 
 /* ---- receiving ------------------------------------------------------------------------------ */
@@ -27,7 +36,7 @@ static void refuse(struct peer_link *link, const char *reason, enum err err)
 
 static int slot_of_key(const struct peer_link *link, const uint8_t key[KEY_SIZE])
 {
-    for (uint32_t i = 0; i < PEER_LINK_PEERS_MAX; i++)
+    for (uint32_t i = 0; i < link->slot_count; i++)
         if (link->peers[i].used && memcmp(link->peers[i].key, key, KEY_SIZE) == 0)
             return (int)i;
     return -1;
@@ -51,73 +60,134 @@ static bool decode(struct peer_link *link, struct span body, struct message *mes
     return err == ERR_NONE && fits;
 }
 
-/* The key may have left the list since the handshake. */
-static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
+/* Returns -1 if the key has left the list since the handshake. */
+static int slot_of_sender(const struct peer_link *link)
+{
+    uint8_t key[KEY_SIZE];
+    const char *user = channel_sender_property(&link->router, "User-Id");
+    bool has_key =
+        user != NULL && strlen(user) == KEY_TEXT_SIZE - 1 && zmq_z85_decode(key, user) != NULL;
+    return has_key ? slot_of_key(link, key) : -1;
+}
+
+static void answer_ping(void *owner, uint64_t route)
+{
+    struct peer_link *link = owner;
+    channel_ping(&link->router, route);
+}
+
+static void on_routed_message(void *owner, uint64_t route, struct span body)
 {
     struct peer_link *link = owner;
     struct message message;
-    int slot = slot_of_key(link, from->zmtp.curve.peer_key);
+    int slot = slot_of_sender(link);
     link->received++;
-    if (slot < 0)
+    if (slot < 0) {
         refuse(link, "a key that is no peer's", ERR_DENIED);
-    else if (frames->count != 1)
-        refuse(link, "wrong number of frames", ERR_BAD_MESSAGE);
-    else if (decode(link, frames->frames[0], &message)) {
-        link->route = from->id;
-        if (from->accepted)
-            link->handlers->receive(link->owner, (uint32_t)slot, &message);
-        else
-            link->handlers->replied(link->owner, (uint32_t)slot, &message);
-    }
-}
-
-static uint32_t slot_of_conn(const struct peer_link *link, const struct conn *conn)
-{
-    return (uint32_t)((const struct peer_link_peer *)conn->user - link->peers);
-}
-
-static void on_up(void *owner, struct conn *conn)
-{
-    if (!conn->accepted)
-        log_info("peer_connected", kv_text("endpoint", conn->endpoint));
-}
-
-static void on_down(void *owner, struct conn *conn, enum err err)
-{
-    struct peer_link *link = owner;
-    if (conn->accepted)
         return;
-    log_info("peer_disconnected", kv_text("endpoint", conn->endpoint));
-    link->handlers->down(link->owner, slot_of_conn(link, conn));
+    }
+    if (!link->router.is_batch && channel_route_takes_batches(route))
+        answer_ping(link, route);
+    link->route = route;
+    if (decode(link, body, &message))
+        link->handlers->receive(link->owner, (uint32_t)slot, &message);
 }
 
-static void on_unproven(void *owner, struct conn *conn, bool is_theirs)
+static const struct channel_handlers router_handlers = {
+    .message = on_routed_message, .ping = answer_ping, .read_ahead = READ_AHEAD};
+
+/* ---- the connections that we open ------------------------------------------------------------ */
+
+static uint32_t slot_of(const struct peer_link_peer *peer)
 {
+    return (uint32_t)(peer - peer->link->peers);
+}
+
+static void on_reply(void *owner, struct span body)
+{
+    struct peer_link_peer *peer = owner;
+    struct peer_link *link = peer->link;
+    struct message message;
+    link->received++;
+    if (decode(link, body, &message))
+        link->handlers->replied(link->owner, slot_of(peer), &message);
+}
+
+static void on_ping(void *owner)
+{
+    struct peer_link_peer *peer = owner;
+    peer->queue.batches = true;
+    peer->heard_ms = peer->link->loop->now_ms;
+}
+
+static void on_up(void *owner)
+{
+    struct peer_link_peer *peer = owner;
+    log_info("peer_connected", kv_text("endpoint", peer->endpoint));
+}
+
+static void on_down(void *owner)
+{
+    struct peer_link_peer *peer = owner;
+    channel_queue_close(&peer->queue);
+    log_info("peer_disconnected", kv_text("endpoint", peer->endpoint));
+    peer->link->handlers->down(peer->link->owner, slot_of(peer));
+}
+
+static void on_unproven(void *owner, bool is_rejected)
+{
+    struct peer_link_peer *peer = owner;
+    const char *text = is_rejected
+                           ? "the server at this address does not list our key"
+                           : "the server at this address does not have the key that is listed for "
+                             "it here, or runs an earlier release and does not list our key";
     log_warn(
-        "key_not_proven", kv_text("endpoint", conn->endpoint), kv_u64("times", conn->unproven),
-        kv_text("text", is_theirs ? "who answers there has not the key that is listed for it here"
-                                  : "who answers there does not list our key"),
+        "key_not_proven", kv_text("endpoint", peer->endpoint),
+        kv_u64("times", peer->dialer.unproven), kv_text("text", text),
         kv_text("advice", "compare with `changeagentd --show-key` of that server and of this"));
 }
 
-static const struct zmtp_options accept_options = {
-    .type = "ROUTER", .listens = true, .frame_max = FRAME_BYTES_MAX, .allow = is_peer_key};
-static const struct zmtp_options connect_options = {.type = "DEALER", .frame_max = FRAME_BYTES_MAX};
-static const struct zmtp_socket_handlers zmtp_socket_handlers = {
-    .name = "peers",
-    .accept_options = &accept_options,
-    .connect_options = &connect_options,
-    .waiting_max = MiB(64),
-    .handshake_ms = HANDSHAKE_MS,
-    .heartbeat_ms = HEARTBEAT_MS,
-    .silence_ms = SILENCE_MS,
-    .retry_ms = RETRY_MS,
-    .retry_max_ms = RETRY_MAX_MS,
-    .message = on_message,
-    .up = on_up,
-    .down = on_down,
-    .unproven = on_unproven,
-};
+static const struct dialer_options dialer_options = {.up = on_up,
+                                                     .down = on_down,
+                                                     .message = on_reply,
+                                                     .ping = on_ping,
+                                                     .unproven = on_unproven,
+                                                     .read_ahead = READ_AHEAD,
+                                                     .connect_ms = HANDSHAKE_MS,
+                                                     .acknowledge_ms = SILENCE_MS,
+                                                     .retry_ms = RETRY_MS,
+                                                     .retry_max_ms = RETRY_MAX_MS};
+
+/* Pings the peers that answer pings, and hangs up on those that have stopped. */
+static void on_tick(void *owner)
+{
+    struct peer_link *link = owner;
+    uint64_t now_ms = link->loop->now_ms;
+    bool was_paused = now_ms - link->tick_ms > 2 * HEARTBEAT_MS;
+    link->tick_ms = now_ms;
+    for (uint32_t i = 0; i < link->slot_count; i++) {
+        struct peer_link_peer *peer = &link->peers[i];
+        if (!peer->queue.batches)
+            continue;
+        if (was_paused)
+            peer->heard_ms = now_ms;
+        if (now_ms - peer->heard_ms > SILENCE_MS)
+            dialer_hang_up(&peer->dialer);
+        else
+            channel_ping(&peer->dialer.channel, 0);
+    }
+    channel_keep_path(&link->router);
+}
+
+/* A DEALER receives only pings and the replies of the clone check. If a send consumes their event,
+ * the loop's periodic drain finds them, which saves two system calls for each peer and turn. */
+static void on_push(void *owner)
+{
+    struct peer_link *link = owner;
+    for (uint32_t i = 0; i < link->slot_count; i++)
+        channel_flush(&link->peers[i].dialer.channel, &link->peers[i].queue);
+    channel_end_turn(&link->router);
+}
 
 /* ---- peers ---------------------------------------------------------------------------------- */
 
@@ -131,14 +201,18 @@ enum err peer_link_set(struct peer_link *link, uint32_t slot, const uint8_t key[
         return ERR_NONE;
     if (strlen(endpoint) >= sizeof peer->endpoint)
         return ERR_LIMIT;
-    conn_close(&peer->conn);
+    dialer_close(&peer->dialer, false);
+    channel_queue_close(&peer->queue);
     peer->used = true;
-    peer->conn.user = peer;
+    peer->link = link;
+    if (link->slot_count <= slot)
+        link->slot_count = slot + 1;
     memcpy(peer->key, key, KEY_SIZE);
     snprintf(peer->endpoint, sizeof peer->endpoint, "%s", endpoint);
     if (*endpoint == '\0')
         return ERR_NONE;
-    enum err err = conn_connect(&link->socket, &peer->conn, endpoint, key);
+    enum err err = dialer_open(&peer->dialer, link->loop, peer->endpoint, &link->keys, peer->key,
+                               &dialer_options, peer);
     if (err != ERR_NONE)
         log_error("peer_not_reachable", kv_text("endpoint", endpoint), kv_err(err));
     return err;
@@ -146,23 +220,12 @@ enum err peer_link_set(struct peer_link *link, uint32_t slot, const uint8_t key[
 
 bool peer_link_is_up(const struct peer_link *link, uint32_t slot)
 {
-    return link->peers[slot].conn.up;
+    return link->peers[slot].dialer.state == DIALER_UP;
 }
 
 const char *peer_link_peer_endpoint(const struct peer_link *link, uint32_t slot)
 {
     return link->peers[slot].endpoint;
-}
-
-static bool send_on(struct conn *conn, const struct message *message)
-{
-    if (conn == NULL || conn_check_writable(conn) != ERR_NONE)
-        return false;
-    message_encode(message, zmtp_frame_begin(&conn->zmtp));
-    enum err err = zmtp_frame_end(&conn->zmtp, false);
-    assert(err == ERR_NONE); /* its memory is not soft */
-    conn_flush_later(conn);
-    return true;
 }
 
 void peer_link_send(struct peer_link *link, uint32_t slot, const struct message *message)
@@ -171,32 +234,51 @@ void peer_link_send(struct peer_link *link, uint32_t slot, const struct message 
     struct peer_link_peer *peer = &link->peers[slot];
     if (peer->endpoint[0] == '\0')
         return;
-    bool was_sent = send_on(&peer->conn, message);
+    bool was_sent = peer_link_is_up(link, slot) &&
+                    channel_send(&peer->dialer.channel, &peer->queue, message) == ERR_NONE;
     link->sent += was_sent;
     link->dropped += !was_sent;
 }
 
-void peer_link_flush(struct peer_link *link)
-{
-    zmtp_socket_flush(&link->socket);
-}
-
 bool peer_link_reply(struct peer_link *link, uint64_t route, const struct message *message)
 {
-    return send_on(conn_find(&link->socket, route), message);
+    return channel_reply(&link->router, route, message);
 }
 
 /* ---- opening -------------------------------------------------------------------------------- */
 
+static enum err open_router(struct peer_link *link)
+{
+    struct channel *router = &link->router;
+    TRY(zap_open(&link->zap, link->loop, link->loop->context, is_peer_key, link));
+    TRY(channel_open(router, link->loop, true, &router_handlers, link));
+    TRY(zap_protect(router->socket, ZAP_PEER));
+    TRY(zap_watch_open(&link->watch, link->loop, link->loop->context, router->socket, "peers"));
+    link->watch.zap = &link->zap;
+    channel_set_option(router, ZMQ_HANDSHAKE_IVL, HANDSHAKE_MS);
+    channel_set_option(router, ZMQ_TCP_KEEPALIVE, 1); /* ends the connections of vanished peers */
+    channel_set_option(router, ZMQ_TCP_KEEPALIVE_IDLE, KEEPALIVE_IDLE_S);
+    channel_set_option(router, ZMQ_TCP_KEEPALIVE_INTVL, KEEPALIVE_INTERVAL_S);
+    channel_set_option(router, ZMQ_TCP_KEEPALIVE_CNT, KEEPALIVE_PROBES);
+    channel_set_option(router, ZMQ_TCP_MAXRT, KEEPALIVE_TIMEOUT_MS);
+    channel_set_option(router, ZMQ_CURVE_SERVER, 1);
+    int rc = zmq_setsockopt(router->socket, ZMQ_CURVE_SECRETKEY, link->keys.secret_key, KEY_SIZE);
+    return rc == 0 ? ERR_NONE : ERR_SYSTEM;
+}
+
 enum err peer_link_open(struct peer_link *link, struct loop *loop, const struct keys *keys,
                         const char *listen, const struct peer_link_handlers *handlers, void *owner)
 {
-    assert(link->handlers == NULL);
+    assert(link->loop == NULL);
+    link->loop = loop;
     link->handlers = handlers;
     link->owner = owner;
     link->keys = *keys;
-    TRY(zmtp_socket_open(&link->socket, &zmtp_socket_handlers, &link->keys, loop, link));
-    enum err err = zmtp_socket_listen(&link->socket, listen);
+    loop_acquire_context(loop);
+    loop_add_timer(loop, HEARTBEAT_MS, HEARTBEAT_MS, on_tick, link);
+    loop_add_push(loop, on_push, link);
+    TRY(open_router(link));
+    enum err err = channel_listen(&link->router, listen);
     if (err != ERR_NONE)
         log_error("listen_failed", kv_text("endpoint", listen), kv_text("text", strerror(errno)));
     return err;
@@ -204,13 +286,23 @@ enum err peer_link_open(struct peer_link *link, struct loop *loop, const struct 
 
 void peer_link_close(struct peer_link *link)
 {
-    zmtp_socket_close(&link->socket);
+    if (link->loop == NULL)
+        return;
+    for (uint32_t i = 0; i < link->slot_count; i++) {
+        dialer_close(&link->peers[i].dialer, true);
+        channel_queue_close(&link->peers[i].queue);
+    }
+    zap_watch_close(&link->watch);
+    channel_close(&link->router, true);
+    zap_close(&link->zap);
+    loop_remove(link->loop, link);
+    loop_release_context(link->loop);
     keys_close(&link->keys);
     *link = (struct peer_link){0};
 }
 
 const char *peer_link_endpoint(const struct peer_link *link, char text[PEER_LINK_ENDPOINT_MAX])
 {
-    zmtp_socket_endpoint(&link->socket, text);
+    snprintf(text, PEER_LINK_ENDPOINT_MAX, "%s", link->router.bound.text);
     return text;
 }

@@ -1,5 +1,5 @@
-/* peer_link.h - messages between servers: ZMTP over tcp:// with CURVE, one connection per direction
- * (Z10).
+/* peer_link.h - messages between servers: libzmq sockets over tcp:// with CURVE, one connection per
+ * direction (Z10).
  *
  * We send on the connections that we open, and receive on those that we accept. Only replies about
  * a connection itself go back on it. A message may be lost, delayed, doubled or reordered; Raft
@@ -9,7 +9,8 @@
 #define PROTOCOL_NET_PEER_LINK_H
 
 #include "protocol/message.h"
-#include "protocol/zmtp/zmtp_socket.h"
+#include "protocol/net/dialer.h"
+#include "protocol/net/zap.h"
 
 enum { PEER_LINK_PEERS_MAX = 32, PEER_LINK_ENDPOINT_MAX = ADDRESS_TEXT_MAX };
 
@@ -23,19 +24,27 @@ struct peer_link_handlers {
 struct peer_link;
 
 struct peer_link_peer {
-    struct conn conn; /* that we open; closed if the endpoint is empty */
+    struct peer_link *link;
+    struct dialer dialer; /* closed if the endpoint is empty */
+    struct channel_queue queue;
+    uint64_t heard_ms; /* when it last answered a ping */
     uint8_t key[KEY_SIZE];
     char endpoint[PEER_LINK_ENDPOINT_MAX];
     bool used;
 };
 
 struct peer_link {
-    struct zmtp_socket socket;
+    struct loop *loop;
+    struct channel router;
+    struct zap zap;
+    struct zap_watch watch;
     const struct peer_link_handlers *handlers;
     void *owner;
     struct keys keys;
     struct peer_link_peer peers[PEER_LINK_PEERS_MAX];
-    uint64_t route; /* the connection of the message that is being handled, for peer_link_reply */
+    uint64_t route;   /* the connection of the message that is being handled, for peer_link_reply */
+    uint64_t tick_ms; /* when silence was last checked */
+    uint32_t slot_count; /* the slots from here on were never used */
     uint64_t received, sent, dropped, refused;
 };
 
@@ -61,9 +70,6 @@ const char *peer_link_peer_endpoint(const struct peer_link *link, uint32_t slot)
 
 /* Drops and counts the message if it cannot be sent now. */
 void peer_link_send(struct peer_link *link, uint32_t slot, const struct message *message);
-
-/* Messages leave now, and not at the end of the turn. */
-void peer_link_flush(struct peer_link *link);
 
 /* Replies on the connection `route` of a message. False: it has ended, or the peer does not read.
  */

@@ -2,13 +2,10 @@
 #include "protocol/net/pub_socket.h"
 
 #include "common/log.h"
-#include "protocol/zmtp/listener.h"
 #include "protocol/zmtp/zmtp_socket.h"
 
 #include <assert.h>
 #include <errno.h>
-#include <fcntl.h>
-#include <unistd.h>
 #include <zmq.h>
 
 enum { LINGER_MS = 1000 };
@@ -34,7 +31,6 @@ enum err pub_socket_open(struct pub_socket *pub, void *context, size_t frame_max
 {
     int64_t bytes_max = (int64_t)frame_max;
     assert(pub->socket == NULL);
-    pub->plain.fd = pub->keyed.fd = -1;
     pub->socket = zmq_socket(context, ZMQ_XPUB);
     if (pub->socket == NULL)
         return ERR_SYSTEM;
@@ -49,64 +45,39 @@ enum err pub_socket_open(struct pub_socket *pub, void *context, size_t frame_max
     return ERR_NONE;
 }
 
-static void close_place(struct pub_socket_place *place)
-{
-    if (place->endpoint[0] == '\0')
-        return;
-    close(place->fd);
-}
-
 void pub_socket_close(struct pub_socket *pub)
 {
     if (pub->socket == NULL)
         return;
     zmq_close(pub->socket);
-    close_place(&pub->plain);
-    close_place(&pub->keyed);
+    bound_endpoint_close(&pub->plain.bound);
+    bound_endpoint_close(&pub->keyed.bound);
     *pub = (struct pub_socket){0};
 }
 
 /* ---- endpoints ------------------------------------------------------------------------------- */
 
-/* libzmq closes the descriptor that it gets, and gives an endpoint the mechanism that is set when
- * it is bound. */
 static enum err attach(const struct pub_socket *pub, const struct pub_socket_place *place)
 {
-    int fd = fcntl(place->fd, F_DUPFD_CLOEXEC, 0);
-    if (fd < 0)
-        return ERR_SYSTEM;
     set_int(pub->socket, ZMQ_CURVE_SERVER, place->keys != NULL);
     if (place->keys != NULL &&
         zmq_setsockopt(pub->socket, ZMQ_CURVE_SECRETKEY, place->keys->secret_key, KEY_SIZE) != 0)
         return ERR_SYSTEM;
-    set_int(pub->socket, ZMQ_USE_FD, fd);
-    int rc = zmq_bind(pub->socket, place->endpoint);
-    set_int(pub->socket, ZMQ_USE_FD, -1);
-    return rc == 0 ? ERR_NONE : ERR_SYSTEM;
+    return bound_endpoint_attach(&place->bound, pub->socket);
 }
 
 enum err pub_socket_bind(struct pub_socket *pub, const char *endpoint, const struct keys *keys)
 {
     struct pub_socket_place *place = keys != NULL ? &pub->keyed : &pub->plain;
-    assert(place->fd < 0);
-    TRY(listener_open(endpoint, &place->fd));
-    listener_endpoint(place->fd, place->endpoint);
+    TRY(bound_endpoint_open(&place->bound, endpoint));
     place->keys = keys;
     return attach(pub, place);
 }
 
 static void keep_path(const struct pub_socket *pub, struct pub_socket_place *place)
 {
-    const char *path = place->endpoint + strlen("ipc://");
-    int fd;
-    if (strncmp(place->endpoint, "ipc://", 6) != 0 || path[0] == '@' || access(path, F_OK) == 0 ||
-        errno != ENOENT || listener_open_again(place->fd, &fd) != ERR_NONE)
-        return;
-    close(place->fd);
-    place->fd = fd;
-    if (attach(pub, place) == ERR_NONE)
-        log_warn("socket_removed", kv_text("path", place->endpoint),
-                 kv_text("advice", "it was made anew"));
+    if (bound_endpoint_restore(&place->bound) && attach(pub, place) != ERR_NONE)
+        log_error("listen_failed", kv_text("endpoint", place->bound.text));
 }
 
 void pub_socket_keep_paths(struct pub_socket *pub)
@@ -119,13 +90,13 @@ void pub_socket_keep_paths(struct pub_socket *pub)
  * the port, and whoever connects meanwhile. */
 void pub_socket_disconnect_keyed(struct pub_socket *pub)
 {
-    if (pub->keyed.endpoint[0] == '\0')
+    if (pub->keyed.bound.text[0] == '\0')
         return;
     set_int(pub->socket, ZMQ_LINGER, 0); /* what waits for them is not sent any more */
-    int rc = zmq_unbind(pub->socket, pub->keyed.endpoint);
+    int rc = zmq_unbind(pub->socket, pub->keyed.bound.text);
     set_int(pub->socket, ZMQ_LINGER, LINGER_MS);
     enum err err = rc == 0 ? attach(pub, &pub->keyed) : ERR_SYSTEM;
     if (err != ERR_NONE)
-        log_error("listen_failed", kv_text("endpoint", pub->keyed.endpoint),
+        log_error("listen_failed", kv_text("endpoint", pub->keyed.bound.text),
                   kv_text("text", zmq_strerror(errno)));
 }

@@ -8,15 +8,14 @@
 #define PROTOCOL_NET_PUB_SOCKET_H
 
 #include "common/keys.h"
-#include "common/address.h"
+#include "protocol/net/bound_endpoint.h"
 
 enum { PUB_SOCKET_WAITING_MAX = 20000 }; /* for each subscriber */
 
 /* One endpoint. */
 struct pub_socket_place {
-    char endpoint[ADDRESS_TEXT_MAX]; /* with the port that the kernel chose; empty: not bound */
-    int fd;                          /* a second descriptor of the listener */
-    const struct keys *keys;         /* NULL: without CURVE */
+    struct bound_endpoint bound;
+    const struct keys *keys; /* NULL: without CURVE */
 };
 
 struct pub_socket {

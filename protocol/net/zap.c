@@ -58,9 +58,10 @@ static bool is_allowed(const struct zap *zap, const struct request *request)
 
 static bool is_accepted(const struct zap *zap, const struct request *request)
 {
-    if (!frame_is(request, VERSION, "1.0") || !frame_is(request, DOMAIN, ZAP_CLIENT))
+    bool is_client = frame_is(request, DOMAIN, ZAP_CLIENT);
+    if (!frame_is(request, VERSION, "1.0") || (!is_client && !frame_is(request, DOMAIN, ZAP_PEER)))
         return false;
-    return frame_is(request, MECHANISM, "NULL") ||
+    return (is_client && frame_is(request, MECHANISM, "NULL")) ||
            (frame_is(request, MECHANISM, "CURVE") && is_allowed(zap, request));
 }
 
@@ -68,15 +69,20 @@ static bool is_accepted(const struct zap *zap, const struct request *request)
  * may be allowed a moment later. */
 #define REFUSED "300"
 
+/* A server tries again after any failure (dialer.h). Only this status is sent to it, so that it can
+ * tell a rejected key from a wrong one. */
+#define PEER_REFUSED "400"
+
 static void reply(void *socket, const struct request *request, bool accepted)
 {
     char user[KEY_TEXT_SIZE] = "";
+    bool is_peer = frame_is(request, DOMAIN, ZAP_PEER);
     if (accepted && frame_is(request, MECHANISM, "CURVE"))
         keys_print(request->at[CREDENTIAL], user);
     zmq_send(socket, "1.0", 3, ZMQ_SNDMORE);
     zmq_send(socket, request->at[REQUEST_ID],
              request->count > REQUEST_ID ? request->size[REQUEST_ID] : 0, ZMQ_SNDMORE);
-    zmq_send(socket, accepted ? "200" : REFUSED, 3, ZMQ_SNDMORE);
+    zmq_send(socket, accepted ? "200" : is_peer ? PEER_REFUSED : REFUSED, 3, ZMQ_SNDMORE);
     zmq_send(socket, "", 0, ZMQ_SNDMORE); /* X7: no details for unknown clients */
     zmq_send(socket, user, strlen(user), ZMQ_SNDMORE);
     zmq_send(socket, "", 0, 0);
@@ -217,7 +223,8 @@ static uint32_t drain_watch(void *owner)
 static void settle(void *owner)
 {
     struct zap_watch *watch = owner;
-    uint64_t unfinished = watch->settled > watch->greeted ? watch->settled - watch->greeted : 0;
+    uint64_t finished = watch->greeted + (watch->zap != NULL ? watch->zap->refused : 0);
+    uint64_t unfinished = watch->settled > finished ? watch->settled - finished : 0;
     watch->settling = false;
     if (watch->accepted > watch->settled)
         settle_later(watch);

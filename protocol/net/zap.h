@@ -13,6 +13,9 @@
  * key is allowed. The messages of such a client have its key, as text, in the property User-Id. */
 #define ZAP_CLIENT "client"
 
+/* The ZAP domain of other servers. They always need an allowed key, which is in User-Id too. */
+#define ZAP_PEER "peer"
+
 typedef bool zap_allow(void *owner, const uint8_t key[KEY_SIZE]);
 
 struct zap {
@@ -42,6 +45,7 @@ struct zap_watch {
     uint64_t accepted, greeted; /* greeted: the handshake is complete */
     uint64_t settled; /* of the accepted: those whose handshake has ended when the timer fires */
     uint64_t reported;
+    const struct zap *zap; /* if set, the keys that it refuses are not counted here too */
     uint32_t timer;
     bool settling;
 };

@@ -7,6 +7,8 @@
 #include "common/clock.h"
 #include "tests/kit/test.h"
 
+#include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -18,18 +20,23 @@ struct end {
     struct link link;
     struct link_options options;
     uint32_t ups, downs, commits, feeds;
+    uint32_t downs_at_up, commits_at_down; /* at the last of each */
     uint64_t last_index;
     uint32_t pause_ms; /* that the handler of a COMMIT takes */
 };
 
 static void on_up(void *owner, uint32_t neighbour)
 {
-    ((struct end *)owner)->ups++;
+    struct end *end = owner;
+    end->ups++;
+    end->downs_at_up = end->downs;
 }
 
 static void on_down(void *owner, uint32_t neighbour)
 {
-    ((struct end *)owner)->downs++;
+    struct end *end = owner;
+    end->downs++;
+    end->commits_at_down = end->commits;
 }
 
 static enum err on_commit(void *owner, uint32_t neighbour, const struct message *message)
@@ -123,13 +130,24 @@ static inline void raw_send(int fd, struct span bytes)
     CHECK(send(fd, bytes.data, bytes.size, MSG_NOSIGNAL) == (ssize_t)bytes.size);
 }
 
-/* Greeting and READY of a DEALER, without waiting for those of the peer. */
+static inline void raw_receive(int fd, uint8_t *bytes, size_t size)
+{
+    for (size_t at = 0; at < size; at++) {
+        CHECK(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 20000) == 1);
+        CHECK(recv(fd, bytes + at, 1, 0) == 1);
+    }
+}
+
+/* The handshake of a DEALER. The I/O thread of the other end answers it, so no loop has to turn. */
 static inline int raw_greeted(void)
 {
     static const uint8_t greeting[64] = {0xff, [9] = 0x7f, 3, 1, 'N', 'U', 'L', 'L'};
     static const char ready[] = "\x04\x1c\5READY\x0bSocket-Type\0\0\0\6DEALER";
+    uint8_t received[256];
     int fd = raw_connect();
     raw_send(fd, SPAN(greeting, sizeof greeting));
+    raw_receive(fd, received, sizeof greeting + 2);
+    raw_receive(fd, received, received[sizeof greeting + 1]);
     raw_send(fd, SPAN(ready, sizeof ready - 1));
     return fd;
 }
@@ -145,10 +163,22 @@ static inline void add_message(struct bytes *wire, const struct message *message
     bytes_append_span(wire, bytes_span(&body));
 }
 
+/* A process of an earlier release, which has sent its hello. */
+static inline int raw_neighbour(const char *process, uint64_t life)
+{
+    SCOPED(bytes) wire = {0};
+    int fd = raw_greeted();
+    add_message(&wire, &(struct message){.type = MESSAGE_LINK_HELLO,
+                                         .link_hello = {life, SPAN_TEXT(process)}});
+    raw_send(fd, bytes_span(&wire));
+    return fd;
+}
+
 static inline bool is_closed(int fd)
 {
     uint8_t bytes[4096];
-    return recv(fd, bytes, sizeof bytes, MSG_DONTWAIT) == 0;
+    ssize_t size = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT);
+    return size == 0 || (size < 0 && errno == ECONNRESET);
 }
 
 /* Turns until the peer has hung up on this descriptor. */

@@ -8,30 +8,30 @@ TEST(a_large_message_goes_through_in_pieces)
     open_both(&server, &client);
     CHECK(send_large(&client) == ERR_NONE);
     link_flush(&client.link);
-    CHECK(client.link.server.blocked);
     UNTIL(&server, &client, server.feeds == 1);
-    UNTIL(&server, &client, !client.link.server.blocked);
-    CHECK(client.link.server.zmtp.out.capacity < KiB(64)); /* its memory is given back */
+    CHECK(client.link.neighbours[0].queue.pending.capacity == 0); /* its memory is given back */
     CHECK(server.downs == 0 && client.downs == 0);
     close_both(&server, &client);
 }
 
-/* Who does not read costs so much memory, and no more. */
+/* The neighbour is a plain socket, because libzmq would read ahead. */
 TEST(what_waits_for_a_neighbour_is_bounded)
 {
-    struct end server, client;
+    struct end server;
     uint32_t sent = 0;
     enum err err;
-    open_both(&server, &client);
-    while ((err = send_large(&client)) == ERR_NONE) {
-        link_flush(&client.link);
-        CHECK(++sent < 20);
-    }
-    CHECK(err == ERR_BUSY && sent >= LINK_WAITING_MAX / LARGE);
-    CHECK(client.link.server.zmtp.out.size < LINK_WAITING_MAX + LARGE + MiB(1));
-    CHECK(client.link.dropped == 1);
-    CHECK(link_is_up(&client.link, 0));
-    close_both(&server, &client);
+    uint8_t bytes[65536];
+    open_end(&server, true, 1);
+    int fd = raw_neighbour("raw", 7);
+    UNTIL(&server, &server, server.ups == 1);
+    while ((err = send_large(&server)) == ERR_NONE)
+        CHECK(++sent <= CHANNEL_BACKLOG_MAX / LARGE + 1);
+    CHECK(err == ERR_BUSY && sent >= CHANNEL_BACKLOG_MAX / LARGE);
+    CHECK(server.link.dropped == 1 && link_is_up(&server.link, 0));
+    while (send_large(&server) == ERR_BUSY) /* until the neighbour has read one */
+        CHECK(recv(fd, bytes, sizeof bytes, 0) != 0);
+    close(fd);
+    link_close(&server.link);
 }
 
 /* One turn does not last as long as there are messages: timers and other neighbours get theirs. */
@@ -104,7 +104,45 @@ static int free_large(void **state)
 }
 #define L(name) cmocka_unit_test_setup_teardown(name, fill_large, free_large)
 
+/* Both connections have input when the server next looks, and libzmq takes from them in turn. */
+TEST(the_last_messages_of_a_life_come_before_its_end_and_the_next_life)
+{
+    struct end server;
+    SCOPED(bytes) wire = {0};
+    open_end(&server, true, 1);
+    int first = raw_neighbour("raw", 7);
+    UNTIL(&server, &server, server.ups == 1);
+    for (uint64_t i = 1; i <= 40; i++)
+        add_message(&wire, &(struct message){.type = MESSAGE_COMMIT, .commit = {i, 1}});
+    raw_send(first, bytes_span(&wire));
+    close(first);
+    int second = raw_neighbour("raw", 8);
+    server.pause_ms = 5;
+    UNTIL(&server, &server, server.ups == 2);
+    CHECK(server.commits_at_down == 40 && server.downs_at_up == 1);
+    CHECK(server.downs == 1 && link_is_up(&server.link, 1));
+    close(second);
+    link_close(&server.link);
+}
+
+/* No event says that the first connection has ended. */
+TEST(a_new_life_replaces_a_session_that_is_still_open)
+{
+    struct end server;
+    open_end(&server, true, 1);
+    int first = raw_neighbour("raw", 7);
+    UNTIL(&server, &server, server.ups == 1);
+    int second = raw_neighbour("raw", 8);
+    UNTIL(&server, &server, server.ups == 2);
+    CHECK(server.downs_at_up == 1);
+    close(first);
+    close(second);
+    link_close(&server.link);
+}
+
 LINK_TEST_MAIN(L(a_large_message_goes_through_in_pieces), L(what_waits_for_a_neighbour_is_bounded),
                T(slow_handlers_do_not_hold_the_loop),
                T(last_words_are_heard_however_long_they_take),
-               T(who_is_gone_is_noticed_by_who_sends))
+               T(who_is_gone_is_noticed_by_who_sends),
+               T(the_last_messages_of_a_life_come_before_its_end_and_the_next_life),
+               T(a_new_life_replaces_a_session_that_is_still_open))

@@ -4,6 +4,7 @@
 
 #include <errno.h>
 #include <sys/stat.h>
+#include <zmq.h>
 
 /* The link goes on, whatever somebody else sent. */
 static void expect_service(struct end *server, struct end *client)
@@ -22,7 +23,7 @@ TEST(a_frame_that_is_no_message_is_counted_and_the_link_goes_on)
     raw_send(fd, SPAN("\0\5\xdd\x08\0\0\0\0\0", 9)); /* and an empty one */
     UNTIL(&server, &client, server.link.refused == 2);
     expect_service(&server, &client);
-    expect_hang_up(&server, &client, fd); /* it never said hello */
+    close(fd);
     close_both(&server, &client);
 }
 
@@ -49,19 +50,15 @@ TEST(bytes_that_are_no_frame_end_the_connection)
         const char *bytes;
         size_t size;
         bool greeted;
-    } wrong[] = {{"GET / HTTP/1.0\r\n\r\n", 18, false},
-                 {"chn1\5\0\0\0hello", 13, false},
-                 {"\2\xff\xff\xff\xff\xff\xff\xff\xff", 9, true}, /* of 16 EiB */
-                 {"\2\0\0\0\0\1\0\0\0", 9, true},                 /* of 16 MiB */
-                 {"\x08\0", 2, true}};                            /* a bit that means nothing */
+    } wrong[] = {{"\xff\0\0\0\0\0\0\0\0\x7f\3", 11, false}, /* a greeting that is not finished */
+                 {"\2\xff\xff\xff\xff\xff\xff\xff\xff", 9, true}, /* a frame of 16 EiB */
+                 {"\2\0\0\0\0\1\0\0\0", 9, true}};                /* of 16 MiB */
     struct end server, client;
     open_both(&server, &client);
     for (size_t i = 0; i < COUNT_OF(wrong); i++) {
         int fd = wrong[i].greeted ? raw_greeted() : raw_connect();
         raw_send(fd, SPAN(wrong[i].bytes, wrong[i].size));
         expect_hang_up(&server, &client, fd);
-        CHECK(server.link.refused == i + 1);
-        CHECK(server.link.socket.accepted == 1);
     }
     expect_service(&server, &client);
     close_both(&server, &client);
@@ -79,8 +76,7 @@ TEST(a_hello_cut_anywhere_is_none)
         int fd = raw_greeted();
         raw_send(fd, SPAN(wire.data, size));
         close(fd);
-        UNTIL(&server, &client, server.link.socket.accepted == 2);
-        UNTIL(&server, &client, server.link.socket.accepted == 1);
+        expect_service(&server, &client);
     }
     CHECK(server.ups == 1 && server.downs == 0 && server.link.refused == 0);
     expect_service(&server, &client);
@@ -98,37 +94,41 @@ TEST(who_speaks_before_it_says_hello_is_refused)
     raw_send(fd, bytes_span(&wire));
     UNTIL(&server, &client, server.link.refused == 1);
     CHECK(server.commits == 0);
-    /* however much it goes on saying: only who said hello keeps its place */
-    UNTIL(&server, &client, send(fd, wire.data, wire.size, MSG_NOSIGNAL | MSG_DONTWAIT) < 0);
-    CHECK(server.link.refused > 10 && server.commits == 0);
     close(fd);
     close_both(&server, &client);
 }
 
-/* There is a place for each neighbour that a process has, and those who say nothing lose theirs,
- * whether they finished the handshake or not. */
-static void expect_a_free_place(int (*connects)(void))
+/* Those who fall silent lose their slots. */
+TEST(one_neighbour_too_many_is_refused_until_a_slot_is_free)
 {
     struct end server, client;
     int fds[LINK_NEIGHBOURS_MAX];
     open_end(&server, true, 1);
-    for (size_t i = 0; i < COUNT_OF(fds); i++) {
-        fds[i] = connects();
-        loop_turn(&server.loop, 5);
-    }
+    for (size_t i = 0; i < COUNT_OF(fds); i++)
+        fds[i] = raw_neighbour((char[]){(char)('a' + i), 0}, 7);
+    int extra = raw_neighbour("extra", 7);
+    UNTIL(&server, &server, server.link.refused == 1 && server.ups == LINK_NEIGHBOURS_MAX);
     open_end(&client, false, 2);
-    UNTIL(&server, &client, server.link.refused > 0);
-    CHECK(server.link.socket.accepted == LINK_NEIGHBOURS_MAX);
     UNTIL(&server, &client, client.ups == 1);
     for (size_t i = 0; i < COUNT_OF(fds); i++)
         close(fds[i]);
+    close(extra);
     close_both(&server, &client);
 }
 
-TEST(one_neighbour_too_many_is_hung_up_on_and_a_place_comes_free)
+TEST(a_batch_that_is_cut_short_is_counted)
 {
-    expect_a_free_place(raw_connect);
-    expect_a_free_place(raw_greeted);
+    struct end server, client;
+    open_both(&server, &client);
+    int fd = raw_greeted();
+    raw_send(fd, SPAN("\0\3\xc1\1\0"
+                      "\0\6\xc1\2\0\0\0\x90"
+                      "\0\1\xc1",
+                      16));
+    UNTIL(&server, &client, server.link.refused == 3);
+    close(fd);
+    expect_service(&server, &client);
+    close_both(&server, &client);
 }
 
 /* Suppose that somebody opened the way: the socket looks for itself. */
@@ -143,7 +143,7 @@ TEST(another_user_is_hung_up_on)
     int fd = raw_connect();
     CHECK(seteuid(0) == 0);
     expect_hang_up(&server, &client, fd);
-    CHECK(server.link.refused == 1 && server.ups == 1);
+    CHECK(server.ups == 1);
     expect_service(&server, &client);
     close_both(&server, &client);
 }
@@ -156,6 +156,10 @@ TEST(a_listener_of_another_user_is_not_heard)
         skip();
     CHECK(chmod(directory, 0777) == 0 && seteuid(65534) == 0);
     open_end(&server, true, 1);
+    CHECK(seteuid(0) == 0 && unlink(path) == 0);
+    channel_set_option(&server.link.router, ZMQ_IPC_FILTER_UID, 0); /* it lets the client in */
+    CHECK(seteuid(65534) == 0);
+    channel_keep_path(&server.link.router);
     CHECK(seteuid(0) == 0);
     open_end(&client, false, 2);
     UNTIL(&server, &client, client.link.refused > 0);
@@ -179,6 +183,6 @@ LINK_TEST_MAIN(T(a_frame_that_is_no_message_is_counted_and_the_link_goes_on),
                T(a_message_of_several_frames_is_none),
                T(bytes_that_are_no_frame_end_the_connection), T(a_hello_cut_anywhere_is_none),
                T(who_speaks_before_it_says_hello_is_refused),
-               T(one_neighbour_too_many_is_hung_up_on_and_a_place_comes_free),
-               T(another_user_is_hung_up_on), T(a_listener_of_another_user_is_not_heard),
-               T(a_path_that_is_too_long_is_an_error))
+               T(one_neighbour_too_many_is_refused_until_a_slot_is_free),
+               T(a_batch_that_is_cut_short_is_counted), T(another_user_is_hung_up_on),
+               T(a_listener_of_another_user_is_not_heard), T(a_path_that_is_too_long_is_an_error))

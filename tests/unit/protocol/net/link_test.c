@@ -123,6 +123,44 @@ TEST(nobody_there_is_an_error_not_a_drop)
     link_close(&client.link);
 }
 
+TEST(the_messages_of_a_turn_travel_as_one_batch)
+{
+    struct end server, client;
+    open_both(&server, &client);
+    for (uint64_t i = 1; i <= 100; i++)
+        send_commit(&client, i);
+    CHECK(client.link.neighbours[0].queue.pending.size > 100);
+    UNTIL(&server, &client, server.commits == 100);
+    CHECK(server.last_index == 100 && server.link.neighbours[0].queue.batches);
+    close_both(&server, &client);
+}
+
+TEST(a_path_that_was_removed_comes_back)
+{
+    struct end server, client;
+    open_end(&server, true, 1);
+    CHECK(unlink(path) == 0);
+    open_end(&client, false, 2);
+    UNTIL(&server, &client, client.ups == 1);
+    close_both(&server, &client);
+}
+
+/* libzmq stops when 2000 events of a monitor are unread. */
+TEST(many_connections_do_not_block_a_process_that_is_busy)
+{
+    struct end server, client;
+    uint8_t byte;
+    open_end(&server, true, 1);
+    for (uint32_t i = 0; i < 2500; i++) {
+        int fd = raw_connect();
+        raw_receive(fd, &byte, 1);
+        close(fd);
+    }
+    open_end(&client, false, 2);
+    UNTIL(&server, &client, client.ups == 1);
+    close_both(&server, &client);
+}
+
 LINK_TEST_MAIN(T(a_conversation_opens_with_hello_and_carries_messages),
                T(what_is_pushed_has_left_before_the_turn_ends),
                T(a_new_life_is_reported_as_down_and_up), T(silence_is_reported_as_down),
@@ -130,4 +168,6 @@ LINK_TEST_MAIN(T(a_conversation_opens_with_hello_and_carries_messages),
                T(who_was_paused_answers_the_hello_of_one_that_gave_it_up),
                T(who_was_given_up_while_paused_begins_anew),
                T(the_end_of_a_connection_is_reported_as_down),
-               T(nobody_there_is_an_error_not_a_drop))
+               T(nobody_there_is_an_error_not_a_drop),
+               T(the_messages_of_a_turn_travel_as_one_batch), T(a_path_that_was_removed_comes_back),
+               T(many_connections_do_not_block_a_process_that_is_busy))

@@ -20,7 +20,7 @@ static void receive_message(struct end *server, void *dealer, zmq_msg_t *frame,
     CHECK(message_decode(SPAN(zmq_msg_data(frame), zmq_msg_size(frame)), message) == ERR_NONE);
 }
 
-/* Any ZeroMQ library can talk with a process of its own user. */
+/* One that does not announce batches, as an earlier release, gets one message per frame. */
 TEST(a_dealer_that_says_hello_is_answered)
 {
     struct end server;

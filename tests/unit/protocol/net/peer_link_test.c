@@ -2,7 +2,7 @@
 #include "protocol/net/peer_link.h"
 
 #include "common/clock.h"
-#include "tests/kit/test.h"
+#include "tests/kit/hostname_kit.h"
 
 #include <arpa/inet.h>
 #include <fcntl.h>
@@ -196,17 +196,6 @@ TEST(a_message_goes_both_ways)
     close_both(&here, &there);
 }
 
-/* The turn of who says it goes on: only the other end turns. */
-TEST(what_is_pushed_has_left_before_the_turn_ends)
-{
-    struct side here = {0}, there = {0};
-    open_both(&here, &there);
-    claim(&here, THERE, 3);
-    peer_link_flush(&here.link);
-    UNTIL(&there, &there, there.received.count == 1);
-    close_both(&here, &there);
-}
-
 TEST(a_reply_goes_back_on_the_connection_of_what_it_answers)
 {
     struct side here = {0}, there = {0};
@@ -268,7 +257,7 @@ TEST(a_key_that_left_the_list_is_not_believed)
     CHECK(there.received.count == 1 && here.link.sent == 2);
     CHECK(peer_link_set(&here.link, THERE, there.keys.public_key, "") == ERR_NONE);
     set_peer(&here, THERE, &there); /* and it does not come in again */
-    UNTIL(&here, &there, there.link.socket.refused >= 3);
+    UNTIL(&here, &there, there.link.zap.refused >= 3);
     CHECK(!peer_link_is_up(&here.link, THERE));
     CHECK(peer_link_set(&there.link, HERE + 1, here.keys.public_key, "") == ERR_NONE);
     UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
@@ -313,9 +302,9 @@ TEST(a_stranger_is_not_let_in_and_does_not_fill_the_log)
     before = begin_log(&log);
     for (uint32_t slot = 0; slot < PEER_LINK_PEERS_MAX; slot++) /* so that it goes faster */
         set_peer(&unknown, slot, &there);
-    UNTIL(&unknown, &there, there.link.socket.refused > 205);
+    UNTIL(&unknown, &there, there.link.zap.refused > 205);
     uint32_t lines = end_log(log, before, "connection_refused");
-    CHECK(lines == (there.link.socket.refused + 99) / 100);
+    CHECK(lines == (there.link.zap.refused + 99) / 100);
     for (uint32_t slot = 0; slot < PEER_LINK_PEERS_MAX; slot++)
         CHECK(!peer_link_is_up(&unknown.link, slot));
     CHECK(there.received.count == 0 && unknown.downs == 0);
@@ -341,9 +330,10 @@ TEST(a_peer_with_another_key_at_its_address_is_not_believed)
     peer_link_endpoint(&there.link, endpoint);
     CHECK(peer_link_set(&here.link, THERE, meant.keys.public_key, endpoint) == ERR_NONE);
     before = begin_log(&log);
-    UNTIL(&here, &there, here.link.peers[THERE].conn.unproven >= 7);
+    UNTIL(&here, &there, here.link.peers[THERE].dialer.unproven >= 7);
     CHECK(!peer_link_is_up(&here.link, THERE));
-    CHECK(end_log(log, before, "has not the key that is listed") == 1); /* at the fourth time */
+    CHECK(end_log(log, before, "does not have the key that is listed") ==
+          1); /* at the fourth time */
     CHECK(peer_link_set(&here.link, THERE, there.keys.public_key, endpoint) == ERR_NONE);
     UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
     close_both(&here, &there);
@@ -360,19 +350,67 @@ TEST(a_key_that_is_not_listed_is_told_so)
     open_side(&there, "tcp://127.0.0.1:*");
     before = begin_log(&log);
     set_peer(&here, THERE, &there);
-    UNTIL(&here, &there, here.link.peers[THERE].conn.unproven >= 5);
-    CHECK(end_log(log, before, "does not list our key") == 1);
+    UNTIL(&here, &there, here.link.peers[THERE].dialer.unproven >= 5);
+    CHECK(end_log(log, before, "address does not list our key") == 1);
     set_peer(&there, HERE, &here);
     UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
-    CHECK(here.link.peers[THERE].conn.unproven == 0); /* the same connection: it counts anew */
+    CHECK(here.link.peers[THERE].dialer.unproven == 0); /* the same connection: it counts anew */
+    close_both(&here, &there);
+}
+
+/* ---- batches, pings and names ---------------------------------------------------------------- */
+
+static void agree_on_batches(struct side *here, struct side *there)
+{
+    claim(here, THERE, 1);
+    UNTIL(here, there, here->link.peers[THERE].queue.batches);
+}
+
+TEST(batches_begin_when_the_peer_has_shown_that_it_knows_them)
+{
+    struct side here = {0}, there = {0};
+    open_both(&here, &there);
+    CHECK(!here.link.peers[THERE].queue.batches);
+    agree_on_batches(&here, &there);
+    for (uint32_t life = 2; life <= 100; life++)
+        claim(&here, THERE, life);
+    CHECK(here.link.peers[THERE].queue.pending.size > 100);
+    UNTIL(&here, &there, there.received.count == 100);
+    CHECK(there.received.life == 100 && there.link.refused == 0 && here.link.refused == 0);
+    close_both(&here, &there);
+}
+
+/* Its I/O thread and its kernel still work. Only its loop does not turn. */
+TEST(a_frozen_peer_is_given_up_and_connected_again)
+{
+    struct side here = {0}, there = {0};
+    open_both(&here, &there);
+    agree_on_batches(&here, &there);
+    UNTIL(&here, &here, here.downs == 1);
+    UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
+    close_both(&here, &there);
+}
+
+TEST(a_name_is_resolved)
+{
+    struct side here = {0}, there = {0};
+    char endpoint[PEER_LINK_ENDPOINT_MAX], named[PEER_LINK_ENDPOINT_MAX];
+    needs_localhost();
+    open_both(&here, &there);
+    snprintf(named, sizeof named, "tcp://localhost%s",
+             strrchr(peer_link_endpoint(&there.link, endpoint), ':'));
+    CHECK(peer_link_set(&here.link, THERE, there.keys.public_key, named) == ERR_NONE);
+    CHECK(!peer_link_is_up(&here.link, THERE));
+    UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
     close_both(&here, &there);
 }
 
 TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes_both_ways),
-          T(what_is_pushed_has_left_before_the_turn_ends),
           T(a_reply_goes_back_on_the_connection_of_what_it_answers),
           T(an_end_is_told_and_what_is_said_meanwhile_is_dropped),
           T(a_key_that_left_the_list_is_not_believed),
           T(a_stranger_is_not_let_in_and_does_not_fill_the_log),
           T(a_peer_with_another_key_at_its_address_is_not_believed),
-          T(a_key_that_is_not_listed_is_told_so))
+          T(a_key_that_is_not_listed_is_told_so),
+          T(batches_begin_when_the_peer_has_shown_that_it_knows_them),
+          T(a_frozen_peer_is_given_up_and_connected_again), T(a_name_is_resolved))

@@ -1,0 +1,32 @@
+/* bound_endpoint.h - a listening descriptor that is handed to a socket of libzmq.
+ *
+ * We bind it ourselves (listener.h), so that all endpoints accept the same addresses and can wait
+ * for an address that the machine does not have yet. */
+#ifndef PROTOCOL_NET_BOUND_ENDPOINT_H
+#define PROTOCOL_NET_BOUND_ENDPOINT_H
+
+#include "common/address.h"
+
+/* Zeroed is not bound. */
+struct bound_endpoint {
+    char text[ADDRESS_TEXT_MAX]; /* with the port that the kernel chose; empty: not bound */
+    int fd;                      /* libzmq has a duplicate */
+    bool is_lost;                /* its path was removed, and could not be created again yet */
+};
+
+/* Returns the errors of listener_open. */
+MUST_USE enum err bound_endpoint_open(struct bound_endpoint *bound, const char *endpoint);
+void bound_endpoint_close(struct bound_endpoint *bound);
+
+/* Makes the socket accept connections there, with the security options that it has at this moment.
+ * Returns ERR_SYSTEM if no descriptor is free. */
+MUST_USE enum err bound_endpoint_attach(const struct bound_endpoint *bound, void *socket);
+
+/* Binds an ipc:// path again if it was removed, as cleaners of /tmp do. Returns true if it did; the
+ * caller must then attach the endpoint again. Existing connections are not affected. */
+bool bound_endpoint_restore(struct bound_endpoint *bound);
+
+/* Returns the path of an ipc:// endpoint, or NULL if it has none. */
+const char *bound_endpoint_path(const struct bound_endpoint *bound);
+
+#endif

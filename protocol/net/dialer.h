@@ -1,0 +1,69 @@
+/* dialer.h - a DEALER that keeps one connection to an endpoint open.
+ *
+ * Each attempt uses a new socket. Left to itself, libzmq gives up silently after a protocol error,
+ * resolves names in its I/O thread, where a slow name server would delay all connections, and tries
+ * only one address of a name. A new socket also carries no message over from the old connection. */
+#ifndef PROTOCOL_NET_DIALER_H
+#define PROTOCOL_NET_DIALER_H
+
+#include "common/keys.h"
+#include "protocol/net/channel.h"
+
+/* Handlers may close the dialer. */
+struct dialer_options {
+    void (*up)(void *owner);
+    /* The connection was up and has ended. Its last messages have been handled. */
+    void (*down)(void *owner);
+    /* As in channel.h. */
+    void (*message)(void *owner, struct span body);
+    void (*ping)(void *owner);
+    /* The server has ended `dialer->unproven` handshakes in a row: 4, 8, 16 and so on. With
+     * `is_rejected` it said that it does not accept our key. May be NULL. */
+    void (*unproven)(void *owner, bool is_rejected);
+    int read_ahead;
+    /* To connect and complete the handshake. */
+    uint32_t connect_ms;
+    /* For TCP to acknowledge what was sent. */
+    uint32_t acknowledge_ms;
+    /* The pause between attempts doubles up to the maximum. */
+    uint32_t retry_ms, retry_max_ms;
+};
+
+enum dialer_state {
+    DIALER_CLOSED,
+    DIALER_WAITING,
+    DIALER_RESOLVING,
+    DIALER_CONNECTING,
+    DIALER_GREETING,
+    DIALER_UP
+};
+
+/* Zeroed is closed. */
+struct dialer {
+    enum dialer_state state;
+    struct channel channel;
+    struct channel_handlers handlers;
+    struct loop *loop;
+    const struct dialer_options *options;
+    void *owner;
+    const char *endpoint;
+    const struct keys *keys; /* NULL: without CURVE */
+    const uint8_t *server_key;
+    struct address_lookup *lookup;
+    uint32_t timer, retry_ms, attempts, unproven;
+    bool is_rejected; /* in this attempt */
+};
+
+/* The first attempt is made in the next turn. The options, the endpoint and the keys are borrowed
+ * until the dialer is closed; both keys may be NULL. Returns ERR_CONFIG if `endpoint` is none. */
+MUST_USE enum err dialer_open(struct dialer *dialer, struct loop *loop, const char *endpoint,
+                              const struct keys *keys, const uint8_t *server_key,
+                              const struct dialer_options *options, void *owner);
+
+/* Does not call `down`. With `lingers`, what was flushed is still sent for a short time. */
+void dialer_close(struct dialer *dialer, bool lingers);
+
+/* Ends the connection, calls `down` if it was up, and connects again. */
+void dialer_hang_up(struct dialer *dialer);
+
+#endif
