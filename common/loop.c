@@ -80,8 +80,7 @@ static void sleep_on(struct loop *loop, uint64_t wait_ms)
 {
     struct pollfd fds[LOOP_SOURCES_MAX];
     for (uint32_t i = 0; i < loop->source_count; i++)
-        fds[i] = (struct pollfd){loop->sources[i].fd,
-                                 loop->sources[i].watches_writable ? POLLIN | POLLOUT : POLLIN, 0};
+        fds[i] = (struct pollfd){loop->sources[i].fd, POLLIN, 0};
     int rc = poll(fds, loop->source_count, (int)wait_ms);
     assert(rc >= 0 || errno == EINTR);
     for (uint32_t i = 0; i < loop->source_count && rc > 0; i++)
@@ -198,13 +197,6 @@ void loop_add_push(struct loop *loop, loop_call *push, void *owner)
         return;
     }
     assert(!"too many pushes");
-}
-
-void loop_watch_writable(struct loop *loop, int fd, bool watches)
-{
-    for (uint32_t i = 0; i < loop->source_count; i++)
-        if (loop->sources[i].socket == NULL && loop->sources[i].fd == fd)
-            loop->sources[i].watches_writable = watches;
 }
 
 static void push_all(struct loop *loop)

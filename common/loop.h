@@ -27,8 +27,7 @@ struct loop_source {
     int fd;
     loop_drain *drain;
     void *owner;
-    bool marked;           /* to be drained in the next turn */
-    bool watches_writable; /* wakes the loop also when it can be written to */
+    bool marked; /* to be drained in the next turn */
 };
 
 struct loop_push {
@@ -89,9 +88,6 @@ void loop_set_flush(struct loop *loop, loop_call *flush, void *owner);
 
 /* Called after the flush: sends what the turn has written to buffers. */
 void loop_add_push(struct loop *loop, loop_call *push, void *owner);
-
-/* Whether the loop also wakes when the descriptor can be written to. */
-void loop_watch_writable(struct loop *loop, int fd, bool watches);
 
 /* Runs until loop_stop, and returns the exit code given there. */
 int loop_run(struct loop *loop);

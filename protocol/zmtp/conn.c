@@ -190,15 +190,11 @@ void conn_set_group(struct conn *conn, struct conn_group *group)
 /* The connection keeps its id, and may be opened again. */
 static void shut_down(struct conn *conn)
 {
-    struct zmtp_socket *socket = conn->socket;
-    assert(socket->lending != conn);
+    assert(conn->socket->lending != conn);
     conn_clear_ready(conn);
     conn_cancel_flush(conn);
-    if (conn->fd >= 0) {
-        if (socket->handlers->in_loop)
-            loop_remove_fd(socket->loop, conn->fd);
+    if (conn->fd >= 0)
         close(conn->fd);
-    }
     set_unsent(conn, 0);
     conn_set_group(conn, NULL);
     zmtp_close(&conn->zmtp);
@@ -264,9 +260,7 @@ static void note_unproven(struct conn *conn)
 static void refuse(struct conn *conn, enum err err)
 {
     struct zmtp_socket *socket = conn->socket;
-    if (socket->handlers->refused != NULL)
-        socket->handlers->refused(socket->owner, err);
-    else if (err == ERR_DENIED && conn->zmtp.step == ZMTP_HANDSHAKE)
+    if (err == ERR_DENIED && conn->zmtp.step == ZMTP_HANDSHAKE)
         note_refusal(conn);
     else
         note_unfinished(socket);
@@ -307,21 +301,9 @@ void conn_close(struct conn *conn)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
-static void watch_in_loop(struct conn *conn, int operation, uint32_t events)
-{
-    struct loop *loop = conn->socket->loop;
-    if (operation == EPOLL_CTL_ADD)
-        loop_add_fd(loop, conn->fd, conn->socket->on_readable, conn);
-    loop_watch_writable(loop, conn->fd, events & EPOLLOUT);
-}
-
-/* Operation and events are those of epoll_ctl(2), also where the loop polls. */
+/* Operation and events are those of epoll_ctl(2). */
 static void conn_watch(struct conn *conn, int operation, uint32_t events)
 {
-    if (conn->socket->handlers->in_loop) {
-        watch_in_loop(conn, operation, events);
-        return;
-    }
     struct epoll_event event = {.events = events, .data.u64 = conn->id};
     int rc = epoll_ctl(conn->socket->epoll, operation, conn->fd, &event);
     conn->ended = conn->ended || rc != 0;
@@ -369,7 +351,7 @@ void conn_flush(struct conn *conn)
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
-bool conn_receive(struct conn *conn)
+void conn_receive(struct conn *conn)
 {
     size_t capacity;
     uint8_t *at = zmtp_receive_buffer(&conn->zmtp, &capacity);
@@ -382,7 +364,6 @@ bool conn_receive(struct conn *conn)
     } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
         conn->ended = true;
     }
-    return size == (ssize_t)capacity;
 }
 
 enum err conn_next(struct conn *conn, struct zmtp_message *message)

@@ -38,8 +38,8 @@ void conn_end(struct conn *conn, enum err err);
  * must end, because that is too much for its group. */
 bool conn_count_incomplete(struct conn *conn);
 
-/* Reads from the descriptor once. Returns true if there may be more. */
-bool conn_receive(struct conn *conn);
+/* Reads from the descriptor once. */
+void conn_receive(struct conn *conn);
 
 /* As zmtp_next; also sends what the protocol itself has to reply. */
 MUST_USE enum err conn_next(struct conn *conn, struct zmtp_message *message);

@@ -18,11 +18,10 @@ enum { EVENTS_MAX = 64 };
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
-/* True: there may be more to receive. */
-static bool receive(struct conn *conn)
+static void receive(struct conn *conn)
 {
     conn_set_ready(conn);
-    return conn_receive(conn);
+    conn_receive(conn);
 }
 
 /* epoll reports a reset also for a paused connection, whose requests can get no reply then. */
@@ -80,8 +79,7 @@ static bool report_up(struct conn *conn)
     conn->unproven = conn->refusals = 0;
     if (!conn->zmtp.knows_ping)
         conn_keep_alive(conn);
-    if (socket->handlers->heartbeat_ms > 0)
-        schedule_heartbeat(conn, conn->heard_ms);
+    schedule_heartbeat(conn, conn->heard_ms);
     if (socket->handlers->up != NULL)
         socket->handlers->up(socket->owner, conn);
     return conn_find(socket, id) == conn;
@@ -110,8 +108,6 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
 static void tick_up(struct conn *conn, uint64_t now_ms)
 {
     const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
-    if (handlers->heartbeat_ms == 0)
-        return;
     if (!conn->zmtp.knows_ping && !conn->blocked)
         conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
     uint64_t last_ms = conn->heard_ms > conn->pinged_ms ? conn->heard_ms : conn->pinged_ms;
@@ -198,40 +194,15 @@ void zmtp_socket_flush(struct zmtp_socket *socket)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* Hands over what was received. True: the time of this turn is over, and there may be more. */
-static bool deliver(struct zmtp_socket *socket)
-{
-    const struct zmtp_socket_handlers *handlers = socket->handlers;
-    struct zmtp_message message;
-    struct conn *from;
-    while (zmtp_socket_receive(socket, &from, &message)) {
-        handlers->message(socket->owner, from, &message);
-        if (handlers->turn_ms > 0 && clock_now_ms() - socket->loop->now_ms > handlers->turn_ms) {
-            socket->lending = NULL;
-            return true;
-        }
-    }
-    return false;
-}
-
 static uint32_t on_epoll(void *owner)
 {
-    zmtp_socket_wait(owner, 0);
-    return deliver(owner); /* the descriptor stays readable as long as there is more */
-}
-
-/* For a connection that the loop polls. It may have ended when its messages are delivered, and
- * those that remain may belong to another one. */
-static uint32_t on_readable(void *owner)
-{
-    struct conn *conn = owner;
-    struct zmtp_socket *socket = conn->socket;
-    if (conn->blocked)
-        conn_flush_later(conn);
-    bool more = receive(conn);
-    if (deliver(socket))
-        loop_again(socket->loop, socket->ready);
-    return more;
+    struct zmtp_socket *socket = owner;
+    struct zmtp_message message;
+    struct conn *from;
+    zmtp_socket_wait(socket, 0);
+    while (zmtp_socket_receive(socket, &from, &message))
+        socket->handlers->message(socket->owner, from, &message);
+    return 0; /* the descriptor stays readable as long as there is more */
 }
 
 static void on_timer(void *owner)
@@ -261,18 +232,15 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
     socket->slots.soft =
         (handlers->connect_options != NULL ? handlers->connect_options : handlers->accept_options)
             ->soft;
-    socket->on_readable = on_readable;
-    socket->epoll = handlers->in_loop ? -1 : epoll_create1(EPOLL_CLOEXEC);
-    if (socket->epoll < 0 && !handlers->in_loop)
+    socket->epoll = epoll_create1(EPOLL_CLOEXEC);
+    if (socket->epoll < 0)
         return ERR_SYSTEM;
     if (loop == NULL)
         return ERR_NONE;
-    if (!handlers->in_loop)
-        loop_add_fd(loop, socket->epoll, on_epoll, socket);
+    loop_add_fd(loop, socket->epoll, on_epoll, socket);
     loop_add_push(loop, on_push, socket);
     socket->timer = loop_add_timer(loop, 0, 0, on_timer, socket);
-    if (!handlers->in_loop)
-        socket->turn_timer = loop_add_timer(loop, 0, 0, on_turn_timer, socket);
+    socket->turn_timer = loop_add_timer(loop, 0, 0, on_turn_timer, socket);
     return ERR_NONE;
 }
 
@@ -309,23 +277,15 @@ void zmtp_socket_close(struct zmtp_socket *socket)
 
 enum { ACCEPT_MAX = 64, PAUSE_MS = 1000, PATH_CHECK_MS = 1000 };
 
-static loop_drain on_listener;
-
 static bool watch_listener(struct zmtp_socket *socket)
 {
     struct epoll_event event = {.events = EPOLLIN, .data.u64 = EVENT_LISTENER};
-    if (!socket->handlers->in_loop)
-        return epoll_ctl(socket->epoll, EPOLL_CTL_ADD, socket->listener, &event) == 0;
-    loop_add_fd(socket->loop, socket->listener, on_listener, socket);
-    return true;
+    return epoll_ctl(socket->epoll, EPOLL_CTL_ADD, socket->listener, &event) == 0;
 }
 
 static void unwatch_listener(struct zmtp_socket *socket)
 {
-    if (socket->handlers->in_loop)
-        loop_remove_fd(socket->loop, socket->listener);
-    else
-        epoll_ctl(socket->epoll, EPOLL_CTL_DEL, socket->listener, NULL);
+    epoll_ctl(socket->epoll, EPOLL_CTL_DEL, socket->listener, NULL);
 }
 
 /* No descriptor is free. A listener that is still polled would wake the loop without end. */
@@ -341,26 +301,16 @@ static void stop_accepting(struct zmtp_socket *socket)
 
 void zmtp_socket_accept(struct zmtp_socket *socket)
 {
-    const struct zmtp_socket_handlers *handlers = socket->handlers;
     for (int i = 0; i < ACCEPT_MAX; i++) {
         int fd = accept4(socket->listener, NULL, NULL, SOCK_NONBLOCK | SOCK_CLOEXEC);
         if (fd >= 0) {
-            if (handlers->may_connect == NULL || handlers->may_connect(socket->owner, fd))
-                conn_accept(socket, fd);
-            else
-                close(fd);
+            conn_accept(socket, fd);
             continue;
         }
         if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM)
             stop_accepting(socket);
         return;
     }
-}
-
-static uint32_t on_listener(void *owner)
-{
-    zmtp_socket_accept(owner);
-    return 0;
 }
 
 void zmtp_socket_accept_again(struct zmtp_socket *socket, uint64_t now_ms)

@@ -30,21 +30,10 @@ struct zmtp_socket_handlers {
     const struct zmtp_options *connect_options;
     size_t waiting_max; /* bytes that may wait for a peer that does not read */
     size_t unsent_max;  /* the same for all connections together; 0: no limit */
-    /* heartbeat_ms 0: no PING is sent, and the owner notices silence itself. */
     uint32_t handshake_ms, heartbeat_ms, silence_ms;
     /* The pause between attempts to connect doubles up to the maximum. */
     uint32_t retry_ms, retry_max_ms;
 
-    /* With a loop: it polls each connection itself, in place of an epoll of the socket. That is
-     * cheaper for a few local connections. */
-    bool in_loop;
-    /* Messages that take longer than this are continued in the next turn. 0: no limit. */
-    uint32_t turn_ms;
-
-    /* May this descriptor, just accepted, stay? NULL: any may. */
-    bool (*may_connect)(void *owner, int fd);
-    /* An accepted connection ended during its handshake. NULL: it is counted and logged here. */
-    void (*refused)(void *owner, enum err err);
     /* With a loop. Must not close `from`. */
     void (*message)(void *owner, struct conn *from, const struct zmtp_message *message);
     /* The handshake is complete. May be NULL. */
@@ -106,8 +95,7 @@ struct zmtp_socket {
     void *owner;
     const struct keys *keys; /* NULL: no CURVE */
     struct loop *loop;
-    int epoll, listener;     /* -1: none */
-    loop_drain *on_readable; /* of connections that the loop polls */
+    int epoll, listener; /* -1: none */
     uint32_t timer, turn_timer;
     struct cpu_activity activity; /* noted by the owner; a client is the address of its group */
     struct conn_group *waiting;   /* the groups with paused connections */
