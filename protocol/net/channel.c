@@ -178,9 +178,6 @@ void channel_read_events(struct channel *channel)
            zmq_recv(channel->monitor, frame, sizeof frame, ZMQ_DONTWAIT) >= 0) {
         zmq_recv(channel->monitor, frame, 0, ZMQ_DONTWAIT);
         enum channel_event event = event_of(load_u16(frame));
-        if (event == CHANNEL_READY)
-            check_input(
-                channel); /* so that the socket knows the connection before the first send */
         if (event == CHANNEL_ENDED)
             channel_settle(channel);
         channel->handlers->event(channel->owner, event, (int)load_u32(frame + 2));
@@ -358,7 +355,9 @@ enum err channel_open(struct channel *channel, struct loop *loop, bool is_router
     channel_set_option(channel, ZMQ_RCVHWM, handlers->read_ahead);
     /* A queue reaches its own limit first, so libzmq drops none of its frames. */
     channel_set_option(channel, ZMQ_SNDHWM, (int)(2 * CHANNEL_BACKLOG_MAX / FRAME_OVERHEAD));
-    channel_set_option(channel, is_router ? ZMQ_ROUTER_MANDATORY : ZMQ_IMMEDIATE, 1);
+    /* No ZMQ_IMMEDIATE for a DEALER: it would drop unread messages when the connection ends. */
+    if (is_router)
+        channel_set_option(channel, ZMQ_ROUTER_MANDATORY, 1);
     if (handlers->event != NULL)
         TRY(open_monitor(channel));
     loop_add_socket(loop, channel->socket, drain_messages, channel);

@@ -84,8 +84,8 @@ MUST_USE enum err channel_listen(struct channel *channel, const char *endpoint);
 /* Binds the path of a ROUTER again if it was removed. */
 void channel_keep_path(struct channel *channel);
 
-/* Connects a DEALER, once: after CHANNEL_ENDED it must be closed. Returns ERR_SYSTEM if libzmq
- * rejects the address. */
+/* Connects a DEALER, once: after CHANNEL_ENDED it must be closed. The owner sends only after
+ * CHANNEL_READY. Returns ERR_SYSTEM if libzmq rejects the address. */
 MUST_USE enum err channel_connect(struct channel *channel, const struct address *address);
 
 /* Adds a message, which leaves with the next channel_flush at the latest. Returns ERR_BUSY, and

@@ -1,6 +1,8 @@
 /* link_flow_test.c - large messages, neighbours that do not read, and handlers that take long. */
 #include "tests/kit/link_kit.h"
 
+#include <zmq.h>
+
 /* More than the kernel holds for a socket: in pieces, as the peer reads. */
 TEST(a_large_message_goes_through_in_pieces)
 {
@@ -75,6 +77,24 @@ TEST(last_words_are_heard_however_long_they_take)
     link_close(&server.link);
 }
 
+/* The end that connects looks only after the connection has ended. */
+TEST(the_last_messages_of_the_end_that_binds_are_handled_too)
+{
+    struct end server, client;
+    open_both(&server, &client);
+    for (uint64_t i = 1; i <= 10; i++) {
+        send_commit(&server, i);
+        link_flush(&server.link);
+    }
+    link_close(&server.link);
+    zmq_pollitem_t ended = {.socket = client.link.dialer.channel.monitor, .events = ZMQ_POLLIN};
+    CHECK(zmq_poll(&ended, 1, 20000) == 1);
+    usleep(50 * 1000); /* libzmq tells the socket shortly after the monitor */
+    turn_alone(&client);
+    CHECK(client.commits_at_down == 10);
+    link_close(&client.link);
+}
+
 /* What is said to one that just died is lost, and no harm. */
 TEST(who_is_gone_is_noticed_by_who_sends)
 {
@@ -143,6 +163,7 @@ TEST(a_new_life_replaces_a_session_that_is_still_open)
 LINK_TEST_MAIN(L(a_large_message_goes_through_in_pieces), L(what_waits_for_a_neighbour_is_bounded),
                T(slow_handlers_do_not_hold_the_loop),
                T(last_words_are_heard_however_long_they_take),
+               T(the_last_messages_of_the_end_that_binds_are_handled_too),
                T(who_is_gone_is_noticed_by_who_sends),
                T(the_last_messages_of_a_life_come_before_its_end_and_the_next_life),
                T(a_new_life_replaces_a_session_that_is_still_open))
