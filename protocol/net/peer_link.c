@@ -2,8 +2,9 @@
  *
  * A ROUTER answers every ping with a ping. It also sends one to a DEALER that understands batches
  * but sends none, which then begins to send batches and pings. A server of an earlier release never
- * sends that ping, so it gets neither. The heartbeats of libzmq are not used: they can abort the
- * process. */
+ * sends that ping, so it gets neither. On a slow network the pings of a DEALER wait behind its
+ * data, so the ROUTER also pings each peer every second. The heartbeats of libzmq are not used:
+ * they can abort the process. */
 #include "protocol/net/peer_link.h"
 
 #include "common/log.h"
@@ -88,6 +89,7 @@ static void on_routed_message(void *owner, uint64_t route, struct span body)
     }
     if (!link->router.is_batch && channel_route_takes_batches(route))
         answer_ping(link, route);
+    link->peers[slot].route = route;
     link->route = route;
     if (decode(link, body, &message))
         link->handlers->receive(link->owner, (uint32_t)slot, &message);
@@ -167,6 +169,8 @@ static void on_tick(void *owner)
     link->tick_ms = now_ms;
     for (uint32_t i = 0; i < link->slot_count; i++) {
         struct peer_link_peer *peer = &link->peers[i];
+        if (channel_route_takes_batches(peer->route) && !channel_ping(&link->router, peer->route))
+            peer->route = 0;
         if (!peer->queue.batches)
             continue;
         if (was_paused)

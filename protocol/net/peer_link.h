@@ -27,7 +27,8 @@ struct peer_link_peer {
     struct peer_link *link;
     struct dialer dialer; /* closed if the endpoint is empty */
     struct channel_queue queue;
-    uint64_t heard_ms; /* when it last answered a ping */
+    uint64_t heard_ms; /* when its last ping arrived */
+    uint64_t route;    /* the connection that its last message came on */
     uint8_t key[KEY_SIZE];
     char endpoint[PEER_LINK_ENDPOINT_MAX];
     bool used;

@@ -391,6 +391,48 @@ TEST(a_frozen_peer_is_given_up_and_connected_again)
     close_both(&here, &there);
 }
 
+static int connect_to_side(const struct side *side)
+{
+    char endpoint[PEER_LINK_ENDPOINT_MAX];
+    struct address address;
+    CHECK(address_parse(peer_link_endpoint(&side->link, endpoint), false, &address) == ERR_NONE);
+    int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    CHECK(fd >= 0 && connect(fd, (struct sockaddr *)&address.at, address.size) == 0);
+    return fd;
+}
+
+static void relay(int from, int to)
+{
+    uint8_t bytes[4096];
+    ssize_t size = recv(from, bytes, sizeof bytes, MSG_DONTWAIT);
+    CHECK(size <= 0 || send(to, bytes, (size_t)size, MSG_NOSIGNAL) == size);
+}
+
+/* On a slow network a ping waits behind megabytes of entries. Here a relay holds it back. */
+TEST(a_peer_is_not_given_up_while_our_pings_are_delayed)
+{
+    struct side here = {0}, there = {0};
+    const struct peer_link_peer *peer = &here.link.peers[THERE];
+    char endpoint[64];
+    uint16_t port;
+    int listener = open_nonsense(&port), near;
+    open_both(&here, &there);
+    snprintf(endpoint, sizeof endpoint, "tcp://127.0.0.1:%u", port);
+    CHECK(peer_link_set(&here.link, THERE, there.keys.public_key, endpoint) == ERR_NONE);
+    UNTIL(&here, &there, (near = accept(listener, NULL, NULL)) >= 0);
+    int far = connect_to_side(&there);
+    UNTIL(&here, &there, (relay(near, far), relay(far, near), peer_link_is_up(&here.link, THERE)));
+    claim(&here, THERE, 1);
+    UNTIL(&here, &there, (relay(near, far), relay(far, near), peer->queue.batches));
+    uint64_t beyond_silence_ms = peer->heard_ms + 4000;
+    UNTIL(&here, &there, (relay(far, near), here.downs > 0 || peer->heard_ms > beyond_silence_ms));
+    CHECK(here.downs == 0);
+    close(near);
+    close(far);
+    close(listener);
+    close_both(&here, &there);
+}
+
 TEST(a_name_is_resolved)
 {
     struct side here = {0}, there = {0};
@@ -413,4 +455,5 @@ TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes
           T(a_peer_with_another_key_at_its_address_is_not_believed),
           T(a_key_that_is_not_listed_is_told_so),
           T(batches_begin_when_the_peer_has_shown_that_it_knows_them),
-          T(a_frozen_peer_is_given_up_and_connected_again), T(a_name_is_resolved))
+          T(a_frozen_peer_is_given_up_and_connected_again),
+          T(a_peer_is_not_given_up_while_our_pings_are_delayed), T(a_name_is_resolved))
