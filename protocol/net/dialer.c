@@ -1,5 +1,7 @@
 #include "protocol/net/dialer.h"
 
+#include "common/clock.h"
+
 #include <assert.h>
 #include <zmq.h>
 
@@ -49,11 +51,18 @@ static void on_event(void *owner, enum channel_event event, int fd)
         dialer->is_rejected = true;
 }
 
+/* A server objects to a key immediately. One that is frozen ends the handshake at its timeout. */
+static bool has_objected(const struct dialer *dialer)
+{
+    bool is_early = clock_now_ms() - dialer->began_ms < dialer->options->connect_ms * 9 / 10;
+    return dialer->state == DIALER_GREETING && (is_early || dialer->is_rejected);
+}
+
 /* The connection has ended, or none could be made. */
 static void on_settled(void *owner)
 {
     struct dialer *dialer = owner;
-    bool is_unproven = dialer->state == DIALER_GREETING && dialer->options->unproven != NULL;
+    bool is_unproven = has_objected(dialer) && dialer->options->unproven != NULL;
     uint32_t times = dialer->unproven += is_unproven;
     if (is_unproven && times >= UNPROVEN_FIRST && (times & (times - 1)) == 0)
         dialer->options->unproven(dialer->owner, dialer->is_rejected);
@@ -96,6 +105,7 @@ static enum err set_keys(const struct dialer *dialer)
 static enum err connect_to(struct dialer *dialer, const struct address *address)
 {
     dialer->attempts++;
+    dialer->began_ms = clock_now_ms();
     dialer->is_rejected = false;
     TRY(channel_open(&dialer->channel, dialer->loop, false, &dialer->handlers, dialer));
     if (dialer->keys != NULL)

@@ -51,7 +51,8 @@ struct dialer {
     const uint8_t *server_key;
     struct address_lookup *lookup;
     uint32_t timer, retry_ms, attempts, unproven;
-    bool is_rejected; /* in this attempt */
+    uint64_t began_ms; /* this attempt */
+    bool is_rejected;  /* in this attempt */
 };
 
 /* The first attempt is made in the next turn. The options, the endpoint and the keys are borrowed

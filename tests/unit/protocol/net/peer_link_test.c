@@ -433,6 +433,23 @@ TEST(a_peer_is_not_given_up_while_our_pings_are_delayed)
     close_both(&here, &there);
 }
 
+/* Its I/O thread ends each handshake after a second, because the ZAP handler does not answer. */
+TEST(a_frozen_peer_is_not_said_to_have_a_wrong_key)
+{
+    struct side here = {0}, there = {0};
+    const struct dialer *dialer = &here.link.peers[THERE].dialer;
+    make_keys(&here.keys);
+    make_keys(&there.keys);
+    open_side(&here, "tcp://127.0.0.1:*");
+    open_side(&there, "tcp://127.0.0.1:*");
+    set_peer(&here, THERE, &there);
+    UNTIL(&here, &here, dialer->attempts == 1);
+    usleep(100 * 1000); /* so that its timeout comes before ours */
+    UNTIL(&here, &here, dialer->attempts == 2);
+    CHECK(dialer->unproven == 0);
+    close_both(&here, &there);
+}
+
 TEST(a_name_is_resolved)
 {
     struct side here = {0}, there = {0};
@@ -456,4 +473,5 @@ TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes
           T(a_key_that_is_not_listed_is_told_so),
           T(batches_begin_when_the_peer_has_shown_that_it_knows_them),
           T(a_frozen_peer_is_given_up_and_connected_again),
-          T(a_peer_is_not_given_up_while_our_pings_are_delayed), T(a_name_is_resolved))
+          T(a_peer_is_not_given_up_while_our_pings_are_delayed),
+          T(a_frozen_peer_is_not_said_to_have_a_wrong_key), T(a_name_is_resolved))
