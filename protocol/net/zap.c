@@ -166,17 +166,19 @@ enum err zap_protect(void *socket, const char *domain)
     return rc == 0 ? ERR_NONE : ERR_SYSTEM; /* without protection the socket is not opened (X1) */
 }
 
+/* Its queue has no limit, because libzmq's I/O thread blocks when the queue is full. */
 static void *open_monitor(void *context, void *socket, const char *name, int events)
 {
-    int linger = 0;
+    int zero = 0;
     if (zmq_socket_monitor(socket, name, events) != 0)
         return NULL;
     void *monitor = zmq_socket(context, ZMQ_PAIR);
-    if (monitor == NULL || zmq_connect(monitor, name) != 0) {
+    if (monitor == NULL || zmq_setsockopt(monitor, ZMQ_RCVHWM, &zero, sizeof zero) != 0 ||
+        zmq_connect(monitor, name) != 0) {
         zmq_close(monitor);
         return NULL;
     }
-    zmq_setsockopt(monitor, ZMQ_LINGER, &linger, sizeof linger);
+    zmq_setsockopt(monitor, ZMQ_LINGER, &zero, sizeof zero);
     return monitor;
 }
 

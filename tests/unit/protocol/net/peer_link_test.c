@@ -6,6 +6,7 @@
 
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <poll.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/socket.h>
@@ -450,6 +451,20 @@ TEST(a_frozen_peer_is_not_said_to_have_a_wrong_key)
     close_both(&here, &there);
 }
 
+/* libzmq stops when 2000 events of a monitor are unread, and the link could then not be closed. */
+TEST(many_connections_do_not_block_a_server_that_is_busy)
+{
+    struct side here = {0};
+    make_keys(&here.keys);
+    open_side(&here, "tcp://127.0.0.1:*");
+    for (uint32_t i = 0; i < 2100; i++) {
+        int fd = connect_to_side(&here);
+        CHECK(poll(&(struct pollfd){.fd = fd, .events = POLLIN}, 1, 20000) == 1);
+        close(fd);
+    }
+    peer_link_close(&here.link);
+}
+
 TEST(a_name_is_resolved)
 {
     struct side here = {0}, there = {0};
@@ -474,4 +489,5 @@ TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes
           T(batches_begin_when_the_peer_has_shown_that_it_knows_them),
           T(a_frozen_peer_is_given_up_and_connected_again),
           T(a_peer_is_not_given_up_while_our_pings_are_delayed),
-          T(a_frozen_peer_is_not_said_to_have_a_wrong_key), T(a_name_is_resolved))
+          T(a_frozen_peer_is_not_said_to_have_a_wrong_key),
+          T(many_connections_do_not_block_a_server_that_is_busy), T(a_name_is_resolved))
