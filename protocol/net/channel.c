@@ -352,6 +352,9 @@ enum err channel_open(struct channel *channel, struct loop *loop, bool is_router
     channel->frame = bytes_zeroed(1, sizeof *channel->frame);
     zmq_msg_init(&channel->frame->message);
     zmq_setsockopt(channel->socket, ZMQ_MAXMSGSIZE, &frame_max, sizeof frame_max);
+    /* A listener keeps the value that it was bound with. With the default, which is no limit, a
+     * connection that ends while the socket is being closed can block zmq_ctx_term. */
+    channel_set_option(channel, ZMQ_LINGER, LINGER_MS);
     channel_set_option(channel, ZMQ_RCVHWM, handlers->read_ahead);
     /* A queue reaches its own limit first, so libzmq drops none of its frames. */
     channel_set_option(channel, ZMQ_SNDHWM, (int)(2 * CHANNEL_BACKLOG_MAX / FRAME_OVERHEAD));

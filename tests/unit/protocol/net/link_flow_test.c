@@ -36,6 +36,24 @@ TEST(what_waits_for_a_neighbour_is_bounded)
     link_close(&server.link);
 }
 
+/* A race in libzmq, so it is tried many times. The alarm ends a close that would never return. */
+TEST(a_link_closes_while_a_neighbour_with_a_backlog_dies)
+{
+    struct message message = {.type = MESSAGE_FEED, .feed.effects = SPAN(large, MiB(1) / 2)};
+    for (uint32_t i = 0; i < 200; i++) {
+        struct end server;
+        open_end(&server, true, 1);
+        int fd = raw_neighbour("raw", 7);
+        UNTIL(&server, &server, server.ups == 1);
+        for (uint32_t sent = 0; sent < 3; sent++)
+            CHECK(link_send(&server.link, 0, &message) == ERR_NONE);
+        alarm(20);
+        close(fd);
+        link_close(&server.link);
+        alarm(0);
+    }
+}
+
 /* One turn does not last as long as there are messages: timers and other neighbours get theirs. */
 TEST(slow_handlers_do_not_hold_the_loop)
 {
@@ -161,6 +179,7 @@ TEST(a_new_life_replaces_a_session_that_is_still_open)
 }
 
 LINK_TEST_MAIN(L(a_large_message_goes_through_in_pieces), L(what_waits_for_a_neighbour_is_bounded),
+               L(a_link_closes_while_a_neighbour_with_a_backlog_dies),
                T(slow_handlers_do_not_hold_the_loop),
                T(last_words_are_heard_however_long_they_take),
                T(the_last_messages_of_the_end_that_binds_are_handled_too),
