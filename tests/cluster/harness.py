@@ -174,8 +174,16 @@ class Load:
         for process in self.processes:
             process.send_signal(number)
 
-    def stop(self, seconds=60):
-        """Ends the clients in good order: each finishes the write in hand."""
+    def acknowledged(self):
+        count = 0
+        for path in self.paths:
+            with open(path, "rb") as file:
+                count += file.read().count(b'"code": "ok"')
+        return count
+
+    def stop(self, seconds=60, least=0):
+        """Ends the clients in good order, once `least` writes are acknowledged: each finishes the write in hand."""
+        wait_for("%d acknowledged writes" % least, seconds, lambda: self.acknowledged() >= least, every=0.1)
         for process in self.processes:
             process.send_signal(signal.SIGTERM)
         for process in self.processes:

@@ -37,7 +37,7 @@ def test_each_process_and_each_node_killed_in_turn(sandbox):
             node.start()
             wait_leader(cluster.nodes)
     sandbox.say("%d processes and %d nodes killed" % (kills, 3 * sandbox.times(1, 4)))
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def test_all_three_nodes_killed_at_once(sandbox):

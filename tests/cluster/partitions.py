@@ -36,7 +36,7 @@ def test_a_leader_cut_off_without_a_farewell(sandbox):
     sandbox.say("silence to acknowledged writes in ms: %s (two election timeouts: %d)" % (
         " ".join("%.0f" % gap for gap in gaps), 2 * ELECTION_MAX_MS))
     check(not sandbox.long or max(gaps) < 2 * ELECTION_MAX_MS, "a silence of %.0f ms" % max(gaps))
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def test_halves_and_one_direction(sandbox):
@@ -67,7 +67,7 @@ def test_halves_and_one_direction(sandbox):
     between.heal()
     wait_leader(cluster.nodes)
     load.wait_progress()
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def test_a_bridge_between_two_that_do_not_see_each_other(sandbox):
@@ -81,4 +81,4 @@ def test_a_bridge_between_two_that_do_not_see_each_other(sandbox):
     check((status(bridge) or {}).get("role") is not None, "the bridge does not answer")
     between.heal()
     wait_leader(cluster.nodes)
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))

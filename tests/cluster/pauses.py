@@ -55,7 +55,7 @@ def another_leads(sandbox, name):
         pause.rest()
     wait_leader(cluster.nodes)
     load.wait_progress()
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def test_an_open_write_goes_on_under_its_name(sandbox):
@@ -104,7 +104,7 @@ def test_the_leaders_disk_frozen(sandbox):
     with frozen(disk):
         wait_another(sandbox, others)
     load.wait_progress()
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def told_of_storage(node):
@@ -152,7 +152,7 @@ def stays(sandbox, names):
             break
     check(wait_leader(cluster.nodes) is leader, "another node leads")
     check(status(leader)["term"] == term, "there was an election")
-    sandbox.judge(cluster, load.stop(), least=100)
+    sandbox.judge(cluster, load.stop(least=100))
 
 
 def test_api_discovery_and_supervisor_paused_cause_no_election(sandbox):

@@ -59,7 +59,7 @@ def finish(sandbox, cluster, load, readers, least):
     for reader in readers:
         check(set(reader.refused) <= {"E_NO_QUORUM", "E_NOT_READY", "E_BEHIND", "E_TIMEOUT", "silence"},
               "refused for other reasons: %s" % reader.refused)
-    sandbox.judge(cluster, load.stop(), least=100, reads=rows)
+    sandbox.judge(cluster, load.stop(least=100), reads=rows)
 
 
 def test_a_linearizable_read_sees_what_was_acknowledged(sandbox):

@@ -37,7 +37,7 @@ def test_traces_of_killed_nodes_break_no_rule(sandbox):
         leader.start()
         wait_leader(cluster.nodes)
     rows = [row for reader in readers for row in reader.stop()]
-    sandbox.judge(cluster, load.stop(), least=100, reads=rows)
+    sandbox.judge(cluster, load.stop(least=100), reads=rows)
     cluster.down()
     verdict = trace_check.check_files(sorted(glob.glob(os.path.join(folder, "*.ndjson"))))
     sandbox.say(verdict.summary())
