@@ -63,6 +63,7 @@ $(OUT)/bin/$(1): $(OUT)/cmd/$(1).o $(foreach f,$(FOLDERS_$(1)),$(call objects,$(
 	$(CC) $(FLAGS_$(VARIANT)) $(LTO_$(VARIANT)) -pthread $(LDFLAGS) $$^ $(LIBS) -o $$@
 endef
 $(foreach p,$(PROGRAMS),$(eval $(call PROGRAM,$(p))))
+$(addprefix $(OUT)/bin/changeagent-,api consensus storage): $(OUT)/cmd/cached_pid.o
 
 $(OUT)/%.o: %.c
 	@mkdir -p $(@D)
