@@ -30,9 +30,14 @@ static uint64_t match_at(const struct matches *matches, uint64_t slot)
     return matches->first + (matches->offsets != NULL ? matches->offsets[slot] : slot);
 }
 
+static bool has_read_enough(const struct query_count *count)
+{
+    return count->rows_read >= QUERY_COUNT_ROWS_MAX || count->bytes_read >= QUERY_COUNT_BYTES_MAX;
+}
+
 static bool is_bound_reached(const struct query_count *count)
 {
-    return count->rows_read >= QUERY_COUNT_ROWS_MAX || count->bytes_read >= QUERY_COUNT_BYTES_MAX ||
+    return has_read_enough(count) ||
            (count->scan.segments_read > 0 && query_timer_is_late(count->scan.timer));
 }
 
@@ -76,11 +81,12 @@ static uint64_t scatter(uint64_t number)
 
 /* Reads the size of `sample_size` matches, one from each of as many ranges of equal length. The
  * choice within a range is pseudo-random, because sizes may be periodic. Ranges come in scattered
- * order, so that the sample is still fair if a bound ends it early. */
+ * order, so that the sample is still fair if a bound ends it early. The time limit does not: a
+ * sample of a few changes would give a wrong answer. */
 static enum err measure_sample(struct query_count *count, const struct matches *matches)
 {
     uint64_t sum = 0, measured = 0, ranges = count->sample_size;
-    while (measured < ranges && (measured == 0 || !is_bound_reached(count))) {
+    while (measured < ranges && (measured == 0 || !has_read_enough(count))) {
         uint64_t at = measured * 0x9e3779b1u % ranges, size;
         uint64_t begin = at * matches->count / ranges, end = (at + 1) * matches->count / ranges;
         uint64_t slot = begin + scatter(matches->first + at) % (end - begin);

@@ -166,6 +166,9 @@ TEST(many_are_counted_exactly_and_weighed_by_some)
         CHECK(!sum.exact);
         CHECK(sum.bytes > known.bytes * 95 / 100);
         CHECK(sum.bytes < known.bytes * 105 / 100);
+        node.patience = 1; /* a time limit does not make the sample smaller */
+        CHECK(i > 0 || count_all(&node, ask, &asks).bytes == sum.bytes);
+        node.patience = 0;
         ask.exact = true;
         sum = count_all(&node, ask, &asks);
         CHECK(sum.count == known.count);
