@@ -1,6 +1,6 @@
 #include "common/cpu_budget.h"
 
-enum { BURST_US = 2000, COST_MAX_US = 50000 };
+enum { BURST_US = 2000, COST_MAX_US = 50000, REJECTED_FACTOR = 8 };
 enum { STALL_FACTOR = 400, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 20000 };
 
 static uint64_t lower(uint64_t a, uint64_t b)
@@ -34,6 +34,14 @@ void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percen
     cost_us = lower(cost_us, COST_MAX_US);
     share->paid_us += excess(excess(now_us, cost_us + BURST_US), share->paid_us);
     share->paid_us += cost_us * 100 / percent;
+}
+
+void cpu_share_charge_rejected(struct cpu_share *share, uint64_t cost_us, uint64_t percent,
+                               uint64_t now_us)
+{
+    cpu_share_charge(share, cost_us, percent, now_us);
+    if (percent < CPU_UNLIMITED_PERCENT)
+        share->paid_us += lower(cost_us * (REJECTED_FACTOR - 1), COST_MAX_US) * 100 / percent;
 }
 
 uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us)

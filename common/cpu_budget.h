@@ -34,6 +34,11 @@ struct cpu_share {
 
 /* Counts work that has just ended. `percent` is above 0. */
 void cpu_share_charge(struct cpu_share *share, uint64_t cost_us, uint64_t percent, uint64_t now_us);
+
+/* The same for work that was rejected because the client is over a limit. It counts several times,
+ * so that a client that keeps asking gets only a small part of its share. */
+void cpu_share_charge_rejected(struct cpu_share *share, uint64_t cost_us, uint64_t percent,
+                               uint64_t now_us);
 uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
 
 /* Long pieces of work may take 1/400 of the time, which keeps them out of the 99th percentile of

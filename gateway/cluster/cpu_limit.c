@@ -17,11 +17,11 @@ static bool is_limited(const struct http_request *request, uint64_t now_us)
                                   now_us / 1000);
 }
 
-/* The other errors are ordinary results, such as an absent key or a condition that does not hold.
- */
+/* The other errors are failures of the cluster, or ordinary results, such as an absent key or a
+ * condition that does not hold. */
 static bool is_rejection(unsigned status)
 {
-    return status >= HTTP_BAD_REQUEST && status != HTTP_NOT_FOUND &&
+    return status >= HTTP_BAD_REQUEST && status < HTTP_INTERNAL_ERROR && status != HTTP_NOT_FOUND &&
            status != HTTP_PRECONDITION_FAILED;
 }
 

@@ -290,6 +290,12 @@ static void append_envelope(const struct frontend *frontend, const struct fronte
     }
 }
 
+static bool is_over_limit(const struct message *reply)
+{
+    return reply->type == MESSAGE_FAILED && (span_is(reply->failed.error, err_name(ERR_BUSY)) ||
+                                             span_is(reply->failed.error, err_name(ERR_QUOTA)));
+}
+
 void frontend_reply(struct frontend *frontend, const struct frontend_route *route,
                     const struct message *message)
 {
@@ -298,6 +304,8 @@ void frontend_reply(struct frontend *frontend, const struct frontend_route *rout
         frontend->lost++;
         return;
     }
+    if (conn->group != NULL && is_over_limit(message))
+        conn->group->turns.was_rejected = true;
     append_envelope(frontend, route, &conn->zmtp);
     message_encode_map(message, zmtp_frame_begin(&conn->zmtp));
     enum err err = zmtp_frame_end(&conn->zmtp, false);

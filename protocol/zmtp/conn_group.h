@@ -16,6 +16,7 @@ struct conn;
 struct conn_group_turns {
     struct cpu_share share;
     uint64_t loop_turn, used_us; /* the time that it has used in that turn of the loop */
+    bool was_rejected;           /* the owner has rejected a request in this slice */
     struct conn *first, *last;   /* the paused connections */
     struct conn_group *next;     /* among the groups that have some */
 };

@@ -52,6 +52,14 @@ static enum err deliver(struct conn *conn)
     }
 }
 
+static void charge(struct conn_group *group, uint64_t cost_us, uint64_t now_us)
+{
+    if (group->turns.was_rejected)
+        cpu_share_charge_rejected(&group->turns.share, cost_us, group->cpu_percent, now_us);
+    else
+        cpu_share_charge(&group->turns.share, cost_us, group->cpu_percent, now_us);
+}
+
 /* The slice is measured by the clock, which is cheap to read. The share is charged with CPU time,
  * so that a client does not pay for the time in which another process was running. */
 static void serve(struct conn *conn, uint64_t began_us, uint64_t left_us)
@@ -60,13 +68,13 @@ static void serve(struct conn *conn, uint64_t began_us, uint64_t left_us)
     bool is_charged = group->cpu_percent > 0 && is_contended(conn->socket, group);
     uint64_t cpu_us = is_charged ? clock_thread_us() : 0;
     conn->turn_end_us = began_us + left_us;
+    group->turns.was_rejected = false;
     enum err err = deliver(conn);
     conn->turn_end_us = 0;
     uint64_t now_us = clock_now_us();
     group->turns.used_us += now_us - began_us;
     if (is_charged)
-        cpu_share_charge(&group->turns.share, clock_thread_us() - cpu_us, group->cpu_percent,
-                         now_us);
+        charge(group, clock_thread_us() - cpu_us, now_us);
     if (conn->is_paused)
         conn_dequeue(conn);
     conn_set_paused(conn, err == ERR_NONE);

@@ -67,9 +67,9 @@ def run(sandbox, flags):
 def main():
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("words", nargs="*", help="only the cases whose name contains one of these: " + ", ".join(CASES))
-    parser.add_argument("--seconds", type=float, default=5, help="measured time for each case")
+    parser.add_argument("--seconds", type=float, default=10, help="measured time for each case")
     parser.add_argument("--warm-up", type=float, default=2, help="seconds before that")
-    parser.add_argument("--rate", type=int, default=200, help="requests a second of each of the four kinds")
+    parser.add_argument("--rate", type=int, default=50, help="requests a second of each of the four kinds")
     flags = parser.parse_args()
     sandbox = harness.Sandbox("test_bench_neighbors", True)
     try:

@@ -37,6 +37,18 @@ TEST(a_client_that_always_has_work_gets_its_share)
     CHECK(run_flat_out(500, 100) == 100);
 }
 
+TEST(rejected_work_counts_eight_times)
+{
+    struct cpu_share share = {0};
+    uint64_t now_us = START;
+    for (int i = 0; i < 1000; i++) {
+        now_us += 500;
+        cpu_share_charge_rejected(&share, 500, 80, now_us);
+        now_us += cpu_share_wait_us(&share, now_us);
+    }
+    CHECK(UINT64_C(100) * 1000 * 500 / (now_us - START) == 10);
+}
+
 TEST(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up)
 {
     struct cpu_share share = {0};
@@ -60,6 +72,6 @@ TEST(stalls_have_an_allowance_and_a_longest_debt)
 }
 
 TEST_MAIN(T(a_client_is_alone_until_another_one_is_active),
-          T(a_client_that_always_has_work_gets_its_share),
+          T(a_client_that_always_has_work_gets_its_share), T(rejected_work_counts_eight_times),
           T(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up),
           T(stalls_have_an_allowance_and_a_longest_debt))
