@@ -155,7 +155,7 @@ static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
     struct query_lane *lane = &usage->queries;
     lane->was_long = cost_us >= CPU_STALL_MIN_US;
     if (lane->was_long)
-        cpu_stalls_charge(&lane->stalls, cost_us, now_ms(api));
+        cpu_stalls_charge_query(&lane->stalls, cost_us, now_ms(api));
     if (is_limited(api, usage))
         cpu_share_charge(&lane->share, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
                          clock_now_us());

@@ -11,6 +11,9 @@ TEST(only_long_reads_make_the_next_ones_short)
         CHECK(token_cpu_count_read(&cpu, 400, 50, NOW_US + 1000 * i) == 0);
     CHECK(!token_cpu_has_costly_reads(&cpu, NOW_US + 1000000));
     CHECK(token_cpu_count_read(&cpu, 30000, 50, NOW_US + 2000000) > 0);
+    CHECK(!token_cpu_has_costly_reads(&cpu, NOW_US + 2000000));
+    token_cpu_count_read(&cpu, 250000, 50, NOW_US + 2000000);
+    token_cpu_count_read(&cpu, 250000, 50, NOW_US + 2000000);
     CHECK(token_cpu_has_costly_reads(&cpu, NOW_US + 2000000));
 }
 
