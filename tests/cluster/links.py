@@ -21,7 +21,7 @@ def use_name_files(sandbox, hosts):
 
 
 def start_servers(sandbox, last_host, present=3):
-    """The servers listen at 192.0.2.1 to 3, of which this machine has the first few. All list the last as `last_host`."""
+    """The servers listen at 192.0.2.1 to 3, of which the first `present` exist. All list the last as `last_host`."""
     cluster = sandbox.cluster(start=False)
     listens = [node.places()["peer"].replace("127.0.0.1", "192.0.2." + node.name[1]) for node in cluster.nodes]
     members = ["%s %s" % (listen.replace("192.0.2.3", last_host), node.places()["key"])

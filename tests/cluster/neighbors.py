@@ -34,7 +34,7 @@ def test_long_pages_are_shortened_only_beside_another_client(sandbox):
         if limits:
             check(all(other.ask("head") and page_size() == 15 for _ in range(sandbox.times(60, 300))), "a short page")
         else:
-            wait_for("a short page", 60, lambda: other.ask("head") and page_size() == 1)
+            wait_for("a short page", 60, lambda: other.ask("head") and page_size() == 1, every=0)
         read, page = [], {"next": ""}
         while not page.get("at_end"):
             page = other.ask("head") and client.ask("list", cursor=page["next"])
