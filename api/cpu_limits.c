@@ -6,7 +6,10 @@
 #include "common/clock.h"
 
 /* How many queries of a key may be in storage at a time. */
-enum { RUNNING_CHEAP = 4, RUNNING_CHEAP_ALONE = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
+enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
+
+/* This many of them get the full time limit while another client is active. */
+enum { RUNNING_LONG = 4 };
 
 enum {
     SHORT_PAGE_BYTES = 128 << 10,
@@ -85,7 +88,7 @@ static bool has_room(const struct api *api, const struct usage *usage)
     uint32_t running = usage->queries.running;
     if (usage->queries.was_long && has_costly_queries(api, usage))
         return running < (is_contended(api, usage) ? RUNNING_COSTLY : RUNNING_COSTLY_ALONE);
-    return running < (is_contended(api, usage) ? RUNNING_CHEAP : RUNNING_CHEAP_ALONE);
+    return running < RUNNING_CHEAP;
 }
 
 /* Returns the time until the next query may start, or UINT64_MAX if it waits for a reply. */
@@ -144,6 +147,8 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
     *limit_us = pending->query.limit_us;
     if (usage != NULL && (*limit_us == 0 || is_cut))
         *limit_us = is_cut ? CPU_SHORT_QUERY_US : CPU_LONG_QUERY_US;
+    if (usage != NULL && is_limited(api, usage) && usage->queries.running > RUNNING_LONG)
+        *limit_us = lower(*limit_us, CPU_LONG_QUERY_US / usage->queries.running);
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
     pending->is_short = is_cut || asks_for_short(&pending->query);
     if (bytes != NULL && pending->is_short)
@@ -155,7 +160,8 @@ static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
     struct query_lane *lane = &usage->queries;
     lane->was_long = cost_us >= CPU_STALL_MIN_US;
     if (lane->was_long)
-        cpu_stalls_charge_query(&lane->stalls, cost_us, now_ms(api));
+        cpu_stalls_charge_query(&lane->stalls, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
+                                now_ms(api));
     if (is_limited(api, usage))
         cpu_share_charge(&lane->share, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
                          clock_now_us());

@@ -1,12 +1,7 @@
 #include "common/cpu_budget.h"
 
 enum { BURST_US = 2000, COST_MAX_US = 50000, REJECTED_FACTOR = 8 };
-enum {
-    STALL_FACTOR = 400,
-    QUERY_STALL_FACTOR = 8,
-    STALLS_FREE_MS = 4000,
-    STALLS_DEBT_MAX_MS = 20000
-};
+enum { STALL_FACTOR = 400, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 20000 };
 
 static uint64_t lower(uint64_t a, uint64_t b)
 {
@@ -60,9 +55,10 @@ void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now
     stalls->paid_ms = now_ms + lower(debt_ms, STALLS_DEBT_MAX_MS);
 }
 
-void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms)
+void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
+                             uint64_t now_ms)
 {
-    cpu_stalls_charge(stalls, cost_us * QUERY_STALL_FACTOR / STALL_FACTOR, now_ms);
+    cpu_stalls_charge(stalls, cost_us / percent, now_ms);
 }
 
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us)

@@ -49,9 +49,10 @@ struct cpu_stalls {
 
 void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
 
-/* Queries have a larger budget, 1/8 of the time with 500 ms free. Beyond it pages become short,
- * which only a client that keeps reading should have to expect. */
-void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
+/* Queries have a larger budget: a quarter of the client's share, after `percent` times 10 ms.
+ * Beyond it pages become short, which only a client that keeps reading should have to expect. */
+void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
+                             uint64_t now_ms);
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us);
 
 /* Returns the time until the client may cause another stall; 0 if it may immediately. */

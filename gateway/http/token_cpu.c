@@ -14,7 +14,7 @@ uint64_t token_cpu_count_read(struct token_cpu *cpu, uint64_t cost_us, uint64_t 
                               uint64_t now_us)
 {
     if (cost_us >= CPU_STALL_MIN_US)
-        cpu_stalls_charge_query(&cpu->long_reads, cost_us, now_us / 1000);
+        cpu_stalls_charge_query(&cpu->long_reads, cost_us, percent, now_us / 1000);
     if (cpu_share_wait_us(&cpu->reads, now_us) < READ_PAUSE_MAX_US)
         cpu_share_charge(&cpu->reads, cost_us, percent, now_us);
     return cpu_share_wait_us(&cpu->reads, now_us);

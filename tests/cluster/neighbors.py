@@ -23,18 +23,14 @@ def test_a_busy_tenant_makes_no_request_of_another_fail(sandbox):
 def test_long_pages_are_shortened_only_beside_another_client(sandbox):
     node = open_node(sandbox)
     other = tenant(node, "other")
-    for name, limits in (("plain", ()), ("raised", ("cpu_percent=100",))):
+    for name, limits in (("plain", ()), ("lowered", ("cpu_percent=2",))):
         client = tenant(node, name, *limits)
         ids = [client.put(tags=[name + "/a"], data=bytes(200000))["id"] for _ in range(15)]
 
         def page_size(client=client):
             return len(client.ask("list", bytes=4 << 20)["changes"])
-        sizes = [other.ask("head") and page_size() for _ in range(4)]
-        check(sizes == [15] * 4, "the first pages of %s have %s changes" % (name, sizes))
-        if limits:
-            check(all(other.ask("head") and page_size() == 15 for _ in range(sandbox.times(60, 300))), "a short page")
-        else:
-            wait_for("a short page", 60, lambda: other.ask("head") and page_size() == 1, every=0)
+        sizes = [other.ask("head") and page_size() for _ in range(6)]
+        check(1 in sizes if limits else sizes == [15] * 6, "%s got pages of %s changes" % (name, sizes))
         read, page = [], {"next": ""}
         while not page.get("at_end"):
             page = other.ask("head") and client.ask("list", cursor=page["next"])
