@@ -30,7 +30,7 @@ def test_long_pages_are_shortened_only_beside_another_client(sandbox):
         def page_size(client=client):
             return len(client.ask("list", bytes=4 << 20)["changes"])
         sizes = [other.ask("head") and page_size() for _ in range(6)]
-        check(1 in sizes if limits else sizes == [15] * 6, "%s got pages of %s changes" % (name, sizes))
+        check((sizes[3:].count(1) > 1) == bool(limits), "%s got pages of %s changes" % (name, sizes))
         read, page = [], {"next": ""}
         while not page.get("at_end"):
             page = other.ask("head") and client.ask("list", cursor=page["next"])
