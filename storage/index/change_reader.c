@@ -12,6 +12,7 @@ static bool next_record(struct change_reader *reader)
     reader->ordinal = 0;
     if (entry_is_write(reader->record.kind))
         change_walk_begin(&reader->walk, reader->record.body);
+    reader->marks[0] = reader->walk;
     return true;
 }
 
@@ -34,20 +35,31 @@ static enum err find_record(struct change_reader *reader, uint64_t index)
     return next_record(reader) && reader->record.index == index ? ERR_NONE : ERR_CORRUPT;
 }
 
+/* Counts a change that the walk has passed. */
+static void advance(struct change_reader *reader)
+{
+    uint32_t mark = ++reader->ordinal / CHANGE_READER_MARK_STEP;
+    if (reader->ordinal % CHANGE_READER_MARK_STEP == 0 && mark < COUNT_OF(reader->marks))
+        reader->marks[mark] = reader->walk;
+}
+
 /* Lends change number `ordinal` of the present record. */
 static enum err find_change(struct change_reader *reader, uint32_t ordinal, struct change *change)
 {
     if (!entry_is_write(reader->record.kind))
         return ERR_CORRUPT;
     if (reader->ordinal > ordinal) {
-        change_walk_begin(&reader->walk, reader->record.body);
-        reader->ordinal = 0;
+        uint32_t mark =
+            (uint32_t)min_u64(ordinal / CHANGE_READER_MARK_STEP, COUNT_OF(reader->marks) - 1);
+        reader->walk = reader->marks[mark];
+        reader->ordinal = mark * CHANGE_READER_MARK_STEP;
     }
-    for (; reader->ordinal < ordinal; reader->ordinal++)
+    for (; reader->ordinal < ordinal; advance(reader))
         if (!change_walk_skip(&reader->walk))
             return ERR_CORRUPT;
-    reader->ordinal++;
-    return change_walk_next(&reader->walk, change) ? ERR_NONE : ERR_CORRUPT;
+    bool is_read = change_walk_next(&reader->walk, change);
+    advance(reader);
+    return is_read ? ERR_NONE : ERR_CORRUPT;
 }
 
 static enum err open_lookup(struct change_reader *reader, uint64_t id, struct index_lookup *lookup)

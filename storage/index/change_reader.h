@@ -8,6 +8,8 @@
 
 #include "storage/index/segment_set.h"
 
+enum { CHANGE_READER_MARK_STEP = 16 };
+
 /* To open it, zero it and set `segments` and `records`. */
 struct change_reader {
     struct segment_set *segments;
@@ -17,7 +19,10 @@ struct change_reader {
     struct entry record;   /* index 0: none */
     struct change_walk walk;
     uint32_t ordinal; /* of the change that `walk` gives next */
-    uint64_t bytes;   /* counter: size of all records read */
+    /* The walk at every 16th change up to `ordinal`. Without these, reading a record backwards
+     * would take quadratic time. */
+    struct change_walk marks[CHANGES_MAX / CHANGE_READER_MARK_STEP];
+    uint64_t bytes; /* counter: size of all records read */
 };
 
 /* Log time of a change, and the bound of its error (0: not known). */
