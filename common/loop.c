@@ -7,7 +7,7 @@
 #include <poll.h>
 #include <zmq.h>
 
-enum { MARK_ALL_MS = 200 };
+enum { MARK_ALL_MS = 1000 };
 
 static void add_source(struct loop *loop, struct loop_source source)
 {

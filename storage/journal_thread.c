@@ -11,7 +11,7 @@
 #include <assert.h>
 
 enum {
-    TICK_MS = 250,
+    TICK_MS = 400,
     SYNC_MS = 1000,               /* after a power failure the high-water mark is so much behind */
     WAITING_BYTES_MAX = 64 << 20, /* of the batch, while the disk is full */
     BALLOT_BYTES = 256 << 10,     /* disk space that one ballot may need */
