@@ -85,6 +85,10 @@ static enum err state_replies_repair(struct maintenance *maintenance, struct seg
 
 enum { TICK_MS = 200 };
 
+/* Requests wait for the work of this thread. So for this long after one, it does not yield the
+ * processor to other threads, which could each keep it for milliseconds. */
+enum { READERS_MS = 100 };
+
 struct state_thread {
     struct storage_context *context;
     struct loop loop;
@@ -97,6 +101,7 @@ struct state_thread {
     struct retention_tags retention_tags;
     uint64_t applied_bytes, applied_entries; /* counters */
     uint64_t fetches;
+    uint64_t request_ms; /* when the last request came */
 };
 
 static void stop(struct state_thread *thread, const char *event, enum err err)
@@ -222,7 +227,9 @@ static uint32_t on_queue(void *owner)
     uint32_t count, files = segment_set_count_unindexed(&thread->segments);
     uint64_t before = thread->applied_bytes;
     bool worked = true;
-    worker_set_urgent(maintenance_is_urgent(files, queue_bytes(&thread->context->queues->state)));
+    bool has_readers = thread->loop.now_ms - thread->request_ms < READERS_MS;
+    worker_set_urgent(has_readers ||
+                      maintenance_is_urgent(files, queue_bytes(&thread->context->queues->state)));
     enum err err = handle_items(thread, MAINTENANCE_ROUND_ITEMS, UINT64_MAX, &count);
     uint32_t pieces = maintenance_steps(files, thread->applied_bytes - before);
     for (; pieces > 0 && worked && err == ERR_NONE && !thread->loop.stopped; pieces--)
@@ -250,6 +257,8 @@ static enum err catch_up(struct state_thread *thread, uint64_t needed)
     if (needed == 0 || queue_bytes(queue) <= MAINTENANCE_QUEUE_BYTES_MAX)
         needed = UINT64_MAX;
     uint32_t count;
+    thread->request_ms = thread->loop.now_ms;
+    worker_set_urgent(true);
     enum err err = handle_items(thread, (uint32_t)queue_count(queue), needed, &count);
     if (err != ERR_NONE)
         stop(thread, "keeper_failed", err);
