@@ -130,7 +130,7 @@ static enum err on_page(void *owner, uint32_t neighbour, const struct message *m
     if (pending == NULL || pending->state != PENDING_READ_STORAGE)
         return ERR_NONE;
     if (pending->verb == MESSAGE_PUT || pending->verb == MESSAGE_OUTCOME) {
-        cpu_limits_end_query(api, pending, page->cpu_us, 0);
+        cpu_limits_end_query(api, pending, page->cpu_us, 0, 0);
         writes_on_page(api, pending, page);
     } else {
         reads_on_page(api, pending, page);

@@ -5,15 +5,17 @@
 
 #include "common/clock.h"
 
-/* How many queries of a key may be in storage at a time. */
+/* How many queries of a key may be in storage at a time: at most, and at least. */
 enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 
 /* This many of them get the full time limit while another client is active. */
 enum { RUNNING_LONG = 4 };
 
 enum {
+    SLICE_US = 4000, /* see page_slices.h */
     SHORT_PAGE_BYTES = 128 << 10,
     REPLY_BYTES_PER_US = 256, /* that the api filters, encrypts and sends */
+    REPLY_ROW_US = 2,         /* to check that the client may see it */
     PUT_FREE_US = 5000,       /* enough to reject the largest put, unless it is mostly tags */
 };
 
@@ -82,13 +84,15 @@ void cpu_limits_count_rejection(struct api *api, const struct frontend_route *ro
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
-/* The key of a gateway mixes the queries of many clients, so one cheap query reopens the window. */
+/* Storage runs queries in the order of their arrival, so other clients wait for all that run. */
 static bool has_room(const struct api *api, const struct usage *usage)
 {
-    uint32_t running = usage->queries.running;
-    if (usage->queries.was_long && has_costly_queries(api, usage))
-        return running < (is_contended(api, usage) ? RUNNING_COSTLY : RUNNING_COSTLY_ALONE);
-    return running < RUNNING_CHEAP;
+    const struct query_lane *lane = &usage->queries;
+    if (!is_limited(api, usage) && !has_costly_queries(api, usage))
+        return lane->running < RUNNING_CHEAP;
+    uint32_t least = is_contended(api, usage) ? RUNNING_COSTLY : RUNNING_COSTLY_ALONE;
+    return lane->running < least ||
+           (lane->running < RUNNING_CHEAP && query_lane_fits(lane, SLICE_US));
 }
 
 /* Returns the time until the next query may start, or UINT64_MAX if it waits for a reply. */
@@ -151,32 +155,45 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
         *limit_us = lower(*limit_us, CPU_LONG_QUERY_US / usage->queries.running);
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
     pending->is_short = is_cut || asks_for_short(&pending->query);
+    /* A gateway sets a limit when its own clients compete. A page of keys is one snapshot. */
+    bool competes = pending->query.limit_us > 0 || (usage != NULL && is_limited(api, usage));
+    bool is_sliced = competes && !pending->query.by_key && *limit_us > SLICE_US;
+    pending->limit_us = is_sliced ? lower(*limit_us, CPU_LONG_QUERY_US) : 0;
+    *limit_us = is_sliced ? SLICE_US : *limit_us;
     if (bytes != NULL && pending->is_short)
         *bytes = *bytes == 0 ? SHORT_PAGE_BYTES : lower(*bytes, SHORT_PAGE_BYTES);
+}
+
+/* A gateway with an unlimited key has shared out the time already, and its queries are sliced. */
+static bool is_exempt(const struct usage *usage, const struct pending_read *pending)
+{
+    return usage->limits.at[LIMIT_CPU_PERCENT] >= CPU_UNLIMITED_PERCENT &&
+           pending->query.limit_us > 0;
 }
 
 static void charge(struct api *api, struct usage *usage, uint64_t cost_us)
 {
     struct query_lane *lane = &usage->queries;
-    lane->was_long = cost_us >= CPU_STALL_MIN_US;
-    if (lane->was_long)
-        cpu_stalls_charge_query(&lane->stalls, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
-                                now_ms(api));
+    query_lane_note_cost(lane, cost_us);
+    uint64_t percent = usage->limits.at[LIMIT_CPU_PERCENT];
+    cost_us =
+        cpu_stalls_charge_query(&lane->stalls, cost_us, percent, lane->first != NULL, now_ms(api));
     if (is_limited(api, usage))
-        cpu_share_charge(&lane->share, cost_us, usage->limits.at[LIMIT_CPU_PERCENT],
-                         clock_now_us());
+        cpu_share_charge(&lane->share, cost_us, percent, clock_now_us());
 }
 
 /* A full short page counts as a long query. Else a client that keeps asking for the largest pages
  * would get one now and then. */
 uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
-                              size_t reply_bytes)
+                              uint64_t rows, size_t reply_bytes)
 {
-    uint64_t cost_us = cpu_us + reply_bytes / REPLY_BYTES_PER_US;
+    uint64_t cost_us = cpu_us + rows * REPLY_ROW_US + reply_bytes / REPLY_BYTES_PER_US;
     if (pending->is_short && reply_bytes >= SHORT_PAGE_BYTES / 2 && cost_us < CPU_STALL_MIN_US)
         cost_us = CPU_STALL_MIN_US;
-    if (pending->turn.lane != NULL)
-        charge(api, usage_of_queries(pending->turn.lane), cost_us);
+    struct usage *usage = pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
+    if (usage != NULL && !is_exempt(usage, pending))
+        charge(api, usage, cost_us);
     query_lane_remove(&pending->turn);
-    return pending->query.limit_us > 0 ? cost_us : 0;
+    pending->used_us += cost_us;
+    return pending->query.limit_us > 0 ? pending->used_us : 0;
 }

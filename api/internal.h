@@ -345,7 +345,7 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
 
 /* Counts the reply of storage. Returns the cost in microseconds if the client has asked for it. */
 uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
-                              size_t reply_bytes);
+                              uint64_t rows, size_t reply_bytes);
 
 /* ---- subscriptions.c ------------------------------------------------------------------------- */
 

@@ -115,6 +115,27 @@ enum err pending_reads_add(struct pending_reads *reads, const struct frontend_ro
     return ERR_NONE;
 }
 
+bool pending_reads_begin_slices(struct pending_reads *reads, struct pending_read *pending)
+{
+    assert(pending->slices == NULL);
+    if (reads->sliced == PENDING_READS_SLICED_MAX)
+        return false;
+    pending->slices = bytes_zeroed(1, sizeof *pending->slices);
+    reads->sliced++;
+    return true;
+}
+
+void pending_reads_end_slices(struct pending_reads *reads, struct pending_read *pending)
+{
+    pending->used_us = 0;
+    if (pending->slices == NULL)
+        return;
+    page_slices_close(pending->slices);
+    bytes_free(pending->slices);
+    pending->slices = NULL;
+    reads->sliced--;
+}
+
 void pending_reads_remove(struct pending_reads *reads, struct pending_read *pending)
 {
     uint32_t slot = (uint32_t)(pending->ticket % PENDING_READS_MAX);
@@ -127,6 +148,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
     reads->counts[pending->kind]--;
     usage_release(&pending->hold);
     query_lane_remove(&pending->turn);
+    pending_reads_end_slices(reads, pending);
     while (reads->high > 0 && reads->slots[reads->high - 1] == NULL)
         reads->high--;
     bytes_close(&pending->texts);

@@ -5,6 +5,7 @@
 #ifndef API_PENDING_READS_H
 #define API_PENDING_READS_H
 
+#include "api/page_slices.h"
 #include "api/request.h"
 #include "api/usage.h"
 #include "protocol/log/effect.h"
@@ -19,6 +20,7 @@ enum {
     PENDING_READS_MAX = READ_KIND_COUNT * PENDING_READS_KIND_MAX,
     PENDING_READS_BUCKETS = 2 * PENDING_READS_KIND_MAX,
     PENDING_READS_BARRIER_MS = 2000,
+    PENDING_READS_SLICED_MAX = 16, /* each can hold a page of 4 MiB */
 };
 
 enum pending_read_state {
@@ -46,7 +48,10 @@ struct pending_read {
     struct read_query query;
     struct query_turn turn; /* of a client with limits, while the state is PENDING_READ_STORAGE */
     bool is_short;          /* its page was limited to a small size */
-    bool needs_index, has_index;       /* a read index; see read_barrier.c */
+    struct page_slices *slices;  /* NULL unless its page needs a second slice */
+    uint64_t sliced_until_ms;    /* no slice starts after this time */
+    uint64_t limit_us, used_us;  /* for all slices of the page together; 0: it is not sliced */
+    bool needs_index, has_index; /* a read index; see read_barrier.c */
     uint64_t index_ticket, read_index; /* requested under; received */
     uint64_t ticket, deadline_ms, poll_until_ms;
     struct effect outcome; /* PUT, OUTCOME */
@@ -66,6 +71,7 @@ struct pending_reads {
     uint32_t counts[READ_KIND_COUNT];
     uint32_t polling;  /* how many wait for a match */
     uint32_t querying; /* how many wait for storage */
+    uint32_t sliced;   /* how many have `slices` */
     bool woken;        /* one of them has it */
     uint64_t sequence;
     uint64_t seen_id; /* no change up to this one matches a poll that still waits */
@@ -94,6 +100,10 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
 /* Moves the start of a long poll to `id`, up to which nothing has matched. Without this, a trim
  * that passes the position where the poll began would fail it. */
 void pending_reads_advance(struct pending_read *pending, uint64_t id);
+
+/* Gives the read empty `slices`. Returns false if too many reads have them. */
+bool pending_reads_begin_slices(struct pending_reads *reads, struct pending_read *pending);
+void pending_reads_end_slices(struct pending_reads *reads, struct pending_read *pending);
 
 /* True if a read waits for something else than storage or its first match. */
 static inline bool pending_reads_is_busy(const struct pending_reads *reads)

@@ -24,6 +24,17 @@ struct pending_read *query_lane_start(struct query_lane *lane)
     return turn->read;
 }
 
+void query_lane_note_cost(struct query_lane *lane, uint64_t cost_us)
+{
+    uint64_t faded_us = lane->recent_us - lane->recent_us / 16;
+    lane->recent_us = cost_us >= faded_us ? cost_us + 1 : faded_us;
+}
+
+bool query_lane_fits(const struct query_lane *lane, uint64_t total_us)
+{
+    return lane->recent_us > 0 && (lane->running + 1) * lane->recent_us <= total_us;
+}
+
 void query_lane_remove(struct query_turn *turn)
 {
     if (turn->is_running)

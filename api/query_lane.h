@@ -21,7 +21,7 @@ struct query_turn {
 struct query_lane {
     struct query_turn *first, *last; /* those that wait */
     uint32_t running;
-    bool was_long; /* the last query that ended */
+    uint64_t recent_us; /* the highest cost among the last few queries; 0: none has ended yet */
     struct cpu_share share;
     struct cpu_stalls stalls;
 };
@@ -31,6 +31,12 @@ void query_lane_add(struct query_lane *lane, struct query_turn *turn, struct pen
 
 /* Returns the first waiting query, which then counts as running. There must be one. */
 struct pending_read *query_lane_start(struct query_lane *lane);
+
+/* Call this with the cost of each query that has ended. */
+void query_lane_note_cost(struct query_lane *lane, uint64_t cost_us);
+
+/* Returns true if the running queries and one more are expected to take at most this long. */
+bool query_lane_fits(const struct query_lane *lane, uint64_t total_us);
 
 /* Removes a waiting or running query. Does nothing if it is in no lane. */
 void query_lane_remove(struct query_turn *turn);

@@ -4,7 +4,7 @@
  * first match. What the api knows itself is sent at once. */
 #include "api/internal.h"
 
-enum { STORAGE_REPLY_MS = 10000 };
+enum { STORAGE_REPLY_MS = 10000, SLICES_MS = 1000 };
 
 static uint64_t now_ms(const struct api *api)
 {
@@ -65,6 +65,8 @@ static void send_query(struct api *api, struct pending_read *pending)
         message.read.applied_index = needed;
         if (pending->query.has_since_hash)
             message.read.since_hash = SPAN(pending->query.since_hash, HASH_SIZE);
+        if (pending->slices != NULL)
+            page_slices_continue(pending->slices, &message.read);
         cpu_limits_shorten(api, pending, &message.read.limit_us, &message.read.bytes);
     }
     send_or_fail(api, pending, &api->state_thread, &message);
@@ -229,8 +231,10 @@ static void wait_for_match(struct api *api, struct pending_read *pending,
                            const struct message_page *page)
 {
     api->counters.polls++;
+    bool is_outdated = page->last_id < api->state.last_id;
     pending_reads_advance(pending, page->scanned_to);
-    if (page->last_id < api->state.last_id) {
+    pending_reads_end_slices(&api->pending_reads, pending); /* `page` may be theirs */
+    if (is_outdated) {
         reads_query_storage(api, pending);
         return;
     }
@@ -238,10 +242,34 @@ static void wait_for_match(struct api *api, struct pending_read *pending,
     pending->deadline_ms = pending->poll_until_ms;
 }
 
-void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page)
+/* Returns the page that this reply of storage completes, or NULL if another slice is needed. */
+static const struct message_page *complete_page(struct api *api, struct pending_read *pending,
+                                                const struct message_page *slice)
+{
+    const struct message_read *read = &pending->query.read;
+    bool has_time = pending->used_us < pending->limit_us;
+    if (pending->slices == NULL) {
+        if (!has_time || !page_slices_is_incomplete(read, slice) ||
+            !pending_reads_begin_slices(&api->pending_reads, pending))
+            return slice;
+        pending->sliced_until_ms = now_ms(api) + SLICES_MS;
+    }
+    page_slices_add(pending->slices, read, slice);
+    has_time = has_time && now_ms(api) < pending->sliced_until_ms;
+    const struct message_page *page = &pending->slices->page;
+    return has_time && page_slices_is_incomplete(read, page) ? NULL : page;
+}
+
+void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *slice)
 {
     struct message reply;
-    uint64_t cpu_us = cpu_limits_end_query(api, pending, page->cpu_us, page->rows.size);
+    uint64_t cpu_us =
+        cpu_limits_end_query(api, pending, slice->cpu_us, slice->count, slice->rows.size);
+    const struct message_page *page = complete_page(api, pending, slice);
+    if (page == NULL) {
+        reads_query_storage(api, pending);
+        return;
+    }
     if (starts_polling(api, pending, page)) {
         wait_for_match(api, pending, page);
         return;
@@ -263,7 +291,8 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     if (pending == NULL || pending->state != PENDING_READ_STORAGE || !pending->query.by_key)
         return ERR_NONE;
     const struct message_keys_are *keys = &message->keys_are;
-    uint64_t cpu_us = cpu_limits_end_query(api, pending, keys->cpu_us, keys->rows.size);
+    uint64_t cpu_us =
+        cpu_limits_end_query(api, pending, keys->cpu_us, keys->count, keys->rows.size);
     answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
     if (reply.type == MESSAGE_SCAN_IS)
         reply.scan_is.cpu_us = cpu_us;
@@ -279,7 +308,7 @@ enum err reads_on_estimate(void *owner, uint32_t neighbour, const struct message
     struct message reply;
     if (pending == NULL || pending->state != PENDING_READ_STORAGE || !pending->query.counts_only)
         return ERR_NONE;
-    cpu_limits_end_query(api, pending, message->weighed.cpu_us, 0);
+    cpu_limits_end_query(api, pending, message->weighed.cpu_us, 0, 0);
     answer_estimate(&api->state, &message->weighed, &reply);
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);

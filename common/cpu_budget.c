@@ -1,7 +1,9 @@
 #include "common/cpu_budget.h"
 
 enum { BURST_US = 2000, COST_MAX_US = 50000, REJECTED_FACTOR = 8 };
-enum { STALL_FACTOR = 400, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 20000 };
+enum { STALL_FACTOR = 800, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 34000 };
+enum { QUERY_FACTOR = 400, QUERIES_DEBT_MAX_MS = 20000 };
+enum { HEAVY_US = 20000, HEAVY_FACTOR = 8, BACKLOG_MS = 2000, BACKLOG_FACTOR = 4 };
 
 static uint64_t lower(uint64_t a, uint64_t b)
 {
@@ -49,16 +51,28 @@ uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us)
     return excess(share->paid_us, now_us);
 }
 
-void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms)
+static void add_debt(struct cpu_stalls *stalls, uint64_t debt_us, uint64_t max_ms, uint64_t now_ms)
 {
-    uint64_t debt_ms = excess(stalls->paid_ms, now_ms) + cost_us * STALL_FACTOR / 1000;
-    stalls->paid_ms = now_ms + lower(debt_ms, STALLS_DEBT_MAX_MS);
+    stalls->paid_ms = now_ms + lower(excess(stalls->paid_ms, now_ms) + debt_us / 1000, max_ms);
 }
 
-void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
-                             uint64_t now_ms)
+void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms)
 {
-    cpu_stalls_charge(stalls, cost_us / percent, now_ms);
+    add_debt(stalls, cost_us * STALL_FACTOR, STALLS_DEBT_MAX_MS, now_ms);
+}
+
+uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
+                                 bool has_backlog, uint64_t now_ms)
+{
+    bool is_long = cost_us >= CPU_STALL_MIN_US;
+    uint64_t weight = has_backlog || cost_us > HEAVY_US ? HEAVY_FACTOR : 1;
+    if (is_long)
+        add_debt(stalls, cost_us * weight * QUERY_FACTOR / percent, QUERIES_DEBT_MAX_MS, now_ms);
+    uint64_t wait_ms = cpu_stalls_wait_ms(stalls, now_ms);
+    if (wait_ms == 0 || !has_backlog)
+        return cost_us;
+    stalls->paid_ms += excess(BACKLOG_MS, wait_ms); /* the waiting queries may be long ones */
+    return cost_us * BACKLOG_FACTOR;
 }
 
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us)

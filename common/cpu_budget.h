@@ -41,8 +41,8 @@ void cpu_share_charge_rejected(struct cpu_share *share, uint64_t cost_us, uint64
                                uint64_t now_us);
 uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
 
-/* Long pieces of work may take 1/400 of the time, which keeps them out of the 99th percentile of
- * other clients' latency. The first 10 ms are free, and no debt lasts longer than 20 s. */
+/* Long pieces of work may take 1/800 of the time, which keeps them out of the 99th percentile of
+ * other clients' latency. The first 5 ms are free, and no client waits longer than 30 s. */
 struct cpu_stalls {
     uint64_t paid_ms;
 };
@@ -50,9 +50,13 @@ struct cpu_stalls {
 void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
 
 /* Queries have a larger budget: a quarter of the client's share, after `percent` times 10 ms.
- * Beyond it pages become short, which only a client that keeps reading should have to expect. */
-void cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
-                             uint64_t now_ms);
+ * Beyond it pages become short, which only a client that keeps reading should have to expect.
+ * A query counts eight times if it took more than 20 ms, or if the client has a backlog: other
+ * queries that are waiting. A client stays beyond the budget for as long as it has a backlog.
+ * Call this for every query. Returns what to charge to the client's share, which is four times the
+ * cost for a client that is beyond the budget and has a backlog. */
+uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
+                                 bool has_backlog, uint64_t now_ms);
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us);
 
 /* Returns the time until the client may cause another stall; 0 if it may immediately. */

@@ -67,6 +67,7 @@ bool read_service_read(struct read_service *service, uint32_t neighbour,
         query_read(service->segments, &callbacks, read, &service->buffers, &reply.page);
     }
     reply.page.cpu_us = cpu_since(began_us);
+    reply.page.is_late = began_us > 0 && query_timer_has_expired(&service->timer);
     link_notify(service->link, neighbour, &reply);
     service->reads++;
     service->rows += reply.page.count;

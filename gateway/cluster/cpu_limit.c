@@ -110,10 +110,11 @@ uint64_t cpu_limit_of_reads(const struct http_request *request)
 }
 
 uint64_t cpu_limit_count_read(struct gateway *gateway, struct rights *rights, uint64_t percent,
-                              uint64_t cost_us)
+                              uint64_t cost_us, bool has_backlog)
 {
     pthread_mutex_lock(&gateway->tokens_lock);
-    uint64_t pause_us = token_cpu_count_read(&rights->cpu, cost_us, percent, clock_now_us());
+    uint64_t pause_us =
+        token_cpu_count_read(&rights->cpu, cost_us, percent, has_backlog, clock_now_us());
     pthread_mutex_unlock(&gateway->tokens_lock);
     return pause_us;
 }

@@ -23,6 +23,6 @@ uint64_t cpu_limit_of_reads(const struct http_request *request);
 
 /* Counts a read that had a limit, and returns how many microseconds its thread pauses. */
 uint64_t cpu_limit_count_read(struct gateway *gateway, struct rights *rights, uint64_t percent,
-                              uint64_t cost_us);
+                              uint64_t cost_us, bool has_backlog);
 
 #endif

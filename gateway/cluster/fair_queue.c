@@ -73,6 +73,12 @@ bool fair_queue_is_ready(const struct fair_queue *queue)
     return queue->first != NULL;
 }
 
+bool fair_queue_has_waiting(struct fair_queue *queue, uint64_t client)
+{
+    const struct fair_lane *lane = *slot_of(queue, client);
+    return lane != NULL && lane->first != NULL;
+}
+
 bool fair_queue_start(struct fair_queue *queue, struct fair_item *item)
 {
     struct fair_lane *lane = queue->first;

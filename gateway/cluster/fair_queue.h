@@ -31,6 +31,9 @@ void fair_queue_add(struct fair_queue *queue, const struct fair_item *item);
 /* Returns true if fair_queue_start would return an item. */
 bool fair_queue_is_ready(const struct fair_queue *queue);
 
+/* Returns true if the client has an item that has not started. */
+bool fair_queue_has_waiting(struct fair_queue *queue, uint64_t client);
+
 /* Takes the next item, which counts as running until fair_queue_finish. Returns false if no item
  * may start. */
 bool fair_queue_start(struct fair_queue *queue, struct fair_item *item);

@@ -45,6 +45,14 @@ static void run_job(struct reader *reader, struct http_request *request)
         http_request_resume(request);
 }
 
+static bool has_backlog(struct read_pool *pool, uint64_t client)
+{
+    pthread_mutex_lock(&pool->lock);
+    bool is_waiting = fair_queue_has_waiting(&pool->queue, client);
+    pthread_mutex_unlock(&pool->lock);
+    return is_waiting;
+}
+
 /* The thread pauses before it finishes the item, so it does not start another one of this client.
  */
 static void run_counted_job(struct reader *reader, struct http_request *request)
@@ -52,10 +60,12 @@ static void run_counted_job(struct reader *reader, struct http_request *request)
     struct gateway *gateway = request->gateway;
     struct rights *rights = rights_acquire(request->rights); /* the job may end the request */
     uint64_t percent = request->limits.at[HTTP_LIMIT_CPU_PERCENT], began_us = clock_thread_us();
+    uint64_t client = request->client;
     reader->node_cpu_us = 0;
     run_job(reader, request);
     uint64_t cost_us = clock_thread_us() - began_us + reader->node_cpu_us;
-    uint64_t pause_us = cpu_limit_count_read(gateway, rights, percent, cost_us);
+    uint64_t pause_us =
+        cpu_limit_count_read(gateway, rights, percent, cost_us, has_backlog(reader->pool, client));
     rights_release(rights);
     if (pause_us > 0)
         usleep((useconds_t)pause_us);

@@ -21,7 +21,7 @@ static void remove_at(struct lingering *lingering, uint32_t slot)
 static bool discard_input(int fd)
 {
     char unused[64 << 10];
-    ssize_t size = recv(fd, unused, sizeof unused, MSG_DONTWAIT);
+    ssize_t size = recv(fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC); /* no copy */
     return size > 0 || (size < 0 && (errno == EAGAIN || errno == EINTR));
 }
 

@@ -1,9 +1,9 @@
 #include "gateway/http/token_cpu.h"
 
 /* Estimates: an error reply, a body that is only received, and one that is also parsed and sent. */
-enum { ERROR_US = 500, RECEIVED_BYTES_PER_US = 256, WRITTEN_BYTES_PER_US = 100 };
+enum { ERROR_US = 2000, RECEIVED_BYTES_PER_US = 256, WRITTEN_BYTES_PER_US = 100 };
 
-enum { ERROR_DELAY_MAX_US = 2000000, READ_PAUSE_MAX_US = 50000, REJECTED_MS = 30000 };
+enum { ERROR_DELAY_MAX_US = 5000000, READ_PAUSE_MAX_US = 50000, REJECTED_MS = 60000 };
 
 bool token_cpu_has_costly_reads(const struct token_cpu *cpu, uint64_t now_us)
 {
@@ -11,10 +11,10 @@ bool token_cpu_has_costly_reads(const struct token_cpu *cpu, uint64_t now_us)
 }
 
 uint64_t token_cpu_count_read(struct token_cpu *cpu, uint64_t cost_us, uint64_t percent,
-                              uint64_t now_us)
+                              bool has_backlog, uint64_t now_us)
 {
-    if (cost_us >= CPU_STALL_MIN_US)
-        cpu_stalls_charge_query(&cpu->long_reads, cost_us, percent, now_us / 1000);
+    cost_us =
+        cpu_stalls_charge_query(&cpu->long_reads, cost_us, percent, has_backlog, now_us / 1000);
     if (cpu_share_wait_us(&cpu->reads, now_us) < READ_PAUSE_MAX_US)
         cpu_share_charge(&cpu->reads, cost_us, percent, now_us);
     return cpu_share_wait_us(&cpu->reads, now_us);

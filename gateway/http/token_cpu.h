@@ -19,9 +19,10 @@ struct token_cpu {
 /* Returns true if the reads of the token must be short, and few at a time. */
 bool token_cpu_has_costly_reads(const struct token_cpu *cpu, uint64_t now_us);
 
-/* Counts a read that has ended, and returns how long its thread pauses. */
+/* Counts a read that has ended, and returns how long its thread pauses. `has_backlog`: other reads
+ * of the token are waiting. */
 uint64_t token_cpu_count_read(struct token_cpu *cpu, uint64_t cost_us, uint64_t percent,
-                              uint64_t now_us);
+                              bool has_backlog, uint64_t now_us);
 
 /* Counts an error reply to a request with a body of this size, and returns how long it is delayed.
  * Otherwise a client that retries immediately could keep the thread of libmicrohttpd busy. */

@@ -305,7 +305,7 @@ void frontend_reply(struct frontend *frontend, const struct frontend_route *rout
         return;
     }
     if (conn->group != NULL && is_over_limit(message))
-        conn->group->turns.was_rejected = true;
+        conn->group->turns.rejected_slices = CONN_GROUP_REJECTED_SLICES;
     append_envelope(frontend, route, &conn->zmtp);
     message_encode_map(message, zmtp_frame_begin(&conn->zmtp));
     enum err err = zmtp_frame_end(&conn->zmtp, false);

@@ -10,13 +10,17 @@
 /* A connection with fewer bytes of an incomplete message is never closed for them. */
 enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
 
+/* When the owner rejects a request at a limit, so many slices of the group count as rejected work.
+ * More than one, so that a client that keeps exceeding a limit is slowed down as a whole. */
+enum { CONN_GROUP_REJECTED_SLICES = 8 };
+
 struct conn;
 
 /* How the group takes turns with the others; see conn_turns.h. */
 struct conn_group_turns {
     struct cpu_share share;
     uint64_t loop_turn, used_us; /* the time that it has used in that turn of the loop */
-    bool was_rejected;           /* the owner has rejected a request in this slice */
+    uint32_t rejected_slices;    /* this many of the next slices count as rejected work */
     struct conn *first, *last;   /* the paused connections */
     struct conn_group *next;     /* among the groups that have some */
 };

@@ -54,7 +54,7 @@ static enum err deliver(struct conn *conn)
 
 static void charge(struct conn_group *group, uint64_t cost_us, uint64_t now_us)
 {
-    if (group->turns.was_rejected)
+    if (group->turns.rejected_slices > 0)
         cpu_share_charge_rejected(&group->turns.share, cost_us, group->cpu_percent, now_us);
     else
         cpu_share_charge(&group->turns.share, cost_us, group->cpu_percent, now_us);
@@ -68,13 +68,13 @@ static void serve(struct conn *conn, uint64_t began_us, uint64_t left_us)
     bool is_charged = group->cpu_percent > 0 && is_contended(conn->socket, group);
     uint64_t cpu_us = is_charged ? clock_thread_us() : 0;
     conn->turn_end_us = began_us + left_us;
-    group->turns.was_rejected = false;
     enum err err = deliver(conn);
     conn->turn_end_us = 0;
     uint64_t now_us = clock_now_us();
     group->turns.used_us += now_us - began_us;
     if (is_charged)
         charge(group, clock_thread_us() - cpu_us, now_us);
+    group->turns.rejected_slices -= group->turns.rejected_slices > 0;
     if (conn->is_paused)
         conn_dequeue(conn);
     conn_set_paused(conn, err == ERR_NONE);

@@ -21,6 +21,11 @@ bool query_timer_is_late(struct query_timer *timer)
     return now_us >= timer->due_us;
 }
 
+bool query_timer_has_expired(const struct query_timer *timer)
+{
+    return timer != NULL && timer->now_us() >= timer->due_us;
+}
+
 bool query_timer_stops_lists(const struct query_timer *timer)
 {
     return timer != NULL && timer->now_us() >= timer->due_us + LISTS_GRACE_US;

@@ -21,6 +21,9 @@ void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint
  * limit, so that a query makes progress even if its lists of ids took all the time. */
 bool query_timer_is_late(struct query_timer *timer);
 
+/* Returns true if the limit has passed. For use after the query. */
+bool query_timer_has_expired(const struct query_timer *timer);
+
 /* Returns true if loading lists of ids must be given up. That loses work, so it happens later. */
 bool query_timer_stops_lists(const struct query_timer *timer);
 

@@ -15,6 +15,7 @@ CASES = {**{"node " + name: ([name], []) for name in AT_NODE}, "node all": (AT_N
          **{"gateway " + name: ([], [name]) for name in AT_GATEWAY}, "gateway all": ([], AT_GATEWAY),
          "everything": (AT_NODE, AT_GATEWAY)}
 LOWEST_PRIORITY = ("chrt", "--idle", "0")
+LONG_FACTOR = 3  # the limits let a rejected large put through about every 30 s, which the measurement must include
 
 
 def print_row(name, cells, end=""):
@@ -34,15 +35,15 @@ def rates(report):
     return ", ".join("%.0f %s" % (count / report["seconds"], kind) for kind, count in kinds.most_common()) or "none"
 
 
-def measure(quiet, flags):
+def measure(quiet, flags, factor=1):
     """Requests during the warm-up must succeed too, but are not timed."""
-    _, early = quiet.run(flags.warm_up, flags.rate)
-    times, failures = quiet.run(flags.seconds, flags.rate)
+    _, early = quiet.run(factor * flags.warm_up, flags.rate)
+    times, failures = quiet.run(factor * flags.seconds, flags.rate)
     return times, early + failures
 
 
 def run(sandbox, flags):
-    tenants = Tenants(sandbox)
+    tenants = Tenants(sandbox, gateway_limits=["cpu_percent=100"])  # as docs/gateway.md says
     quiet = QuietTenant(tenants)
     print("p50 / p99 in ms, of %d requests each" % (flags.seconds * flags.rate))
     print_row("busy tenant", SERIES, "verdict; replies a second to the busy tenant")
@@ -54,8 +55,9 @@ def run(sandbox, flags):
     for name, case in CASES.items():
         if flags.words and not any(word in name for word in flags.words):
             continue
-        with tenants.busy(*case, flags.warm_up + flags.seconds + 60, LOWEST_PRIORITY) as report:
-            times, failures = measure(quiet, flags)
+        factor = LONG_FACTOR if "puts" in case[0] or "puts" in case[1] else 1
+        with tenants.busy(*case, factor * (flags.warm_up + flags.seconds) + 60, LOWEST_PRIORITY) as report:
+            times, failures = measure(quiet, flags, factor)
         is_slow = any(p99 > bound for p99, bound in zip(p99s(times), bounds))
         verdict = "FAILED %s" % dict(collections.Counter(failures)) if failures else "TOO SLOW" if is_slow else "ok"
         missed += [name] if verdict != "ok" else []

@@ -1,9 +1,11 @@
 """While one tenant does its worst, the requests of another succeed. tests/bench/neighbors_bench.py times them."""
 import collections
 
+import msgpack
 from busy_tenant import AT_GATEWAY, AT_NODE
 from client_limits import Pipeline, check_limited, open_node, tenant
-from harness import check, wait_for
+from gateway_kit import write
+from harness import ask, check, status, wait_for, wait_leader
 from neighbors_kit import QuietTenant, Tenants
 
 
@@ -37,6 +39,36 @@ def test_long_pages_are_shortened_only_beside_another_client(sandbox):
             read += [change["id"] for change in page["changes"]]
         check(read == ids, "%s read %s" % (name, read))
         wait_for("a whole page while no other client is active", 10, lambda: page_size() == 15, every=0.2)
+
+
+def test_a_page_that_is_read_in_slices_equals_the_whole_one(sandbox):
+    """A request with `limit_us`, as a gateway sends it for competing tokens, is always sliced."""
+    node = sandbox.cluster(1).nodes[0]
+    wait_leader([node])
+    api = node.places()["api"]
+    for first in range(0, 12000, 1000):
+        write(node, *[{"key": "k%d" % (n % 9000), "tags": ["t/%d" % (n % 3)], "data": "x" * (n % 50)}
+                      for n in range(first, first + 1000)])
+
+    def queries():
+        return status(node)["processes"]["storage"]["reads"]
+
+    def read(fields, **limit):
+        return dict(ask(api, "list", 20, **{"limit": 10000, "bytes": 4 << 20, **fields, **limit}), cpu_us=0, born=0)
+
+    def slices_of_equal_page(fields):
+        whole, before = read(fields), queries()
+        return read(fields, limit_us=250000) == whole and queries() - before
+    cases = [{}, {"since": 5000}, {"last": True}, {"reverse": True}, {"last": True, "since": 4000},
+             {"tags": ["t/1", "t/2"], "until": 11000}, {"no_tags": ["t/1"], "last": True, "limit": 7000},
+             {"latest": True}]
+    # Either page ends early if the machine stalls for its time limit.
+    counts = [wait_for("equal pages for %r" % fields, 20, lambda fields=fields: slices_of_equal_page(fields))
+              for fields in cases]
+    check(sum(counts) > len(cases), "no page took more than one slice")
+    for fields in ({}, {"last": True}):
+        page = read(dict(fields, bytes=700000), limit_us=250000)
+        check(len(msgpack.packb(page["changes"])) <= 700005, "a page of %r is larger than it may be" % fields)
 
 
 def test_costly_rejected_writes_block_only_large_writes_of_their_key(sandbox):

@@ -31,7 +31,7 @@ REPLY_S = 20  # a request without a reply by then has failed
 class Tenants:
     """Both tenants and the gateway use the leader, so that they compete for the same processes."""
 
-    def __init__(self, sandbox):
+    def __init__(self, sandbox, gateway_limits=()):
         files = resource.getrlimit(resource.RLIMIT_NOFILE)[1]
         resource.setrlimit(resource.RLIMIT_NOFILE, (files, files))
         self.sandbox, self.authority = sandbox, Authority(sandbox, "n1", "n2", "n3")
@@ -53,8 +53,8 @@ class Tenants:
             lines.append(line)
         self.fill()
         self.restrict()
-        self.gateway = Gateway(sandbox, [], "--credentials", self.authority.client("gateway", ["*"], ["*"]),
-                               *token_flags(sandbox, *lines), api=self.endpoint)
+        own = self.authority.client("gateway", ["*"], ["*"], gateway_limits)
+        self.gateway = Gateway(sandbox, [], "--credentials", own, *token_flags(sandbox, *lines), api=self.endpoint)
 
     def fill(self):
         """Enough for the largest pages, and many tags below the paths of the most expensive filter."""

@@ -46,8 +46,9 @@ class Authority:
     def file(self, name):
         return os.path.join(self.dir, name + ".cred")
 
-    def client(self, name, read=(), write=()):
-        terms = [word for flag, tags in (("--read", read), ("--write", write)) for tag in tags for word in (flag, tag)]
+    def client(self, name, read=(), write=(), limits=()):
+        flags = (("--read", read), ("--write", write), ("--limit", limits))
+        terms = [word for flag, values in flags for value in values for word in (flag, value)]
         run("authority", "sign", self.dir, "client", name, *terms)
         return self.file(name)
 

@@ -61,17 +61,49 @@ TEST(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up)
 TEST(stalls_have_an_allowance_and_a_longest_debt)
 {
     struct cpu_stalls stalls = {0};
-    cpu_stalls_charge(&stalls, 10000, START);
+    cpu_stalls_charge(&stalls, 5000, START);
     CHECK(cpu_stalls_wait_ms(&stalls, START) == 0);
     cpu_stalls_charge(&stalls, 5000, START);
-    CHECK(cpu_stalls_wait_ms(&stalls, START) == 2000);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 4000);
     cpu_stalls_refund(&stalls, 5000);
     CHECK(cpu_stalls_wait_ms(&stalls, START) == 0);
     cpu_stalls_charge(&stalls, 9000000, START);
-    CHECK(cpu_stalls_wait_ms(&stalls, START) == 16000);
+    CHECK(cpu_stalls_wait_ms(&stalls, START) == 30000);
 }
 
-TEST_MAIN(T(a_client_is_alone_until_another_one_is_active),
+/* Returns how many queries of this cost a client can make at once before its pages become short. */
+static int count_allowed(uint64_t cost_us, bool has_backlog)
+{
+    struct cpu_stalls stalls = {0};
+    int count = 0;
+    for (; count < 1000 && cpu_stalls_wait_ms(&stalls, START) == 0; count++)
+        cpu_stalls_charge_query(&stalls, cost_us, 50, has_backlog, START);
+    return count;
+}
+
+TEST(large_queries_and_those_with_a_backlog_use_up_the_allowance_sooner)
+{
+    CHECK(count_allowed(1000, true) == 1000);
+    CHECK(count_allowed(4000, false) == 126);
+    CHECK(count_allowed(4000, true) == 16);
+    CHECK(count_allowed(40000, false) == 2);
+}
+
+TEST(a_client_stays_beyond_the_budget_while_it_has_a_backlog)
+{
+    struct cpu_stalls stalls = {0};
+    uint64_t now_ms = START;
+    cpu_stalls_charge_query(&stalls, 250000, 50, false, now_ms);
+    CHECK(cpu_stalls_charge_query(&stalls, 100, 50, false, now_ms) == 100);
+    for (int second = 0; second < 60; second++)
+        CHECK(cpu_stalls_charge_query(&stalls, 100, 50, true, now_ms += 1000) == 400);
+    CHECK(cpu_stalls_wait_ms(&stalls, now_ms) == 2000);
+    CHECK(cpu_stalls_charge_query(&stalls, 100, 50, true, now_ms + 2000) == 100);
+}
+
+TEST_MAIN(T(large_queries_and_those_with_a_backlog_use_up_the_allowance_sooner),
+          T(a_client_stays_beyond_the_budget_while_it_has_a_backlog),
+          T(a_client_is_alone_until_another_one_is_active),
           T(a_client_that_always_has_work_gets_its_share), T(rejected_work_counts_eight_times),
           T(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up),
           T(stalls_have_an_allowance_and_a_longest_debt))

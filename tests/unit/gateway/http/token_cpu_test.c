@@ -8,12 +8,12 @@ TEST(only_long_reads_make_the_next_ones_short)
 {
     struct token_cpu cpu = {0};
     for (uint64_t i = 0; i < 1000; i++)
-        CHECK(token_cpu_count_read(&cpu, 400, 50, NOW_US + 1000 * i) == 0);
+        CHECK(token_cpu_count_read(&cpu, 400, 50, false, NOW_US + 1000 * i) == 0);
     CHECK(!token_cpu_has_costly_reads(&cpu, NOW_US + 1000000));
-    CHECK(token_cpu_count_read(&cpu, 30000, 50, NOW_US + 2000000) > 0);
+    CHECK(token_cpu_count_read(&cpu, 15000, 50, false, NOW_US + 2000000) > 0);
     CHECK(!token_cpu_has_costly_reads(&cpu, NOW_US + 2000000));
-    token_cpu_count_read(&cpu, 250000, 50, NOW_US + 2000000);
-    token_cpu_count_read(&cpu, 250000, 50, NOW_US + 2000000);
+    token_cpu_count_read(&cpu, 250000, 50, false, NOW_US + 2000000);
+    token_cpu_count_read(&cpu, 250000, 50, false, NOW_US + 2000000);
     CHECK(token_cpu_has_costly_reads(&cpu, NOW_US + 2000000));
 }
 
@@ -24,7 +24,7 @@ TEST(a_flood_of_errors_is_spaced_but_not_delayed_without_end)
     CHECK(delay_us == 0);
     for (int i = 0; i < 10000; i++)
         delay_us = token_cpu_count_error(&cpu, 0, 50, NOW_US);
-    CHECK(delay_us >= 2000000 && delay_us < 2100000);
+    CHECK(delay_us >= 5000000 && delay_us < 5100000);
 }
 
 TEST(large_writes_wait_only_after_a_rejected_one)
