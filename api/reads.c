@@ -98,7 +98,8 @@ static bool drop_if_gone(struct api *api, struct pending_read *pending)
 void reads_query_storage(struct api *api, struct pending_read *pending)
 {
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
-    pending->deadline_ms = now_ms(api) + STORAGE_REPLY_MS;
+    pending->deadline_ms =
+        pending->slices != NULL ? pending->sliced_until_ms : now_ms(api) + STORAGE_REPLY_MS;
     if (pending->born != 0 || pending->verb == MESSAGE_CONSUMERS)
         send_lookup(api, pending);
     else if (!drop_if_gone(api, pending) && cpu_limits_begin_query(api, pending))
@@ -260,26 +261,28 @@ static const struct message_page *complete_page(struct api *api, struct pending_
     return has_time && page_slices_is_incomplete(read, page) ? NULL : page;
 }
 
-void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *slice)
+static void reply_page(struct api *api, struct pending_read *pending,
+                       const struct message_page *page)
 {
     struct message reply;
-    uint64_t cpu_us =
-        cpu_limits_end_query(api, pending, slice->cpu_us, slice->count, slice->rows.size);
-    const struct message_page *page = complete_page(api, pending, slice);
-    if (page == NULL) {
-        reads_query_storage(api, pending);
-        return;
-    }
-    if (starts_polling(api, pending, page)) {
-        wait_for_match(api, pending, page);
-        return;
-    }
     answer_page(&api->state, pending->verb, page, &api->texts, &reply);
-    if (reply.type == MESSAGE_LIST_IS)
-        reply.list_is.cpu_us = cpu_us;
+    if (reply.type == MESSAGE_LIST_IS && pending->query.limit_us > 0)
+        reply.list_is.cpu_us = pending->used_us;
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);
+}
+
+void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *slice)
+{
+    cpu_limits_end_query(api, pending, slice->cpu_us, slice->count, slice->rows.size);
+    const struct message_page *page = complete_page(api, pending, slice);
+    if (page == NULL)
+        reads_query_storage(api, pending);
+    else if (starts_polling(api, pending, page))
+        wait_for_match(api, pending, page);
+    else
+        reply_page(api, pending, page);
 }
 
 enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *message)
@@ -401,6 +404,8 @@ static void expire(struct api *api, struct pending_read *pending)
         if (pending->deadline_ms != 0) /* no change has woken it */
             pending_reads_advance(pending, api->pending_reads.seen_id);
         reads_query_storage(api, pending); /* this time, the page is the reply even if empty */
+    } else if (pending->slices != NULL) {
+        reply_page(api, pending, &pending->slices->page); /* its next slice has waited too long */
     } else {
         reply_error(api, &pending->route, pending->request,
                     pending->verb == MESSAGE_PUT ? ERR_OPEN : ERR_TIMEOUT, NULL);

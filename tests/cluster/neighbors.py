@@ -7,6 +7,7 @@ from client_limits import Pipeline, check_limited, open_node, tenant
 from gateway_kit import write
 from harness import ask, check, status, wait_for, wait_leader
 from neighbors_kit import QuietTenant, Tenants
+from trust import Client, run
 
 
 def test_a_busy_tenant_makes_no_request_of_another_fail(sandbox):
@@ -69,6 +70,28 @@ def test_a_page_that_is_read_in_slices_equals_the_whole_one(sandbox):
     for fields in ({}, {"last": True}):
         page = read(dict(fields, bytes=700000), limit_us=250000)
         check(len(msgpack.packb(page["changes"])) <= 700005, "a page of %r is larger than it may be" % fields)
+
+
+def test_a_page_in_slices_does_not_wait_for_the_whole_backlog_of_its_key(sandbox):
+    """It would fail with E_TIMEOUT, and meanwhile occupy one of the few places for pages in progress."""
+    node = open_node(sandbox)
+    other = tenant(node, "other")
+    writes = Pipeline(node, tenant(node, "slow"))
+    for _ in range(10):
+        done, = writes.exchange([writes.put({"changes": [{"tags": ["slow/a"], "data": b"x"}] * 1000})])
+        check(done["verb"] == "put_done", "a put: %r" % done)
+    run("authority", "sign", node.authority.dir, "client", "reader", "--read", "slow/*", "--limit", "cpu_percent=1")
+    reader = Client(node, "reader")
+    reader.ask("head")
+    reads, order = Pipeline(node, reader), []
+    other.ask("head")
+    reads.send([{"verb": "list", "req": number, "limit": 10000, "bytes": 4 << 20} for number in range(1, 21)])
+    while 1 not in order:
+        page, = reads.receive()
+        order.append(page["req"])
+        ids = [change["id"] for change in page.get("changes", ())]
+        check(ids and ids == list(range(ids[0], page["scanned_to"] + 1)), "not a page: %.300r" % page)
+    check(len(order) <= 10, "the order of the replies: %r" % order)
 
 
 def test_costly_rejected_writes_block_only_large_writes_of_their_key(sandbox):
