@@ -43,6 +43,13 @@ static void take_end(struct page_slices *slices, const struct message_page *slic
     slices->page.last_id = slice->last_id;
 }
 
+/* 0 means that the error is not known. */
+static uint64_t larger_clock_error(const struct message_page *a, const struct message_page *b)
+{
+    bool is_known = a->clock_error_ns > 0 && b->clock_error_ns > 0;
+    return is_known ? max_u64(a->clock_error_ns, b->clock_error_ns) : 0;
+}
+
 static void prepend(struct bytes *rows, struct span older)
 {
     struct bytes joined = {0};
@@ -68,8 +75,7 @@ void page_slices_add(struct page_slices *slices, const struct message_read *read
         page->at_start = slice->at_start;
     if (is_first || !backwards)
         take_end(slices, slice);
-    if (is_first)
-        page->clock_error_ns = slice->clock_error_ns;
+    page->clock_error_ns = is_first ? slice->clock_error_ns : larger_clock_error(page, slice);
     if (backwards && !read->reverse)
         prepend(&slices->rows, slice->rows);
     else
