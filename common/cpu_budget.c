@@ -3,7 +3,7 @@
 enum { BURST_US = 2000, COST_MAX_US = 50000, REJECTED_FACTOR = 8 };
 enum { STALL_FACTOR = 800, STALLS_FREE_MS = 4000, STALLS_DEBT_MAX_MS = 34000 };
 enum { QUERY_FACTOR = 400, QUERIES_DEBT_MAX_MS = 20000 };
-enum { HEAVY_US = 20000, HEAVY_FACTOR = 8, BACKLOG_MS = 2000, BACKLOG_FACTOR = 4 };
+enum { HEAVY_US = 20000, HEAVY_FACTOR = 8, BACKLOG_MS = 2000, HELD_MS = 14000, BACKLOG_FACTOR = 4 };
 
 static uint64_t lower(uint64_t a, uint64_t b)
 {
@@ -68,10 +68,13 @@ uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, ui
     uint64_t weight = has_backlog || cost_us > HEAVY_US ? HEAVY_FACTOR : 1;
     if (is_long)
         add_debt(stalls, cost_us * weight * QUERY_FACTOR / percent, QUERIES_DEBT_MAX_MS, now_ms);
+    if (is_long)
+        stalls->held_until_ms = now_ms + HELD_MS;
     uint64_t wait_ms = cpu_stalls_wait_ms(stalls, now_ms);
     if (wait_ms == 0 || !has_backlog)
         return cost_us;
-    stalls->paid_ms += excess(BACKLOG_MS, wait_ms); /* the waiting queries may be long ones */
+    if (now_ms < stalls->held_until_ms)
+        stalls->paid_ms += excess(BACKLOG_MS, wait_ms); /* the waiting queries may be long ones */
     return cost_us * BACKLOG_FACTOR;
 }
 

@@ -45,6 +45,7 @@ uint64_t cpu_share_wait_us(const struct cpu_share *share, uint64_t now_us);
  * other clients' latency. The first 5 ms are free, and no client waits longer than 30 s. */
 struct cpu_stalls {
     uint64_t paid_ms;
+    uint64_t held_until_ms; /* until then, a backlog keeps the client beyond its budget */
 };
 
 void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now_ms);
@@ -52,9 +53,9 @@ void cpu_stalls_charge(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t now
 /* Queries have a larger budget: a quarter of the client's share, after `percent` times 10 ms.
  * Beyond it pages become short, which only a client that keeps reading should have to expect.
  * A query counts eight times if it took more than 20 ms, or if the client has a backlog: other
- * queries that are waiting. A client stays beyond the budget for as long as it has a backlog.
- * Call this for every query. Returns what to charge to the client's share, which is four times the
- * cost for a client that is beyond the budget and has a backlog. */
+ * queries that are waiting. A backlog keeps a client beyond the budget, for up to 16 s after its
+ * last long query. Call this for every query. Returns what to charge to the client's share, which
+ * is four times the cost for a client that is beyond the budget and has a backlog. */
 uint64_t cpu_stalls_charge_query(struct cpu_stalls *stalls, uint64_t cost_us, uint64_t percent,
                                  bool has_backlog, uint64_t now_ms);
 void cpu_stalls_refund(struct cpu_stalls *stalls, uint64_t cost_us);

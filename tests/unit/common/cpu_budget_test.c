@@ -89,20 +89,24 @@ TEST(large_queries_and_those_with_a_backlog_use_up_the_allowance_sooner)
     CHECK(count_allowed(40000, false) == 2);
 }
 
-TEST(a_client_stays_beyond_the_budget_while_it_has_a_backlog)
+TEST(a_backlog_keeps_a_client_beyond_the_budget_only_after_long_queries)
 {
     struct cpu_stalls stalls = {0};
     uint64_t now_ms = START;
     cpu_stalls_charge_query(&stalls, 250000, 50, false, now_ms);
     CHECK(cpu_stalls_charge_query(&stalls, 100, 50, false, now_ms) == 100);
-    for (int second = 0; second < 60; second++)
-        CHECK(cpu_stalls_charge_query(&stalls, 100, 50, true, now_ms += 1000) == 400);
-    CHECK(cpu_stalls_wait_ms(&stalls, now_ms) == 2000);
-    CHECK(cpu_stalls_charge_query(&stalls, 100, 50, true, now_ms + 2000) == 100);
+    for (uint64_t second = 1; second <= 60; second++) {
+        uint64_t cost_us = second % 10 == 0 ? 2000 : 100;
+        now_ms += 1000;
+        CHECK(cpu_stalls_charge_query(&stalls, cost_us, 50, true, now_ms) == 4 * cost_us);
+    }
+    for (uint64_t second = 1; second <= 16; second++)
+        cpu_stalls_charge_query(&stalls, 100, 50, true, now_ms + 1000 * second);
+    CHECK(cpu_stalls_wait_ms(&stalls, now_ms + 16000) == 0);
 }
 
 TEST_MAIN(T(large_queries_and_those_with_a_backlog_use_up_the_allowance_sooner),
-          T(a_client_stays_beyond_the_budget_while_it_has_a_backlog),
+          T(a_backlog_keeps_a_client_beyond_the_budget_only_after_long_queries),
           T(a_client_is_alone_until_another_one_is_active),
           T(a_client_that_always_has_work_gets_its_share), T(rejected_work_counts_eight_times),
           T(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up),
