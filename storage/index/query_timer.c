@@ -1,8 +1,12 @@
 #include "storage/index/query_timer.h"
 
+#include "common/cpu_budget.h"
+
 #include <stddef.h>
 
-enum { LISTS_GRACE_US = 1000 };
+/* A slice has a short limit only to let other queries run. Without its lists, it and the slices
+ * after it would have to read every change of the segment, so it gets more time for them. */
+enum { LISTS_GRACE_US = 1000, SLICE_LISTS_GRACE_US = 12000 };
 
 void query_timer_start(struct query_timer *timer, uint64_t (*now_us)(void), uint64_t limit_us)
 {
@@ -28,5 +32,8 @@ bool query_timer_has_expired(const struct query_timer *timer)
 
 bool query_timer_stops_lists(const struct query_timer *timer)
 {
-    return timer != NULL && timer->now_us() >= timer->due_us + LISTS_GRACE_US;
+    if (timer == NULL)
+        return false;
+    bool is_short = timer->limit_us <= CPU_SHORT_QUERY_US;
+    return timer->now_us() >= timer->due_us + (is_short ? LISTS_GRACE_US : SLICE_LISTS_GRACE_US);
 }
