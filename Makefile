@@ -9,7 +9,8 @@
 # make docs         generate docs/{protocol-inner,metrics,gateway-routes}.md from their tables
 # make docs-check   fail if those pages are out of date
 # make clean        remove build/
-# A variant (san, tsan, cov, rig) is the same tree built elsewhere with other flags.
+# A variant (san, tsan, cov, rig) is the same tree built elsewhere with other flags. The sanitizers get only
+# line numbers; add CFLAGS=-g for a debugger.
 
 VARIANT ?= plain
 OUT     := build/$(VARIANT)
@@ -18,15 +19,16 @@ CC      := $(shell command -v ccache >/dev/null 2>&1 && echo "ccache ")gcc
 # The programs are optimised as a whole; what tests link of the same objects is not.
 LTO_plain   := -flto=2 -ffat-lto-objects
 FLAGS_plain := -O3 -fno-lto -g -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fPIE
-FLAGS_san   := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+FLAGS_san   := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 FLAGS_tsan  := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
-FLAGS_cov   := -O0 -g --coverage
+FLAGS_cov   := -O0 -fno-lto --coverage
 FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200
 FLAGS_pic   := $(filter-out -fno-lto -fPIE,$(FLAGS_plain)) -fPIC
 
+# The path of the checkout is kept out of the objects, so that all checkouts share the compiler cache.
 CFLAGS_ALL := -std=gnu17 -I. -D_GNU_SOURCE -pthread -Wall -Wextra -Werror -Wshadow -Wvla \
 	-Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wno-unused-parameter \
-	-fno-common -MMD -MP $(FLAGS_$(VARIANT)) $(LTO_$(VARIANT)) $(CFLAGS)
+	-fno-common -ffile-prefix-map=$(CURDIR)=. -MMD -MP $(FLAGS_$(VARIANT)) $(LTO_$(VARIANT)) $(CFLAGS)
 # Each program is linked with those that it uses.
 LIBS := -Wl,--as-needed -lczmq -lzmq -lmsgpackc -lsodium -lsqlite3 -lcurl -ljansson -lmicrohttpd -lgnutls -lpq -lm
 
@@ -48,7 +50,9 @@ FOLDERS_changeagent               := cmd/changeagent client/config client/c prot
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \
 	changeagent-checkpointer changeagent-gateway changeagent-outbox changeagent-validator
-objects  = $(patsubst %.c,$(OUT)/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
+# Coverage is measured for consensus only, and links the plain objects of the other folders.
+out_of   = $(if $(and $(filter cov,$(VARIANT)),$(filter-out consensus,$(1))),build/plain,$(OUT))
+objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
 .PHONY: all programs help check test unit clean tidy analyze format docs docs-check
 all: programs
@@ -89,6 +93,10 @@ UNIT_TESTS := $(patsubst %.c,%,$(shell find tests/unit -name '*_test.c'))
 $(OUT)/tests/unit/%_test: $(OUT)/tests/unit/%_test.o $(OUT)/libcommands.a $(OUT)/libinternal.a
 	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ -lcmocka $(LIBS) -o $@
+
+# gold links the many test programs in less than half the time, but not every platform has it.
+$(OUT)/tests/unit/%_test: LIBS += $(if $(HAS_GOLD),-fuse-ld=gold)
+HAS_GOLD := $(shell command -v ld.gold)
 
 # Optimising the tests themselves takes longer than it saves.
 build/san/tests/unit/%.o: CFLAGS_ALL += -O0

@@ -6,7 +6,7 @@ space      := $(empty) $(empty)
 CORE_TESTS := $(shell grep -rlE '"(consensus/|$(subst $(space),|,$(CORE_KITS)))' tests/unit --include='*_test.c')
 
 .PHONY: coverage
-coverage:
+coverage: $(OUT)/libinternal.a $(OUT)/libcommands.a $(call objects,tests/sim)
 	@$(MAKE) --no-print-directory -s VARIANT=cov $(CORE_TESTS:%.c=build/cov/%) \
 		build/cov/tests/transcripts/transcript build/cov/tests/sim/sim
 	@tests/coverage/run $(if $(SEEDS),--seeds $(SEEDS)) $(CORE_TESTS:%.c=build/cov/%)

@@ -3,7 +3,7 @@
 # make sim SEEDS=n    n runs and the summary; FROM=n the first, JOBS=n processes
 # The simulator runs the core under the sanitizers; SIM_VARIANT=plain is faster.
 SIM_VARIANT ?= san
-SIM_OBJECTS := $(patsubst %.c,$(OUT)/%.o,$(wildcard tests/sim/*.c))
+SIM_OBJECTS := $(call objects,tests/sim)
 SIM_WORLD   := $(filter-out %/sim.o %/run.o,$(SIM_OBJECTS))
 # Of the product only what is pure is linked: no socket, no thread, no disk.
 SIM_CORE    := $(OUT)/libinternal.a
