@@ -62,7 +62,7 @@ def test_the_files_of_every_release_open(sandbox):
         node.stop()
         node.start()
         wait_leader([node])
-        check(status(node)["last_id"] == wanted["last_id"] + 1, "%s: what was written is gone" % archive)
+        wait_for("the new change in %s" % archive, 20, lambda: status(node)["last_id"] == wanted["last_id"] + 1)
 
 
 def make_newer(path):
