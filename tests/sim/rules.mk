@@ -9,6 +9,7 @@ SIM_WORLD   := $(filter-out %/sim.o %/run.o,$(SIM_OBJECTS))
 SIM_CORE    := $(OUT)/libinternal.a
 
 $(OUT)/tests/sim/sim: $(SIM_OBJECTS) $(SIM_CORE)
+	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
 
 .PHONY: sim
