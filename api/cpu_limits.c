@@ -142,24 +142,39 @@ static bool asks_for_short(const struct read_query *query)
     return query->limit_us > 0 && query->limit_us <= CPU_SHORT_QUERY_US;
 }
 
+/* Returns the time for the whole page; 0 means the default of storage. A key that is beyond its
+ * budget keeps the full time only for one list at a time, which can be sliced. */
+static uint64_t page_limit_us(const struct api *api, const struct usage *usage,
+                              const struct pending_read *pending, bool is_cut)
+{
+    uint64_t limit_us = pending->query.limit_us;
+    if (usage == NULL)
+        return limit_us;
+    const struct query_lane *lane = &usage->queries;
+    limit_us = limit_us == 0 ? CPU_LONG_QUERY_US : limit_us;
+    if (is_cut && (lane->first != NULL || lane->running > 1 || pending->query.by_key))
+        return lower(limit_us, CPU_SHORT_QUERY_US);
+    if (is_limited(api, usage) && lane->running > RUNNING_LONG)
+        return lower(limit_us, CPU_LONG_QUERY_US / lane->running);
+    return limit_us;
+}
+
 void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t *limit_us,
                         uint64_t *bytes)
 {
     const struct usage *usage =
         pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
-    bool is_cut = usage != NULL && is_limited(api, usage) && has_costly_queries(api, usage);
-    *limit_us = pending->query.limit_us;
-    if (usage != NULL && (*limit_us == 0 || is_cut))
-        *limit_us = is_cut ? CPU_SHORT_QUERY_US : CPU_LONG_QUERY_US;
-    if (usage != NULL && is_limited(api, usage) && usage->queries.running > RUNNING_LONG)
-        *limit_us = lower(*limit_us, CPU_LONG_QUERY_US / usage->queries.running);
+    bool has_limit = usage != NULL && is_limited(api, usage);
+    bool is_cut = has_limit && has_costly_queries(api, usage);
+    uint64_t page_us = page_limit_us(api, usage, pending, is_cut);
+    uint64_t slice_us = is_cut ? CPU_SHORT_QUERY_US : SLICE_US;
+    /* A gateway sets a limit when its own clients compete. A page of keys is one snapshot. */
+    bool competes = has_limit || pending->query.limit_us > 0;
+    bool is_sliced = competes && !pending->query.by_key && page_us > slice_us;
     api->limits.reached[LIMIT_CPU_PERCENT] += is_cut;
     pending->is_short = is_cut || asks_for_short(&pending->query);
-    /* A gateway sets a limit when its own clients compete. A page of keys is one snapshot. */
-    bool competes = pending->query.limit_us > 0 || (usage != NULL && is_limited(api, usage));
-    bool is_sliced = competes && !pending->query.by_key && *limit_us > SLICE_US;
-    pending->limit_us = is_sliced ? lower(*limit_us, CPU_LONG_QUERY_US) : 0;
-    *limit_us = is_sliced ? SLICE_US : *limit_us;
+    pending->limit_us = is_sliced ? lower(page_us, CPU_LONG_QUERY_US) : 0;
+    *limit_us = is_sliced ? slice_us : page_us;
     if (bytes != NULL && pending->is_short)
         *bytes = *bytes == 0 ? SHORT_PAGE_BYTES : lower(*bytes, SHORT_PAGE_BYTES);
 }
@@ -188,8 +203,11 @@ uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uin
                               uint64_t rows, size_t reply_bytes)
 {
     uint64_t cost_us = cpu_us + rows * REPLY_ROW_US + reply_bytes / REPLY_BYTES_PER_US;
-    if (pending->is_short && reply_bytes >= SHORT_PAGE_BYTES / 2 && cost_us < CPU_STALL_MIN_US)
-        cost_us = CPU_STALL_MIN_US;
+    size_t page_bytes = reply_bytes + (pending->slices != NULL ? pending->slices->rows.size : 0);
+    if (pending->is_short && page_bytes >= SHORT_PAGE_BYTES / 2) {
+        cost_us = cost_us > CPU_STALL_MIN_US ? cost_us : CPU_STALL_MIN_US;
+        pending->limit_us = 0; /* it gets no further slice */
+    }
     struct usage *usage = pending->turn.lane != NULL ? usage_of_queries(pending->turn.lane) : NULL;
     if (usage != NULL && !is_exempt(usage, pending))
         charge(api, usage, cost_us);

@@ -5,6 +5,7 @@ import time
 import msgpack
 import names
 import zmq
+from definitions import CHECKOUT
 from gateway import Gateway, new_token
 from gateway_kit import token_flags, write
 from harness import check, status, tool, wait_for
@@ -13,6 +14,8 @@ from trust import Authority, Client
 from upgrade import feature_level
 
 SEGMENT_MIB = 64
+# With a share of the CPU, the length of a page would depend on the load. Earlier releases have no such limit.
+LIMITS = ["cpu_percent=100"] if os.path.exists(os.path.join(CHECKOUT, "docs", "limits.md")) else []
 
 
 class Credentials:
@@ -22,9 +25,9 @@ class Credentials:
         self.authority, self.headers, lines = Authority(sandbox, "n1"), {}, []
         clients = {"south": (names.A_READ, names.A_WRITE), **dict.fromkeys(names.B_CLIENTS, (names.B_TERMS,) * 2)}
         for name, (reads, writes) in clients.items():
-            self.authority.client(name, reads, writes)
-            flags = [word for flag, terms in (("--read", reads), ("--write", writes)) for term in terms
-                     for word in (flag, term)]
+            self.authority.client(name, reads, writes, LIMITS)
+            flags = [word for flag, terms in (("--read", reads), ("--write", writes), ("--limit", LIMITS))
+                     for term in terms for word in (flag, term)]
             self.headers[name], line = new_token(name, *flags)
             lines.append(line)
         self.token_flags = token_flags(sandbox, *lines)
