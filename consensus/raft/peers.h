@@ -71,6 +71,8 @@ struct peer {
     bool drained;           /* it does not want to lead */
     uint64_t commit_known;  /* the commit index that it has reported */
     uint64_t feature_level; /* the highest one that it knows */
+    uint64_t timed_round, timed_ms; /* the APPEND whose round trip is being measured; 0: none */
+    bool is_distant, is_near;       /* every round trip so far was long; one was short */
 
     /* a learner catches up in rounds (thesis section 4.2.1) */
     uint64_t round_target, round_began_ms;
@@ -78,6 +80,7 @@ struct peer {
 
     /* entries that are no longer in memory, from storage */
     uint64_t fetch_ticket, fetch_due_ms; /* ticket 0: no request is pending */
+    uint64_t fetch_from;
     struct bytes fetched;
     uint64_t fetched_first, fetched_last; /* first 0: nothing is here */
     uint64_t before_index, before_term;   /* of the entry before the requested page */

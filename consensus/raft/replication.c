@@ -10,6 +10,9 @@
 #include "consensus/raft/transfer.h"
 #include "protocol/log/entry.h"
 
+/* A peer is distant if no round trip has been shorter than this. */
+enum { DISTANT_MS = 5 };
+
 /* Raft section 5.4.2: only entries of the current term are committed by counting (I3). */
 static void advance_commit(struct raft *raft)
 {
@@ -59,6 +62,16 @@ static void on_match(struct raft *raft, struct peer *peer, const struct message_
     membership_acked(raft, peer);
 }
 
+/* Heartbeats are timed too, so a peer with a slow disk or under load does not seem distant. */
+static void time_reply(const struct raft *raft, struct peer *peer, uint64_t round)
+{
+    if (peer->timed_round == 0 || round < peer->timed_round)
+        return;
+    peer->is_near = peer->is_near || raft->now_ms - peer->timed_ms < DISTANT_MS;
+    peer->is_distant = !peer->is_near;
+    peer->timed_round = 0;
+}
+
 void replication_on_appended(struct raft *raft, const struct raft_input *in)
 {
     const struct message_appended *reply = &in->message->appended;
@@ -80,6 +93,7 @@ void replication_on_appended(struct raft *raft, const struct raft_input *in)
     }
     peer->heard_ms = raft->now_ms;
     peer->answered = true;
+    time_reply(raft, peer, reply->round);
     cluster_clock_on_peer_time(raft, peer, reply->wall_ns);
     peer->drained = reply->drained;
     peer->feature_level = reply->feature_level;
@@ -154,17 +168,34 @@ void replication_on_link_down(struct raft *raft, const struct raft_input *in)
     transfer_link_down(raft, in->slot);
 }
 
+static void send_fetch(struct raft *raft, struct peer *peer)
+{
+    peer->fetch_due_ms = raft->now_ms + RAFT_RETRY_MS;
+    struct message *message = core_storage_message(raft, MESSAGE_FETCH);
+    message->fetch.ticket = peer->fetch_ticket;
+    message->fetch.from = peer->fetch_from;
+    message->fetch.to = raft->log.held - 1;
+    message->fetch.bytes = RAFT_BATCH_BYTES;
+    raft->counters.fetches++;
+}
+
 static void fetch_older(struct raft *raft, struct peer *peer, uint64_t from)
 {
     peers_forget_fetch(peer);
     peer->fetch_ticket = ++raft->ticket;
-    peer->fetch_due_ms = raft->now_ms + RAFT_RETRY_MS;
-    struct message *message = core_storage_message(raft, MESSAGE_FETCH);
-    message->fetch.ticket = peer->fetch_ticket;
-    message->fetch.from = from;
-    message->fetch.to = raft->log.held - 1;
-    message->fetch.bytes = RAFT_BATCH_BYTES;
-    raft->counters.fetches++;
+    peer->fetch_from = from;
+    send_fetch(raft, peer);
+}
+
+/* The request may be lost, or storage may only be slow. So it is repeated with the same ticket, and
+ * a reply to either counts. A peer that needs other entries by now gets a new request instead. */
+static void repeat_fetch(struct raft *raft, struct peer *peer)
+{
+    bool is_needed = peer->fetch_from + 1 >= peer->next && peer->fetch_from <= peer->next;
+    if (is_needed && peer->fetch_from < raft->log.held)
+        send_fetch(raft, peer);
+    else
+        peers_forget_fetch(peer);
 }
 
 /* Gives the term of the entry before `next`; false: it must be fetched first. */
@@ -217,8 +248,9 @@ static struct span choose_entries(struct raft *raft, struct peer *peer, uint64_t
         uint64_t in_flight = raft_log_bytes(&raft->log, peer->match + 1, peer->next - 1);
         uint64_t waiting = raft_log_bytes(&raft->log, peer->next, raft->log.last);
         /* As Nagle's algorithm (RFC 896): while appends are unacknowledged, only a batch of at
-         * least their size follows. */
-        if (in_flight >= RAFT_INFLIGHT_BYTES || (waiting < in_flight && waiting < RAFT_BATCH_BYTES))
+         * least their size follows. Over a distance, that wait would cost more than it saves. */
+        bool is_small = waiting < in_flight && waiting < RAFT_BATCH_BYTES;
+        if (in_flight >= RAFT_INFLIGHT_BYTES || (is_small && !peer->is_distant))
             return (struct span){0};
         return raft_log_records(&raft->log, peer->next, RAFT_BATCH_BYTES, &peer->scratch, last);
     }
@@ -256,6 +288,10 @@ static void send_append(struct raft *raft, uint32_t slot, uint64_t prev, uint64_
     }
     if (!append->quiet) /* a quiet append gets no reply, so it does not replace a heartbeat */
         peer->sent_ms = raft->now_ms;
+    if (!append->quiet && peer->timed_round == 0) {
+        peer->timed_round = append->round;
+        peer->timed_ms = raft->now_ms;
+    }
     peer->commit_sent = raft->commit;
     peer->heartbeat_due = false;
     raft->counters.appends_sent++;
@@ -307,7 +343,7 @@ void replication_tick(struct raft *raft)
         peer->heartbeat_due = true;
         raft->dirty = true;
         if (peer->fetch_ticket != 0 && raft->now_ms >= peer->fetch_due_ms)
-            peers_forget_fetch(peer);
+            repeat_fetch(raft, peer);
     }
 }
 

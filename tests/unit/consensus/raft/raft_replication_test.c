@@ -352,7 +352,31 @@ TEST(small_batches_wait_for_the_one_on_its_way)
     kit_close(&kit);
 }
 
-TEST(old_entries_are_fetched_for_a_slow_peer)
+/* Returns how many appends with entries follow a larger one that is unanswered. */
+static uint32_t small_appends_after(uint64_t round_trip_ms)
+{
+    struct kit kit;
+    kit_lead(&kit);
+    kit_flush(&kit);
+    kit_tick(&kit, round_trip_ms);
+    answer(&kit, SLOT_2, 2, 1);
+    kit_propose(&kit, 3, 500, ENTRY_DATA);
+    kit_flush(&kit);
+    kit_propose(&kit, 1, 500, ENTRY_DATA);
+    kit_flush(&kit);
+    const struct message *append = kit_out(&kit, MESSAGE_APPEND, 0);
+    uint32_t count = append != NULL && append->append.entries.size > 0;
+    kit_close(&kit);
+    return count;
+}
+
+TEST(a_small_append_waits_only_for_a_peer_that_is_near)
+{
+    CHECK(small_appends_after(1) == 0);
+    CHECK(small_appends_after(40) == 1);
+}
+
+static void fetch_for_a_slow_peer(bool is_late)
 {
     struct kit kit;
     kit_lead(&kit);
@@ -385,6 +409,12 @@ TEST(old_entries_are_fetched_for_a_slow_peer)
     fetched.fetched.ticket = fetch->fetch.ticket;
     fetched.fetched.from = 1;
     fetched.fetched.entries = bytes_span(&copy);
+    for (int i = 0; i < 3 && is_late; i++) {
+        answer(&kit, SLOT_2, 2, 5);
+        kit_tick(&kit, RAFT_RETRY_MS);
+        kit_flush(&kit);
+    }
+    CHECK(kit.raft->counters.fetches == (is_late ? 4 : 1));
     kit_tell(&kit, INPUT_FETCHED, &fetched);
     kit_flush(&kit);
     const struct message *append = kit_out(&kit, MESSAGE_APPEND, 0);
@@ -392,6 +422,16 @@ TEST(old_entries_are_fetched_for_a_slow_peer)
     CHECK(entry_index_of(append->append.entries) == 2);
     bytes_close(&copy);
     kit_close(&kit);
+}
+
+TEST(old_entries_are_fetched_for_a_slow_peer)
+{
+    fetch_for_a_slow_peer(false);
+}
+
+TEST(entries_that_storage_returns_late_are_used)
+{
+    fetch_for_a_slow_peer(true);
 }
 
 /* Storage gives at least one entry, and never more than one file: a page may hold the entry before
@@ -445,7 +485,9 @@ TEST(a_page_that_ends_before_what_is_wanted_is_enough)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(an_append_is_acknowledged_only_when_it_is_durable),
+TEST_MAIN(T(entries_that_storage_returns_late_are_used),
+          T(a_small_append_waits_only_for_a_peer_that_is_near),
+          T(an_append_is_acknowledged_only_when_it_is_durable),
           T(the_ballot_goes_before_the_first_entry_of_a_term),
           T(a_truncation_voids_what_is_on_its_way_to_the_disk),
           T(commit_never_passes_what_this_append_verified),
