@@ -1,6 +1,7 @@
 #include "common/hash.h"
 
 #include <assert.h>
+#include <pthread.h>
 #include <sodium.h>
 
 _Static_assert(sizeof(crypto_generichash_state) <= sizeof(struct hash_state), "state fits");
@@ -91,14 +92,36 @@ uint64_t hash_short(struct span part)
     return hash_keyed(key, part);
 }
 
-static uint32_t crc_by_bits(uint32_t crc, struct span part)
+/* crc_tables[n][byte] is the CRC of that byte followed by n zero bytes. */
+static uint32_t crc_tables[8][256];
+
+static void fill_crc_tables(void)
 {
-    for (size_t i = 0; i < part.size; i++) {
-        crc ^= part.data[i];
-        for (int bit = 0; bit < 8; bit++)
+    for (uint32_t byte = 0; byte < 256; byte++) {
+        uint32_t crc = byte;
+        for (int bit = 0; bit < 64; bit++) {
             crc = crc >> 1 ^ (0x82f63b78u & -(crc & 1));
+            if (bit % 8 == 7)
+                crc_tables[bit / 8][byte] = crc;
+        }
     }
-    return crc;
+}
+
+uint32_t hash_crc32c_portable(uint32_t crc, struct span part)
+{
+    static pthread_once_t once = PTHREAD_ONCE_INIT;
+    size_t i = 0;
+    pthread_once(&once, fill_crc_tables);
+    crc = ~crc;
+    for (; i + 8 <= part.size; i += 8) {
+        uint64_t word = load_u64(part.data + i) ^ crc;
+        crc = 0;
+        for (int byte = 0; byte < 8; byte++)
+            crc ^= crc_tables[7 - byte][(uint8_t)(word >> 8 * byte)];
+    }
+    for (; i < part.size; i++)
+        crc = crc >> 8 ^ crc_tables[0][(uint8_t)crc ^ part.data[i]];
+    return ~crc;
 }
 
 #ifdef __x86_64__
@@ -121,5 +144,5 @@ uint32_t hash_crc32c(uint32_t crc, struct span part)
     if (__builtin_cpu_supports("sse4.2"))
         return ~crc_by_instruction(~crc, part);
 #endif
-    return ~crc_by_bits(~crc, part);
+    return hash_crc32c_portable(crc, part);
 }

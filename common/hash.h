@@ -45,5 +45,7 @@ uint64_t hash_short(struct span part);
 
 /* CRC-32C (Castagnoli). `crc` is 0, or the result for the bytes before these. */
 uint32_t hash_crc32c(uint32_t crc, struct span part);
+/* The same without special instructions, as on all processors other than x86-64. */
+uint32_t hash_crc32c_portable(uint32_t crc, struct span part);
 
 #endif
