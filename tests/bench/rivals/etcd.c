@@ -1,7 +1,5 @@
-/* etcd.c - one unary gRPC Put a write, a key of its own each, multiplexed over HTTP/2. */
+/* etcd.c - one unary gRPC Put a write and one Range a read, multiplexed over HTTP/2. */
 #include "tests/bench/rivals/load.h"
-
-#include "common/clock.h"
 
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
@@ -9,15 +7,13 @@
 
 enum { GRPC_HEAD = 5, WINDOW = 16 << 20 };
 
-/* One Put on its way. */
+/* One call on its way. */
 struct put {
     uint32_t slot;
     bool ok;
     struct bytes body;
     size_t sent;
 };
-
-static uint64_t next_key;
 
 /* Protocol buffers: a length-delimited field. */
 static void add_field(struct bytes *out, uint8_t number, struct span value)
@@ -92,7 +88,6 @@ static bool open_etcd(struct conn *conn)
     conn->own = session;
     if (!ok || nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, 2) != 0)
         return false;
-    next_key = clock_wall_ns(NULL);
     pump(conn);
     return load_say(conn);
 }
@@ -103,21 +98,23 @@ static bool open_etcd(struct conn *conn)
             sizeof(value) - 1, NGHTTP2_NV_FLAG_NO_COPY_NAME | NGHTTP2_NV_FLAG_NO_COPY_VALUE \
     }
 
-static void write_etcd(struct conn *conn, uint32_t slot, struct span payload)
+static struct put *begin_call(uint32_t slot)
 {
-    static const nghttp2_nv headers[] = {HEADER(":method", "POST"),
-                                         HEADER(":scheme", "http"),
-                                         HEADER(":path", "/etcdserverpb.KV/Put"),
-                                         HEADER(":authority", "localhost"),
-                                         HEADER("content-type", "application/grpc"),
-                                         HEADER("te", "trailers")};
     struct put *put = bytes_zeroed(1, sizeof *put);
-    char key[32];
-    snprintf(key, sizeof key, "k%020llu", (unsigned long long)next_key++);
     put->slot = slot;
     bytes_append(&put->body, "\0\0\0\0", GRPC_HEAD);
-    add_field(&put->body, 1, SPAN_TEXT(key));
-    add_field(&put->body, 2, payload);
+    add_field(&put->body, 1, load_next_key());
+    return put;
+}
+
+static void submit_call(struct conn *conn, nghttp2_nv path, struct put *put)
+{
+    const nghttp2_nv headers[] = {HEADER(":method", "POST"),
+                                  HEADER(":scheme", "http"),
+                                  path,
+                                  HEADER(":authority", "localhost"),
+                                  HEADER("content-type", "application/grpc"),
+                                  HEADER("te", "trailers")};
     for (int i = 0; i < 4; i++)
         put->body.data[1 + i] = (uint8_t)((put->body.size - GRPC_HEAD) >> (24 - 8 * i));
     nghttp2_data_provider body = {.source.ptr = put, .read_callback = read_body};
@@ -125,6 +122,22 @@ static void write_etcd(struct conn *conn, uint32_t slot, struct span payload)
         fprintf(stderr, "load: HTTP/2 takes no more requests\n");
         exit(1);
     }
+}
+
+static void write_etcd(struct conn *conn, uint32_t slot, struct span payload)
+{
+    struct put *put = begin_call(slot);
+    add_field(&put->body, 2, payload);
+    submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Put"), put);
+}
+
+static void read_etcd(struct conn *conn, uint32_t slot, bool linearizable)
+{
+    static const uint8_t serializable[] = {7 << 3, 1}; /* field 7 of RangeRequest: true */
+    struct put *put = begin_call(slot);
+    if (!linearizable)
+        bytes_append(&put->body, serializable, sizeof serializable);
+    submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Range"), put);
 }
 
 static size_t input_etcd(struct conn *conn)
@@ -137,4 +150,4 @@ static size_t input_etcd(struct conn *conn)
     return (size_t)taken;
 }
 
-const struct protocol protocol_etcd = {"etcd", open_etcd, write_etcd, pump, input_etcd};
+const struct protocol protocol_etcd = {"etcd", open_etcd, write_etcd, pump, input_etcd, read_etcd};

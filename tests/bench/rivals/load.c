@@ -1,6 +1,13 @@
-/* load.c - keeps N writes under way over K connections, and measures. One JSON line at the end.
+/* load.c - keeps N requests under way over K connections, and measures. One JSON line at the end.
  *
- *   load SYSTEM HOST:PORT OUTSTANDING CONNECTIONS BYTES SECONDS WARM_SECONDS */
+ *   load SYSTEM HOST:PORT OUTSTANDING CONNECTIONS BYTES SECONDS WARM_SECONDS MODE KEYS
+ *
+ * MODE is one of:
+ *   append     writes new keys, in ascending order
+ *   fill       writes each of KEYS keys once, in ascending order, and ends early when that is done
+ *   overwrite  writes random ones of those keys
+ *   get        reads random ones of them, linearizably
+ *   local-get  the same from what the asked server has */
 #include "tests/bench/rivals/load.h"
 
 #include "cmd/changeagent/bench/histogram.h"
@@ -19,8 +26,12 @@
 
 enum { CONNS_MAX = 64, OUTSTANDING_MAX = 65536, READ_SIZE = 256 << 10, WAIT_MS = 100 };
 
+enum mode { MODE_APPEND, MODE_FILL, MODE_OVERWRITE, MODE_GET, MODE_LOCAL_GET };
+
 static struct {
     const struct protocol *protocol;
+    enum mode mode;
+    uint64_t keys, next_key;
     struct conn conns[CONNS_MAX];
     uint32_t conn_count, outstanding;
     uint64_t *started_us; /* by slot */
@@ -34,6 +45,18 @@ static void die(const char *what)
 {
     fprintf(stderr, "load: %s: %s\n", what, strerror(errno));
     exit(1);
+}
+
+struct span load_next_key(void)
+{
+    static char key[32];
+    uint64_t number = load.mode <= MODE_FILL ? load.next_key++ : (uint64_t)random() % load.keys;
+    return SPAN(key, (size_t)snprintf(key, sizeof key, "k%020llu", (unsigned long long)number));
+}
+
+static bool is_filled(void)
+{
+    return load.mode == MODE_FILL && load.next_key == load.keys;
 }
 
 void load_acked(uint32_t slot, bool ok)
@@ -119,18 +142,29 @@ bool load_expect(struct conn *conn, const char *text)
  */
 
 /* Each idle slot belongs to one connection: the load is spread evenly. */
-static void write_all(struct span payload)
+static void write_all(int epoll, struct span payload)
 {
     uint64_t now_us = clock_now_us();
-    while (load.idle_count > 0) {
+    while (load.idle_count > 0 && !is_filled()) {
         uint32_t slot = load.idle[--load.idle_count];
         load.started_us[slot] = now_us;
-        load.protocol->write(&load.conns[slot % load.conn_count], slot, payload);
+        struct conn *conn = &load.conns[slot % load.conn_count];
+        if (load.mode >= MODE_GET)
+            load.protocol->read(conn, slot, load.mode == MODE_GET);
+        else
+            load.protocol->write(conn, slot, payload);
     }
     for (uint32_t i = 0; i < load.conn_count; i++) {
-        load.protocol->flush(&load.conns[i]);
-        if (!send_some(&load.conns[i]))
+        struct conn *conn = &load.conns[i];
+        load.protocol->flush(conn);
+        if (!send_some(conn))
             die("send");
+        bool is_blocked = conn->out.size > 0;
+        struct epoll_event event = {EPOLLIN | (is_blocked ? EPOLLOUT : 0), {.ptr = conn}};
+        if (is_blocked != conn->is_blocked &&
+            epoll_ctl(epoll, EPOLL_CTL_MOD, conn->fd, &event) != 0)
+            die("epoll_ctl");
+        conn->is_blocked = is_blocked;
     }
 }
 
@@ -138,8 +172,8 @@ static void run_for(int epoll, double seconds, struct span payload)
 {
     uint64_t until_us = clock_now_us() + (uint64_t)(seconds * 1e6);
     struct epoll_event events[CONNS_MAX];
-    while (clock_now_us() < until_us) {
-        write_all(payload);
+    while (clock_now_us() < until_us && !(is_filled() && load.idle_count == load.outstanding)) {
+        write_all(epoll, payload);
         int count = epoll_wait(epoll, events, CONNS_MAX, WAIT_MS);
         for (int i = 0; i < count; i++) {
             struct conn *conn = events[i].data.ptr;
@@ -160,13 +194,27 @@ static double cpu_s(void)
 
 static const struct protocol *choose(const char *name)
 {
-    const struct protocol *all[] = {&protocol_etcd, &protocol_nats, &protocol_redis,
+    const struct protocol *all[] = {&protocol_ours, &protocol_etcd, &protocol_nats, &protocol_redis,
                                     &protocol_rabbit};
     for (size_t i = 0; i < COUNT_OF(all); i++)
         if (strcmp(all[i]->name, name) == 0)
             return all[i];
-    fprintf(stderr, "load: SYSTEM is etcd, nats, redis or rabbit\n");
+    fprintf(stderr, "load: SYSTEM is ours, etcd, nats, redis or rabbit\n");
     exit(2);
+}
+
+static void choose_mode(const char *name, const char *keys)
+{
+    static const char *const names[] = {"append", "fill", "overwrite", "get", "local-get"};
+    while (load.mode < COUNT_OF(names) && strcmp(names[load.mode], name) != 0)
+        load.mode++;
+    load.keys = strtoull(keys, NULL, 10);
+    load.next_key = load.mode == MODE_APPEND ? clock_wall_ns(NULL) : 0;
+    srandom((unsigned)clock_now_us());
+    errno = EINVAL;
+    if (load.mode == COUNT_OF(names) || (load.mode != MODE_APPEND && load.keys == 0) ||
+        (load.mode >= MODE_GET && load.protocol->read == NULL))
+        die("MODE or KEYS");
 }
 
 static void open_all(const char *place, int epoll)
@@ -200,11 +248,13 @@ static void report(double seconds, double cpu)
 
 int main(int argc, char **argv)
 {
-    if (argc != 8) {
-        fprintf(stderr, "load SYSTEM HOST:PORT OUTSTANDING CONNECTIONS BYTES SECONDS WARM\n");
+    if (argc != 10) {
+        fprintf(stderr,
+                "load SYSTEM HOST:PORT OUTSTANDING CONNECTIONS BYTES SECONDS WARM MODE KEYS\n");
         return 2;
     }
     load.protocol = choose(argv[1]);
+    choose_mode(argv[8], argv[9]);
     load.outstanding = (uint32_t)atoi(argv[3]);
     load.conn_count = (uint32_t)atoi(argv[4]);
     size_t size = (size_t)atoi(argv[5]);

@@ -1,7 +1,7 @@
-/* load.h - a closed loop of writes against another system, in that system's own protocol.
+/* load.h - a closed loop of requests against one system, in that system's own protocol.
  *
  * One thread, epoll, no client library: the client takes as little of the machine as it can, so
- * that what is compared is the servers. A protocol supplies the four calls of struct protocol. */
+ * that what is compared is the servers. A protocol supplies the calls of struct protocol. */
 #ifndef TESTS_BENCH_RIVALS_LOAD_H
 #define TESTS_BENCH_RIVALS_LOAD_H
 
@@ -11,8 +11,9 @@ struct conn {
     int fd;
     uint32_t number;
     struct bytes in, out;
-    size_t sent; /* of `out` */
-    void *own;   /* of the protocol */
+    size_t sent;     /* of `out` */
+    bool is_blocked; /* it waits for room to send the rest */
+    void *own;       /* of the protocol */
 };
 
 struct protocol {
@@ -25,9 +26,15 @@ struct protocol {
     void (*flush)(struct conn *conn);
     /* Takes whole answers off conn->in; gives how many bytes it took. */
     size_t (*input)(struct conn *conn);
+    /* Like `write`, for the value of a key. NULL if the system has no such read. */
+    void (*read)(struct conn *conn, uint32_t slot, bool linearizable);
 };
 
-extern const struct protocol protocol_etcd, protocol_nats, protocol_redis, protocol_rabbit;
+extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protocol_redis,
+    protocol_rabbit;
+
+/* Returns the key for the next write or read. It is valid until the next call. */
+struct span load_next_key(void);
 
 void load_acked(uint32_t slot, bool ok);
 

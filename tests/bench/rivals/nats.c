@@ -24,8 +24,10 @@ static bool open_nats(struct conn *conn)
 
 static void write_nats(struct conn *conn, uint32_t slot, struct span payload)
 {
-    char head[64];
-    snprintf(head, sizeof head, "PUB s.x a%u.%u %zu\r\n", conn->number, slot, payload.size);
+    char head[96];
+    struct span key = load_next_key();
+    snprintf(head, sizeof head, "PUB s.%.*s a%u.%u %zu\r\n", (int)key.size, (const char *)key.data,
+             conn->number, slot, payload.size);
     text(conn, head);
     bytes_append_span(&conn->out, payload);
     text(conn, "\r\n");
@@ -65,4 +67,4 @@ static size_t input_nats(struct conn *conn)
     return conn->in.size - rest.size;
 }
 
-const struct protocol protocol_nats = {"nats", open_nats, write_nats, flush_nats, input_nats};
+const struct protocol protocol_nats = {"nats", open_nats, write_nats, flush_nats, input_nats, NULL};

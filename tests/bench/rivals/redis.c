@@ -27,9 +27,11 @@ static bool open_redis(struct conn *conn)
 static void write_redis(struct conn *conn, uint32_t slot, struct span payload)
 {
     struct redis *redis = conn->own;
-    char head[64];
-    snprintf(head, sizeof head, "*5\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n*\r\n$1\r\nd\r\n$%zu\r\n",
-             payload.size);
+    char head[128];
+    struct span key = load_next_key();
+    snprintf(head, sizeof head,
+             "*5\r\n$4\r\nXADD\r\n$1\r\ns\r\n$1\r\n*\r\n$%zu\r\n%.*s\r\n$%zu\r\n", key.size,
+             (int)key.size, (const char *)key.data, payload.size);
     text(conn, head);
     bytes_append_span(&conn->out, payload);
     text(conn, "\r\n");
@@ -91,4 +93,5 @@ static size_t input_redis(struct conn *conn)
     return conn->in.size - rest.size;
 }
 
-const struct protocol protocol_redis = {"redis", open_redis, write_redis, flush_redis, input_redis};
+const struct protocol protocol_redis = {"redis",     open_redis,  write_redis,
+                                        flush_redis, input_redis, NULL};

@@ -1,0 +1,168 @@
+"""The loads of scripts/bench-rivals. Each starts its own clusters, and yields rows: a title, the figures of each
+system, and for a rate the ratio of ours to each other system."""
+import contextlib
+import functools
+import os
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+
+from systems import RIVALS, Load, Ours, result_of, tool
+
+FULL_SPEED = 256  # outstanding writes
+ROUND_TRIP_MS = 40
+FOREVER_S = 3600
+
+
+@contextlib.contextmanager
+def clusters(names, *arguments):
+    with contextlib.ExitStack() as stack:
+        base = stack.enter_context(tempfile.TemporaryDirectory(prefix="changeagent-rivals."))
+        systems = [make(base, *arguments) for make in [Ours] + [RIVALS[name] for name in names]]
+        for system in systems:
+            stack.callback(system.stop)
+            system.start()
+        yield systems
+
+
+@contextlib.contextmanager
+def in_background(system, load):
+    process = system.begin(load)
+    try:
+        yield process
+    finally:
+        process.kill()
+        process.wait()
+
+
+def only_etcd(options):
+    return [name for name in options.only if name == "etcd"]
+
+
+def measure(system, load):
+    before = system.cpu_seconds()
+    row = system.run(load)
+    # The processor time includes the warm-up, which the measurement of the load leaves out.
+    requests = row["acked_per_s"] * (load.seconds + load.warm)
+    return dict(row, server_cpu_s_per_10k=round((system.cpu_seconds() - before) / requests * 1e4, 3))
+
+
+def compare(title, systems, options, load, take=measure):
+    """The systems take turns, in alternating order. Errors are summed, and `max_us` is the worst of all turns."""
+    turns = [{system.name: take(system, load) for system in systems[::1 if turn % 2 == 0 else -1]}
+             for turn in range(options.turns)]
+    row = {"title": title, "outstanding": load.outstanding}
+    for system in systems:
+        results = [turn[system.name] for turn in turns]
+        row[system.name] = {name: statistics.median(result[name] for result in results) for name in results[0]}
+        row[system.name].update(errors=sum(result["errors"] for result in results),
+                                max_us=max(result["max_us"] for result in results),
+                                memory_mb=round(system.peak_memory_bytes() / 1e6))
+    row["ratio"] = {system.name: round(statistics.median(
+        turn["ours"]["acked_per_s"] / turn[system.name]["acked_per_s"] for turn in turns), 2) for system in systems[1:]}
+    return row
+
+
+def fill(system, options, keys, size):
+    """Writes each key once, with at most 2 MiB outstanding."""
+    outstanding = max(1, min(FULL_SPEED, (2 << 20) // size))
+    result = system.run(Load(outstanding, options.connections, size, FOREVER_S, 0, "fill", keys))
+    if result["acked"] != keys:
+        raise tool.Failed("%s has acknowledged %d of %d keys" % (system.name, result["acked"], keys))
+
+
+def writes(options):
+    with clusters(options.only) as systems:
+        for outstanding in options.outstanding:
+            yield compare("writes of %d bytes to new keys" % options.size, systems, options,
+                          Load(outstanding, options.connections, options.size, options.seconds))
+
+
+def overwrites(options, keys, size, outstanding):
+    with clusters(options.only) as systems:
+        for system in systems:
+            fill(system, options, keys, size)
+        yield compare("writes of %d bytes among %d keys" % (size, keys), systems, options,
+                      Load(outstanding, options.connections, size, options.seconds, 1, "overwrite", keys))
+
+
+def sizes(options):
+    for keys, size, outstanding in ((100_000, 2 << 10, 64), (10_000, 16 << 10, 16), (1000, 256 << 10, 4)):
+        yield from overwrites(options, keys, size, outstanding)
+
+
+def gets(options):
+    keys = 20_000
+
+    def beside_writes(system, load):
+        writing = Load(FULL_SPEED, options.connections, options.size, load.seconds, load.warm)
+        with in_background(system, writing) as writer:
+            return dict(system.run(load), writes_per_s=result_of(writer)["acked_per_s"])
+    with clusters(only_etcd(options)) as systems:
+        for system in systems:
+            fill(system, options, keys, options.size)
+        load = Load(64, options.connections, options.size, options.seconds, 1, "get", keys)
+        yield compare("linearizable gets", systems, options, load)
+        yield compare("local gets", systems, options, load._replace(mode="local-get"))
+        yield compare("linearizable gets beside writes at full speed", systems, options, load._replace(outstanding=4),
+                      beside_writes)
+
+
+def disk(options):
+    keys, size, row = 100_000, 2 << 10, {"title": "bytes on each node for each byte of 100000 values of 2048 bytes"}
+    with clusters(only_etcd(options)) as systems:
+        for system in systems:
+            written, space = system.written_bytes(), system.disk_bytes()
+            fill(system, options, keys, size)
+            row[system.name] = {"written": round((system.written_bytes() - written) / (3 * keys * size), 2),
+                                "space": round((system.disk_bytes() - space) / (3 * keys * size), 2)}
+    yield row
+
+
+def distance(options):
+    with contextlib.ExitStack() as stack:
+        @functools.cache
+        def detour(port):
+            own = tool.free_ports(1)[0]
+            script = os.path.join(os.path.dirname(os.path.realpath(__file__)), "delay_proxy.py")
+            proxy = stack.enter_context(subprocess.Popen(
+                [sys.executable, script, str(ROUND_TRIP_MS / 2), "%d:%d" % (own, port)],
+                stdin=subprocess.PIPE, stdout=subprocess.PIPE))
+            proxy.stdout.readline()
+            return own
+        systems = stack.enter_context(clusters(only_etcd(options), detour))
+        for outstanding in (8, 64):
+            yield compare("writes with a round trip of %d ms between servers" % ROUND_TRIP_MS, systems, options,
+                          Load(outstanding, options.connections, options.size, options.seconds))
+
+
+def catch_up(options):
+    behind, patience_s = 500_000, 120
+    with clusters([]) as (ours,):
+        leader = ours.leader_node()
+        follower = next(node for node in ours.cluster.nodes if node is not leader)
+
+        def last_id(node):
+            return (node.status() or {}).get("last_id", 0)
+        with in_background(ours, Load(FULL_SPEED, options.connections, options.size, FOREVER_S)):
+            tool.wait_for("a log that is as long as the gap", FOREVER_S, lambda: last_id(leader) >= behind, 0.5)
+            follower.stop()
+            stopped_at = last_id(leader)
+            tool.wait_for("the gap", FOREVER_S, lambda: last_id(leader) >= stopped_at + behind, 0.5)
+            begun, first = time.monotonic(), last_id(leader)
+            follower.start()
+            gap = behind
+            while gap > 0 and time.monotonic() < begun + patience_s:
+                head = last_id(leader)
+                time.sleep(0.5)
+                gap = max(0, head - last_id(follower))
+            seconds = time.monotonic() - begun
+            yield {"title": "a follower that is %d changes behind, beside writes at full speed" % behind,
+                   "ours": {"seconds": round(seconds, 1), "still_behind": gap,
+                            "writes_per_s": round((last_id(leader) - first) / seconds),
+                            "memory_mb": round(ours.peak_memory_bytes() / 1e6)}}
+
+
+LOADS = {"writes": writes, "sizes": sizes, "gets": gets, "disk": disk, "distance": distance, "catch-up": catch_up}

@@ -1,0 +1,131 @@
+/* ours.c - puts and gets of changeagent, one request per message, over ZMTP without encryption. */
+#include "tests/bench/rivals/load.h"
+
+#include "common/clock.h"
+#include "protocol/log/change.h"
+#include "protocol/message.h"
+#include "protocol/zmtp/zmtp_frame.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* The other systems get no tags. Ours has two of a thousand, because its users need them. */
+enum { TAGS = 2, DISTINCT_TAGS = 1000 };
+
+struct ours {
+    struct zmtp zmtp;
+    struct bytes body;
+    uint64_t born; /* 0 until hello is answered */
+    uint64_t txid[2];
+};
+
+static void require(enum err err)
+{
+    if (err == ERR_NONE)
+        return;
+    fprintf(stderr, "load: %s\n", err_name(err));
+    exit(1);
+}
+
+static void send_message(struct ours *ours, const struct message *message)
+{
+    message_encode_map(message, zmtp_frame_begin(&ours->zmtp));
+    require(zmtp_frame_end(&ours->zmtp, false));
+}
+
+static void flush_ours(struct conn *conn)
+{
+    struct ours *ours = conn->own;
+    struct span waiting = zmtp_waiting(&ours->zmtp);
+    bytes_append_span(&conn->out, waiting);
+    zmtp_sent(&ours->zmtp, waiting.size);
+}
+
+static void on_reply(struct ours *ours, struct span frame)
+{
+    struct message reply;
+    const char *field;
+    require(message_decode_map(frame, &reply, &field));
+    if (reply.type == MESSAGE_HELLO_IS)
+        ours->born = reply.hello_is.born;
+    else
+        load_acked((uint32_t)reply.request - 1, reply.type != MESSAGE_FAILED);
+    if (reply.type == MESSAGE_PUT_DONE)
+        ours->born = reply.put_done.born;
+}
+
+static size_t input_ours(struct conn *conn)
+{
+    struct ours *ours = conn->own;
+    for (size_t taken = 0, size; taken < conn->in.size; taken += size) {
+        struct zmtp_message message;
+        enum err err;
+        uint8_t *buffer = zmtp_receive_buffer(&ours->zmtp, &size);
+        size = size < conn->in.size - taken ? size : conn->in.size - taken;
+        memcpy(buffer, conn->in.data + taken, size);
+        zmtp_received(&ours->zmtp, size);
+        while ((err = zmtp_next(&ours->zmtp, &message)) == ERR_NONE)
+            on_reply(ours, message.frames[0]);
+        require(err == ERR_NOT_FOUND ? ERR_NONE : err);
+    }
+    return conn->in.size;
+}
+
+static bool exchange(struct conn *conn)
+{
+    flush_ours(conn);
+    if (!load_say(conn) || !load_more(conn))
+        return false;
+    load_taken(conn, input_ours(conn));
+    return true;
+}
+
+static bool open_ours(struct conn *conn)
+{
+    static const struct zmtp_options options = {.type = "DEALER", .frame_max = MiB(8)};
+    struct ours *ours = conn->own = bytes_zeroed(1, sizeof *ours);
+    random_fill(ours->txid, sizeof ours->txid);
+    zmtp_open(&ours->zmtp, &options, (struct zmtp_keys){0}, NULL);
+    while (ours->zmtp.step != ZMTP_READY)
+        if (!exchange(conn))
+            return false;
+    send_message(ours, &(struct message){.type = MESSAGE_HELLO});
+    while (ours->born == 0)
+        if (!exchange(conn))
+            return false;
+    return true;
+}
+
+static void write_ours(struct conn *conn, uint32_t slot, struct span payload)
+{
+    struct ours *ours = conn->own;
+    struct change change = {.has_key = true, .key = load_next_key(), .data = payload};
+    char tags[TAGS][16];
+    ours->txid[0]++;
+    for (uint64_t i = 0; i < TAGS; i++) {
+        snprintf(tags[i], sizeof tags[i], "tag-%u",
+                 (unsigned)((ours->txid[0] * TAGS + i) % DISTINCT_TAGS));
+        change.tags.at[change.tags.count++] = SPAN_TEXT(tags[i]);
+    }
+    bytes_clear(&ours->body);
+    change_body_begin(&ours->body, 1);
+    change_body_add(&ours->body, &change);
+    send_message(ours, &(struct message){.type = MESSAGE_PUT,
+                                         .request = slot + 1,
+                                         .put = {.txid = SPAN(ours->txid, sizeof ours->txid),
+                                                 .born = ours->born,
+                                                 .attempt = 1,
+                                                 .body = bytes_span(&ours->body)}});
+}
+
+static void read_ours(struct conn *conn, uint32_t slot, bool linearizable)
+{
+    const char *consistency = linearizable ? "linearizable" : "local";
+    send_message(conn->own, &(struct message){.type = MESSAGE_GET,
+                                              .request = slot + 1,
+                                              .get = {.key = load_next_key(),
+                                                      .consistency = SPAN_TEXT(consistency)}});
+}
+
+const struct protocol protocol_ours = {"ours",     open_ours,  write_ours,
+                                       flush_ours, input_ours, read_ours};

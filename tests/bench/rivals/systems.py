@@ -1,0 +1,319 @@
+"""The systems that scripts/bench-rivals compares, each as a cluster of three on loopback, and the load on them."""
+import collections
+import importlib.machinery
+import importlib.util
+import json
+import os
+import signal
+import socket
+import subprocess
+import sys
+import urllib.request
+
+ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", ".."))
+LOAD = os.path.join(ROOT, "build", "plain", "tests", "bench", "rival-load")
+
+# The arguments of rival-load; load.c explains `mode` and `keys`.
+Load = collections.namedtuple("Load", "outstanding connections size seconds warm mode keys", defaults=(1, "append", 0))
+
+
+def load_tool(name):
+    loader = importlib.machinery.SourceFileLoader(name, os.path.join(ROOT, "scripts", name))
+    module = importlib.util.module_from_spec(importlib.util.spec_from_loader(name, loader))
+    loader.exec_module(module)
+    return module
+
+
+tool = load_tool("cluster")
+
+
+def fetch(url):
+    try:
+        with urllib.request.urlopen(url, timeout=2) as answer:
+            return answer.read().decode()
+    except OSError:
+        return ""
+
+
+def with_children(pids):
+    """The fields of /proc/PID/stat after the name, by pid, of these processes and their running children."""
+    found = {}
+    for entry in filter(str.isdigit, os.listdir("/proc")):
+        try:
+            with open("/proc/%s/stat" % entry, "rb") as file:
+                fields = file.read().rsplit(b")", 1)[1].split()
+        except OSError:
+            continue
+        if int(entry) in pids or int(fields[1]) in pids:
+            found[int(entry)] = fields
+    return found
+
+
+def sum_of(pids, file_name, field):
+    """The sum of a field of /proc/PID/FILE over these processes and their children."""
+    total = 0
+    for pid in with_children(pids):
+        with open("/proc/%d/%s" % (pid, file_name)) as file:
+            total += sum(int(line.split()[1]) for line in file if line.startswith(field + ":"))
+    return total
+
+
+class System:
+    """A cluster of three servers below a directory. `detour` maps the port on which a server listens for the other
+    servers to the port that they connect to."""
+    packages, durable = [], ""
+
+    def __init__(self, base, detour=lambda port: port):
+        self.base, self.detour = os.path.join(base, self.name), detour
+        os.makedirs(self.base)
+
+    def begin(self, load):
+        words = [LOAD, self.name, "127.0.0.1:%d" % self.leader(), *map(str, load)]
+        return subprocess.Popen(words, stdout=subprocess.PIPE)
+
+    def run(self, load):
+        return result_of(self.begin(load))
+
+    def cpu_seconds(self):
+        ticks = sum(int(fields[11]) + int(fields[12]) for fields in with_children(self.pids()).values())
+        return ticks / os.sysconf("SC_CLK_TCK")
+
+    def peak_memory_bytes(self):
+        """Of the largest node: the sum of the peaks of its processes."""
+        return 1024 * max(sum_of([pid], "status", "VmHWM") for pid in self.pids())
+
+    def written_bytes(self):
+        return sum_of(self.pids(), "io", "write_bytes")
+
+    def disk_bytes(self):
+        return int(subprocess.check_output(["du", "-s", "-B1", self.base]).split()[0])
+
+
+def result_of(process):
+    output = process.communicate()[0]
+    if process.returncode != 0:
+        raise tool.Failed("%s exited with code %d" % (" ".join(process.args), process.returncode))
+    return json.loads(output)
+
+
+class Rival(System):
+    """The subclasses have what differs between the other systems."""
+    patience_s = 30
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.ports = [tool.free_ports(4) for _ in range(3)]
+        self.processes = []
+
+    def launch(self, number, command):
+        with open(os.path.join(self.base, "%d.log" % number), "ab") as log:
+            self.processes.append(subprocess.Popen(command, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
+                                                   cwd=self.base, process_group=0))
+
+    def start(self):
+        for number in range(3):
+            self.launch(number, self.command(number))
+        tool.wait_for("%s to be up" % self.name, self.patience_s, self.is_up, 0.1)
+
+    def stop(self):
+        for process in self.processes:
+            os.killpg(process.pid, signal.SIGKILL)  # each is a group of its own
+            process.wait()
+
+    def pids(self):
+        return [process.pid for process in self.processes]
+
+
+class Etcd(Rival):
+    name, packages, durable = "etcd", ["etcd-server", "libnghttp2-dev"], "synced on a quorum"
+
+    def command(self, number):
+        clients, peers = ["http://127.0.0.1:%d" % ports[0] for ports in self.ports], \
+            ["http://127.0.0.1:%d" % self.detour(ports[1]) for ports in self.ports]
+        return ["etcd", "--name", "n%d" % number, "--data-dir", os.path.join(self.base, "n%d" % number),
+                "--listen-client-urls", clients[number], "--advertise-client-urls", clients[number],
+                "--listen-peer-urls", "http://127.0.0.1:%d" % self.ports[number][1],
+                "--initial-advertise-peer-urls", peers[number],
+                "--initial-cluster", ",".join("n%d=%s" % pair for pair in enumerate(peers)),
+                "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30), "--log-level", "error"]
+
+    def leader(self):
+        for ports in self.ports:
+            if "\netcd_server_is_leader 1" in fetch("http://127.0.0.1:%d/metrics" % ports[0]):
+                return ports[0]
+        return 0
+
+    def is_up(self):
+        return self.leader() and all('"true"' in fetch("http://127.0.0.1:%d/health" % ports[0]) for ports in self.ports)
+
+
+class Nats(Rival):
+    name, packages, durable = "nats", ["nats-server", "libnghttp2-dev"], "NOTHING synced before the reply (every 2 min)"
+
+    def command(self, number):
+        path = os.path.join(self.base, "%d.conf" % number)
+        routes = ", ".join("nats://127.0.0.1:%d" % ports[1] for ports in self.ports)
+        with open(path, "w") as file:
+            file.write('server_name: n%d\nlisten: 127.0.0.1:%d\nhttp: 127.0.0.1:%d\nmax_pending: 256MB\n'
+                       'jetstream { store_dir: "%s", max_mem: 1G, max_file: 20G }\n'
+                       'cluster { name: bench, listen: 127.0.0.1:%d, routes: [ %s ] }\n' % (
+                           number, self.ports[number][0], self.ports[number][2],
+                           os.path.join(self.base, "n%d" % number), self.ports[number][1], routes))
+        return ["nats-server", "-c", path]
+
+    def ask(self, subject, body):
+        """Sends one request to the JetStream API, and returns the reply."""
+        with socket.create_connection(("127.0.0.1", self.ports[0][0]), timeout=5) as link:
+            link.sendall(b'CONNECT {"verbose":false}\r\nSUB answer 1\r\nPUB %s answer %d\r\n%s\r\n' % (
+                subject.encode(), len(body), body.encode()))
+            seen = b""
+            while b"MSG answer" not in seen or not seen.endswith(b"}\r\n"):
+                part = link.recv(65536)
+                if not part:
+                    return {}
+                seen += part
+            return json.loads(seen[seen.index(b"MSG answer"):].split(b"\r\n", 1)[1])
+
+    def is_up(self):
+        if not all('"ok"' in fetch("http://127.0.0.1:%d/healthz" % ports[2]) for ports in self.ports):
+            return False
+        try:
+            self.ask("$JS.API.STREAM.CREATE.S", json.dumps({"name": "S", "subjects": ["s.>"], "num_replicas": 3,
+                                                            "storage": "file"}))
+            return self.leader() != 0
+        except OSError:
+            return False
+
+    def leader(self):
+        info = self.ask("$JS.API.STREAM.INFO.S", "")
+        name = info.get("cluster", {}).get("leader", "")
+        replicas = info.get("cluster", {}).get("replicas", [])
+        return self.ports[int(name[1:])][0] if name and all(each["current"] for each in replicas) else 0
+
+
+class Redis(Rival):
+    name, packages = "redis", ["redis-server", "libnghttp2-dev"]
+    durable = "synced on the primary, received by one replica"
+
+    def command(self, number):
+        os.makedirs(os.path.join(self.base, "n%d" % number))
+        return ["redis-server", "--bind", "127.0.0.1", "--port", str(self.ports[number][0]), "--dir",
+                os.path.join(self.base, "n%d" % number), "--appendonly", "yes", "--appendfsync", "always", "--save", "",
+                "--auto-aof-rewrite-percentage", "0", "--repl-diskless-sync-delay", "0"] + (
+                    ["--replicaof", "127.0.0.1", str(self.ports[0][0])] if number > 0 else [])
+
+    def leader(self):
+        return self.ports[0][0]
+
+    def is_up(self):
+        try:
+            with socket.create_connection(("127.0.0.1", self.leader()), timeout=2) as link:
+                link.sendall(b"INFO replication\r\n")
+                return link.recv(65536).count(b"state=online") == 2
+        except OSError:
+            return False
+
+
+class Rabbit(Rival):
+    name, packages, durable = "rabbit", ["rabbitmq-server", "libnghttp2-dev"], "quorum queue: synced on a quorum"
+    tools, patience_s = "/usr/lib/rabbitmq/bin", 120
+
+    def environment(self, number):
+        """The environment of a node, whose files are all in its directory; settings of the machine are not read."""
+        at = os.path.join(self.base, "n%d" % number)
+        settings = {"NODENAME": "n%d@localhost" % number, "NODE_IP_ADDRESS": "127.0.0.1",
+                    "NODE_PORT": self.ports[number][0], "DIST_PORT": self.ports[number][1], "MNESIA_BASE": at,
+                    "LOG_BASE": at, "PID_FILE": os.path.join(at, "pid"),
+                    "CONFIG_FILE": os.path.join(self.base, "rabbit.conf"),
+                    "ENABLED_PLUGINS_FILE": os.path.join(self.base, "plugins"), "CONF_ENV_FILE": "/nonexistent"}
+        return ["env", "HOME=" + self.base, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=%d" % self.ports[0][2]] + [
+            "RABBITMQ_%s=%s" % pair for pair in settings.items()]
+
+    def start(self):
+        files = {".erlang.cookie": "changeagent-bench", "plugins": "[].", "rabbit.conf": "".join(
+            ["cluster_formation.peer_discovery_backend = classic_config\n", "log.file.level = warning\n"] +
+            ["cluster_formation.classic_config.nodes.%d = n%d@localhost\n" % (n + 1, n) for n in range(3)])}
+        for name, text in files.items():
+            with open(os.path.join(self.base, name), "w") as file:
+                file.write(text)
+            os.chmod(file.name, 0o400)
+        self.launch(9, ["epmd", "-port", str(self.ports[0][2]), "-address", "127.0.0.1"])
+        super().start()
+
+    def command(self, number):
+        os.makedirs(os.path.join(self.base, "n%d" % number))
+        return self.environment(number) + [os.path.join(self.tools, "rabbitmq-server")]
+
+    def ask(self, *words):
+        done = subprocess.run(self.environment(0) + [os.path.join(self.tools, "rabbitmqctl"), "-q"] + list(words),
+                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False)
+        return done.stdout.decode()
+
+    def leader(self):
+        return self.ports[0][0]
+
+    def is_up(self):
+        """Whether all three accept connections and the queue has a member on each. Its leader is the node that created
+        it."""
+        try:
+            for ports in self.ports:
+                socket.create_connection(("127.0.0.1", ports[0]), timeout=2).close()
+        except OSError:
+            return False
+        subprocess.run([LOAD, self.name, "127.0.0.1:%d" % self.leader(), "1", "1", "1", "0.1", "0", "append", "0"],
+                       check=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+        online = self.ask("list_queues", "online")
+        return all("n%d@localhost" % number in online for number in range(3))
+
+
+class Ours(System):
+    name, packages, durable = "ours", ["libnghttp2-dev"], "synced on a quorum, applied and indexed"
+
+    def __init__(self, *arguments):
+        super().__init__(*arguments)
+        self.cluster = tool.Cluster(self.base)
+
+    def start(self):
+        self.cluster.make(3)
+        members = ["tcp://127.0.0.1:%d %s" % (self.detour(port_of(node, "peer")), node.places()["key"])
+                   for node in self.cluster.nodes]
+        for node in self.cluster.nodes:
+            self.cluster.write_config(node, members)
+        self.cluster.up()
+
+    def stop(self):
+        self.cluster.kill_all()
+
+    def pids(self):
+        return [node.processes()["supervisor"]["pid"] for node in self.cluster.nodes if node.processes()]
+
+    def leader_node(self):
+        return next(node for node in self.cluster.nodes
+                    if node.processes() and (node.status() or {}).get("role") == "leader")
+
+    def leader(self):
+        return port_of(self.leader_node(), "api")
+
+
+def port_of(node, place):
+    return int(node.places()[place].rsplit(":", 1)[1])
+
+
+RIVALS = {rival.name: rival for rival in (Etcd, Nats, Redis, Rabbit)}
+
+
+def install(systems):
+    wanted = sorted({package for system in systems for package in system.packages})
+    state = subprocess.run(["dpkg-query", "-W", "-f", "${Package} ${db:Status-Status}\n"] + wanted,
+                           stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False).stdout.decode()
+    missing = [package for package in wanted if "%s installed" % package not in state]
+    if not missing:
+        return
+    print("bench-rivals: installing %s" % " ".join(missing), file=sys.stderr)
+    # Debian starts a service when it is installed. The policy file prevents that.
+    policy = "/usr/sbin/policy-rc.d"
+    as_root = [] if os.geteuid() == 0 else ["sudo"]
+    script = ("set -e; [ -e %s ] || { printf '#!/bin/sh\\nexit 101\\n' > %s; chmod +x %s; trap 'rm -f %s' EXIT; }; "
+              "apt-get update -q; DEBIAN_FRONTEND=noninteractive apt-get install -y -q --no-install-recommends %s" % (
+                  policy, policy, policy, policy, " ".join(missing)))
+    subprocess.run(as_root + ["sh", "-c", script], check=True, stdout=sys.stderr)
