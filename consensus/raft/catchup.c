@@ -2,6 +2,9 @@
 
 #include "consensus/raft/follower.h"
 
+/* Below GROWTH_MIN bytes a second, a low rate is the choice of the operator. */
+enum { GROWTH_MS = 1000, GROWTH_MIN = 2000000 };
+
 /* ---- the rate -------------------------------------------------------------------------------- */
 
 /* Clients write: snapshots keep to the configured rate. */
@@ -18,6 +21,25 @@ static void refill(struct raft *raft)
     raft->catchup_refilled_ms = raft->now_ms;
     raft->catchup_budget += min_u64(passed_ms, 1000) * raft->catchup_rate / 1000;
     raft->catchup_budget = min_u64(raft->catchup_budget, most);
+}
+
+static void measure_growth(struct raft *raft)
+{
+    uint64_t passed_ms = raft->now_ms - raft->growth_since_ms;
+    if (passed_ms < GROWTH_MS)
+        return;
+    uint64_t bytes = raft_log_bytes(&raft->log, raft->growth_after + 1, raft->log.last);
+    bool is_recent = passed_ms < 2 * GROWTH_MS; /* only a leader measures */
+    raft->growth_bytes_s = is_recent ? bytes / passed_ms * 1000 : 0;
+    raft->growth_since_ms = raft->now_ms;
+    raft->growth_after = raft->log.last;
+}
+
+/* A snapshot has up to three times the bytes of its entries. If the log grows at more than an
+ * eighth of the rate, the peer would gain little during the transfer, or fall further behind. */
+static bool outgrows_snapshot(const struct raft *raft)
+{
+    return is_busy(raft) && raft->growth_bytes_s > max_u64(raft->catchup_rate / 8, GROWTH_MIN);
 }
 
 static bool take_budget(struct raft *raft)
@@ -77,7 +99,7 @@ void catchup_begin_state(struct raft *raft, uint32_t slot)
 bool catchup_is_cheaper(const struct raft *raft, const struct peer *peer)
 {
     if (peer->snapshot_too_old || peer->probing || peer->next >= raft->log.held ||
-        peer->next > raft->log.last)
+        peer->next > raft->log.last || outgrows_snapshot(raft))
         return false;
     /* A snapshot would end at the applied index of this node. */
     uint64_t brings = raft->applied > peer->next ? raft->applied - peer->next : 0;
@@ -136,6 +158,7 @@ static void ask_whether_installed(struct raft *raft, uint32_t slot, struct catch
 void catchup_flush(struct raft *raft)
 {
     refill(raft);
+    measure_growth(raft);
     for (uint32_t slot = 0; slot < raft->peers.count; slot++) {
         struct catchup *catchup = &raft->peers.at[slot].catchup;
         if (!peers_is_active(&raft->peers.at[slot])) /* removed from the configuration */

@@ -267,7 +267,9 @@ struct raft {
     /* snapshots, at the leader and at the receiver (catchup.h) */
     uint64_t first_index; /* of the log in storage, when it was loaded */
     uint64_t catchup_entries, catchup_rate, catchup_budget, catchup_refilled_ms, catchup_attempts;
-    uint64_t proposed_ms; /* the last proposal */
+    uint64_t growth_bytes_s;                /* of the log, in the last whole second */
+    uint64_t growth_since_ms, growth_after; /* the time and the log index that began this one */
+    uint64_t proposed_ms;                   /* the last proposal */
     uint32_t snapshot_slot;
     uint64_t snapshot_to, snapshot_to_incarnation;
     uint64_t incoming_offset, incoming_size;

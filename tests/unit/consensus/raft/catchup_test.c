@@ -255,6 +255,38 @@ static struct peer *lead_with_long_log(struct kit *kit)
     return peer;
 }
 
+/* Returns the choice after two seconds in which the log has grown by this much each. */
+static bool chooses_snapshot(uint32_t megabytes)
+{
+    struct kit kit;
+    kit_lead(&kit);
+    kit_propose(&kit, 1000, 10, ENTRY_DATA);
+    struct peer *peer = &kit.raft->peers.at[SLOT_3];
+    kit.raft->catchup_entries = 400;
+    kit.raft->catchup_rate = 20000000;
+    for (int tenth = 0; tenth < 21; tenth++) {
+        kit_acknowledge(&kit, SLOT_2, 2);
+        kit_tick(&kit, 100);
+        kit_propose(&kit, 1, megabytes * 100000, ENTRY_DATA);
+        kit_flush(&kit);
+    }
+    uint64_t held = kit.raft->log.held;
+    kit.raft->log.held = 900;
+    kit.raft->applied = kit.raft->log.last;
+    peer->probing = false;
+    peer->next = 300;
+    bool is_cheaper = catchup_is_cheaper(kit.raft, peer);
+    kit.raft->log.held = held;
+    kit_close(&kit);
+    return is_cheaper;
+}
+
+TEST(entries_are_sent_if_the_log_would_outgrow_a_snapshot)
+{
+    CHECK(chooses_snapshot(1));
+    CHECK(!chooses_snapshot(4));
+}
+
 TEST(who_lacks_little_gets_entries)
 {
     struct kit kit;
@@ -527,7 +559,8 @@ TEST(who_gets_one_gets_no_second)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(who_needs_what_was_cut_gets_a_snapshot_in_a_bounded_window),
+TEST_MAIN(T(entries_are_sent_if_the_log_would_outgrow_a_snapshot),
+          T(who_needs_what_was_cut_gets_a_snapshot_in_a_bounded_window),
           T(a_receiver_that_has_some_of_it_gets_the_rest),
           T(with_all_of_it_there_entries_go_on_behind_it),
           T(what_was_not_installed_after_all_comes_again),
