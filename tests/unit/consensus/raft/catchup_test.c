@@ -269,6 +269,7 @@ static bool chooses_snapshot(uint32_t megabytes)
         kit_tick(&kit, 100);
         kit_propose(&kit, 1, megabytes * 100000, ENTRY_DATA);
         kit_flush(&kit);
+        kit_stored(&kit, LIFE, 2);
     }
     uint64_t held = kit.raft->log.held;
     kit.raft->log.held = 900;
