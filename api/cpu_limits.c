@@ -8,7 +8,8 @@
 /* How many queries of a key may be in storage at a time: at most, and at least. */
 enum { RUNNING_CHEAP = 32, RUNNING_COSTLY = 1, RUNNING_COSTLY_ALONE = 2 };
 
-/* This many of them get the full time limit while another client is active. */
+/* While another client is active, this many of them get the full time limit. A key that is beyond
+ * its budget gets no more. */
 enum { RUNNING_LONG = 4 };
 
 enum {
@@ -91,8 +92,9 @@ static bool has_room(const struct api *api, const struct usage *usage)
     if (!is_limited(api, usage) && !has_costly_queries(api, usage))
         return lane->running < RUNNING_CHEAP;
     uint32_t least = is_contended(api, usage) ? RUNNING_COSTLY : RUNNING_COSTLY_ALONE;
-    return lane->running < least ||
-           (lane->running < RUNNING_CHEAP && query_lane_fits(lane, SLICE_US));
+    uint32_t most =
+        is_limited(api, usage) && has_costly_queries(api, usage) ? RUNNING_LONG : RUNNING_CHEAP;
+    return lane->running < least || (lane->running < most && query_lane_fits(lane, SLICE_US));
 }
 
 /* Returns the time until the next query may start, or UINT64_MAX if it waits for a reply. */

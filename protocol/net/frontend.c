@@ -293,7 +293,8 @@ static void append_envelope(const struct frontend *frontend, const struct fronte
 static bool is_over_limit(const struct message *reply)
 {
     return reply->type == MESSAGE_FAILED && (span_is(reply->failed.error, err_name(ERR_BUSY)) ||
-                                             span_is(reply->failed.error, err_name(ERR_QUOTA)));
+                                             span_is(reply->failed.error, err_name(ERR_QUOTA)) ||
+                                             span_is(reply->failed.error, err_name(ERR_VALIDATOR)));
 }
 
 void frontend_reply(struct frontend *frontend, const struct frontend_route *route,
