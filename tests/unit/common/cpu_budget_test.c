@@ -37,7 +37,7 @@ TEST(a_client_that_always_has_work_gets_its_share)
     CHECK(run_flat_out(500, 100) == 100);
 }
 
-TEST(rejected_work_counts_eight_times)
+TEST(rejected_work_counts_sixteen_times)
 {
     struct cpu_share share = {0};
     uint64_t now_us = START;
@@ -46,7 +46,7 @@ TEST(rejected_work_counts_eight_times)
         cpu_share_charge_rejected(&share, 500, 80, now_us);
         now_us += cpu_share_wait_us(&share, now_us);
     }
-    CHECK(UINT64_C(100) * 1000 * 500 / (now_us - START) == 10);
+    CHECK(UINT64_C(100) * 1000 * 500 / (now_us - START) == 5);
 }
 
 TEST(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up)
@@ -108,6 +108,6 @@ TEST(a_backlog_keeps_a_client_beyond_the_budget_only_after_long_queries)
 TEST_MAIN(T(large_queries_and_those_with_a_backlog_use_up_the_allowance_sooner),
           T(a_backlog_keeps_a_client_beyond_the_budget_only_after_long_queries),
           T(a_client_is_alone_until_another_one_is_active),
-          T(a_client_that_always_has_work_gets_its_share), T(rejected_work_counts_eight_times),
+          T(a_client_that_always_has_work_gets_its_share), T(rejected_work_counts_sixteen_times),
           T(a_little_work_causes_no_pause_and_idle_time_is_not_saved_up),
           T(stalls_have_an_allowance_and_a_longest_debt))
