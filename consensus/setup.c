@@ -26,7 +26,9 @@ const struct option setup_options[] = {
     {"consensus", "member", OPTION_LIST, offsetof(struct setup_head, setup.members), NULL, 0, 0,
      "a voter, 'ENDPOINT PUBLICKEY'; repeat it for each, this node included"},
     OPTION(expect, OPTION_U64, "0", 0, 9, "voters of a new cluster; 0: as many as are listed"),
-    OPTION(heartbeat_ms, OPTION_U64, "100", 10, 60000, "the leader's heartbeat"),
+    OPTION(heartbeat_ms, OPTION_U64, "100", 10, 60000,
+           "the leader's heartbeat; doubled while nothing is written, if it is at most a fifth of "
+           "election_min_ms"),
     OPTION(election_min_ms, OPTION_U64, "500", 50, 600000, "shortest election timeout"),
     OPTION(election_max_ms, OPTION_U64, "1000", 100, 600000, "longest election timeout"),
     OPTION(catchup_rate, OPTION_U64, "20", 0, 100000,

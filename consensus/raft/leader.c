@@ -63,7 +63,7 @@ static void check_clock(struct raft *raft)
 void leader_on_tick(struct raft *raft, const struct raft_input *in)
 {
     bool leaving = leave_full_disk(raft), blocked = persist_is_blocked(raft) && !leaving;
-    raft->check_due_ms = raft->now_ms + raft->heartbeat_ms;
+    raft->check_due_ms = raft->now_ms + replication_heartbeat_ms(raft);
     if (blocked || !has_quorum(raft)) {
         core_warn(raft, raft->disk == DISK_FULL ? "leadership given up: the own disk is full"
                         : blocked               ? "leadership given up: the own disk hangs"

@@ -6,6 +6,7 @@
 #include "consensus/raft/cluster_clock.h"
 #include "consensus/raft/core.h"
 #include "consensus/raft/put_checks.h"
+#include "consensus/raft/replication.h"
 
 #include <assert.h>
 #include <stdio.h>
@@ -27,7 +28,7 @@ static uint64_t leader_due(const struct raft *raft)
         return due; /* no heartbeats are sent */
     for (uint32_t i = 0; i < raft->peers.count; i++)
         if (peers_is_active(&raft->peers.at[i]))
-            due = min_u64(due, raft->peers.at[i].sent_ms + raft->heartbeat_ms);
+            due = min_u64(due, raft->peers.at[i].sent_ms + replication_heartbeat_ms(raft));
     return due;
 }
 

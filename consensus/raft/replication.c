@@ -13,6 +13,9 @@
 /* A peer is distant if no round trip has been shorter than this. */
 enum { DISTANT_MS = 5 };
 
+/* A leader is idle when its log has not grown for this long. */
+enum { IDLE_MS = 3000 };
+
 /* Raft section 5.4.2: only entries of the current term are committed by counting (I3). */
 static void advance_commit(struct raft *raft)
 {
@@ -334,11 +337,24 @@ static void flush_peer(struct raft *raft, uint32_t slot)
         raft->dirty = true; /* one append per flush; the next flush sends more */
 }
 
+/* Heartbeats are the largest cost of an idle leader. Two still fit into every election timeout. */
+uint64_t replication_heartbeat_ms(const struct raft *raft)
+{
+    bool is_idle =
+        raft->log.last == raft->idle_index && raft->now_ms >= raft->idle_since_ms + IDLE_MS;
+    uint64_t longer_ms = 2 * raft->heartbeat_ms;
+    return is_idle && 5 * longer_ms <= 2 * raft->election_min_ms ? longer_ms : raft->heartbeat_ms;
+}
+
 void replication_tick(struct raft *raft)
 {
+    if (raft->log.last != raft->idle_index) {
+        raft->idle_index = raft->log.last;
+        raft->idle_since_ms = raft->now_ms;
+    }
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         struct peer *peer = &raft->peers.at[i];
-        if (!peers_is_active(peer) || raft->now_ms < peer->sent_ms + raft->heartbeat_ms)
+        if (!peers_is_active(peer) || raft->now_ms < peer->sent_ms + replication_heartbeat_ms(raft))
             continue;
         peer->heartbeat_due = true;
         raft->dirty = true;

@@ -13,6 +13,9 @@ raft_rule replication_on_stored;    /* STORED */
 raft_rule replication_on_fetched;   /* FETCHED */
 raft_rule replication_on_link_down; /* to a peer */
 
+/* Returns the interval of the heartbeats. It is longer while nothing is written. */
+uint64_t replication_heartbeat_ms(const struct raft *raft);
+
 /* Marks the peers that are due for a heartbeat. */
 void replication_tick(struct raft *raft);
 

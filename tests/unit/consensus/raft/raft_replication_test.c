@@ -376,6 +376,35 @@ TEST(a_small_append_waits_only_for_a_peer_that_is_near)
     CHECK(small_appends_after(40) == 1);
 }
 
+/* Returns the heartbeats that the two peers get in one second. */
+static uint64_t heartbeats_of_a_second(struct kit *kit)
+{
+    uint64_t before = kit->raft->counters.heartbeats;
+    for (int i = 0; i < 100; i++) {
+        kit_tick(kit, 10);
+        kit_flush(kit);
+        kit_acknowledge(kit, SLOT_2, kit->raft->log.last);
+        kit_acknowledge(kit, SLOT_3, kit->raft->log.last);
+    }
+    return kit->raft->counters.heartbeats - before;
+}
+
+TEST(an_idle_leader_sends_half_as_many_heartbeats)
+{
+    struct kit kit;
+    kit_lead_together(&kit);
+    heartbeats_of_a_second(&kit);
+    CHECK(heartbeats_of_a_second(&kit) == 20);
+    heartbeats_of_a_second(&kit);
+    heartbeats_of_a_second(&kit);
+    CHECK(heartbeats_of_a_second(&kit) == 10);
+    kit_propose(&kit, 1, 10, ENTRY_DATA);
+    kit_store_together(&kit);
+    heartbeats_of_a_second(&kit);
+    CHECK(heartbeats_of_a_second(&kit) == 20);
+    kit_close(&kit);
+}
+
 static void fetch_for_a_slow_peer(bool is_late)
 {
     struct kit kit;
@@ -485,7 +514,8 @@ TEST(a_page_that_ends_before_what_is_wanted_is_enough)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(entries_that_storage_returns_late_are_used),
+TEST_MAIN(T(an_idle_leader_sends_half_as_many_heartbeats),
+          T(entries_that_storage_returns_late_are_used),
           T(a_small_append_waits_only_for_a_peer_that_is_near),
           T(an_append_is_acknowledged_only_when_it_is_durable),
           T(the_ballot_goes_before_the_first_entry_of_a_term),
