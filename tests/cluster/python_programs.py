@@ -96,6 +96,8 @@ def test_python_client_survives_an_interrupt_at_any_step(sandbox):
         import threading
         client, left, is_over = changeagent.Client(api, timeout=10), 0, False
         client._engine.patience_ms = 50  # for the replies that an interrupt drops
+        client.put("first")
+        changeagent._engine.HELLO_MS = 60000  # a hello that an interrupt drops must be repeated at once
 
         def interrupt(frame, event, result):
             global left
@@ -112,6 +114,9 @@ def test_python_client_survives_an_interrupt_at_any_step(sandbox):
         other.start()
         for calls in range(1, int(sys.argv[2])):
             left = calls % 250
+            if calls % 500 > 250:  # as after a timeout, so that the interrupt hits a hello
+                with client._session.loop.lock:
+                    client._engine._silent(0, 0)
             try:
                 sys.setprofile(interrupt)
                 client.get(client.put("x").id)
@@ -124,7 +129,7 @@ def test_python_client_survives_an_interrupt_at_any_step(sandbox):
         while client.put("last").id and client._engine.under_way() > 0:  # no request is left behind
             pass
         client.close()
-        """, Server(sandbox).api, str(sandbox.times(250, 5000)), seconds=sandbox.times(30, 600))
+        """, Server(sandbox).api, str(sandbox.times(500, 5000)), seconds=sandbox.times(30, 600))
 
 
 def test_python_child_process_leaves_the_client_of_its_parent_alone(sandbox):

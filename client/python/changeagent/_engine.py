@@ -110,7 +110,9 @@ class Engine:
     def recover(self) -> None:
         """Restores the invariants after an exception, such as KeyboardInterrupt, has ended another method halfway."""
         self._track()
-        self._queue, self._due_ms = deque(), 0
+        self._queue, self._due_ms, self._born_due_ms = deque(), 0, 0
+        for node in self.nodes:
+            node.hello_due_ms = 0  # a hello or its reply may have been dropped
         for request in list(self._requests):
             request.queued = False
             if request.attempt.state == FAILED:
