@@ -112,6 +112,7 @@ def test_one_node_by_init_grows_to_three_by_join(sandbox):
     put_until_done(survivors[0].places()["api"], "of two")
     first.start()
     wait_leader(cluster.nodes)
+    wait_for("the restarted node to know its cluster", 20, lambda: "cluster" in status(first))
     check(len({status(node)["cluster"] for node in cluster.nodes}) == 1, "more than one cluster")
     load.kill()  # it knows the first node only
     history = more.stop()
