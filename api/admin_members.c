@@ -9,9 +9,6 @@
 
 enum { LIST_MS = 2000, WAIT_MS_MAX = 60000, RETRY_MS = 150, OPS_MAX = 16 };
 enum { RESULT_MS = 1000 }; /* how long the reply to the second step of a round is awaited */
-enum {
-    SINCE_UNKNOWN = 1
-}; /* a `since` that only asks for the state, and is echoed until the commit */
 
 static uint64_t now_ms(const struct api *api)
 {
@@ -37,7 +34,8 @@ static void send_step(struct api *api, struct member_request *pending, enum memb
     size_t at = 0;
     for (uint32_t i = 0; i < ask->ops.count; at += pending->sizes[i++])
         ask->ops.at[i] = SPAN(pending->ops.data + at, pending->sizes[i]);
-    ask->since = step == MEMBER_STEP_CHECK && pending->since == 0 ? SINCE_UNKNOWN : pending->since;
+    ask->since =
+        step == MEMBER_STEP_CHECK && pending->since == 0 ? MEMBERS_SINCE_UNKNOWN : pending->since;
     pending->step = step;
     pending->is_answered = false;
     pending->sent_ms = now_ms(api);
@@ -164,7 +162,7 @@ static bool was_not_applied(const struct member_request *pending, enum err err, 
 static void note_reply(struct member_request *pending, enum err err,
                        const struct message_members_are *are)
 {
-    bool is_echo = pending->step == MEMBER_STEP_CHECK && are->since == SINCE_UNKNOWN;
+    bool is_echo = pending->step == MEMBER_STEP_CHECK && are->since == MEMBERS_SINCE_UNKNOWN;
     if (are->since != 0 && !is_echo)
         pending->since = are->since;
     if (pending->step != MEMBER_STEP_SUBMIT)

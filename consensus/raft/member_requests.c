@@ -152,6 +152,21 @@ static enum err apply_ops(struct raft *raft, const struct member_op *ops, uint32
     return ERR_NONE;
 }
 
+/* A voter whose directory was cleared is added in two steps, and the first removes its old
+ * incarnation. Returns true if the request has only got that far. */
+static bool awaits_second_step(const struct raft *raft, const struct member_request *request,
+                               const struct member_op *ops)
+{
+    const struct members *active = core_members(raft);
+    for (uint32_t i = 0; i < request->ops->count; i++) {
+        int at = ops[i].kind == MEMBER_OP_ADD ? confchange_find(active, &ops[i]) : -1;
+        if (at >= 0 && active->at[at].target == MEMBER_NONE &&
+            active->at[at].incarnation != ops[i].incarnation)
+            return request->since == MEMBERS_SINCE_UNKNOWN;
+    }
+    return false;
+}
+
 static struct result process(struct raft *raft, const struct member_request *request)
 {
     struct member_op ops[MEMBER_OP_MAX];
@@ -162,7 +177,8 @@ static struct result process(struct raft *raft, const struct member_request *req
                       "this leader has not committed an entry of its term yet");
     if (!read_ops(raft, request, ops, &result))
         return result;
-    enum err err = request->since == 0 ? apply_ops(raft, ops, request->ops->count, why) : ERR_NONE;
+    bool applies = request->since == 0 || awaits_second_step(raft, request, ops);
+    enum err err = applies ? apply_ops(raft, ops, request->ops->count, why) : ERR_NONE;
     if (err != ERR_NONE)
         return refuse(raft, err, why);
     const struct members *active = core_members(raft);
@@ -171,7 +187,7 @@ static struct result process(struct raft *raft, const struct member_request *req
         has_targets = has_targets && confchange_has_target(active, &ops[i]);
         done = done && confchange_is_done(active, &ops[i]);
     }
-    if (request->since != 0 && !has_targets)
+    if (!applies && !has_targets)
         return refuse(raft, ERR_ABORTED, "the change was cancelled, or another one replaced it");
     result.done = has_targets && done && committed;
     result.since = has_targets && committed ? core_config_index(raft) : request->since;

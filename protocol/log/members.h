@@ -23,6 +23,10 @@
 #include "common/bytes.h"
 #include "common/err.h"
 
+/* As `since` of a request: the changes were submitted but not yet seen committed. Like any value
+ * above 0, it makes the leader check them instead of applying them. */
+enum { MEMBERS_SINCE_UNKNOWN = 1 };
+
 enum {
     MEMBERS_KEY_SIZE = 32,
     MEMBERS_CLUSTER_SIZE = 16,

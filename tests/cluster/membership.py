@@ -231,7 +231,6 @@ def test_a_dead_address_does_not_hurt(sandbox):
 
 
 def test_a_wiped_voter_is_admitted_again(sandbox):
-    sandbox.only_long("a copied directory does not vote")
     cluster = sandbox.cluster()
     load = sandbox.load(cluster.nodes[:2], rate=100)
     load.wait_progress()
