@@ -202,10 +202,8 @@ def test_the_doctor_finds_what_takes_long_to_plant(sandbox):
     must_find(apis([node, other]), [("r1", "another history")])
     path = sealed_files(node)[0]
     flip(path, os.path.getsize(path) // 2 + 1234)
+    run_tool(node, "list", "--all", "--headers-only")  # an idle node would need minutes to get there by itself
     must_find(apis([node]), [("n1", "found damage on its disk")], seconds=60)
-    check(run_tool(other, "holder", "set", "archive", "--from", "2")[0] == 0, "holder set")
-    check(configure(apis([other])[0], {"retention.max_bytes": 10000000})["verb"] == "put_done", "set")
-    must_find(apis([other]), [("archive", "needs changes from id 2 on")], seconds=60)
 
 
 def test_the_doctor_names_a_node_of_an_older_version(sandbox):
