@@ -1,4 +1,4 @@
-# make cluster        real processes: kill, stop, damage (six minutes)
+# make cluster        real processes: kill, stop, damage (ten minutes)
 # make cluster-long   the same with the full counts
 $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank: %: %.o \
 		$(foreach f,client/c protocol common,$(call objects,$(f)))
