@@ -10,7 +10,7 @@
 /* A connection with fewer bytes of an incomplete message is never closed for them. */
 enum { CONN_GROUP_INCOMPLETE_MIN = 16384 };
 
-/* When the owner rejects a request at a limit, so many slices of the group count as rejected work.
+/* When the owner rejects a request at a limit, this many slices of the group count as rejected.
  * More than one, so that a client that keeps exceeding a limit is slowed down as a whole. */
 enum { CONN_GROUP_REJECTED_SLICES = 8 };
 
