@@ -34,6 +34,7 @@ def test_long_pages_are_shortened_only_beside_another_client(sandbox):
             return len(client.ask("list", bytes=4 << 20)["changes"])
         sizes = [other.ask("head") and page_size() for _ in range(6)]
         check((sizes[3:].count(1) > 1) == bool(limits), "%s got pages of %s changes" % (name, sizes))
+        check(not client.ask("list", limit=1, limit_us=250000).get("cpu_us"), "a tenant sees the cost of its page")
         read, page = [], {"next": ""}
         while not page.get("at_end"):
             page = other.ask("head") and client.ask("list", cursor=page["next"])

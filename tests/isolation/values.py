@@ -184,7 +184,8 @@ FIELDS = {
     "block_ms": among(20),
     "consistency": among("local", "linearizable"),
     "max_lag_ms": among(1, 60000),
-    "limit_us": among(250000, 10 ** 9),  # with less, the length of a page depends on the load
+    "scan.limit_us": among(250000, 10 ** 9),  # with less, the length of a page depends on the load
+    "list.limit_us": among(0),  # with more it is sliced, and how far a full page looks ahead depends on the load
     "born": lambda draw: draw.world.born,
     "hello.certificate": lambda draw: draw.world.clients["south"].fields["certificate"],
     "put.txid": lambda draw: txid_of(draw.write_name()),
