@@ -88,6 +88,15 @@ bool status_is_ready(const struct api *api)
            !api->admin.stopping;
 }
 
+/* What keeps this node from serving, if consensus waits for nothing. */
+static const char *own_wait(const struct api *api)
+{
+    if (!api->state.storage_up || !link_is_up(&api->state_thread, 0))
+        return "storage to start";
+    return api->state.leader != 0 && !api->state.synced ? "storage to apply the committed entries"
+                                                        : "";
+}
+
 void status_reply(struct api *api, struct pending_read *pending)
 {
     struct message reply;
@@ -105,6 +114,8 @@ void status_reply(struct api *api, struct pending_read *pending)
     pack_process(&processes, "storage", &api->storage_counters.map);
     answer_status(&api->state, api->base.name, &api->texts, &reply);
     reply.status_is.processes = bytes_span(&processes);
+    if (reply.status_is.waits_for.size == 0)
+        reply.status_is.waits_for = SPAN_TEXT(own_wait(api));
     reply.status_is.drained = api->admin.drained;
     reply.status_is.ready = status_is_ready(api);
     reply_send(api, &pending->route, pending->request, &reply);

@@ -369,7 +369,7 @@ def leader_of(nodes):
         return None
     for node, state in zip(nodes, states):
         if state["node"] == state["leader"] and state["role"] == "leader":
-            return None if "the first entry of the term" in state.get("waits_for", "") else node
+            return node if tool.is_serving(state, states) else None
     return None
 
 

@@ -5,8 +5,9 @@ import signal
 import socket
 import subprocess
 
-from harness import (Skipped, ask_until, ask, check, log_of, put_until_done, read_json, run_tool, status, tool,
-                     wait_for, wait_up)
+from harness import (Skipped, ask_until, ask, check, log_of, must_stay, put, put_until_done, read_json, run_tool,
+                     status, tool, wait_for, wait_up)
+from pauses import Paused
 
 CHANGEAGENTD = os.path.join(tool.BIN, "changeagentd")
 
@@ -50,6 +51,25 @@ def test_what_is_written_is_there_after_a_restart(sandbox):
         found = ask_until(api, "get", "get_is", id=first["id"])
         check(bytes(found["change"]["data"]) == b"one", "another change at the id")
         check(status(node)["chain"] == chain, "another chain after the restart")
+
+
+def test_a_leader_that_waits_for_nothing_serves_reads_and_writes(sandbox):
+    """A new consensus process finds the new storage sooner than the api, whose attempts to connect have slowed down."""
+    node = sandbox.cluster(1).nodes[0]
+    api = node.places()["api"]
+
+    def is_serving():
+        state = status(node) or {}
+        return state.get("role") == "leader" and not state.get("waits_for")
+    processes = node.processes()
+    with Paused([processes["supervisor"]]):
+        tool.send_signal(processes["storage"], signal.SIGKILL)
+        wait_for("the loss of storage", 15, lambda: not is_serving())
+        must_stay(0.5, lambda: not is_serving(), "it serves without storage")
+        tool.send_signal(processes["consensus"], signal.SIGKILL)
+    wait_for("a leader", 15, is_serving, every=0)
+    replies = [ask(api, "list", 10), put(api, "x")]
+    check([reply["verb"] for reply in replies] == ["list_is", "put_done"], "%r" % replies)
 
 
 def test_follow_ends_with_who_reads_it(sandbox):
