@@ -11,12 +11,12 @@
 #include <unistd.h>
 
 enum {
-    YIELD_PAGES = 16,     /* written between two yields */
-    FLUSH_BYTES = 1 << 20 /* written until it is put on the disk */
+    YIELD_BYTES = 64 << 10, /* written between two yields */
+    FLUSH_BYTES = 1 << 20   /* written until it is put on the disk */
 };
 
 static _Thread_local bool is_background;
-static _Thread_local uint32_t writes;
+static _Thread_local size_t bytes_since_yield;
 
 /* What this thread has written to a file and not yet put on the disk. */
 static _Thread_local struct {
@@ -55,8 +55,11 @@ static ssize_t write_page(int fd, const void *data, size_t size, off_t at)
     ssize_t done = pwrite(fd, data, size, at);
     if (!is_background || done <= 0)
         return done;
-    if (++writes % YIELD_PAGES == 0)
+    bytes_since_yield += (size_t)done;
+    if (bytes_since_yield >= YIELD_BYTES) {
+        bytes_since_yield = 0;
         worker_yield();
+    }
     note(fd, at, at + done);
     return written.bytes < FLUSH_BYTES || flush() ? done : -1;
 }

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "storage/file/joined_io.h"
 #include "storage/file/pragma.h"
 #include "storage/file/store_error.h"
 
@@ -209,7 +210,8 @@ static enum err remove_torn_end(struct store *store)
 
 enum err store_open(struct store *store, const char *path, const struct schema *schema)
 {
-    TRY(open_file(store, path, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, NULL, schema));
+    TRY(open_file(store, path, path, SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE, joined_io_vfs(),
+                  schema));
     store->writes = true;
     persist_wal(store, 1);
     TRY(pragma_set_common(store->db));

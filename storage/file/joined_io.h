@@ -1,0 +1,16 @@
+/* joined_io.h - an SQLite VFS that joins the reads and writes of adjacent pages.
+ *
+ * SQLite makes two system calls for each page that it appends to a WAL, and two more when it copies
+ * the page into the database. These calls cost several times as much as moving the bytes.
+ *
+ * Writes are held back only where SQLite is certain to make another call that can report their
+ * failure before anybody relies on them: in a WAL up to the commit frame, and in a database during
+ * a checkpoint that ends with a sync. The files have the same content as without this VFS. */
+#ifndef STORAGE_FILE_JOINED_IO_H
+#define STORAGE_FILE_JOINED_IO_H
+
+/* Returns the name of the VFS. The first call registers it on top of the default one. It is for the
+ * only connection that writes to a file. */
+const char *joined_io_vfs(void);
+
+#endif
