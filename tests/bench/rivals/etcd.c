@@ -1,6 +1,8 @@
 /* etcd.c - one unary gRPC Put a write and one Range a read, multiplexed over HTTP/2. */
 #include "tests/bench/rivals/load.h"
 
+#include "common/err.h"
+
 #include <nghttp2/nghttp2.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -103,7 +105,6 @@ static struct put *begin_call(uint32_t slot)
     struct put *put = bytes_zeroed(1, sizeof *put);
     put->slot = slot;
     bytes_append(&put->body, "\0\0\0\0", GRPC_HEAD);
-    add_field(&put->body, 1, load_next_key());
     return put;
 }
 
@@ -124,17 +125,38 @@ static void submit_call(struct conn *conn, nghttp2_nv path, struct put *put)
     }
 }
 
+static void add_put_request(struct bytes *out, struct span payload)
+{
+    add_field(out, 1, load_next_key());
+    add_field(out, 2, payload);
+}
+
 static void write_etcd(struct conn *conn, uint32_t slot, struct span payload)
 {
     struct put *put = begin_call(slot);
-    add_field(&put->body, 2, payload);
+    add_put_request(&put->body, payload);
     submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Put"), put);
+}
+
+/* A TxnRequest whose field 2, `success`, has a RequestOp with field 2, `request_put`, per key. */
+static void write_batch_etcd(struct conn *conn, uint32_t slot, struct span payload, uint32_t count)
+{
+    struct put *put = begin_call(slot);
+    for (uint32_t i = 0; i < count; i++) {
+        SCOPED(bytes) request = {0};
+        SCOPED(bytes) operation = {0};
+        add_put_request(&request, payload);
+        add_field(&operation, 2, bytes_span(&request));
+        add_field(&put->body, 2, bytes_span(&operation));
+    }
+    submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Txn"), put);
 }
 
 static void read_etcd(struct conn *conn, uint32_t slot, bool linearizable)
 {
     static const uint8_t serializable[] = {7 << 3, 1}; /* field 7 of RangeRequest: true */
     struct put *put = begin_call(slot);
+    add_field(&put->body, 1, load_next_key());
     if (!linearizable)
         bytes_append(&put->body, serializable, sizeof serializable);
     submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Range"), put);
@@ -150,4 +172,5 @@ static size_t input_etcd(struct conn *conn)
     return (size_t)taken;
 }
 
-const struct protocol protocol_etcd = {"etcd", open_etcd, write_etcd, pump, input_etcd, read_etcd};
+const struct protocol protocol_etcd = {"etcd",     open_etcd, write_etcd,      pump,
+                                       input_etcd, read_etcd, write_batch_etcd};

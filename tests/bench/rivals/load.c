@@ -5,6 +5,7 @@
  * MODE is one of:
  *   append     writes new keys, in ascending order
  *   fill       writes each of KEYS keys once, in ascending order, and ends early when that is done
+ *   preload    the same with 128 keys in each request, the most that etcd accepts by default
  *   overwrite  writes random ones of those keys
  *   get        reads random ones of them, linearizably
  *   local-get  the same from what the asked server has */
@@ -26,7 +27,9 @@
 
 enum { CONNS_MAX = 64, OUTSTANDING_MAX = 65536, READ_SIZE = 256 << 10, WAIT_MS = 100 };
 
-enum mode { MODE_APPEND, MODE_FILL, MODE_OVERWRITE, MODE_GET, MODE_LOCAL_GET };
+enum { VALUE_SHIFTS = 4096, PRELOAD_KEYS = 128 };
+
+enum mode { MODE_APPEND, MODE_FILL, MODE_PRELOAD, MODE_OVERWRITE, MODE_GET, MODE_LOCAL_GET };
 
 static struct {
     const struct protocol *protocol;
@@ -50,13 +53,13 @@ static void die(const char *what)
 struct span load_next_key(void)
 {
     static char key[32];
-    uint64_t number = load.mode <= MODE_FILL ? load.next_key++ : (uint64_t)random() % load.keys;
+    uint64_t number = load.mode <= MODE_PRELOAD ? load.next_key++ : (uint64_t)random() % load.keys;
     return SPAN(key, (size_t)snprintf(key, sizeof key, "k%020llu", (unsigned long long)number));
 }
 
 static bool is_filled(void)
 {
-    return load.mode == MODE_FILL && load.next_key == load.keys;
+    return (load.mode == MODE_FILL || load.mode == MODE_PRELOAD) && load.next_key >= load.keys;
 }
 
 void load_acked(uint32_t slot, bool ok)
@@ -141,6 +144,13 @@ bool load_expect(struct conn *conn, const char *text)
 /* ---- the loop ---------------------------------------------------------------------------------
  */
 
+/* Values differ, because a database may skip pages that an overwrite leaves unchanged. VALUE_SHIFTS
+ * more bytes follow the payload. */
+static struct span next_value(struct span payload)
+{
+    return SPAN(payload.data + random() % VALUE_SHIFTS, payload.size);
+}
+
 /* Each idle slot belongs to one connection: the load is spread evenly. */
 static void write_all(int epoll, struct span payload)
 {
@@ -151,8 +161,10 @@ static void write_all(int epoll, struct span payload)
         struct conn *conn = &load.conns[slot % load.conn_count];
         if (load.mode >= MODE_GET)
             load.protocol->read(conn, slot, load.mode == MODE_GET);
+        else if (load.mode == MODE_PRELOAD)
+            load.protocol->write_batch(conn, slot, next_value(payload), PRELOAD_KEYS);
         else
-            load.protocol->write(conn, slot, payload);
+            load.protocol->write(conn, slot, next_value(payload));
     }
     for (uint32_t i = 0; i < load.conn_count; i++) {
         struct conn *conn = &load.conns[i];
@@ -205,7 +217,8 @@ static const struct protocol *choose(const char *name)
 
 static void choose_mode(const char *name, const char *keys)
 {
-    static const char *const names[] = {"append", "fill", "overwrite", "get", "local-get"};
+    static const char *const names[] = {"append",    "fill", "preload",
+                                        "overwrite", "get",  "local-get"};
     while (load.mode < COUNT_OF(names) && strcmp(names[load.mode], name) != 0)
         load.mode++;
     load.keys = strtoull(keys, NULL, 10);
@@ -213,7 +226,8 @@ static void choose_mode(const char *name, const char *keys)
     srandom((unsigned)clock_now_us());
     errno = EINVAL;
     if (load.mode == COUNT_OF(names) || (load.mode != MODE_APPEND && load.keys == 0) ||
-        (load.mode >= MODE_GET && load.protocol->read == NULL))
+        (load.mode >= MODE_GET && load.protocol->read == NULL) ||
+        (load.mode == MODE_PRELOAD && load.protocol->write_batch == NULL))
         die("MODE or KEYS");
 }
 
@@ -267,8 +281,8 @@ int main(int argc, char **argv)
     load.idle = bytes_zeroed(load.outstanding, sizeof *load.idle);
     for (uint32_t slot = 0; slot < load.outstanding; slot++)
         load.idle[load.idle_count++] = slot;
-    uint8_t *payload = bytes_zeroed(1, size);
-    memset(payload, 'x', size);
+    uint8_t *payload = bytes_zeroed(1, size + VALUE_SHIFTS);
+    random_fill(payload, size + VALUE_SHIFTS);
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     (void)worker_use_batch_priority(); /* as our own bench */
     open_all(argv[2], epoll);

@@ -28,6 +28,8 @@ struct protocol {
     size_t (*input)(struct conn *conn);
     /* Like `write`, for the value of a key. NULL if the system has no such read. */
     void (*read)(struct conn *conn, uint32_t slot, bool linearizable);
+    /* Like `write`, for `count` keys in one request. NULL if the system has no such request. */
+    void (*write_batch)(struct conn *conn, uint32_t slot, struct span payload, uint32_t count);
 };
 
 extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protocol_redis,

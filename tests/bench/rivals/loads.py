@@ -93,6 +93,36 @@ def sizes(options):
         yield from overwrites(options, keys, size, outstanding)
 
 
+def preload(system, options):
+    result = system.run(Load(16, options.connections, options.size, FOREVER_S, 0, "preload", options.keys))
+    if result["errors"] > 0:
+        raise tool.Failed("%s has rejected %d batches of keys" % (system.name, result["errors"]))
+
+
+def restart_seconds(ours, crashes):
+    """From the start of a follower's supervisor until the node is ready."""
+    node = next(node for node in ours.cluster.nodes if node is not ours.leader_node())
+    (node.kill if crashes else node.stop)()
+    begun = time.monotonic()
+    node.start()
+    tool.wait_for("%s to be ready" % node.name, 120, lambda: (node.status() or {}).get("ready"))
+    return round(time.monotonic() - begun, 2)
+
+
+def many_keys(options):
+    with clusters(only_etcd(options)) as systems:
+        ours = systems[0]
+        ours.set_retention()
+        for system in systems:
+            preload(system, options)
+        load = Load(64, options.connections, options.size, options.seconds, 1, "overwrite", options.keys)
+        yield compare("writes of %d bytes among %d keys, with retention" % (options.size, options.keys), systems,
+                      options, load)
+        ours.run(load)
+        yield {"title": "seconds until a follower with these keys is ready again",
+               "ours": {"after_kill": restart_seconds(ours, True), "after_stop": restart_seconds(ours, False)}}
+
+
 def gets(options):
     keys = 20_000
 
@@ -165,4 +195,5 @@ def catch_up(options):
                             "memory_mb": round(ours.peak_memory_bytes() / 1e6)}}
 
 
-LOADS = {"writes": writes, "sizes": sizes, "gets": gets, "disk": disk, "distance": distance, "catch-up": catch_up}
+LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "disk": disk, "distance": distance,
+         "catch-up": catch_up}

@@ -96,9 +96,8 @@ static bool open_ours(struct conn *conn)
     return true;
 }
 
-static void write_ours(struct conn *conn, uint32_t slot, struct span payload)
+static void add_change(struct ours *ours, struct span payload)
 {
-    struct ours *ours = conn->own;
     struct change change = {.has_key = true, .key = load_next_key(), .data = payload};
     char tags[TAGS][16];
     ours->txid[0]++;
@@ -107,15 +106,27 @@ static void write_ours(struct conn *conn, uint32_t slot, struct span payload)
                  (unsigned)((ours->txid[0] * TAGS + i) % DISTINCT_TAGS));
         change.tags.at[change.tags.count++] = SPAN_TEXT(tags[i]);
     }
-    bytes_clear(&ours->body);
-    change_body_begin(&ours->body, 1);
     change_body_add(&ours->body, &change);
+}
+
+static void write_batch_ours(struct conn *conn, uint32_t slot, struct span payload, uint32_t count)
+{
+    struct ours *ours = conn->own;
+    bytes_clear(&ours->body);
+    change_body_begin(&ours->body, count);
+    for (uint32_t i = 0; i < count; i++)
+        add_change(ours, payload);
     send_message(ours, &(struct message){.type = MESSAGE_PUT,
                                          .request = slot + 1,
                                          .put = {.txid = SPAN(ours->txid, sizeof ours->txid),
                                                  .born = ours->born,
                                                  .attempt = 1,
                                                  .body = bytes_span(&ours->body)}});
+}
+
+static void write_ours(struct conn *conn, uint32_t slot, struct span payload)
+{
+    write_batch_ours(conn, slot, payload, 1);
 }
 
 static void read_ours(struct conn *conn, uint32_t slot, bool linearizable)
@@ -127,5 +138,5 @@ static void read_ours(struct conn *conn, uint32_t slot, bool linearizable)
                                                       .consistency = SPAN_TEXT(consistency)}});
 }
 
-const struct protocol protocol_ours = {"ours",     open_ours,  write_ours,
-                                       flush_ours, input_ours, read_ours};
+const struct protocol protocol_ours = {"ours",     open_ours, write_ours,      flush_ours,
+                                       input_ours, read_ours, write_batch_ours};

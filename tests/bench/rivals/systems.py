@@ -12,6 +12,7 @@ import urllib.request
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", ".."))
 LOAD = os.path.join(ROOT, "build", "plain", "tests", "bench", "rival-load")
+RETAINED = 1_000_000  # revisions of etcd, and with Ours.set_retention our changes
 
 # The arguments of rival-load; load.c explains `mode` and `keys`.
 Load = collections.namedtuple("Load", "outstanding connections size seconds warm mode keys", defaults=(1, "append", 0))
@@ -135,7 +136,8 @@ class Etcd(Rival):
                 "--listen-peer-urls", "http://127.0.0.1:%d" % self.ports[number][1],
                 "--initial-advertise-peer-urls", peers[number],
                 "--initial-cluster", ",".join("n%d=%s" % pair for pair in enumerate(peers)),
-                "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30), "--log-level", "error"]
+                "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30), "--log-level", "error",
+                "--auto-compaction-mode", "revision", "--auto-compaction-retention", str(RETAINED)]
 
     def leader(self):
         for ports in self.ports:
@@ -286,6 +288,11 @@ class Ours(System):
 
     def pids(self):
         return [node.processes()["supervisor"]["pid"] for node in self.cluster.nodes if node.processes()]
+
+    def set_retention(self):
+        subprocess.run([os.path.join(tool.BIN, "changeagent"), "cluster", "config", "set",
+                        "retention.min_records=%d" % RETAINED, "--endpoints", self.leader_node().places()["api"]],
+                       check=True, stdout=subprocess.DEVNULL)
 
     def leader_node(self):
         return next(node for node in self.cluster.nodes
