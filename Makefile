@@ -10,25 +10,25 @@
 # make docs-check   fail if those pages are out of date
 # make clean        remove build/
 # A variant (san, tsan, cov, rig) is the same tree built elsewhere with other flags. The sanitizers get only
-# line numbers; add CFLAGS=-g for a debugger.
+# line numbers; add CFLAGS=-g for a debugger. The packages are built with VARIANT=release, which adds
+# link-time optimization, and so takes much longer after each edit.
 
 VARIANT ?= plain
 OUT     := build/$(VARIANT)
 CC      := $(shell command -v ccache >/dev/null 2>&1 && echo "ccache ")gcc
 
-# The programs are optimised as a whole; what tests link of the same objects is not.
-LTO_plain   := -flto=2 -ffat-lto-objects
-FLAGS_plain := -O3 -fno-lto -g -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fPIE
+FLAGS_plain := -O3 -g -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fPIE
 FLAGS_san   := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 FLAGS_tsan  := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
-FLAGS_cov   := -O0 -fno-lto --coverage
+FLAGS_cov   := -O0 --coverage
 FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200
-FLAGS_pic   := $(filter-out -fno-lto -fPIE,$(FLAGS_plain)) -fPIC
+FLAGS_pic   := $(filter-out -fPIE,$(FLAGS_plain)) -fPIC
+FLAGS_release := $(FLAGS_plain) -flto=auto
 
 # The path of the checkout is kept out of the objects, so that all checkouts share the compiler cache.
 CFLAGS_ALL := -std=gnu17 -I. -D_GNU_SOURCE -pthread -Wall -Wextra -Werror -Wshadow -Wvla \
 	-Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wno-unused-parameter \
-	-fno-common -ffile-prefix-map=$(CURDIR)=. -MMD -MP $(FLAGS_$(VARIANT)) $(LTO_$(VARIANT)) $(CFLAGS)
+	-fno-common -ffile-prefix-map=$(CURDIR)=. -MMD -MP $(FLAGS_$(VARIANT)) $(CFLAGS)
 # Each program is linked with those that it uses.
 LIBS := -Wl,--as-needed -lczmq -lzmq -lmsgpackc -lsodium -lsqlite3 -lcurl -ljansson -lmicrohttpd -lgnutls -lpq -lm
 
@@ -56,7 +56,8 @@ objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c
 
 .PHONY: all programs help check test unit clean tidy analyze format docs docs-check
 all: programs
-	@mkdir -p build/bin && cp -u --remove-destination $(PROGRAMS:%=$(OUT)/bin/%) build/bin/
+	@mkdir -p build/bin && for program in $(PROGRAMS); do cmp -s $(OUT)/bin/$$program build/bin/$$program || \
+		cp --remove-destination $(OUT)/bin/$$program build/bin/ || exit; done
 	@ln -sf ../../cmd/changeagent-convert build/bin/
 
 programs: $(PROGRAMS:%=$(OUT)/bin/%)
@@ -64,7 +65,7 @@ programs: $(PROGRAMS:%=$(OUT)/bin/%)
 define PROGRAM
 $(OUT)/bin/$(1): $(OUT)/cmd/$(1).o $(foreach f,$(FOLDERS_$(1)),$(call objects,$(f)))
 	@mkdir -p $$(@D)
-	$(CC) $(FLAGS_$(VARIANT)) $(LTO_$(VARIANT)) -pthread $(LDFLAGS) $$^ $(LIBS) -o $$@
+	$(CC) $(FLAGS_$(VARIANT)) -pthread $(LDFLAGS) $$^ $(LIBS) -o $$@
 endef
 $(foreach p,$(PROGRAMS),$(eval $(call PROGRAM,$(p))))
 $(addprefix $(OUT)/bin/changeagent-,api consensus storage): $(OUT)/cmd/cached_pid.o
