@@ -6,6 +6,7 @@ void read_service_close(struct read_service *service)
 {
     bytes_close(&service->buffers.rows);
     bytes_close(&service->buffers.records);
+    value_reader_close(&service->values);
     bytes_close(&service->next);
 }
 
@@ -100,8 +101,10 @@ static enum err find_key(struct read_service *service, const struct message_scan
     TRY(collection_find(&writer->buffer.collection, &writer->state.keys, request->after, &row));
     bytes_clear(&service->buffers.rows);
     keys->count = row.id > 0 && !row.removed;
-    if (keys->count > 0)
-        bytes_append_span(&service->buffers.rows, row.row);
+    if (keys->count == 0)
+        return ERR_NONE;
+    TRY(value_reader_load(&service->values, &row.row));
+    bytes_append_span(&service->buffers.rows, row.row);
     return ERR_NONE;
 }
 
@@ -115,6 +118,7 @@ static enum err scan_keys(struct read_service *service, const struct message_sca
         .limit = value_or_default(request->limit, COLLECTION_LIMIT_PRESET, COLLECTION_LIMIT_MAX),
         .bytes = value_or_default(request->bytes, MiB(1), COLLECTION_BYTES_MAX),
         .timer = &service->timer,
+        .values = &service->values,
         .rows = &service->buffers.rows,
         .next = &service->next,
     };

@@ -14,6 +14,7 @@ struct read_service {
     struct segment_set *segments;
     struct link *link;
     struct query_buffers buffers;
+    struct value_reader values;
     struct bytes next;        /* key */
     struct query_timer timer; /* of the present query */
     uint64_t reads, rows;     /* counters */

@@ -231,6 +231,7 @@ static uint32_t on_queue(void *owner)
     worker_set_urgent(has_readers ||
                       maintenance_is_urgent(files, queue_bytes(&thread->context->queues->state)));
     enum err err = handle_items(thread, MAINTENANCE_ROUND_ITEMS, UINT64_MAX, &count);
+    files += segment_purge_backlog(&thread->segments, &thread->writer);
     uint32_t pieces = maintenance_steps(files, thread->applied_bytes - before);
     for (; pieces > 0 && worked && err == ERR_NONE && !thread->loop.stopped; pieces--)
         err = do_work(thread, &worked);
@@ -369,6 +370,7 @@ static enum err on_tally(void *owner, uint32_t neighbour, const struct message *
         {"checkpoints", thread->writer.checkpoints},
         {"segments", thread->segments.count},
         {"segments_cut", thread->segments.dropped},
+        {"value_bytes_copied", thread->maintenance.purge.copied_bytes},
         {"scrub_passes", thread->maintenance.scrub.passes},
         {"scrub_damage", thread->maintenance.scrub.damage},
         {"segments_mended", thread->maintenance.repair.repaired},
@@ -457,8 +459,10 @@ int state_thread_run(void *context)
     struct link_options options;
     io_yield_this_thread();
     thread->context = context;
-    thread->reads = (struct read_service){
-        .writer = &thread->writer, .segments = &thread->segments, .link = &thread->link};
+    thread->reads = (struct read_service){.writer = &thread->writer,
+                                          .segments = &thread->segments,
+                                          .link = &thread->link,
+                                          .values.segments = &thread->segments};
     enum err err = state_thread_open(thread, &options);
     int code = service_exit_code(err);
     if (err == ERR_NONE) {

@@ -16,14 +16,16 @@
  * Level 2: puts may have a deadline and conditions (change.h).
  * Level 3: a deletion without tags inherits the tags of its key (inheritance.h).
  * Level 4: a txid has a scope, and a rejection can be logged (entry.h). Certificates expire by
- * the clocks, and revocations are kept accordingly (revocation_floor.h). */
+ * the clocks, and revocations are kept accordingly (revocation_floor.h). A snapshot may have rows
+ * whose values are in the log (storage/state/value_ref.h). */
 #define SETTINGS_FEATURE_LEVEL 4
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
     SETTINGS_LEVEL_SCOPES = 4,
     SETTINGS_LEVEL_REJECTIONS = 4,
-    SETTINGS_LEVEL_CLOCK_EXPIRY = 4
+    SETTINGS_LEVEL_CLOCK_EXPIRY = 4,
+    SETTINGS_LEVEL_VALUE_REFS = 4
 };
 
 /* Columns: field, name, default, minimum, maximum, 1 if 0 is allowed although it is below the

@@ -158,6 +158,8 @@ enum disk_space_state disk_space_check(struct disk_space *space)
 {
     try_quota(space);
     measure(space);
+    if (!fits(space, 0)) /* the state thread may need the room before it can delete a segment */
+        drop_ballast(space);
     create_ballast(space);
     if (space->free_bytes >= space->low_bytes)
         set_state(space, DISK_SPACE_ENOUGH);

@@ -1,7 +1,6 @@
 #include "storage/maintenance/maintenance.h"
 
 #include "common/log.h"
-#include "storage/maintenance/segment_purge.h"
 #include "storage/state/state_damage.h"
 
 enum { REPAIR_STEPS = 4 };
@@ -27,7 +26,7 @@ void maintenance_close(struct maintenance *maintenance)
     sealer_close(&maintenance->sealer);
     scrub_close(&maintenance->scrub);
     segment_repair_close(&maintenance->repair);
-    slow_delete_close(&maintenance->deletion);
+    segment_purge_close(&maintenance->purge);
 }
 
 /* Writes the .index again from its intact parts. On a full disk the old one stays until the next
@@ -82,16 +81,24 @@ static enum err scrub(struct maintenance *maintenance, struct segment_set *segme
     return handle_damage(damage, segments, handle, writer);
 }
 
+static enum err purge(struct maintenance *maintenance, struct segment_set *segments,
+                      struct state_writer *writer, uint64_t now_ms)
+{
+    bool met_damage;
+    TRY(segment_purge_step(&maintenance->purge, segments, writer, now_ms, &met_damage));
+    if (met_damage && !segments->handles[0]->damaged)
+        scrub_start_now(&maintenance->scrub);
+    return ERR_NONE;
+}
+
 enum err maintenance_work(struct maintenance *maintenance, struct segment_set *segments,
                           struct state_writer *writer, uint64_t now_ms, bool *worked)
 {
     *worked = true;
     if (trimmed_tags_due(&writer->trimmed, segments))
         return state_writer_record_trim(writer, segments);
-    if (maintenance->deletion.path != NULL)
-        return slow_delete_step(&maintenance->deletion);
-    if (segment_purge_due(segments, writer))
-        return segment_purge_step(segments, &maintenance->deletion);
+    if (segment_purge_due(&maintenance->purge, segments, writer, now_ms))
+        return purge(maintenance, segments, writer, now_ms);
     if (sealer_due(&maintenance->sealer, segments, writer->durable, now_ms))
         return sealer_step(&maintenance->sealer, segments, now_ms);
     if (segment_repair_due(&maintenance->repair, segments, now_ms))

@@ -6,9 +6,9 @@
 #ifndef STORAGE_MAINTENANCE_MAINTENANCE_H
 #define STORAGE_MAINTENANCE_MAINTENANCE_H
 
-#include "storage/file/slow_delete.h"
 #include "storage/maintenance/scrub.h"
 #include "storage/maintenance/sealer.h"
+#include "storage/maintenance/segment_purge.h"
 #include "storage/maintenance/segment_repair.h"
 #include "storage/state/state_writer.h"
 
@@ -29,15 +29,15 @@ enum { MAINTENANCE_UNSEALED_MAX = 1 };
  * queue. */
 bool maintenance_is_urgent(uint32_t files, size_t bytes);
 
-/* The steps of a round that took `taken` bytes from the queue. While files wait to be sealed, the
- * steps read twice as many bytes, so that the files cannot become more and more. */
+/* The steps of a round that took `taken` bytes from the queue. While files wait to be sealed or
+ * deleted, the steps read twice as many bytes, so that the files cannot become more and more. */
 uint32_t maintenance_steps(uint32_t files, uint64_t taken);
 
 struct maintenance {
     struct sealer sealer;
     struct scrub scrub;
     struct segment_repair repair;
-    struct slow_delete deletion; /* of a segment that was cut */
+    struct segment_purge purge;
 };
 
 /* `spare_bytes` must stay free on the disk beside a segment that is rebuilt. */

@@ -165,6 +165,7 @@ enum err scrub_step(struct scrub *scrub, struct segment_set *segments, struct st
     uint64_t passes = scrub->passes, begin_ms = clock_now_ms();
     *damage = SCRUB_NO_DAMAGE;
     *handle = NULL;
+    scrub->state.first_index = segments->count > 0 ? segments->handles[0]->first : 0;
     bool in_log = scrub->phase != SCRUB_STATE_ROWS;
     enum err err =
         in_log ? check_log(scrub, segments, damage, handle) : check_state(scrub, state, damage);

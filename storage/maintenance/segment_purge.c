@@ -2,41 +2,95 @@
 
 #include "common/log.h"
 
-/* Could the oldest segment be deleted if `state`, at `durable_index`, were durable? */
-static bool can_delete(struct segment_set *segments, const struct apply_mark *state,
-                       uint64_t durable_index)
+/* Is this segment below the cut, if `state`, at `durable_index`, is durable? */
+static bool is_cut(struct segment_set *segments, uint32_t slot, const struct apply_mark *state,
+                   uint64_t durable_index)
 {
     uint64_t first, next;
-    if (segments->count < 2 || segments->handles[1]->first > durable_index)
+    if (slot + 1 >= segments->count || segments->handles[slot + 1]->first > durable_index)
         return false;
-    struct segment_handle *oldest = segments->handles[0];
-    if (!oldest->indexed || oldest->writer != NULL)
+    struct segment_handle *handle = segments->handles[slot];
+    if (!handle->indexed || handle->writer != NULL)
         return false;
-    segment_set_ids(segments, oldest, &first, &next);
-    return next <= state->first_id && oldest->last < state->keep_index &&
-           oldest->last <= durable_index;
+    segment_set_ids(segments, handle, &first, &next);
+    return next <= state->first_id && handle->last < state->keep_index &&
+           handle->last <= durable_index;
 }
 
-bool segment_purge_due(struct segment_set *segments, const struct state_writer *writer)
+static bool is_referred_to(const struct segment_handle *oldest, const struct state_writer *writer)
 {
-    return can_delete(segments, &writer->durable_at, writer->durable);
+    return writer->first_ref <= oldest->last;
+}
+
+static enum err copy_values(struct segment_purge *purge, struct segment_set *segments,
+                            struct state_writer *writer, uint64_t now_ms, bool *met_damage)
+{
+    struct log_values_step step;
+    TRY(state_writer_copy_values(writer, segments, segments->handles[0]->last, now_ms, &step));
+    purge->copied_bytes += step.copied;
+    *met_damage = step.unreadable != 0;
+    if (!*met_damage)
+        return ERR_NONE;
+    purge->not_before_ms = now_ms + SEGMENT_PURGE_RETRY_MS;
+    log_error("value_damaged", kv_text("key", step.key),
+              kv_text("path", segments->handles[0]->path), kv_u64("index", step.unreadable),
+              kv_text("advice", "no log file is deleted until this one is repaired, or the key is "
+                                "written or deleted"));
+    return ERR_NONE;
+}
+
+static enum err remove_oldest(struct segment_purge *purge, struct segment_set *segments)
+{
+    struct segment_handle *oldest = segments->handles[0];
+    log_info("segment_cut", kv_text("path", oldest->path), kv_u64("last", oldest->last));
+    segment_set_close_reader(oldest);
+    TRY(slow_delete_begin(&purge->deletion, oldest->path));
+    TRY(index_file_remove(oldest->path)); /* it syncs the directory */
+    segment_set_remove_oldest(segments);
+    return ERR_NONE;
+}
+
+/* ---- public, in header order ---------------------------------------------------------------- */
+
+void segment_purge_close(struct segment_purge *purge)
+{
+    slow_delete_close(&purge->deletion);
+}
+
+uint32_t segment_purge_backlog(struct segment_set *segments, const struct state_writer *writer)
+{
+    uint32_t count = 0;
+    while (is_cut(segments, count, &writer->durable_at, writer->durable))
+        count++;
+    return count;
+}
+
+bool segment_purge_due(const struct segment_purge *purge, struct segment_set *segments,
+                       const struct state_writer *writer, uint64_t now_ms)
+{
+    if (purge->deletion.path != NULL)
+        return true;
+    if (!is_cut(segments, 0, &writer->durable_at, writer->durable))
+        return false;
+    return !is_referred_to(segments->handles[0], writer) ||
+           (now_ms >= purge->not_before_ms && now_ms >= writer->not_before_ms);
 }
 
 bool segment_purge_needs_checkpoint(struct segment_set *segments, const struct state_writer *writer,
                                     uint64_t now_ms)
 {
     return writer->durable < writer->written && now_ms >= writer->not_before_ms &&
-           can_delete(segments, &writer->written_at, writer->written) &&
-           !segment_purge_due(segments, writer);
+           is_cut(segments, 0, &writer->written_at, writer->written) &&
+           !is_cut(segments, 0, &writer->durable_at, writer->durable);
 }
 
-enum err segment_purge_step(struct segment_set *segments, struct slow_delete *deletion)
+enum err segment_purge_step(struct segment_purge *purge, struct segment_set *segments,
+                            struct state_writer *writer, uint64_t now_ms, bool *met_damage)
 {
-    struct segment_handle *oldest = segments->handles[0];
-    log_info("segment_cut", kv_text("path", oldest->path), kv_u64("last", oldest->last));
-    segment_set_close_reader(oldest);
-    TRY(slow_delete_begin(deletion, oldest->path));
-    TRY(index_file_remove(oldest->path)); /* it syncs the directory */
-    segment_set_remove_oldest(segments);
-    return ERR_NONE;
+    *met_damage = false;
+    if (purge->deletion.path != NULL)
+        return slow_delete_step(&purge->deletion);
+    if (is_referred_to(segments->handles[0], writer))
+        return copy_values(purge, segments, writer, now_ms, met_damage);
+    return remove_oldest(purge, segments);
 }

@@ -1,7 +1,8 @@
 /* segment_purge.h - deletes segments that lie below the cut of the log, one at a time.
  *
  * The oldest is deleted first, and only if the next one has a durable entry: the log never has a
- * gap and is never empty. Readers do not see cut changes long before that (retention.h). */
+ * gap and is never empty. Readers do not see cut changes long before that (retention.h). Values
+ * that the collection still needs from a segment are made durable in state.db first. */
 #ifndef STORAGE_MAINTENANCE_SEGMENT_PURGE_H
 #define STORAGE_MAINTENANCE_SEGMENT_PURGE_H
 
@@ -9,15 +10,32 @@
 #include "storage/index/segment_set.h"
 #include "storage/state/state_writer.h"
 
-/* True: the oldest segment is wholly below the cut, and the cut is durable. */
-bool segment_purge_due(struct segment_set *segments, const struct state_writer *writer);
+enum { SEGMENT_PURGE_RETRY_MS = 5000 }; /* after a value could not be read */
 
-/* True: a checkpoint of state.db would make the cut durable, and segment_purge_due true. */
+struct segment_purge {
+    struct slow_delete deletion; /* of a segment that is no longer part of the log */
+    uint64_t not_before_ms;      /* of the next copy of values */
+    uint64_t copied_bytes;       /* counter */
+};
+
+void segment_purge_close(struct segment_purge *purge);
+
+/* The number of segments that wait to be deleted. */
+uint32_t segment_purge_backlog(struct segment_set *segments, const struct state_writer *writer);
+
+/* True: segment_purge_step has something to do now. */
+bool segment_purge_due(const struct segment_purge *purge, struct segment_set *segments,
+                       const struct state_writer *writer, uint64_t now_ms);
+
+/* True: a checkpoint of state.db would make a cut durable, so that a segment can be deleted. */
 bool segment_purge_needs_checkpoint(struct segment_set *segments, const struct state_writer *writer,
                                     uint64_t now_ms);
 
-/* Removes the oldest segment from the log, and begins the `deletion` of its file. ERR_IO: the disk
- * refused; the node stops. */
-MUST_USE enum err segment_purge_step(struct segment_set *segments, struct slow_delete *deletion);
+/* Copies some values, removes the oldest segment from the log, or deletes a part of its file.
+ * *met_damage: a value that is needed cannot be read, so the segment stays. ERR_IO: the node stops.
+ */
+MUST_USE enum err segment_purge_step(struct segment_purge *purge, struct segment_set *segments,
+                                     struct state_writer *writer, uint64_t now_ms,
+                                     bool *met_damage);
 
 #endif

@@ -3,6 +3,7 @@
 #include "protocol/log/change.h"
 #include "storage/offline/salvage_scan.h"
 #include "storage/state/state_keys.h"
+#include "storage/state/value_ref.h"
 
 #include <stdlib.h>
 
@@ -34,7 +35,8 @@ static bool add_row(void *owner, struct span payload, bool in_place)
     struct state_key row = {values[1].number, values[2].number != 0, values[3].bytes};
     if (!state_keys_is_intact(values[0].bytes, &row, (uint32_t)values[4].number))
         return false;
-    add(owner, row.id, row.row, in_place);
+    if (value_ref_take(&row.row).index == 0) /* otherwise only the log has the value */
+        add(owner, row.id, row.row, in_place);
     return true;
 }
 

@@ -453,7 +453,7 @@ static enum err check_tag(void *owner, struct span tag, const struct state_tag *
 /* Checks the newest change of each key. The log cannot prove them: it was cut since. */
 static void check_keys(struct verify *verify)
 {
-    SCOPED(state_check) check = {.phase = STATE_CHECK_KEYS};
+    SCOPED(state_check) check = {.phase = STATE_CHECK_KEYS, .first_index = verify->first_index};
     bool done = false;
     enum err err = ERR_NONE;
     for (uint64_t slices = 1; err == ERR_NONE && !done; slices++) {

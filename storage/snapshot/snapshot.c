@@ -198,6 +198,7 @@ static enum err finish_rows(struct snapshot *snapshot, struct segment_set *segme
         return copy_rows(snapshot, segments);
     TRY(find_log_hash(snapshot, segments));
     snapshot->check.at_rest = true;
+    snapshot->check.first_index = snapshot->manifest.first_index;
     snapshot->phase = SNAPSHOT_CHECK;
     return state_open_reader(&snapshot->copied,
                              path_join(path, sizeof path, snapshot->directory, "state.db"));

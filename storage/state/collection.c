@@ -11,7 +11,7 @@ void collection_close(struct collection *collection)
 }
 
 void collection_add(struct collection *collection, const struct change *change, uint64_t id,
-                    uint64_t ts, const uint8_t hash[HASH_SIZE])
+                    uint64_t ts, const uint8_t hash[HASH_SIZE], struct value_ref ref)
 {
     if (change->key.size == 0)
         return; /* an empty key is no key */
@@ -22,7 +22,12 @@ void collection_add(struct collection *collection, const struct change *change, 
             bytes_resize(collection->entries, collection->capacity, sizeof *collection->entries);
     }
     size_t at = collection->rows.size;
-    change_row_encode(id, ts, hash, change, &collection->rows);
+    if (ref.index != 0) {
+        value_ref_encode(ref, &collection->rows);
+        change_row_encode_without_data(id, ts, hash, change, &collection->rows);
+    } else {
+        change_row_encode(id, ts, hash, change, &collection->rows);
+    }
     collection->entries[number] =
         (struct collection_entry){id, change->removes, at, collection->rows.size - at};
 }
@@ -36,11 +41,18 @@ static struct state_key row_of(const struct collection *collection, uint32_t num
 
 enum err collection_write(const struct collection *collection, struct state_keys *keys)
 {
-    for (uint32_t number = 0; number < collection->keys.count; number++) {
+    sqlite3_stmt *add_ref = NULL;
+    enum err err = ERR_NONE;
+    for (uint32_t number = 0; number < collection->keys.count && err == ERR_NONE; number++) {
+        struct span key = string_table_text(&collection->keys, number);
         struct state_key row = row_of(collection, number);
-        TRY(state_keys_put(keys, string_table_text(&collection->keys, number), &row));
+        err = state_keys_put(keys, key, &row);
+        struct value_ref ref = value_ref_take(&row.row);
+        if (err == ERR_NONE && ref.index != 0)
+            err = log_values_add(keys->store, &add_ref, ref.index, key);
     }
-    return ERR_NONE;
+    sqlite3_finalize(add_ref);
+    return err;
 }
 
 void collection_clear(struct collection *collection, const uint8_t key[HASH_KEY_SIZE])
@@ -148,10 +160,14 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
     for (uint32_t keys_read = 0; keys_read < COLLECTION_LOOKED_MAX && read < COLLECTION_READ_MAX;
          keys_read++) {
         TRY(merge_next(merge, key, bytes, &row));
-        read += bytes->size;
         struct span text = bytes_span(key);
         page->at_end = text.size == 0 || !begins_with(text, page->prefix);
-        if (page->at_end || !add_row(page, &row))
+        if (page->at_end)
+            return ERR_NONE;
+        if (page->count < page->limit)
+            TRY(value_reader_load(page->values, &row.row));
+        read += row.row.size;
+        if (!add_row(page, &row))
             return ERR_NONE;
         bytes_clear(page->next);
         bytes_append_span(page->next, text);

@@ -8,7 +8,9 @@
 
 #include "protocol/log/change.h"
 #include "storage/index/query_timer.h"
+#include "storage/state/log_values.h"
 #include "storage/state/state_keys.h"
+#include "storage/state/value_ref.h"
 #include "common/string_table.h"
 
 enum {
@@ -34,9 +36,9 @@ struct collection {
 
 void collection_close(struct collection *collection);
 
-/* Adds an applied change that has a key. */
+/* Adds an applied change that has a key. With a reference, its value is not copied. */
 void collection_add(struct collection *collection, const struct change *change, uint64_t id,
-                    uint64_t ts, const uint8_t hash[HASH_SIZE]);
+                    uint64_t ts, const uint8_t hash[HASH_SIZE], struct value_ref ref);
 
 /* Writes everything to state.db, inside a transaction. collection_clear() follows. */
 MUST_USE enum err collection_write(const struct collection *collection, struct state_keys *keys);
@@ -45,7 +47,7 @@ MUST_USE enum err collection_write(const struct collection *collection, struct s
 void collection_clear(struct collection *collection, const uint8_t key[HASH_KEY_SIZE]);
 
 /* Finds the newest change of a key, here or in state.db; row->id is 0 if the key was never used.
- * Lent until the next call. ERR_CORRUPT. */
+ * The row is as it is stored (value_ref.h), and valid until the next call. ERR_CORRUPT. */
 MUST_USE enum err collection_find(const struct collection *collection, struct state_keys *keys,
                                   struct span key, struct state_key *row);
 
@@ -55,6 +57,7 @@ struct collection_page {
     struct span after, prefix; /* only keys after this one; only those that begin so */
     uint64_t limit, bytes;
     struct query_timer *timer; /* may be NULL */
+    struct value_reader *values;
     struct bytes *rows, *next;
     /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
      * else `after`; a client must not learn any other key from it. */

@@ -106,7 +106,10 @@ void state_buffer_add_change(struct state_buffer *buffer, const struct effect_ch
         add_tag_use(buffer, change->tags.at[i], changes->id);
     if (!change->has_key)
         return;
-    collection_add(&buffer->collection, change, changes->id, changes->ts, changes->link.hash);
+    struct value_ref ref = {0};
+    if (buffer->at.settings.feature_level >= SETTINGS_LEVEL_VALUE_REFS)
+        ref = value_ref_choose(changes);
+    collection_add(&buffer->collection, change, changes->id, changes->ts, changes->link.hash, ref);
     buffer->rows++;
 }
 

@@ -3,6 +3,7 @@
 #include "common/worker.h"
 #include "storage/file/columns.h"
 #include "storage/state/state_tables.h"
+#include "storage/state/value_ref.h"
 
 /* Rows of outcomes and tags are small, and side by side in the file. */
 enum { ROWS_MAX = 4096, KEYS_MAX = 256, KEYS_BYTES = 256 << 10 };
@@ -62,6 +63,9 @@ static enum err check_key(struct slice *slice, sqlite3_stmt *walk)
     struct state_key row = {column_u64(walk, 3), column_u64(walk, 4) != 0, column_blob(walk, 5)};
     bool is_found = (previous == 0 || rowid < previous) && column_u64(walk, 1) != 0;
     if (!is_found || !state_keys_is_intact(key, &row, (uint32_t)column_u64(walk, 6)))
+        return ERR_CORRUPT;
+    struct value_ref ref = value_ref_take(&row.row);
+    if (ref.index != 0 && ref.index < slice->check->first_index)
         return ERR_CORRUPT;
     slice->check->rowid = rowid;
     slice->check->sum += sum_of(key, rowid);

@@ -20,6 +20,7 @@ struct state_check {
     /* The file does not change meanwhile. Then rows and index are compared by a sum, which is much
      * faster, but may miss a flipped bit in the inner pages of a tree. */
     bool at_rest;
+    uint64_t first_index; /* of the log: a reference to an earlier entry is damage (value_ref.h) */
     enum state_check_phase phase;
     uint64_t index;    /* log index of the next outcome */
     uint64_t rowid;    /* of the row read last; 0: none */

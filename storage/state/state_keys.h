@@ -1,8 +1,9 @@
 /* state_keys.h - the table of state.db that has the newest change of each key.
  *
- * The row is kept as clients get it (change.h), because the log may be cut below it. A deleted key
- * keeps its row, marked as removed: otherwise an older change of the key would look like the newest
- * one. Every row has a checksum (S6). Changes that are not written yet are in collection.h. */
+ * The row is kept as clients get it (change.h), because the log may be cut below it; only a large
+ * value stays in the log until then (value_ref.h). A deleted key keeps its row, marked as removed:
+ * otherwise an older change of the key would look like the newest one. Every row has a checksum
+ * (S6). Changes that are not written yet are in collection.h. */
 #ifndef STORAGE_STATE_STATE_KEYS_H
 #define STORAGE_STATE_STATE_KEYS_H
 

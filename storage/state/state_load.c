@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_tables.h"
+#include "storage/state/value_ref.h"
 
 #include <limits.h>
 #include <stdio.h>
@@ -62,7 +63,9 @@ static enum err read_tags(const struct state_key *row, struct texts *tags)
     tags->count = 0;
     if (row->id == 0)
         return ERR_NONE;
-    if (change_row_decode(row->row, &id, &ts, &hash, &change) != ERR_NONE)
+    struct span stored = row->row;
+    value_ref_take(&stored);
+    if (change_row_decode(stored, &id, &ts, &hash, &change) != ERR_NONE)
         return ERR_CORRUPT;
     *tags = change.tags;
     return ERR_NONE;

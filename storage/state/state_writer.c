@@ -167,6 +167,21 @@ enum err state_writer_record_trim(struct state_writer *writer, struct segment_se
     return ERR_NONE;
 }
 
+enum err state_writer_copy_values(struct state_writer *writer, struct segment_set *segments,
+                                  uint64_t last, uint64_t now_ms, struct log_values_step *step)
+{
+    enum err err = ERR_NOSPACE;
+    if (has_free_space(writer))
+        err = log_values_copy(&writer->state.keys, segments, last, step);
+    if (err == ERR_NOSPACE) {
+        *step = (struct log_values_step){0};
+        writer->not_before_ms = now_ms + STATE_WRITER_FULL_MS;
+        return ERR_NONE;
+    }
+    TRY(state_damage_on_corrupt(writer->state.store.path, err));
+    return step->done ? state_writer_checkpoint(writer, now_ms) : ERR_NONE;
+}
+
 bool state_writer_checkpoint_due(const struct state_writer *writer, struct segment_set *segments,
                                  uint64_t now_ms)
 {
@@ -190,6 +205,8 @@ enum err state_writer_checkpoint(struct state_writer *writer, uint64_t now_ms)
     }
     if (err == ERR_NONE)
         err = state_read_mark(&writer->state, &mark); /* only what is read back counts as durable */
+    if (err == ERR_NONE)
+        err = log_values_first(&writer->state.store, &writer->first_ref);
     TRY(state_damage_on_corrupt(writer->state.store.path, err));
     writer->durable = mark.index;
     writer->durable_at = mark;

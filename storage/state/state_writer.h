@@ -7,6 +7,7 @@
 #ifndef STORAGE_STATE_STATE_WRITER_H
 #define STORAGE_STATE_STATE_WRITER_H
 
+#include "storage/state/log_values.h"
 #include "storage/state/state_buffer.h"
 #include "storage/state/trimmed_tags.h"
 #include "storage/index/segment_set.h"
@@ -23,6 +24,7 @@ struct state_writer {
     struct state_buffer buffer;
     struct trimmed_tags trimmed;
     uint64_t written, durable;          /* log indexes */
+    uint64_t first_ref;                 /* log_values_first() of the durable state */
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
     uint64_t not_before_ms;             /* of the next checkpoint */
     struct apply_mark written_at, durable_at;
@@ -64,6 +66,12 @@ MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment
 /* Does one step of trimmed_tags.h. Errors: as state_writer_flush(). */
 MUST_USE enum err state_writer_record_trim(struct state_writer *writer,
                                            struct segment_set *segments);
+
+/* Does one step of log_values_copy(), and after the last one a checkpoint, which raises
+ * `first_ref`. On a full disk it is tried again later. Errors: as state_writer_flush(). */
+MUST_USE enum err state_writer_copy_values(struct state_writer *writer,
+                                           struct segment_set *segments, uint64_t last,
+                                           uint64_t now_ms, struct log_values_step *step);
 
 /* True: a full segment waits for its entries to be durable here, or the last checkpoint was long
  * ago. */

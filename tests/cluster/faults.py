@@ -65,14 +65,15 @@ class Filler:
         os.remove(self.path)
 
 
-def node_on_small_disk(sandbox):
-    """The one node of a cluster, on a disk of 256 MiB."""
-    cluster = sandbox.cluster(1, {"storage": {"disk_low_mib": 64, "ballast_mib": 16}}, start=False)
+def node_on_small_disk(sandbox, size="256m", settings=None):
+    """The one node of a cluster, on a disk of this size."""
+    settings = {"storage": {"disk_low_mib": 64, "ballast_mib": 16}} if settings is None else settings
+    cluster = sandbox.cluster(1, settings, start=False)
     node = cluster.nodes[0]
     identity = os.path.join(sandbox.dir, "identity")
     shutil.copytree(os.path.join(node.data, "identity"), identity)
     shutil.rmtree(node.data)
-    sandbox.mount_tmpfs(node.data, "256m")
+    sandbox.mount_tmpfs(node.data, size)
     os.chmod(node.data, 0o700)
     shutil.copytree(identity, os.path.join(node.data, "identity"))
     cluster.up()

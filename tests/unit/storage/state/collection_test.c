@@ -196,7 +196,7 @@ TEST(a_page_of_deleted_keys_reads_little)
         char text[16];
         struct change change = {
             .has_key = true, .removes = true, .key = name_of(i, text), .data = SPAN(data, SIZE)};
-        collection_add(&node.flush.collection, &change, i + 1, 1, hash);
+        collection_add(&node.flush.collection, &change, i + 1, 1, hash, (struct value_ref){0});
     }
     for (; !page.at_end; pages++) {
         CHECK(scan(&node, bytes_span(&after), "", 10000, &rows, &next, &page) == 0);

@@ -1,0 +1,172 @@
+#include "storage/state/log_values.h"
+
+#include "common/text.h"
+#include "storage/file/columns.h"
+#include "storage/state/value_ref.h"
+
+enum { STEP_ROWS = 256, STEP_BYTES = 1 << 20 };
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+void value_reader_close(struct value_reader *reader)
+{
+    bytes_close(&reader->record);
+    bytes_close(&reader->row);
+}
+
+static enum err read_body(struct value_reader *reader, uint64_t index, struct span *body)
+{
+    struct entry entry;
+    bytes_clear(&reader->record);
+    enum err err = segment_set_read(reader->segments, index, index, 1, &reader->record);
+    if (err == ERR_IO)
+        return err;
+    if (err != ERR_NONE || entry_decode(bytes_span(&reader->record), &entry) != ERR_NONE)
+        return ERR_CORRUPT;
+    *body = entry.body;
+    return ERR_NONE;
+}
+
+enum err value_reader_load(struct value_reader *reader, struct span *row)
+{
+    struct change change;
+    struct span body, hash;
+    uint64_t id, ts;
+    struct value_ref ref = value_ref_take(row);
+    if (ref.index == 0)
+        return ERR_NONE;
+    TRY(read_body(reader, ref.index, &body));
+    if (change_row_decode(*row, &id, &ts, &hash, &change) != ERR_NONE || hash.size != HASH_SIZE ||
+        ref.offset > body.size || change.size > body.size - ref.offset)
+        return ERR_CORRUPT;
+    change.data = SPAN(body.data + ref.offset, change.size);
+    bytes_clear(&reader->row);
+    change_row_encode(id, ts, hash.data, &change, &reader->row);
+    *row = bytes_span(&reader->row);
+    return ERR_NONE;
+}
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+static uint32_t row_crc(uint64_t index, struct span key)
+{
+    return hash_crc32c(hash_crc32c(0, SPAN(&index, sizeof index)), key);
+}
+
+enum err log_values_add(struct store *store, sqlite3_stmt **insert, uint64_t index, struct span key)
+{
+    if (*insert == NULL) {
+        TRY(store_run(store, "CREATE TABLE IF NOT EXISTS value_refs(idx INTEGER PRIMARY KEY,"
+                             " key BLOB NOT NULL, crc INTEGER NOT NULL) STRICT"));
+        TRY(store_prepare(store, "INSERT INTO value_refs VALUES(?1, ?2, ?3)", insert));
+    }
+    bind_u64(*insert, 1, index);
+    bind_blob(*insert, 2, key);
+    bind_u64(*insert, 3, row_crc(index, key));
+    return store_step(store, *insert, NULL);
+}
+
+/* Goes to the next row of `rows`. *index is UINT64_MAX at the end. */
+static enum err next_ref(struct store *store, sqlite3_stmt *rows, uint64_t *index, struct span *key)
+{
+    bool found;
+    *index = UINT64_MAX;
+    TRY(store_step(store, rows, &found));
+    if (!found)
+        return ERR_NONE;
+    *index = column_u64(rows, 0);
+    *key = column_blob(rows, 1);
+    return row_crc(*index, *key) == (uint32_t)column_u64(rows, 2) ? ERR_NONE : ERR_CORRUPT;
+}
+
+#define ALL_REFS "SELECT idx, key, crc FROM value_refs ORDER BY idx"
+
+enum err log_values_first(struct store *store, uint64_t *index)
+{
+    sqlite3_stmt *rows = NULL;
+    struct span key;
+    bool found;
+    *index = UINT64_MAX;
+    TRY(store_has_table(store, "value_refs", &found));
+    if (!found)
+        return ERR_NONE;
+    TRY(store_prepare(store, ALL_REFS, &rows));
+    enum err err = next_ref(store, rows, index, &key);
+    sqlite3_finalize(rows);
+    return err;
+}
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+static enum err copy_value(struct state_keys *keys, struct value_reader *reader, uint64_t index,
+                           struct span key, struct log_values_step *step)
+{
+    struct state_key row;
+    TRY(state_keys_read(keys, key, &row));
+    struct span stored = row.row;
+    if (value_ref_take(&stored).index != index)
+        return ERR_NONE; /* the key has a newer change */
+    enum err err = value_reader_load(reader, &row.row);
+    if (err != ERR_NONE) {
+        step->unreadable = index;
+        span_to_string(step->key, sizeof step->key, key);
+        return err == ERR_CORRUPT ? ERR_NONE : err;
+    }
+    step->copied += row.row.size;
+    return state_keys_put(keys, key, &row);
+}
+
+/* *handled: the log index of the last reference that is not needed any more. */
+static enum err copy_values(struct state_keys *keys, struct value_reader *reader,
+                            sqlite3_stmt *rows, uint64_t last, uint64_t *handled,
+                            struct log_values_step *step)
+{
+    for (uint32_t count = 0; count < STEP_ROWS && step->copied < STEP_BYTES; count++) {
+        struct span key;
+        uint64_t index;
+        TRY(next_ref(keys->store, rows, &index, &key));
+        step->done = index > last;
+        if (step->done)
+            break;
+        TRY(copy_value(keys, reader, index, key, step));
+        if (step->unreadable != 0)
+            break;
+        *handled = index;
+    }
+    return ERR_NONE;
+}
+
+static enum err delete_refs(struct store *store, uint64_t last)
+{
+    sqlite3_stmt *statement = NULL;
+    TRY(store_prepare(store, "DELETE FROM value_refs WHERE idx <= ?1", &statement));
+    bind_u64(statement, 1, last);
+    enum err err = store_step(store, statement, NULL);
+    sqlite3_finalize(statement);
+    return err;
+}
+
+static enum err copy_and_commit(struct state_keys *keys, struct segment_set *segments,
+                                uint64_t last, struct log_values_step *step)
+{
+    SCOPED(value_reader) reader = {.segments = segments};
+    sqlite3_stmt *rows = NULL;
+    uint64_t handled = 0;
+    TRY(store_prepare(keys->store, ALL_REFS, &rows));
+    enum err err = copy_values(keys, &reader, rows, last, &handled, step);
+    sqlite3_finalize(rows);
+    TRY(err);
+    TRY(delete_refs(keys->store, handled));
+    return store_commit(keys->store);
+}
+
+enum err log_values_copy(struct state_keys *keys, struct segment_set *segments, uint64_t last,
+                         struct log_values_step *step)
+{
+    *step = (struct log_values_step){0};
+    TRY(store_begin(keys->store));
+    enum err err = copy_and_commit(keys, segments, last, step);
+    if (err != ERR_NONE)
+        store_rollback(keys->store);
+    return err;
+}

@@ -1,0 +1,51 @@
+/* log_values.h - values of the collection that are still in the log (value_ref.h): reading them,
+ * and copying them into state.db before their segment is deleted.
+ *
+ * The SQL table `value_refs` lists the key of each reference by log index, so that the values of a
+ * segment are found without reading it. Overwriting a key leaves its row there, and copying skips
+ * it. The table is created with the first reference. */
+#ifndef STORAGE_STATE_LOG_VALUES_H
+#define STORAGE_STATE_LOG_VALUES_H
+
+#include "storage/index/segment_set.h"
+#include "storage/state/state_keys.h"
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* To open it, zero it and set `segments`. */
+struct value_reader {
+    struct segment_set *segments;
+    struct bytes record, row;
+};
+
+void value_reader_close(struct value_reader *reader);
+
+/* Turns a stored row into the row that clients get, which is valid until the next call.
+ * ERR_CORRUPT: the entry is damaged or missing.  ERR_IO. */
+MUST_USE enum err value_reader_load(struct value_reader *reader, struct span *row);
+
+/* ---- the table ------------------------------------------------------------------------------- */
+
+/* Adds a reference, inside a transaction. *insert is NULL for the first one of a transaction; the
+ * caller finalizes it after the last. */
+MUST_USE enum err log_values_add(struct store *store, sqlite3_stmt **insert, uint64_t index,
+                                 struct span key);
+
+/* Finds the lowest log index that may be referred to; UINT64_MAX: none. */
+MUST_USE enum err log_values_first(struct store *store, uint64_t *index);
+
+/* ---- copying --------------------------------------------------------------------------------- */
+
+struct log_values_step {
+    bool done;                    /* no reference up to the given index is left */
+    uint64_t unreadable;          /* log index of a damaged entry whose value is needed; 0: none */
+    char key[CHANGE_KEY_MAX + 1]; /* of that value */
+    uint64_t copied;              /* bytes */
+};
+
+/* Copies some values of entries up to log index `last`, in a transaction of its own. It stops
+ * before a damaged entry. ERR_NOSPACE: nothing is changed.  ERR_CORRUPT: state.db is.  ERR_IO. */
+MUST_USE enum err log_values_copy(struct state_keys *keys, struct segment_set *segments,
+                                  uint64_t last, struct log_values_step *step);
+
+#endif

@@ -1,0 +1,36 @@
+/* value_ref.h - PURE: a row of the collection whose value is still in the log.
+ *
+ * Copying a large value into state.db would double the writes and the disk space. So from feature
+ * level 4 on, the stored row refers to the log entry instead:
+ *
+ *  at size
+ *   0  1  0xc1, which begins no msgpack value
+ *   1  8  log index of the entry
+ *   9  4  offset of the value in its body
+ *  13     the row with `size` instead of `data` (change.h)
+ *
+ * log_values.h reads such values, and copies them before their segment is deleted. */
+#ifndef STORAGE_STATE_VALUE_REF_H
+#define STORAGE_STATE_VALUE_REF_H
+
+#include "storage/apply/effect_changes.h"
+
+enum { VALUE_REF_BYTES_MIN = 1024 };
+
+struct value_ref {
+    uint64_t index; /* 0: the row contains its value */
+    uint32_t offset;
+};
+
+/* Decides whether the value of the present change stays in the log. It does if it is large and
+ * makes up most of its entry, because the whole entry is read to check the checksum. An entry
+ * therefore has at most one such value. */
+struct value_ref value_ref_choose(const struct effect_changes *changes);
+
+/* Appends the first 13 bytes. */
+void value_ref_encode(struct value_ref ref, struct bytes *out);
+
+/* Removes the reference from the front of a stored row, if there is one. */
+struct value_ref value_ref_take(struct span *row);
+
+#endif
