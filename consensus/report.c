@@ -66,6 +66,7 @@ void report_counters(const struct raft *raft, const struct peer_link *peers, str
         {"refused", c->refused},
         {"forwarded", c->forwarded},
         {"fetches", c->fetches},
+        {"commits_delayed", c->commits_delayed},
         {"wrong_cluster", c->wrong_cluster},
         {"wrong_receiver", c->wrong_receiver},
         {"transfers", c->transfers},

@@ -290,6 +290,7 @@ struct raft {
     const char *outside_reason; /* of ROLE_OUTSIDE */
     uint8_t outside_cluster[CLUSTER_ID_SIZE];
 
+    bool commit_is_delayed; /* by throttle.h */
     struct raft_counters counters;
 };
 

@@ -32,6 +32,12 @@ struct catchup {
     uint64_t not_before_ms;
 };
 
+/* How far the commit index may advance while the peer catches up (throttle.h). */
+struct throttle {
+    int64_t credit; /* bytes; negative: commits wait */
+    uint64_t credited_ms, until_ms;
+};
+
 struct peer {
     uint8_t key[RAFT_KEY_SIZE];
     char endpoint[RAFT_ENDPOINT_MAX];              /* of a member: that in the configuration */
@@ -84,6 +90,7 @@ struct peer {
     struct bytes fetched;
     uint64_t fetched_first, fetched_last; /* first 0: nothing is here */
     uint64_t before_index, before_term;   /* of the entry before the requested page */
+    struct throttle throttle;
 
     struct catchup catchup;
     bool snapshot_too_old; /* the last one offered contained nothing new: entries are sent */

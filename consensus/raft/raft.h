@@ -171,7 +171,7 @@ struct raft_counters {
     uint64_t catchups, slices_sent, slice_bytes; /* snapshots for peers */
     uint64_t elections, terms_led, appends_sent, append_bytes, heartbeats, stores, store_bytes,
         proposals, refused, forwarded, fetches, wrong_cluster, wrong_receiver, transfers, reads,
-        read_rounds, cuts;
+        read_rounds, cuts, commits_delayed;
 };
 
 struct raft_status {

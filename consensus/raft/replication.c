@@ -7,6 +7,7 @@
 #include "consensus/raft/persist.h"
 #include "consensus/raft/quorum.h"
 #include "consensus/raft/read_index.h"
+#include "consensus/raft/throttle.h"
 #include "consensus/raft/transfer.h"
 #include "protocol/log/entry.h"
 
@@ -28,6 +29,12 @@ static void advance_commit(struct raft *raft)
     uint64_t index = quorum_agreed(core_members(raft), reached);
     if (index <= raft->commit || raft_log_term(&raft->log, index) != raft->term)
         return;
+    bool was_delayed = raft->commit_is_delayed;
+    raft->commit_is_delayed = !throttle_admits(raft, index);
+    if (raft->commit_is_delayed) {
+        raft->counters.commits_delayed += !was_delayed;
+        return;
+    }
     raft->commit = index;
     if (raft->leader_commit < index)
         raft->leader_commit = index;
@@ -266,6 +273,7 @@ static struct span choose_entries(struct raft *raft, struct peer *peer, uint64_t
     if (peer->match + 1 < peer->next) /* one page of old entries at a time */
         return (struct span){0};
     *last = peer->fetched_last;
+    throttle_on_page(raft, peer, rest.size);
     return rest;
 }
 
@@ -348,6 +356,8 @@ uint64_t replication_heartbeat_ms(const struct raft *raft)
 
 void replication_tick(struct raft *raft)
 {
+    if (raft->commit_is_delayed)
+        advance_commit(raft);
     if (raft->log.last != raft->idle_index) {
         raft->idle_index = raft->log.last;
         raft->idle_since_ms = raft->now_ms;
@@ -368,4 +378,6 @@ void replication_flush(struct raft *raft)
     for (uint32_t i = 0; i < raft->peers.count; i++)
         if (peers_is_active(&raft->peers.at[i]))
             flush_peer(raft, i);
+    if (raft->commit_is_delayed) /* a page that was just sent may allow it */
+        advance_commit(raft);
 }
