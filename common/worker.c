@@ -83,14 +83,14 @@ static void push(struct queue *queue, void *item, size_t bytes, bool now)
     node->item = item;
     node->bytes = bytes;
     pthread_mutex_lock(&queue->lock);
-    while (!now && queue->bytes >= queue->bytes_max)
+    while (!now && queue->bytes + queue->held >= queue->bytes_max)
         wait_for_room(queue);
     *queue->last = node;
     queue->last = &node->next;
     queue->bytes += bytes;
     queue->count++;
     if (now || queue->waiting || queue->bytes >= NO_WAKE_BYTES_MAX ||
-        queue->bytes >= queue->bytes_max)
+        queue->bytes + queue->held >= queue->bytes_max)
         wake(queue);
     pthread_mutex_unlock(&queue->lock);
 }
@@ -111,6 +111,15 @@ void queue_set_waiting(struct queue *queue, bool waiting)
     queue->waiting = waiting;
     if (waiting && queue->first != NULL)
         wake(queue);
+    pthread_mutex_unlock(&queue->lock);
+}
+
+void queue_set_held(struct queue *queue, size_t bytes)
+{
+    pthread_mutex_lock(&queue->lock);
+    if (bytes < queue->held)
+        pthread_cond_signal(&queue->not_full);
+    queue->held = bytes;
     pthread_mutex_unlock(&queue->lock);
 }
 
@@ -147,6 +156,14 @@ size_t queue_bytes(struct queue *queue)
 {
     pthread_mutex_lock(&queue->lock);
     size_t bytes = queue->bytes;
+    pthread_mutex_unlock(&queue->lock);
+    return bytes;
+}
+
+size_t queue_load(struct queue *queue)
+{
+    pthread_mutex_lock(&queue->lock);
+    size_t bytes = queue->bytes + queue->held;
     pthread_mutex_unlock(&queue->lock);
     return bytes;
 }

@@ -15,7 +15,7 @@ struct queue {
     pthread_mutex_t lock;
     pthread_cond_t not_full;
     struct queue_node *first, **last;
-    size_t bytes, bytes_max, count;
+    size_t bytes, held, bytes_max, count;
     int wake_fd; /* readable while the reader should call queue_pop */
     bool open, waiting, woken;
 };
@@ -24,7 +24,7 @@ struct queue {
 MUST_USE enum err queue_open(struct queue *queue, size_t bytes_max);
 void queue_close(struct queue *queue); /* does not free items: take them all before */
 
-/* Appends an item of this size. Blocks while the queue holds bytes_max or more. Does not wake the
+/* Appends an item of this size. Blocks while queue_load() is bytes_max or more. Does not wake the
  * reader unless it waits (queue_set_waiting) or the queue holds a lot: it takes the item when it
  * wakes for another reason. */
 void queue_push_no_wake(struct queue *queue, void *item, size_t bytes);
@@ -32,12 +32,16 @@ void queue_push_no_wake(struct queue *queue, void *item, size_t bytes);
 /* Called by the reader: whether it wants to be woken by the next item. */
 void queue_set_waiting(struct queue *queue, bool waiting);
 
+/* Called by the reader: so many bytes that it has taken still count toward the limit. */
+void queue_set_held(struct queue *queue, size_t bytes);
+
 /* Appends an item and wakes the reader. Never blocks, so that two threads that write to each other
  * cannot deadlock. */
 void queue_push_now(struct queue *queue, void *item, size_t bytes);
 
 void *queue_pop(struct queue *queue); /* NULL: empty */
 size_t queue_bytes(struct queue *queue);
+size_t queue_load(struct queue *queue); /* its bytes, and those that the reader holds */
 size_t queue_count(struct queue *queue);
 int queue_fd(const struct queue *queue); /* for loop_add_fd */
 

@@ -16,15 +16,11 @@
 #include <assert.h>
 
 enum { NO_NEIGHBOUR = LINK_NEIGHBOURS_MAX, DRAIN_ITEMS = 256 };
-enum { SLICE_ENTRIES = 4096, SLICE_MS = 200 };
-enum { REPORT_MS = 100, REPORT_ENTRIES = 4096, YIELD_ENTRIES = 4, NEAR_ENTRIES = 1024 };
+enum { SLICE_ENTRIES = 4096, SLICE_KEYS = 2048, SLICE_MS = 200 };
+enum { REPORT_MS = 100, REPORT_ENTRIES = 4096, YIELD_ENTRIES = 16, NEAR_ENTRIES = 1024 };
 
 /* A FEED has at most 8 MiB: a slice, and the effect of one entry of the largest size. */
 #define SLICE_BYTES MiB(2)
-
-/* A key that was not used lately costs the state thread a page of state.db, however small its
- * change is. It counts so in the queue, which thus holds about a second of work. */
-enum { KEY_BYTES = 4096, SLICE_KEYS = 2048 };
 
 struct apply_thread {
     struct storage_context *context;
@@ -166,7 +162,7 @@ static enum err publish(struct apply_thread *thread, uint64_t first)
     struct work_item *item =
         applied_item_new(&thread->apply, first, bytes_span(&thread->configs), effects);
     queue_push_no_wake(&thread->context->queues->state, item,
-                       effects->size + item->records->size + slice_keys(thread) * KEY_BYTES);
+                       effects->size + item->records->size + slice_keys(thread) * WORK_KEY_BYTES);
     thread->published_keys = thread->apply.keys.new_keys;
     enum err err = watchers_publish(&thread->watchers, &thread->apply.at, effects);
     (void)watchers_send(&thread->watchers); /* the rest is sent in the next turns */

@@ -14,7 +14,8 @@ static enum err find_tag_start(void *owner, struct span tag, uint64_t *id)
 {
     struct read_service *service = owner;
     struct state_tag tag_state;
-    TRY(state_buffer_find_tag(&service->writer->buffer, &service->writer->state, tag, &tag_state));
+    TRY(state_buffer_find_tag(&service->writer->buffer, state_writer_readable(service->writer), tag,
+                              &tag_state));
     *id = tag_state.first;
     return ERR_NONE;
 }
@@ -23,8 +24,8 @@ static enum err find_newest(void *owner, struct span key, uint64_t *id)
 {
     struct read_service *service = owner;
     struct state_key row;
-    TRY(collection_find(&service->writer->buffer.collection, &service->writer->state.keys, key,
-                        &row));
+    TRY(collection_find(&service->writer->buffer.collection,
+                        &state_writer_readable(service->writer)->keys, key, &row));
     *id = row.id;
     return ERR_NONE;
 }
@@ -33,7 +34,8 @@ static enum err prove_unmatched(void *owner, const struct filter *filter, uint64
                                 uint64_t *clear_to)
 {
     struct state_writer *writer = ((struct read_service *)owner)->writer;
-    return trimmed_tags_prove(&writer->trimmed, &writer->state.store, filter, since, clear_to);
+    return trimmed_tags_prove(&writer->trimmed, &state_writer_readable(writer)->store, filter,
+                              since, clear_to);
 }
 
 static uint64_t value_or_default(uint64_t value, uint64_t default_value, uint64_t max)
@@ -98,7 +100,8 @@ static enum err find_key(struct read_service *service, const struct message_scan
 {
     struct state_writer *writer = service->writer;
     struct state_key row;
-    TRY(collection_find(&writer->buffer.collection, &writer->state.keys, request->after, &row));
+    TRY(collection_find(&writer->buffer.collection, &state_writer_readable(writer)->keys,
+                        request->after, &row));
     bytes_clear(&service->buffers.rows);
     keys->count = row.id > 0 && !row.removed;
     if (keys->count == 0)
@@ -122,7 +125,7 @@ static enum err scan_keys(struct read_service *service, const struct message_sca
         .rows = &service->buffers.rows,
         .next = &service->next,
     };
-    TRY(collection_scan(&writer->buffer.collection, &writer->state.keys, &page));
+    TRY(collection_scan(&writer->buffer.collection, &state_writer_readable(writer)->keys, &page));
     keys->count = page.count;
     keys->at_end = page.at_end;
     keys->next = bytes_span(&service->next);
@@ -159,7 +162,7 @@ enum err read_service_tag_heads(struct read_service *service, uint32_t neighbour
     if (service->writer->lost)
         return ERR_NONE; /* no client follows a node without a state */
     for (uint32_t i = 0; i < request->tags.count; i++) {
-        TRY(state_buffer_find_tag(&service->writer->buffer, &service->writer->state,
+        TRY(state_buffer_find_tag(&service->writer->buffer, state_writer_readable(service->writer),
                                   request->tags.at[i], &tag_state));
         heads[i] = tag_state.last;
     }

@@ -8,6 +8,7 @@
 #include "storage/applied_item.h"
 #include "storage/context.h"
 #include "storage/file/io_yield.h"
+#include "storage/flush_thread.h"
 #include "storage/maintenance/maintenance.h"
 #include "storage/maintenance/retention_plan.h"
 #include "storage/read_service.h"
@@ -94,6 +95,8 @@ struct state_thread {
     struct loop loop;
     struct link link;
     struct state_writer writer;
+    struct flush_thread flusher;
+    uint32_t steps_due; /* of other work, before the next flush */
     struct segment_set segments;
     struct maintenance maintenance;
     struct snapshot_service snapshots;
@@ -118,36 +121,72 @@ static void report_written(struct state_thread *thread)
                    thread->writer.durable);
 }
 
-static enum err flush(struct state_thread *thread)
+/* What waits for the next flush counts as still in the queue, so the apply thread waits when the
+ * disk cannot keep up. A full disk must not stop it: the entry that frees space may be next. */
+static void hold_unwritten(struct state_thread *thread)
 {
-    TRY(state_writer_flush(&thread->writer, &thread->segments, clock_now_ms()));
+    const struct state_buffer *buffer = &thread->writer.buffer;
+    size_t bytes = buffer->bytes + (size_t)buffer->collection.keys.count * WORK_KEY_BYTES;
+    bool has_no_room = state_buffer_is_full(buffer) &&
+                       !state_writer_flush_due(&thread->writer, thread->loop.now_ms);
+    queue_set_held(&thread->context->queues->state, has_no_room ? 0 : bytes);
+}
+
+/* ---- background work ------------------------------------------------------------------------- */
+
+static uint32_t waiting_files(struct state_thread *thread)
+{
+    return segment_set_count_unindexed(&thread->segments) +
+           segment_purge_backlog(&thread->segments, &thread->writer);
+}
+
+static void begin_flush(struct state_thread *thread)
+{
+    thread->steps_due = maintenance_steps(waiting_files(thread), thread->writer.buffer.bytes);
+    state_writer_begin_flush(&thread->writer, &thread->segments, clock_now_ms());
+    hold_unwritten(thread);
+    flush_thread_start(&thread->flusher);
+}
+
+static enum err end_job(struct state_thread *thread)
+{
+    uint64_t checkpoints = thread->writer.checkpoints;
+    flush_thread_join(&thread->flusher);
+    TRY(state_writer_end(&thread->writer, clock_now_ms()));
     report_written(thread);
+    if (thread->writer.checkpoints != checkpoints)
+        work_item_push(&thread->context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
     return ERR_NONE;
 }
 
-static enum err checkpoint(struct state_thread *thread)
+static enum err do_step(struct state_thread *thread, uint64_t now_ms, bool *worked)
 {
-    TRY(state_writer_checkpoint(&thread->writer, clock_now_ms()));
-    report_written(thread);
-    work_item_push(&thread->context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
-    return ERR_NONE;
+    TRY(maintenance_work(&thread->maintenance, &thread->segments, &thread->writer, now_ms, worked));
+    return *worked ? ERR_NONE : snapshot_service_work(&thread->snapshots, now_ms, worked);
 }
 
-/* Does the most urgent piece of work. *worked: there was one. */
+/* Begins or does the most urgent piece of work. *worked: there may be more. */
 static enum err do_work(struct state_thread *thread, bool *worked)
 {
     uint64_t now_ms = thread->loop.now_ms;
-    *worked = true;
+    *worked = false;
     if (thread->writer.lost)
         return snapshot_service_work(&thread->snapshots, now_ms, worked);
-    if (state_writer_flush_due(&thread->writer, now_ms))
-        return flush(thread);
-    if (maintenance_checkpoint_due(&thread->segments, &thread->writer, now_ms))
-        return checkpoint(thread);
-    TRY(maintenance_work(&thread->maintenance, &thread->segments, &thread->writer, now_ms, worked));
-    if (*worked)
+    if (state_writer_is_busy(&thread->writer))
         return ERR_NONE;
-    return snapshot_service_work(&thread->snapshots, now_ms, worked);
+    if (maintenance_checkpoint_due(&thread->segments, &thread->writer, now_ms)) {
+        state_writer_begin_checkpoint(&thread->writer);
+        flush_thread_start(&thread->flusher);
+        return ERR_NONE;
+    }
+    bool flush_due = state_writer_flush_due(&thread->writer, now_ms);
+    if (!flush_due || thread->steps_due > 0)
+        TRY(do_step(thread, now_ms, worked));
+    if (*worked)
+        thread->steps_due -= thread->steps_due > 0;
+    else if (flush_due)
+        begin_flush(thread);
+    return ERR_NONE;
 }
 
 /* ---- work items ------------------------------------------------------------------------------ */
@@ -192,6 +231,8 @@ static enum err on_item(struct state_thread *thread, struct work_item *item)
         break;
     case WORK_REFUSED:
         return snapshot_service_on_refused(&thread->snapshots, (enum err)item->index);
+    case WORK_FLUSHED:
+        return end_job(thread);
     case WORK_STOP:
         loop_stop(&thread->loop, EXIT_DONE);
         break;
@@ -212,29 +253,27 @@ static enum err handle_items(struct state_thread *thread, uint32_t max, uint64_t
         if (item == NULL)
             break;
         err = on_item(thread, item);
-        if (err == ERR_NONE && state_writer_is_overfull(&thread->writer))
-            err = flush(thread);
+        hold_unwritten(thread);
         worker_yield();
         work_item_free(item);
     }
     return err;
 }
 
-/* Handles some items, then does some pieces of work. */
+/* Handles some items, then does one piece of work. */
 static uint32_t on_queue(void *owner)
 {
     struct state_thread *thread = owner;
-    uint32_t count, files = segment_set_count_unindexed(&thread->segments);
-    uint64_t before = thread->applied_bytes;
-    bool worked = true;
+    uint32_t count;
+    bool worked = false;
     bool has_readers = thread->loop.now_ms - thread->request_ms < READERS_MS;
-    worker_set_urgent(has_readers ||
-                      maintenance_is_urgent(files, queue_bytes(&thread->context->queues->state)));
+    size_t waiting_bytes = queue_bytes(&thread->context->queues->state);
+    worker_set_urgent(has_readers || state_buffer_is_full(&thread->writer.buffer) ||
+                      maintenance_is_urgent(waiting_files(thread), waiting_bytes));
     enum err err = handle_items(thread, MAINTENANCE_ROUND_ITEMS, UINT64_MAX, &count);
-    files += segment_purge_backlog(&thread->segments, &thread->writer);
-    uint32_t pieces = maintenance_steps(files, thread->applied_bytes - before);
-    for (; pieces > 0 && worked && err == ERR_NONE && !thread->loop.stopped; pieces--)
+    if (err == ERR_NONE && !thread->loop.stopped)
         err = do_work(thread, &worked);
+    hold_unwritten(thread);
     worker_yield();
     if (err != ERR_NONE)
         stop(thread, "keeper_failed", err);
@@ -261,6 +300,8 @@ static enum err catch_up(struct state_thread *thread, uint64_t needed)
     thread->request_ms = thread->loop.now_ms;
     worker_set_urgent(true);
     enum err err = handle_items(thread, (uint32_t)queue_count(queue), needed, &count);
+    if (count > 0)
+        loop_again(&thread->loop, thread); /* work may have become due */
     if (err != ERR_NONE)
         stop(thread, "keeper_failed", err);
     return err;
@@ -418,6 +459,8 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
         work_item_push(&context->queues->apply, WORK_LOAD, 0,
                        0); /* it loads while segments are opened */
     TRY(state_writer_open_segments(&thread->writer, &thread->segments, context->found));
+    thread->flusher =
+        (struct flush_thread){.writer = &thread->writer, .state_queue = &context->queues->state};
     maintenance_open(&thread->maintenance, context->disk_low_bytes);
     thread->snapshots = (struct snapshot_service){.context = context,
                                                   .link = &thread->link,
@@ -437,10 +480,13 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
 
 static int finish(struct state_thread *thread, int code)
 {
+    flush_thread_join(&thread->flusher);
     if (code != EXIT_DONE)
         return code;
-    return service_exit_code(
-        state_writer_finish(&thread->writer, &thread->segments, clock_now_ms()));
+    enum err err = state_writer_is_busy(&thread->writer) ? end_job(thread) : ERR_NONE;
+    if (err == ERR_NONE)
+        err = state_writer_finish(&thread->writer, &thread->segments, clock_now_ms());
+    return service_exit_code(err);
 }
 
 static void state_thread_close(struct state_thread *thread)

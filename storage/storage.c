@@ -9,6 +9,7 @@
 #include "storage/journal_thread.h"
 #include "storage/log/segment.h"
 #include "storage/recovery.h"
+#include "storage/state/state_buffer.h"
 #include "storage/state_thread.h"
 
 #include <assert.h>
@@ -20,10 +21,13 @@
 enum {
     THREADS = 3,
     JOURNAL_QUEUE_BYTES = 1 << 20,
-    APPLY_QUEUE_BYTES = 64 << 20,
-    STATE_QUEUE_BYTES = 64 << 20,
+    APPLY_QUEUE_BYTES = 32 << 20,
+    STATE_QUEUE_BYTES = 48 << 20,
     MIB = 1 << 20,
 };
+
+_Static_assert(STATE_QUEUE_BYTES >= STATE_BUFFER_ROWS * WORK_KEY_BYTES + STATE_BUFFER_BYTES,
+               "a buffer that makes the apply thread wait is full, and so is flushed");
 
 struct storage;
 

@@ -2,7 +2,7 @@
  * background thread.
  *
  * A checkpoint or a large commit writes a thousand pages in one call. SQLite allows to replace its
- * system calls (xSetSystemCall): in a background thread, pwrite yields every few pages, and puts
+ * system calls (xSetSystemCall): in a background thread, pwrite yields every 64 KiB, and puts
  * each megabyte on the disk. */
 #ifndef STORAGE_FILE_IO_YIELD_H
 #define STORAGE_FILE_IO_YIELD_H

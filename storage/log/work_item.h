@@ -1,8 +1,8 @@
-/* work_item.h - what the three threads of storage pass to one another.
+/* work_item.h - what the threads of storage pass to one another.
  *
  * The journal thread makes entries durable, the apply thread applies them in memory, the state
- * thread writes state.db and serves reads. They share no memory but these items; each belongs to
- * its receiver from the moment it is pushed. */
+ * thread serves reads and has state.db written (flush_thread.h). These three share no memory but
+ * the items; each belongs to its receiver from the moment it is pushed. */
 #ifndef STORAGE_LOG_WORK_ITEM_H
 #define STORAGE_LOG_WORK_ITEM_H
 
@@ -37,11 +37,18 @@ enum work_kind {
     /* from the journal thread to the state thread */
     WORK_REFUSED, /* that snapshot is not installed; `index`: the enum err */
 
+    /* from the flush thread to the state thread */
+    WORK_FLUSHED, /* its job has run */
+
     /* to all */
     WORK_STOP,
 };
 
 enum { WORK_TABLES_MAX = 8 };
+
+/* A key that was not used lately costs a page of state.db, however small its change is, and SQLite
+ * keeps all pages of a transaction in memory. In the state thread's queue it counts as that. */
+enum { WORK_KEY_BYTES = 4096 };
 
 struct work_item {
     enum work_kind kind;

@@ -12,8 +12,8 @@ bool maintenance_is_urgent(uint32_t files, size_t bytes)
 
 uint32_t maintenance_steps(uint32_t files, uint64_t taken)
 {
-    return files > MAINTENANCE_UNSEALED_MAX ? 1 + (uint32_t)(2 * taken / MAINTENANCE_STEP_BYTES + 1)
-                                            : 1;
+    uint64_t more = files > MAINTENANCE_UNSEALED_MAX ? 2 * taken / MAINTENANCE_STEP_BYTES + 1 : 0;
+    return MAINTENANCE_STEPS_MIN + (uint32_t)more;
 }
 
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes)

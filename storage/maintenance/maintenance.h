@@ -12,12 +12,12 @@
 #include "storage/maintenance/segment_repair.h"
 #include "storage/state/state_writer.h"
 
-/* In each round the state thread takes some items from its queue, then does some steps of work: a
- * flush, a checkpoint, a slice of the digest of a file. Both may wait, neither for ever: an item
- * occupies memory; a full segment without its .index occupies memory, and time at the next start.
- */
+/* In each round the state thread takes some items from its queue, then does one step of work, such
+ * as a slice of the digest of a file. No step runs during a flush, so the next flush waits for
+ * some. A full segment without its .index occupies memory, and time at the next start. */
 enum {
     MAINTENANCE_ROUND_ITEMS = 16,
+    MAINTENANCE_STEPS_MIN = 16,        /* between two flushes */
     MAINTENANCE_STEP_BYTES = 64 << 10, /* of a file that one step reads, at least */
 };
 
@@ -29,8 +29,9 @@ enum { MAINTENANCE_UNSEALED_MAX = 1 };
  * queue. */
 bool maintenance_is_urgent(uint32_t files, size_t bytes);
 
-/* The steps of a round that took `taken` bytes from the queue. While files wait to be sealed or
- * deleted, the steps read twice as many bytes, so that the files cannot become more and more. */
+/* The steps that may delay the next flush, after one of `taken` bytes. While files wait to be
+ * sealed or deleted, the steps read twice as many bytes, so that the files cannot become more and
+ * more. */
 uint32_t maintenance_steps(uint32_t files, uint64_t taken);
 
 struct maintenance {

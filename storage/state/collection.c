@@ -1,5 +1,7 @@
 #include "storage/state/collection.h"
 
+#include "common/worker.h"
+
 #include <stdlib.h>
 
 void collection_close(struct collection *collection)
@@ -39,17 +41,35 @@ static struct state_key row_of(const struct collection *collection, uint32_t num
                               SPAN(collection->rows.data + entry->at, entry->size)};
 }
 
+static enum err write_rows(const struct collection *collection, struct state_keys *keys)
+{
+    struct span names[STATE_KEYS_BATCH];
+    struct state_key rows[STATE_KEYS_BATCH];
+    uint32_t count = 0;
+    for (uint32_t number = 0; number < collection->keys.count; number++) {
+        names[count] = string_table_text(&collection->keys, number);
+        rows[count++] = row_of(collection, number);
+        if (count < STATE_KEYS_BATCH)
+            continue;
+        TRY(state_keys_put_batch(keys, names, rows));
+        worker_yield();
+        count = 0;
+    }
+    for (uint32_t i = 0; i < count; i++)
+        TRY(state_keys_put(keys, names[i], &rows[i]));
+    return ERR_NONE;
+}
+
 enum err collection_write(const struct collection *collection, struct state_keys *keys)
 {
     sqlite3_stmt *add_ref = NULL;
-    enum err err = ERR_NONE;
+    enum err err = write_rows(collection, keys);
     for (uint32_t number = 0; number < collection->keys.count && err == ERR_NONE; number++) {
-        struct span key = string_table_text(&collection->keys, number);
-        struct state_key row = row_of(collection, number);
-        err = state_keys_put(keys, key, &row);
-        struct value_ref ref = value_ref_take(&row.row);
-        if (err == ERR_NONE && ref.index != 0)
-            err = log_values_add(keys->store, &add_ref, ref.index, key);
+        struct span row = row_of(collection, number).row;
+        struct value_ref ref = value_ref_take(&row);
+        if (ref.index != 0)
+            err = log_values_add(keys->store, &add_ref, ref.index,
+                                 string_table_text(&collection->keys, number));
     }
     sqlite3_finalize(add_ref);
     return err;
@@ -62,14 +82,26 @@ void collection_clear(struct collection *collection, const uint8_t key[HASH_KEY_
     bytes_clear(&collection->rows);
 }
 
+void collection_swap(struct collection *one, struct collection *other)
+{
+    struct collection first = *one, second = *other;
+    *one = second;
+    *other = first;
+    one->older = first.older;
+    other->older = second.older;
+}
+
 enum err collection_find(const struct collection *collection, struct state_keys *keys,
                          struct span key, struct state_key *row)
 {
-    uint32_t number = string_table_find(&collection->keys, key);
-    if (number == STRING_TABLE_NONE)
-        return state_keys_read(keys, key, row);
-    *row = row_of(collection, number);
-    return ERR_NONE;
+    for (; collection != NULL; collection = collection->older) {
+        uint32_t number = string_table_find(&collection->keys, key);
+        if (number != STRING_TABLE_NONE) {
+            *row = row_of(collection, number);
+            return ERR_NONE;
+        }
+    }
+    return state_keys_read(keys, key, row);
 }
 
 /* ---- a page of keys -------------------------------------------------------------------------- */
@@ -78,7 +110,8 @@ enum err collection_find(const struct collection *collection, struct state_keys 
 struct merge {
     const struct collection *collection;
     struct state_keys *keys;
-    uint32_t *order, count, position;
+    struct span *pending; /* the keys in memory, sorted; one of both collections is there twice */
+    uint32_t count, position;
     struct span stored_key; /* the next one of state.db; empty: no more */
     struct state_key stored_row;
 };
@@ -89,16 +122,24 @@ static bool begins_with(struct span key, struct span prefix)
            (key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0);
 }
 
+static int compare_keys(const void *one, const void *other)
+{
+    return span_compare(*(const struct span *)one, *(const struct span *)other);
+}
+
 static void sort_pending_keys(struct merge *merge, const struct collection_page *page)
 {
-    const struct string_table *keys = &merge->collection->keys;
-    merge->order = bytes_zeroed(keys->count + 1, sizeof *merge->order);
-    for (uint32_t number = 0; number < keys->count; number++) {
-        struct span key = string_table_text(keys, number);
-        if (begins_with(key, page->prefix) && span_compare(key, page->after) > 0)
-            merge->order[merge->count++] = number;
+    for (const struct collection *at = merge->collection; at != NULL; at = at->older) {
+        merge->pending =
+            bytes_resize(merge->pending, merge->count + at->keys.count, sizeof *merge->pending);
+        for (uint32_t number = 0; number < at->keys.count; number++) {
+            struct span key = string_table_text(&at->keys, number);
+            if (begins_with(key, page->prefix) && span_compare(key, page->after) > 0)
+                merge->pending[merge->count++] = key;
+        }
     }
-    string_table_sort(keys, merge->order, merge->count);
+    if (merge->count > 0)
+        qsort(merge->pending, merge->count, sizeof *merge->pending, compare_keys);
 }
 
 static enum err merge_begin(struct merge *merge, const struct collection_page *page)
@@ -119,9 +160,7 @@ static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes 
 {
     bool has_pending = merge->position < merge->count;
     bool has_stored = merge->stored_key.size > 0;
-    uint32_t number = has_pending ? merge->order[merge->position] : 0;
-    struct span text =
-        has_pending ? string_table_text(&merge->collection->keys, number) : (struct span){0};
+    struct span text = has_pending ? merge->pending[merge->position] : (struct span){0};
     int order = has_pending && has_stored ? span_compare(text, merge->stored_key)
                 : has_pending             ? -1
                                           : 1;
@@ -129,11 +168,15 @@ static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes 
     bytes_clear(bytes);
     if (!has_pending && !has_stored)
         return ERR_NONE;
-    *row = order <= 0 ? row_of(merge->collection, number) : merge->stored_row;
+    *row = merge->stored_row;
+    if (order <= 0)
+        TRY(collection_find(merge->collection, merge->keys, text, row));
     bytes_append_span(key, order <= 0 ? text : merge->stored_key);
     bytes_append_span(bytes, row->row);
     row->row = bytes_span(bytes);
-    merge->position += order <= 0;
+    while (order <= 0 && merge->position < merge->count &&
+           span_equal(merge->pending[merge->position], text))
+        merge->position++;
     return order >= 0 ? state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row)
                       : ERR_NONE;
 }
@@ -190,6 +233,6 @@ enum err collection_scan(const struct collection *collection, struct state_keys 
     page->at_end = false;
     enum err err = fill_page(&merge, page, &key, &row);
     state_keys_scan_end(keys);
-    bytes_free(merge.order);
+    bytes_free(merge.pending);
     return err;
 }

@@ -32,6 +32,7 @@ struct collection {
     struct collection_entry *entries; /* by the number of the key */
     uint32_t capacity;
     struct bytes rows;
+    const struct collection *older; /* changes that are being written; may be NULL */
 };
 
 void collection_close(struct collection *collection);
@@ -45,6 +46,9 @@ MUST_USE enum err collection_write(const struct collection *collection, struct s
 
 /* Empties it; also needed once after it was zeroed. `key` is a random number of this process. */
 void collection_clear(struct collection *collection, const uint8_t key[HASH_KEY_SIZE]);
+
+/* Exchanges the changes of two collections. */
+void collection_swap(struct collection *one, struct collection *other);
 
 /* Finds the newest change of a key, here or in state.db; row->id is 0 if the key was never used.
  * The row is as it is stored (value_ref.h), and valid until the next call. ERR_CORRUPT. */

@@ -2,6 +2,8 @@
 
 #include "common/worker.h"
 
+enum { YIELD_OUTCOMES = 256 }; /* they share one row (outcome_packs.h) */
+
 static void add_tag_use(struct state_buffer *buffer, struct span tag, uint64_t id)
 {
     uint32_t known = buffer->tags.count;
@@ -20,7 +22,7 @@ static void add_tag_use(struct state_buffer *buffer, struct span tag, uint64_t i
     changed->count++;
 }
 
-static enum err write_configs(struct state_buffer *buffer, struct state *state)
+static enum err write_configs(const struct state_buffer *buffer, struct state *state)
 {
     struct span rest = bytes_span(&buffer->configs), record;
     while (entry_next(&rest, &record))
@@ -28,7 +30,7 @@ static enum err write_configs(struct state_buffer *buffer, struct state *state)
     return rest.size == 0 ? ERR_NONE : ERR_CORRUPT;
 }
 
-static enum err write_tables(struct state_buffer *buffer, struct state *state)
+static enum err write_tables(const struct state_buffer *buffer, struct state *state)
 {
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         if (buffer->is_changed[table])
@@ -36,13 +38,13 @@ static enum err write_tables(struct state_buffer *buffer, struct state *state)
     return ERR_NONE;
 }
 
-static enum err write_rows(struct state_buffer *buffer, struct state *state)
+static enum err write_rows(const struct state_buffer *buffer, struct state *state)
 {
     struct outcome outcome;
     for (size_t at = 0; at < buffer->outcomes.size; at += sizeof outcome) {
         memcpy(&outcome, buffer->outcomes.data + at, sizeof outcome);
         TRY(state_add_outcome(state, &outcome));
-        if (at / sizeof outcome % YIELD_ROWS == 0)
+        if (at / sizeof outcome % YIELD_OUTCOMES == 0)
             worker_yield();
     }
     for (uint32_t number = 0; number < buffer->tags.count; number++) {
@@ -56,7 +58,7 @@ static enum err write_rows(struct state_buffer *buffer, struct state *state)
     return write_configs(buffer, state);
 }
 
-static void clear(struct state_buffer *buffer)
+void state_buffer_clear(struct state_buffer *buffer)
 {
     bytes_clear(&buffer->outcomes);
     bytes_clear(&buffer->configs);
@@ -73,7 +75,7 @@ void state_buffer_open(struct state_buffer *buffer, const uint8_t key[HASH_KEY_S
                        const struct apply_mark *at)
 {
     memcpy(buffer->key, key, HASH_KEY_SIZE);
-    clear(buffer);
+    state_buffer_clear(buffer);
     buffer->at = *at;
     buffer->newest = at->index;
 }
@@ -137,31 +139,63 @@ bool state_buffer_is_full(const struct state_buffer *buffer)
            buffer->bytes >= STATE_BUFFER_BYTES;
 }
 
-enum err state_buffer_write(struct state_buffer *buffer, struct state *state, uint64_t keep_index)
+#define SWAP(field)                                    \
+    do {                                               \
+        __typeof__(buffer->field) was = buffer->field; \
+        buffer->field = frozen->field;                 \
+        frozen->field = was;                           \
+    } while (0)
+
+void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *frozen)
+{
+    SWAP(outcomes);
+    SWAP(configs);
+    SWAP(tags);
+    SWAP(changed);
+    SWAP(changed_capacity);
+    collection_swap(&buffer->collection, &frozen->collection);
+    frozen->at = buffer->at;
+    frozen->dirty = buffer->dirty;
+    memcpy(frozen->is_changed, buffer->is_changed, sizeof frozen->is_changed);
+    if (memchr(buffer->is_changed, true, sizeof buffer->is_changed) != NULL)
+        frozen->tables = buffer->tables;
+    state_buffer_clear(buffer);
+    buffer->older = frozen;
+    buffer->collection.older = &frozen->collection;
+}
+
+enum err state_buffer_write(const struct state_buffer *buffer, struct state *state,
+                            uint64_t keep_index)
 {
     TRY(state_begin(state));
     enum err err = write_rows(buffer, state);
     if (err == ERR_NONE)
         err = state_commit(state, &buffer->at, keep_index);
-    if (err != ERR_NONE) {
+    if (err != ERR_NONE)
         state_rollback(state);
-        return err;
-    }
-    clear(buffer);
-    return ERR_NONE;
+    return err;
+}
+
+/* Uses that state.db has already, because a write has just ended, are not counted twice. */
+static void add_waiting_uses(const struct state_buffer *buffer, struct span tag,
+                             struct state_tag *out)
+{
+    uint32_t number = string_table_find(&buffer->tags, tag);
+    if (number == STRING_TABLE_NONE || buffer->changed[number].last <= out->last)
+        return;
+    const struct state_tag *changed = &buffer->changed[number];
+    if (out->count == 0)
+        out->first = changed->first;
+    out->last = changed->last;
+    out->count += changed->count;
 }
 
 enum err state_buffer_find_tag(const struct state_buffer *buffer, struct state *state,
                                struct span tag, struct state_tag *out)
 {
     TRY(state_find_tag(state, tag, out));
-    uint32_t number = string_table_find(&buffer->tags, tag);
-    if (number == STRING_TABLE_NONE)
-        return ERR_NONE;
-    const struct state_tag *changed = &buffer->changed[number];
-    if (out->count == 0)
-        out->first = changed->first;
-    out->last = changed->last;
-    out->count += changed->count;
+    if (buffer->older != NULL)
+        add_waiting_uses(buffer->older, tag, out);
+    add_waiting_uses(buffer, tag, out);
     return ERR_NONE;
 }

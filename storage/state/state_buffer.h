@@ -34,6 +34,7 @@ struct state_buffer {
     uint32_t rows;                      /* of tags and keys */
     size_t bytes;                       /* of the bodies of all changes */
     bool dirty;                         /* something was added since the last write */
+    const struct state_buffer *older;   /* what is being written; may be NULL */
 };
 
 /* `key` is a random number of this process; `at` is the mark of state.db. The caller has read
@@ -57,10 +58,17 @@ MUST_USE enum err state_buffer_set_table(struct state_buffer *buffer, enum apply
 
 bool state_buffer_is_full(const struct state_buffer *buffer);
 
-/* Writes everything in one transaction, and empties the buffer. ERR_NOSPACE: nothing is written,
- * and the buffer is as before.  After another error the node stops. */
-MUST_USE enum err state_buffer_write(struct state_buffer *buffer, struct state *state,
+/* Moves everything to `frozen`, which is empty. Lookups in `buffer` find it there until it is
+ * cleared, so another thread can write it meanwhile. */
+void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *frozen);
+
+/* Writes everything in one transaction. ERR_NOSPACE: nothing is written. After another error the
+ * node stops. */
+MUST_USE enum err state_buffer_write(const struct state_buffer *buffer, struct state *state,
                                      uint64_t keep_index);
+
+/* Empties the buffer after it was written. */
+void state_buffer_clear(struct state_buffer *buffer);
 
 /* Finds the use of a tag, in state.db and here together. ERR_CORRUPT. */
 MUST_USE enum err state_buffer_find_tag(const struct state_buffer *buffer, struct state *state,

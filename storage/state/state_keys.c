@@ -44,21 +44,29 @@ static enum err prepare_reads(struct state_keys *keys)
 }
 
 /* Changes the row in its place: a REPLACE would write SQLite's index of the keys too. */
-#define UPSERT                                                                   \
-    "INSERT INTO keys VALUES(?1, ?2, ?3, ?4, ?5) ON CONFLICT(key) DO UPDATE SET" \
+#define UPSERT(rows)                                                 \
+    "INSERT INTO keys VALUES" rows " ON CONFLICT(key) DO UPDATE SET" \
     " id = excluded.id, removed = excluded.removed, row = excluded.row, crc = excluded.crc"
+#define ROW         "(?, ?, ?, ?, ?)"
+#define TWICE(rows) rows "," rows
+
+enum { COLUMNS = 5 };
 
 enum err state_keys_open(struct state_keys *keys, struct store *store, bool writes)
 {
+    _Static_assert(STATE_KEYS_BATCH == 32, "as many rows as in the statement");
     keys->store = store;
-    if (writes)
-        TRY(store_prepare(store, UPSERT, &keys->put));
+    if (writes) {
+        TRY(store_prepare(store, UPSERT(ROW), &keys->put));
+        TRY(store_prepare(store, UPSERT(TWICE(TWICE(TWICE(TWICE(TWICE(ROW)))))), &keys->put_batch));
+    }
     return prepare_reads(keys);
 }
 
 void state_keys_close(struct state_keys *keys)
 {
     sqlite3_finalize(keys->put);
+    sqlite3_finalize(keys->put_batch);
     sqlite3_finalize(keys->read);
     sqlite3_finalize(keys->scan);
     sqlite3_finalize(keys->neighbours);
@@ -66,16 +74,30 @@ void state_keys_close(struct state_keys *keys)
     *keys = (struct state_keys){0};
 }
 
+static enum err put_rows(struct store *store, sqlite3_stmt *put, const struct span *names,
+                         const struct state_key *rows, int count)
+{
+    for (int i = 0; i < count; i++) {
+        bind_blob(put, COLUMNS * i + 1, names[i]);
+        bind_u64(put, COLUMNS * i + 2, rows[i].id);
+        bind_u64(put, COLUMNS * i + 3, rows[i].removed);
+        bind_blob(put, COLUMNS * i + 4, rows[i].row);
+        bind_u64(put, COLUMNS * i + 5, crc_of(names[i], &rows[i]));
+    }
+    enum err err = store_step(store, put, NULL);
+    sqlite3_clear_bindings(put);
+    return err;
+}
+
 enum err state_keys_put(struct state_keys *keys, struct span key, const struct state_key *row)
 {
-    bind_blob(keys->put, 1, key);
-    bind_u64(keys->put, 2, row->id);
-    bind_u64(keys->put, 3, row->removed);
-    bind_blob(keys->put, 4, row->row);
-    bind_u64(keys->put, 5, crc_of(key, row));
-    enum err err = store_step(keys->store, keys->put, NULL);
-    sqlite3_clear_bindings(keys->put);
-    return err;
+    return put_rows(keys->store, keys->put, &key, row, 1);
+}
+
+enum err state_keys_put_batch(struct state_keys *keys, const struct span *names,
+                              const struct state_key *rows)
+{
+    return put_rows(keys->store, keys->put_batch, names, rows, STATE_KEYS_BATCH);
 }
 
 /* Makes sure that a missing key is not just hidden. A flipped bit in the index can lead the search

@@ -6,6 +6,7 @@
 #include "storage/file/disk_space.h"
 #include "storage/state/index_rebuild.h"
 
+#include <assert.h>
 #include <limits.h>
 #include <stdio.h>
 
@@ -25,6 +26,7 @@ static enum err open_state(struct state_writer *writer, const char *path,
     TRY(state_read_mark(&writer->state, mark));
     TRY(state_tables_read(&writer->state.store, &writer->buffer.tables));
     TRY(trimmed_tags_open(&writer->trimmed, &writer->state.store));
+    TRY(state_open_reader(&writer->reader, path));
     return mark->index > found->last_index ? ERR_CORRUPT : ERR_NONE;
 }
 
@@ -39,6 +41,7 @@ static enum err replace_state(struct state_writer *writer, const char *home, con
         return ERR_IO;
     }
     log_warn("state_made_anew", kv_text("path", path));
+    state_close(&writer->reader);
     state_close(&writer->state);
     TRY(state_remove(path));
     TRY(store_sync_directory(home));
@@ -63,6 +66,7 @@ enum err state_writer_open(struct state_writer *writer, const char *home,
     TRY(err);
     random_fill(key, sizeof key);
     state_buffer_open(&writer->buffer, key, &mark);
+    state_buffer_open(&writer->frozen, key, &mark);
     writer->written = mark.index;
     writer->durable = 0;
     writer->written_at = mark;
@@ -98,6 +102,8 @@ enum err state_writer_finish(struct state_writer *writer, struct segment_set *se
 void state_writer_close(struct state_writer *writer)
 {
     state_buffer_close(&writer->buffer);
+    state_buffer_close(&writer->frozen);
+    state_close(&writer->reader);
     state_close(&writer->state);
     *writer = (struct state_writer){0};
 }
@@ -129,31 +135,100 @@ enum err state_writer_add_effects(struct state_writer *writer, struct segment_se
     return effects.size == 0 ? ERR_NONE : ERR_CORRUPT;
 }
 
+static bool is_dirty(const struct state_writer *writer)
+{
+    return writer->buffer.dirty || writer->frozen.dirty;
+}
+
 bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms)
 {
     bool due = state_buffer_is_full(&writer->buffer) ||
-               (writer->buffer.dirty && now_ms - writer->flushed_ms >= STATE_BUFFER_MS);
+               (is_dirty(writer) && now_ms - writer->flushed_ms >= STATE_BUFFER_MS);
     return due && has_free_space(writer);
 }
 
-bool state_writer_is_overfull(const struct state_writer *writer)
+void state_writer_begin_flush(struct state_writer *writer, struct segment_set *segments,
+                              uint64_t now_ms)
 {
-    return writer->buffer.collection.keys.count >= STATE_BUFFER_ROWS && has_free_space(writer);
+    assert(!state_writer_is_busy(writer));
+    writer->job.kind = STATE_JOB_FLUSH;
+    writer->flushed_ms = now_ms;
+    if (writer->frozen.dirty)
+        return; /* the last flush found no room, and is repeated as it was */
+    writer->job.keep_index = keep_index(segments);
+    state_buffer_freeze(&writer->buffer, &writer->frozen);
+}
+
+void state_writer_begin_checkpoint(struct state_writer *writer)
+{
+    assert(!state_writer_is_busy(writer));
+    writer->job.kind = STATE_JOB_CHECKPOINT;
+}
+
+/* Only what is read back counts as durable. */
+static enum err run_checkpoint(struct state *state, struct state_job *job)
+{
+    TRY(store_checkpoint(&state->store));
+    TRY(state_read_mark(state, &job->mark));
+    return log_values_first(&state->store, &job->first_ref);
+}
+
+void state_writer_run(struct state_writer *writer)
+{
+    struct state_job *job = &writer->job;
+    job->err = job->kind == STATE_JOB_FLUSH
+                   ? state_buffer_write(&writer->frozen, &writer->state, job->keep_index)
+                   : run_checkpoint(&writer->state, job);
+}
+
+static enum err end_flush(struct state_writer *writer, enum err err)
+{
+    if (err == ERR_NOSPACE)
+        return ERR_NONE;
+    TRY(err);
+    writer->written = writer->frozen.at.index;
+    writer->written_at = writer->frozen.at;
+    writer->flushes++;
+    state_buffer_clear(&writer->frozen);
+    return ERR_NONE;
+}
+
+static enum err end_checkpoint(struct state_writer *writer, enum err err, uint64_t now_ms)
+{
+    if (err == ERR_BUSY || err == ERR_LOCKED || err == ERR_NOSPACE) {
+        writer->not_before_ms =
+            now_ms + (err == ERR_NOSPACE ? STATE_WRITER_FULL_MS : STATE_WRITER_RETRY_MS);
+        return ERR_NONE;
+    }
+    TRY(err);
+    writer->durable = writer->job.mark.index;
+    writer->durable_at = writer->job.mark;
+    writer->first_ref = writer->job.first_ref;
+    writer->has_copied = false;
+    writer->checkpoint_ms = now_ms;
+    writer->checkpoints++;
+    return ERR_NONE;
+}
+
+enum err state_writer_end(struct state_writer *writer, uint64_t now_ms)
+{
+    struct state_job *job = &writer->job;
+    enum err err = job->kind == STATE_JOB_FLUSH ? end_flush(writer, job->err)
+                                                : end_checkpoint(writer, job->err, now_ms);
+    job->kind = STATE_JOB_NONE;
+    return state_damage_on_corrupt(writer->state.store.path, err);
 }
 
 enum err state_writer_flush(struct state_writer *writer, struct segment_set *segments,
                             uint64_t now_ms)
 {
-    if (!writer->buffer.dirty)
-        return ERR_NONE;
-    writer->flushed_ms = now_ms;
-    enum err err = state_buffer_write(&writer->buffer, &writer->state, keep_index(segments));
-    if (err == ERR_NOSPACE)
-        return ERR_NONE;
-    TRY(state_damage_on_corrupt(writer->state.store.path, err));
-    writer->written = writer->buffer.at.index;
-    writer->written_at = writer->buffer.at;
-    writer->flushes++;
+    while (is_dirty(writer)) {
+        state_writer_begin_flush(writer, segments, now_ms);
+        state_writer_run(writer);
+        TRY(state_writer_end(writer, now_ms));
+        if (writer->frozen.dirty)
+            break;
+    }
     return ERR_NONE;
 }
 
@@ -179,12 +254,15 @@ enum err state_writer_copy_values(struct state_writer *writer, struct segment_se
         return ERR_NONE;
     }
     TRY(state_damage_on_corrupt(writer->state.store.path, err));
-    return step->done ? state_writer_checkpoint(writer, now_ms) : ERR_NONE;
+    writer->has_copied = step->done;
+    return ERR_NONE;
 }
 
 bool state_writer_checkpoint_due(const struct state_writer *writer, struct segment_set *segments,
                                  uint64_t now_ms)
 {
+    if (writer->has_copied && now_ms >= writer->not_before_ms)
+        return true;
     if (writer->durable >= writer->written || now_ms < writer->not_before_ms)
         return false;
     const struct segment_handle *open = segment_set_first_unindexed(segments);
@@ -196,21 +274,7 @@ bool state_writer_checkpoint_due(const struct state_writer *writer, struct segme
 
 enum err state_writer_checkpoint(struct state_writer *writer, uint64_t now_ms)
 {
-    struct apply_mark mark;
-    enum err err = store_checkpoint(&writer->state.store);
-    if (err == ERR_BUSY || err == ERR_LOCKED || err == ERR_NOSPACE) {
-        writer->not_before_ms =
-            now_ms + (err == ERR_NOSPACE ? STATE_WRITER_FULL_MS : STATE_WRITER_RETRY_MS);
-        return ERR_NONE;
-    }
-    if (err == ERR_NONE)
-        err = state_read_mark(&writer->state, &mark); /* only what is read back counts as durable */
-    if (err == ERR_NONE)
-        err = log_values_first(&writer->state.store, &writer->first_ref);
-    TRY(state_damage_on_corrupt(writer->state.store.path, err));
-    writer->durable = mark.index;
-    writer->durable_at = mark;
-    writer->checkpoint_ms = now_ms;
-    writer->checkpoints++;
-    return ERR_NONE;
+    state_writer_begin_checkpoint(writer);
+    state_writer_run(writer);
+    return state_writer_end(writer, now_ms);
 }

@@ -3,7 +3,11 @@
  *
  * Flushed means that a reader finds them; durable means that a checkpoint was completed, synced and
  * read back. The log is durable long before, so state.db may be late: what it lacks after a crash
- * is applied again. */
+ * is applied again.
+ *
+ * A flush or a checkpoint is a job in three parts: begin, state_writer_run(), state_writer_end().
+ * The second part may run in another thread. Meanwhile changes can be added and read, but nothing
+ * else may use `state`. */
 #ifndef STORAGE_STATE_STATE_WRITER_H
 #define STORAGE_STATE_STATE_WRITER_H
 
@@ -18,13 +22,26 @@ enum {
     STATE_WRITER_FULL_MS = 2000  /* after the disk was full */
 };
 
+struct state_job {
+    enum { STATE_JOB_NONE, STATE_JOB_FLUSH, STATE_JOB_CHECKPOINT } kind;
+    uint64_t keep_index; /* of a flush */
+    /* the results */
+    enum err err;
+    struct apply_mark mark; /* of a checkpoint */
+    uint64_t first_ref;
+};
+
 struct state_writer {
     bool lost; /* there is no state, and the log cannot rebuild it: nothing is applied or read */
     struct state state;
+    struct state reader; /* for reads during a job */
     struct state_buffer buffer;
+    struct state_buffer frozen; /* is being written, or waits for disk space */
+    struct state_job job;
     struct trimmed_tags trimmed;
     uint64_t written, durable;          /* log indexes */
     uint64_t first_ref;                 /* log_values_first() of the durable state */
+    bool has_copied;                    /* values wait for a checkpoint */
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
     uint64_t not_before_ms;             /* of the next checkpoint */
     struct apply_mark written_at, durable_at;
@@ -55,11 +72,27 @@ MUST_USE enum err state_writer_add_effects(struct state_writer *writer,
 /* True: the buffer is to be written now. Never on a full disk; the buffer stays small then, because
  * the journal accepts no entries either. */
 bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms);
-/* True: it is to be written before anything is added, even though a read waits. SQLite keeps all
- * pages of a transaction in memory, up to four for a key. */
-bool state_writer_is_overfull(const struct state_writer *writer);
-/* Writes the buffer; on a full disk it waits there. After an error the node stops. ERR_IO: the disk
- * refused, or the state is damaged, which is noted for the next start. */
+void state_writer_begin_flush(struct state_writer *writer, struct segment_set *segments,
+                              uint64_t now_ms);
+void state_writer_begin_checkpoint(struct state_writer *writer);
+void state_writer_run(struct state_writer *writer);
+/* Raises `written` or `durable`. If the disk is full, or a reader is in the way of a checkpoint,
+ * the job becomes due again later. After an error the node stops. ERR_IO: the disk refused, or the
+ * state is damaged, which is noted for the next start. */
+MUST_USE enum err state_writer_end(struct state_writer *writer, uint64_t now_ms);
+
+static inline bool state_writer_is_busy(const struct state_writer *writer)
+{
+    return writer->job.kind != STATE_JOB_NONE;
+}
+
+/* The connection for reads. Together with `buffer` it has all changes that were added. */
+static inline struct state *state_writer_readable(struct state_writer *writer)
+{
+    return state_writer_is_busy(writer) ? &writer->reader : &writer->state;
+}
+
+/* Writes all that waits, in this thread. Errors: as state_writer_end(). */
 MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment_set *segments,
                                      uint64_t now_ms);
 
@@ -67,7 +100,7 @@ MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment
 MUST_USE enum err state_writer_record_trim(struct state_writer *writer,
                                            struct segment_set *segments);
 
-/* Does one step of log_values_copy(), and after the last one a checkpoint, which raises
+/* Does one step of log_values_copy(). After the last one a checkpoint is due, which raises
  * `first_ref`. On a full disk it is tried again later. Errors: as state_writer_flush(). */
 MUST_USE enum err state_writer_copy_values(struct state_writer *writer,
                                            struct segment_set *segments, uint64_t last,
@@ -77,8 +110,7 @@ MUST_USE enum err state_writer_copy_values(struct state_writer *writer,
  * ago. */
 bool state_writer_checkpoint_due(const struct state_writer *writer, struct segment_set *segments,
                                  uint64_t now_ms);
-/* Makes a checkpoint and raises `durable`. If a reader is in the way or the disk is full, it is
- * tried again later. Errors: as state_writer_flush(). */
+/* Makes a checkpoint in this thread. Errors: as state_writer_end(). */
 MUST_USE enum err state_writer_checkpoint(struct state_writer *writer, uint64_t now_ms);
 
 #endif

@@ -68,10 +68,16 @@ static inline void begin_part(struct node *node, uint32_t part)
     segment_set_add(&node->segments, node->paths[part], node->kit.last + 1);
 }
 
+static inline void write_buffer(struct state_buffer *buffer, struct state *state, uint64_t keep)
+{
+    CHECK(state_buffer_write(buffer, state, keep) == ERR_NONE);
+    state_buffer_clear(buffer);
+}
+
 static inline void write_state(struct node *node)
 {
     const struct segment_handle *open = segment_set_first_unindexed(&node->segments);
-    CHECK(state_buffer_write(&node->flush, &node->state, open ? open->first : 0) == ERR_NONE);
+    write_buffer(&node->flush, &node->state, open ? open->first : 0);
 }
 
 static inline void take_into(struct state_buffer *buffer, const struct effect *effect)

@@ -1,7 +1,15 @@
 /* The apply and state threads when keys come faster than state.db takes them. */
+#include "protocol/net/link.h"
+
+static link_handler on_keys;
+#define KIT_STATE_HANDLERS ON(KEYS_ARE, on_keys)
+
+#include "protocol/wire.h"
+#include "storage/file/io_yield.h"
 #include "tests/kit/test.h"
 #include "tests/kit/threads_kit.h"
 
+#include <fcntl.h>
 #include <stdatomic.h>
 
 enum { PUT_KEYS = 1000, PUTS = 60, KEYS = PUTS * PUT_KEYS, LARGE_PUTS = 48 };
@@ -17,6 +25,18 @@ static void push_item(struct queue *queue, size_t bytes)
     item->kind = WORK_GONE;
     item->path = bytes_zeroed(1, 1);
     queue_push_now(queue, item, bytes);
+}
+
+static atomic_bool is_flush_held, flush_stands;
+
+/* In place of that of libc: the flush thread stands still when it has written a megabyte. */
+int sync_file_range(int fd, off_t from, off_t size, unsigned flags)
+{
+    while (atomic_load(&is_flush_held)) {
+        atomic_store(&flush_stands, true);
+        usleep(1000);
+    }
+    return 0;
 }
 
 /* In place of that of libc: the state thread stands still, as behind a slow disk. */
@@ -206,7 +226,92 @@ TEST(behind_a_long_queue_a_read_waits_only_for_its_index)
     CHECK(read_behind(MiB(1), 3) == 4);
 }
 
-TEST_MAIN(T(behind_a_long_queue_a_read_waits_only_for_its_index),
+static struct {
+    uint64_t replies, count, first_id, last_id;
+} found;
+
+static enum err on_keys(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct span rest = message->keys_are.rows, row, hash;
+    struct change change;
+    uint64_t ts;
+    CHECK(message->keys_are.error.size == 0);
+    for (found.count = 0; wire_take(&rest, &row); found.count++) {
+        CHECK(change_row_decode(row, &found.last_id, &ts, &hash, &change) == ERR_NONE);
+        found.first_id = found.count == 0 ? found.last_id : found.first_id;
+    }
+    found.replies++;
+    return ERR_NONE;
+}
+
+static void scan(struct kit_threads *threads, struct message_scan_keys request)
+{
+    uint64_t before = found.replies;
+    struct message message = {.type = MESSAGE_SCAN_KEYS, .scan_keys = request};
+    CHECK(link_send(&threads->to_state, 0, &message) == ERR_NONE);
+    KIT_WAIT(threads, found.replies > before);
+}
+
+/* Commits one put of the keys k00000, k00001 and so on, from number `first` on. */
+static void put_range(struct kit_threads *threads, struct log_kit *kit, uint32_t first, size_t size)
+{
+    static const uint8_t data[2000];
+    SCOPED(bytes) body = {0};
+    char key[16];
+    change_body_begin(&body, PUT_KEYS);
+    for (uint32_t i = 0; i < PUT_KEYS; i++) {
+        snprintf(key, sizeof key, "k%05u", first + i);
+        change_body_add(
+            &body,
+            &(struct change){.has_key = true, .key = SPAN_TEXT(key), .data = SPAN(data, size)});
+    }
+    kit_store(threads, kit_raw(kit, kit->last + 1, 1, bytes_span(&body)));
+    kit_commit(threads, kit->last, 1);
+}
+
+/* Keys 0 to 999 are in state.db, 500 to 1499 are being written, and 1000 to 1999 wait. */
+TEST(during_a_flush_reads_see_all_keys_and_apply_stops_at_its_limit)
+{
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    io_yield_install();
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    put_range(&threads, &kit, 0, 1);
+    KIT_WAIT(&threads, threads.applied == 1);
+    kit_stop(&threads);
+    kit_start(&threads);
+    atomic_store(&is_flush_held, true);
+    put_range(&threads, &kit, 500, 2000);
+    KIT_WAIT(&threads, atomic_load(&flush_stands));
+    put_range(&threads, &kit, 1000, 1);
+    KIT_WAIT(&threads, threads.applied == 3);
+    const struct {
+        const char *key;
+        uint64_t id;
+    } newest[] = {{"k00499", 500}, {"k00500", 1001}, {"k01000", 2001}};
+    for (size_t i = 0; i < COUNT_OF(newest); i++) {
+        scan(&threads,
+             (struct message_scan_keys){.exact = true, .after = SPAN_TEXT(newest[i].key)});
+        CHECK(found.count == 1 && found.first_id == newest[i].id);
+    }
+    scan(&threads, (struct message_scan_keys){.after = SPAN_TEXT("k00998"), .limit = 3});
+    CHECK(found.count == 3 && found.first_id == 1500 && found.last_id == 2002);
+
+    for (uint32_t put = 2; put < PUTS; put++)
+        put_range(&threads, &kit, put * PUT_KEYS, 1);
+    struct queue *queue = &threads.queues.state;
+    KIT_WAIT(&threads, queue_count(queue) == 0 && queue_load(queue) >= queue->bytes_max);
+    CHECK(kit_read(&threads, (struct message_read){.limit = 1}, NULL)->last_id < KEYS / 2);
+    atomic_store(&is_flush_held, false);
+    KIT_WAIT(&threads, threads.applied == kit.last);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
+TEST_MAIN(T(during_a_flush_reads_see_all_keys_and_apply_stops_at_its_limit),
+          T(behind_a_long_queue_a_read_waits_only_for_its_index),
           T(requests_are_served_while_the_queue_stays_full),
           T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait),
           T(apply_that_is_behind_leaves_new_entries_in_the_queue))

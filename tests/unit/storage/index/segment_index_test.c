@@ -247,9 +247,9 @@ TEST(replay_from_zero_equals_the_live_state)
         state_buffer_set_mark(&again.flush, &again.apply.at);
         bytes_close(&effects);
         if (n % 13 == 0)
-            CHECK(state_buffer_write(&again.flush, &again.state, 0) == ERR_NONE);
+            write_buffer(&again.flush, &again.state, 0);
     }
-    CHECK(state_buffer_write(&again.flush, &again.state, 0) == ERR_NONE);
+    write_buffer(&again.flush, &again.state, 0);
     CHECK(state_hash_of(&again.state, again_hash) == ERR_NONE);
     CHECK(memcmp(live_hash, again_hash, HASH_SIZE) == 0);
     apply_close(&again.apply);

@@ -6,16 +6,16 @@ enum { MIB = 1 << 20, FILE_BYTES = 64 << 20 };
 
 TEST(nothing_waits_and_nobody_hurries)
 {
-    CHECK(!maintenance_is_urgent(0, 0) && maintenance_steps(0, MIB) == 1);
+    CHECK(!maintenance_is_urgent(0, 0) && maintenance_steps(0, MIB) == MAINTENANCE_STEPS_MIN);
     CHECK(!maintenance_is_urgent(MAINTENANCE_UNSEALED_MAX, MAINTENANCE_QUEUE_BYTES_MAX) &&
-          maintenance_steps(MAINTENANCE_UNSEALED_MAX, MIB) == 1);
+          maintenance_steps(MAINTENANCE_UNSEALED_MAX, MIB) == MAINTENANCE_STEPS_MIN);
 }
 
 TEST(who_is_behind_hurries)
 {
     CHECK(maintenance_is_urgent(0, MAINTENANCE_QUEUE_BYTES_MAX + 1));
     CHECK(maintenance_is_urgent(MAINTENANCE_UNSEALED_MAX + 1, 0));
-    CHECK(maintenance_steps(MAINTENANCE_UNSEALED_MAX + 1, 0) > 1);
+    CHECK(maintenance_steps(MAINTENANCE_UNSEALED_MAX + 1, 0) > MAINTENANCE_STEPS_MIN);
     CHECK(maintenance_steps(MAINTENANCE_UNSEALED_MAX + 1, MIB) * (uint64_t)MAINTENANCE_STEP_BYTES >=
           2 * (uint64_t)MIB);
 }

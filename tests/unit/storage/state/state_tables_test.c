@@ -67,13 +67,17 @@ static uint64_t read_scopes(void)
 TEST(a_table_is_written_with_the_mark_after_it_has_changed)
 {
     CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE);
+    state_buffer_clear(&buffer);
     CHECK(!has_table() && read_scopes() == 0); /* older versions still open the file */
     add_scope("*");
     CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE && read_scopes() == 1);
+    state_buffer_clear(&buffer);
     add_scope("coke");
     CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE && read_scopes() == 2);
+    state_buffer_clear(&buffer);
     CHECK(store_run(&state.store, "DELETE FROM tables") == ERR_NONE);
     CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE); /* nothing has changed */
+    state_buffer_clear(&buffer);
     tables = (struct apply_tables){0};
     CHECK(read_scopes() == 0);
 }
@@ -84,6 +88,7 @@ TEST(a_damaged_table_is_noticed)
     SCOPED(state_check) check = {0};
     add_scope("*");
     CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE);
+    state_buffer_clear(&buffer);
     CHECK(state_check_step(&check, &state, &done) == ERR_NONE);
     state_check_close(&check);
     CHECK(store_run(&state.store, "UPDATE tables SET rows = zeroblob(592)") == ERR_NONE);
