@@ -43,17 +43,21 @@ static void set_state(struct disk_space *space, enum disk_space_state state)
            kv_text("state", state_names[state]), kv_u64("free_bytes", space->free_bytes));
 }
 
+/* Also enlarges a ballast that was created with a lower setting. */
 static void create_ballast(struct disk_space *space)
 {
-    if (space->has_ballast || space->ballast_bytes == 0 ||
-        space->free_bytes < space->low_bytes + space->ballast_bytes)
+    struct stat at = {0};
+    (void)!stat(space->ballast, &at);
+    uint64_t missing = space->ballast_bytes - min_u64(space->ballast_bytes, (uint64_t)at.st_size);
+    if (missing == 0 || space->free_bytes < space->low_bytes + missing)
         return;
     int fd = open(space->ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int cause = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)space->ballast_bytes);
-    space->has_ballast = cause == 0;
+    space->has_ballast = space->has_ballast || cause == 0;
     if (cause != 0) {
         (void)!disk_io_refused(cause, "ballast_not_laid", space->ballast);
-        (void)!unlink(space->ballast); /* it has taken what there was */
+        /* It has taken what there was. */
+        (void)!(space->has_ballast ? ftruncate(fd, at.st_size) : unlink(space->ballast));
     }
     if (fd >= 0)
         close(fd);

@@ -6,6 +6,7 @@
 #include "tests/kit/storage_kit.h"
 
 #include <sys/file.h>
+#include <sys/stat.h>
 
 enum { MIB = 1 << 20, MARGIN_MIB = 20, LOW_MIB = 40, BALLAST_MIB = 8 };
 
@@ -55,6 +56,27 @@ TEST(a_full_disk_costs_the_ballast_once)
     CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH);
     CHECK(space.has_ballast);
     disk_space_close(&space);
+    unmount(&kit);
+}
+
+static uint64_t ballast_mib_after_start(const struct kit *kit, uint64_t configured_mib)
+{
+    struct disk_space space = {0};
+    struct stat at = {0};
+    disk_space_open(&space, kit->dir, LOW_MIB * MIB, configured_mib * MIB);
+    CHECK(space.has_ballast && stat(space.ballast, &at) == 0);
+    disk_space_close(&space);
+    return (uint64_t)at.st_size / MIB;
+}
+
+TEST(an_existing_ballast_grows_to_the_configured_size_if_there_is_room)
+{
+    struct kit kit = kit_make();
+    if (!mount_small(&kit))
+        skip();
+    CHECK(ballast_mib_after_start(&kit, 30) == 30);
+    CHECK(ballast_mib_after_start(&kit, 70) == 30);
+    CHECK(ballast_mib_after_start(&kit, 50) == 50);
     unmount(&kit);
 }
 
@@ -119,5 +141,6 @@ TEST(a_start_on_a_full_disk_takes_the_ballast_and_only_under_the_lock)
 }
 
 TEST_MAIN(T(low_is_told_and_ends_by_itself), T(a_full_disk_costs_the_ballast_once),
+          T(an_existing_ballast_grows_to_the_configured_size_if_there_is_room),
           T(a_start_on_a_full_disk_takes_the_ballast_and_only_under_the_lock),
           T(a_journal_on_a_full_disk_loses_nothing))
