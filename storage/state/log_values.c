@@ -4,7 +4,7 @@
 #include "storage/file/columns.h"
 #include "storage/state/value_ref.h"
 
-enum { STEP_ROWS = 256, STEP_BYTES = 1 << 20 };
+enum { STEP_ROWS = 256, STEP_BYTES = 1 << 20, CHECK_ROWS = 1024 };
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
@@ -92,6 +92,53 @@ enum err log_values_first(struct store *store, uint64_t *index)
         return ERR_NONE;
     TRY(store_prepare(store, ALL_REFS, &rows));
     enum err err = next_ref(store, rows, index, &key);
+    sqlite3_finalize(rows);
+    return err;
+}
+
+enum err log_values_check_listed(struct store *store, sqlite3_stmt **find, uint64_t index,
+                                 struct span key)
+{
+    bool found;
+    if (*find == NULL) {
+        TRY(store_has_table(store, "value_refs", &found));
+        if (!found)
+            return ERR_CORRUPT;
+        TRY(store_prepare(store, "SELECT 1 FROM value_refs WHERE idx = ?1 AND key = ?2", find));
+    }
+    bind_u64(*find, 1, index);
+    bind_blob(*find, 2, key);
+    TRY(store_step(store, *find, &found));
+    sqlite3_reset(*find);
+    return found ? ERR_NONE : ERR_CORRUPT;
+}
+
+static enum err check_rows(struct store *store, sqlite3_stmt *rows, uint64_t *below)
+{
+    for (uint32_t count = 0; count < CHECK_ROWS; count++) {
+        struct span key;
+        uint64_t index;
+        TRY(next_ref(store, rows, &index, &key));
+        if (index == UINT64_MAX)
+            return ERR_NONE;
+        if (*below != 0 && index >= *below)
+            return ERR_CORRUPT;
+        *below = index;
+    }
+    return ERR_BUSY;
+}
+
+enum err log_values_check_rows(struct store *store, uint64_t *below)
+{
+    sqlite3_stmt *rows = NULL;
+    bool found;
+    TRY(store_has_table(store, "value_refs", &found));
+    if (!found)
+        return ERR_NONE;
+    TRY(store_prepare(
+        store, "SELECT idx, key, crc FROM value_refs WHERE idx < ?1 ORDER BY idx DESC", &rows));
+    bind_u64(rows, 1, *below != 0 ? *below : INT64_MAX);
+    enum err err = check_rows(store, rows, below);
     sqlite3_finalize(rows);
     return err;
 }

@@ -34,6 +34,15 @@ MUST_USE enum err log_values_add(struct store *store, sqlite3_stmt **insert, uin
 /* Finds the lowest log index that may be referred to; UINT64_MAX: none. */
 MUST_USE enum err log_values_first(struct store *store, uint64_t *index);
 
+/* Checks that the reference in the row of `key` is listed. Otherwise a trim would delete its value.
+ * *find is NULL for the first call; the caller finalizes it after the last. ERR_CORRUPT. */
+MUST_USE enum err log_values_check_listed(struct store *store, sqlite3_stmt **find, uint64_t index,
+                                          struct span key);
+
+/* Checks some rows below log index *below, which it lowers; 0: from the end. ERR_BUSY: there are
+ * more.  ERR_CORRUPT. */
+MUST_USE enum err log_values_check_rows(struct store *store, uint64_t *below);
+
 /* ---- copying --------------------------------------------------------------------------------- */
 
 struct log_values_step {

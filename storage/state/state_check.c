@@ -2,6 +2,7 @@
 
 #include "common/worker.h"
 #include "storage/file/columns.h"
+#include "storage/state/log_values.h"
 #include "storage/state/state_tables.h"
 #include "storage/state/value_ref.h"
 
@@ -13,6 +14,7 @@ struct slice {
     struct store *store;
     uint32_t rows;
     size_t bytes;
+    sqlite3_stmt *find_ref;
 };
 
 /* ERR_BUSY: the slice ends, and there is more. */
@@ -67,6 +69,8 @@ static enum err check_key(struct slice *slice, sqlite3_stmt *walk)
     struct value_ref ref = value_ref_take(&row.row);
     if (ref.index != 0 && ref.index < slice->check->first_index)
         return ERR_CORRUPT;
+    if (ref.index != 0)
+        TRY(log_values_check_listed(slice->store, &slice->find_ref, ref.index, key));
     slice->check->rowid = rowid;
     slice->check->sum += sum_of(key, rowid);
     slice->bytes += key.size + row.row.size;
@@ -122,6 +126,7 @@ static enum err read_keys(struct slice *slice, struct state *state)
         bind_u64(walk, 1, rowid != 0 ? rowid : INT64_MAX);
         err = walk_keys(slice, walk, check_key);
     }
+    sqlite3_finalize(slice->find_ref);
     sqlite3_finalize(walk);
     return err;
 }
@@ -139,6 +144,11 @@ static enum err read_key_index(struct slice *slice, struct state *state)
     }
     sqlite3_finalize(walk);
     return err;
+}
+
+static enum err read_value_refs(struct slice *slice, struct state *state)
+{
+    return log_values_check_rows(slice->store, &slice->check->index);
 }
 
 /* Once in a pass. */
@@ -159,6 +169,7 @@ static read_slice *const phases[] = {
     [STATE_CHECK_TAGS] = read_tags,
     [STATE_CHECK_KEYS] = read_keys,
     [STATE_CHECK_KEY_INDEX] = read_key_index,
+    [STATE_CHECK_VALUE_REFS] = read_value_refs,
 };
 
 void state_check_close(struct state_check *check)

@@ -11,8 +11,9 @@
 enum state_check_phase {
     STATE_CHECK_OUTCOMES,
     STATE_CHECK_TAGS,
-    STATE_CHECK_KEYS,      /* the rows of the collection, in the order of the file */
-    STATE_CHECK_KEY_INDEX, /* its keys, in the order of their index */
+    STATE_CHECK_KEYS,       /* the rows of the collection, in the order of the file */
+    STATE_CHECK_KEY_INDEX,  /* its keys, in the order of their index */
+    STATE_CHECK_VALUE_REFS, /* the list of values that are in the log (log_values.h) */
 };
 
 /* Zeroed: at the beginning. */
@@ -22,7 +23,7 @@ struct state_check {
     bool at_rest;
     uint64_t first_index; /* of the log: a reference to an earlier entry is damage (value_ref.h) */
     enum state_check_phase phase;
-    uint64_t index;    /* log index of the next outcome */
+    uint64_t index;    /* log index of the next outcome, or of the reference read last */
     uint64_t rowid;    /* of the row read last; 0: none */
     struct bytes text; /* the tag or key read last; empty: none */
     uint64_t sum;      /* over keys and their row ids; 0 after both phases */
