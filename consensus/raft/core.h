@@ -291,6 +291,7 @@ struct raft {
     uint8_t outside_cluster[CLUSTER_ID_SIZE];
 
     bool commit_is_delayed; /* by throttle.h */
+    uint64_t admitted_ms;   /* when it last allowed a commit */
     struct raft_counters counters;
 };
 

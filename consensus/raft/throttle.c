@@ -8,7 +8,7 @@ static bool is_catching_up(const struct raft *raft, const struct peer *peer)
 /* Also adds what the time since the last call allows. */
 static void add_credit(const struct raft *raft, struct throttle *throttle, int64_t bytes)
 {
-    const int64_t min = -(int64_t)THROTTLE_DEBT_MS * THROTTLE_BYTES_PER_MS;
+    const int64_t min = -(int64_t)RAFT_WAITING_BYTES; /* the largest commit */
     int64_t passed_ms = (int64_t)(raft->now_ms - throttle->credited_ms);
     int64_t credit = throttle->credit + passed_ms * THROTTLE_BYTES_PER_MS + bytes;
     throttle->credit = credit < min                   ? min
@@ -32,12 +32,13 @@ bool throttle_admits(struct raft *raft, uint64_t index)
         if (!is_catching_up(raft, peer))
             continue;
         add_credit(raft, &peer->throttle, 0);
-        if (peer->throttle.credit < 0)
+        if (peer->throttle.credit < 0 && raft->now_ms < raft->admitted_ms + THROTTLE_WAIT_MS)
             return false;
     }
     int64_t bytes = (int64_t)raft_log_bytes(&raft->log, raft->commit + 1, index);
     for (uint32_t i = 0; i < raft->peers.count; i++)
         if (is_catching_up(raft, &raft->peers.at[i]))
             add_credit(raft, &raft->peers.at[i].throttle, -bytes);
+    raft->admitted_ms = raft->now_ms;
     return true;
 }

@@ -3,8 +3,9 @@
  * A voter that takes old entries more slowly than new ones are written would never catch up, and
  * the cluster could not lose another voter without a long pause. So while such a voter takes
  * entries, the commit index advances by at most half as many bytes, plus THROTTLE_BYTES_PER_MS.
- * Writers then get their replies later. Committing later is always safe. A voter that is down or
- * stuck slows nobody. */
+ * Writers then get their replies later. So that they do not time out, everything that waits is
+ * committed after THROTTLE_WAIT_MS in any case. Committing later is always safe. A voter that is
+ * down or stuck slows nobody. */
 #ifndef CONSENSUS_RAFT_THROTTLE_H
 #define CONSENSUS_RAFT_THROTTLE_H
 
@@ -14,7 +15,7 @@ enum {
     THROTTLE_BYTES_PER_MS = 1000,
     THROTTLE_MS = 1000,            /* after the last page that the voter was ready for */
     THROTTLE_CREDIT_MAX = 4 << 20, /* bytes */
-    THROTTLE_DEBT_MS = 500,        /* the longest that a commit waits */
+    THROTTLE_WAIT_MS = 500,        /* the longest that a commit waits */
 };
 
 /* The peer has acknowledged all earlier entries, and gets a page of old ones. */

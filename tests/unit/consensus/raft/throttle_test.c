@@ -10,8 +10,8 @@ static void lead(struct kit *kit)
     kit->raft->tail_bytes = ENTRY_BYTES;
 }
 
-/* One writer at up to 10 MB/s, for three seconds. Returns the bytes committed in the last two. */
-static uint64_t write_beside(struct kit *kit, uint64_t page_every_ms, bool votes)
+/* Writers at up to 10 MB/s each, for three seconds. Returns the bytes committed in the last two. */
+static uint64_t write_beside(struct kit *kit, uint32_t writers, uint64_t page_every_ms, bool votes)
 {
     struct raft *raft = kit->raft;
     uint64_t first = 0;
@@ -20,7 +20,7 @@ static uint64_t write_beside(struct kit *kit, uint64_t page_every_ms, bool votes
         if (page_every_ms > 0 && ms % page_every_ms == 0)
             throttle_on_page(raft, &raft->peers.at[SLOT_3], PAGE_BYTES);
         if (raft->commit == raft->log.last)
-            kit_propose(kit, 1, ENTRY_BYTES, ENTRY_DATA);
+            kit_propose(kit, writers, ENTRY_BYTES, ENTRY_DATA);
         kit_flush(kit);
         raft->peers.at[SLOT_3].votes = votes;
         kit_stored(kit, LIFE, raft->term);
@@ -36,7 +36,7 @@ static uint64_t megabytes_per_s(uint64_t page_every_ms, bool votes)
 {
     struct kit kit;
     lead(&kit);
-    uint64_t bytes = write_beside(&kit, page_every_ms, votes);
+    uint64_t bytes = write_beside(&kit, 1, page_every_ms, votes);
     kit_close(&kit);
     return (bytes / 2 + 500000) / 1000000;
 }
@@ -45,6 +45,17 @@ TEST(writers_get_half_of_what_the_voter_takes_and_a_megabyte_more)
 {
     CHECK(megabytes_per_s(250, true) == 3);
     CHECK(megabytes_per_s(500, true) == 2);
+}
+
+TEST(large_commits_do_not_outrun_the_voter_and_wait_half_a_second_at_most)
+{
+    struct kit kit;
+    lead(&kit);
+    CHECK(write_beside(&kit, 15, 250, true) <= 5 * 15 * ENTRY_BYTES); /* the voter takes 8 MB */
+    kit_close(&kit);
+    lead(&kit);
+    CHECK(write_beside(&kit, 30, 500, true) == 4 * 30 * ENTRY_BYTES);
+    kit_close(&kit);
 }
 
 TEST(a_fast_voter_a_silent_one_and_a_replica_slow_nobody)
@@ -58,8 +69,8 @@ TEST(a_commit_that_waits_needs_no_further_reply)
 {
     struct kit kit;
     lead(&kit);
-    (void)write_beside(&kit, 500, true);
-    kit_tick(&kit, THROTTLE_DEBT_MS / 2);
+    (void)write_beside(&kit, 1, 500, true);
+    kit_tick(&kit, THROTTLE_WAIT_MS / 2);
     throttle_on_page(kit.raft, &kit.raft->peers.at[SLOT_3], 0);
     kit.raft->peers.at[SLOT_3].throttle.credit = -THROTTLE_BYTES_PER_MS * STEP_MS;
     kit_propose(&kit, 1, 1, ENTRY_DATA);
@@ -73,5 +84,6 @@ TEST(a_commit_that_waits_needs_no_further_reply)
 }
 
 TEST_MAIN(T(writers_get_half_of_what_the_voter_takes_and_a_megabyte_more),
+          T(large_commits_do_not_outrun_the_voter_and_wait_half_a_second_at_most),
           T(a_fast_voter_a_silent_one_and_a_replica_slow_nobody),
           T(a_commit_that_waits_needs_no_further_reply))
