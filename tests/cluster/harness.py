@@ -155,9 +155,9 @@ class Load:
                 self.processes.append(subprocess.Popen(argv, stdout=out))
             self.paths.append(path)
 
-    def argv(self, endpoints, client, slot, rate=0, count=0, size=0):
+    def argv(self, endpoints, client, slot, rate=0, count=0, size=0, keys=0):
         return [LOAD, "--endpoints", endpoints, "--client", client, "--rate", str(rate), "--count", str(count),
-                "--tag", "t%d" % slot, "--bytes", str(size)]
+                "--tag", "t%d" % slot, "--bytes", str(size), "--keys", str(keys)]
 
     def history(self):
         return [line for path in self.paths for line in history_check.read_lines(path)]

@@ -5,6 +5,7 @@
  * what the answer was. There is no retry here: that is the library's job, and under test.
  *
  *   load --endpoints A,B,C --client NAME [--rate PER_SECOND] [--count N] [--bytes N] [--tag T]
+ *        [--keys N]
  *
  * SIGTERM: finishes the write in hand, then ends. */
 #include "client/changeagent.h"
@@ -42,7 +43,7 @@ struct plan {
     const char *endpoints[ENDPOINTS_MAX];
     size_t endpoint_count;
     const char *client, *tag;
-    unsigned long long rate, count, bytes;
+    unsigned long long rate, count, bytes, keys;
 };
 
 static int read_plan(struct plan *plan, int argc, char **argv)
@@ -59,6 +60,8 @@ static int read_plan(struct plan *plan, int argc, char **argv)
             plan->count = strtoull(value, NULL, 10);
         else if (strcmp(argv[i], "--bytes") == 0)
             plan->bytes = strtoull(value, NULL, 10);
+        else if (strcmp(argv[i], "--keys") == 0)
+            plan->keys = strtoull(value, NULL, 10);
         else if (strcmp(argv[i], "--endpoints") == 0)
             for (char *at = strtok(value, ","); at && plan->endpoint_count < ENDPOINTS_MAX;
                  at = strtok(NULL, ","))
@@ -88,6 +91,11 @@ static void write_one(struct ca *ca, const struct plan *plan, unsigned long long
     struct ca_result result = {0};
     struct ca_change change = {.tags = &plan->tag, .tag_count = plan->tag != NULL ? 1 : 0};
     change.data = (struct ca_bytes){payload, make_payload(payload, plan, number)};
+    char key[128];
+    if (plan->keys > 0) {
+        snprintf(key, sizeof key, "%s/%llu", plan->client, number % plan->keys);
+        change.key = key;
+    }
     unsigned long long asked_us = now_us();
     enum ca_code code = ca_put(ca, &change, 1, &result);
     unsigned long long answered_us = now_us();

@@ -10,6 +10,7 @@ from world import World
 from writing import Writing
 
 KEYS_PER_TAG_SET = 3
+LOG_VALUE_BYTES = 1100  # the value of a key stays in the log if it has this size
 
 
 class Play:
@@ -58,6 +59,7 @@ class Play:
         group = choices.TAG_SETS.index(tags if keeps_tags else self.random.choice(choices.TAG_SETS))
         key = "k%d/%d" % (group, self.random.randrange(KEYS_PER_TAG_SET)) if keyed or self.random.random() < 0.8 else ""
         self.serial += 1
+        size = size or LOG_VALUE_BYTES * (self.serial % 4 == 0)
         return Draft(key, tags, ("v%d" % self.serial).ljust(size, "x"), False)
 
     def write(self, count, matching=None, keyed=False, size=0):

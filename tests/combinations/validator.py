@@ -95,6 +95,6 @@ class Validator:
             return self.random.choice((500, None)), ""
         for _, data, _ in changes:
             if self.rejects and data.endswith(INVALID) and data not in self.tolerated:
-                return 422, self.reasons.setdefault(data, "%s is not allowed" % data)
+                return 422, self.reasons.setdefault(data, "%s is not allowed" % data[:40])
         self.accepted += changes
         return 204, ""

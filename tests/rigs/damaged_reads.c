@@ -27,6 +27,23 @@ static bool read_change(struct drive *drive, uint64_t id)
     return true;
 }
 
+/* The value of a key is a change that was learned, or nothing. */
+static bool read_key(struct drive *drive, char key)
+{
+    struct message message = {.type = MESSAGE_SCAN_KEYS};
+    message.scan_keys.after = SPAN(&key, 1);
+    message.scan_keys.exact = true;
+    drive->has_page = false;
+    storage_links_send(drive, &drive->state_thread, &message);
+    if (!storage_links_wait(drive, &drive->has_page, "storage does not serve"))
+        return false;
+    bool is_known = drive->row.size == 0;
+    for (uint64_t id = 1; !is_known && id <= drive->learned_count; id++)
+        is_known = span_equal(bytes_span(&drive->row), bytes_span(&drive->learned[id]));
+    promises_hold(drive, is_known, "a wrong value is served", (uint64_t)key, 0);
+    return true;
+}
+
 /* Everything that was committed is to be applied again: as far as storage can. */
 void damaged_reads_commit(struct drive *drive)
 {
@@ -79,6 +96,8 @@ void damaged_reads_check(struct drive *drive)
     fine = fine && check_log(drive);
     for (uint64_t id = 1; fine && id <= drive->learned_count; id++)
         fine = read_change(drive, id);
+    for (int number = 0; fine && number < DRIVE_KEYS; number++)
+        fine = read_key(drive, (char)('a' + number));
     drive->looks = false;
     if (fine)
         printf("look %d %llu %llu\n", drive->votes, (unsigned long long)drive->served,

@@ -11,6 +11,8 @@
 
 enum { DRIVE_INDEX_MAX = 1 << 22, DRIVE_PATIENCE_MS = 20000, DRIVE_TURN_MS = 2 };
 
+enum { DRIVE_KEYS = 26 }; /* "a" to "z" */
+
 #define DRIVE_CHECK_BYTES MiB(1)
 
 /* One entry that was sent: the newest version of its index. */

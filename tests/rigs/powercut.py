@@ -25,6 +25,7 @@ HERE = os.path.dirname(os.path.realpath(__file__))
 ROOT = os.path.dirname(os.path.dirname(HERE))
 sys.path[:0] = [HERE, os.path.join(ROOT, "tests", "cluster")]
 import harness  # noqa: E402
+import large_values  # noqa: E402
 import powerdisk  # noqa: E402
 import retention  # noqa: E402
 import stage  # noqa: E402
@@ -34,6 +35,7 @@ EVENTS = ("segment_begun", "segment_sealed", "segment_removed", "segment_dropped
 MODES = ("none", "pages", "sectors")
 ROUND = 25  # cuts of one cluster between two judgements
 LIFE_ROUNDS = 4  # judgements before a new cluster
+KEYS = 10  # of each client
 LARGE_BYTES, LARGE_PER_S = 300000, 5  # writes of many pages: a cut leaves a part of one behind the end of the WAL
 
 
@@ -208,7 +210,7 @@ def cut_twice(sandbox, cluster, machines, chance, tally, loads):
     one client writes, and not much."""
     victims = chance.sample(machines, chance.choice((1, 3, 3)))
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGSTOP) for load in loads])
-    few = sandbox.load(cluster.nodes, rate=20, clients=1, size=9000)
+    few = sandbox.load(cluster.nodes, rate=20, clients=1, size=9000, keys=KEYS)
     few.wait_progress(seconds=40, bytes_more=100)
     cut_once(victims, chance, tally, lambda: [load.signal(signal.SIGCONT) for load in loads])
     few.stop()
@@ -234,6 +236,17 @@ def kept_of(cluster, history):
             for line in history if line["text"] not in gone], rows
 
 
+def judge_keys(cluster, history):
+    """Each key has its last acknowledged value or a later one, also if that was trimmed from the log."""
+    rows = [large_values.scan(node) for node in cluster.nodes]
+    harness.check(all(other == rows[0] for other in rows), "the nodes have different keys or values")
+    for line in (line for line in history if line["code"] == "ok"):
+        client, number = line["text"].rsplit("-", 1)
+        row = rows[0].get("%s/%d" % (client, int(number) % KEYS), {"id": 0})
+        is_same = row["id"] == line["id"] and row["data"] == line["text"].ljust(line["size"], ".").encode()
+        harness.check(is_same or row["id"] > line["id"], "the value %s is lost" % line["text"])
+
+
 def judge(sandbox, cluster, history):
     """All nodes level, and everything acknowledged that was not cut is there, once, in order, the same everywhere."""
     def level():
@@ -248,6 +261,7 @@ def judge(sandbox, cluster, history):
     sandbox.say("%d writes, %d of them judged, %d faults" % (len(history), len(kept), len(faults)))
     harness.check(not faults, "; ".join(faults[:5]))
     harness.check(any(line["code"] == "ok" for line in kept), "nothing was acknowledged")
+    judge_keys(cluster, history)
 
 
 def expect_sound(cluster):
@@ -270,8 +284,9 @@ def cluster_life(long, cuts, chance, tally):
             kept = retention.configure(cluster.nodes[0].places()["api"], {"retention.min_records": records})
             harness.check(kept is not None and kept["verb"] == "put_done", "the retention is not set: %r" % kept)
         while tally.total() < end:
-            load = sandbox.load(cluster.nodes, rate=chance.choice((5, 5, 60, 300, 0)), clients=4, size=chance.choice((0, 700)))
-            large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES)
+            load = sandbox.load(cluster.nodes, rate=chance.choice((5, 5, 60, 300, 0)), clients=4,
+                                size=chance.choice((0, 700, 1500)), keys=KEYS)
+            large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)
             round_end = min(end, tally.total() + ROUND)
             while tally.total() < round_end:
                 load.wait_progress(seconds=40, bytes_more=1000)

@@ -176,7 +176,15 @@ static enum err on_page(void *owner, uint32_t neighbour, const struct message *m
     return ERR_NONE;
 }
 
+static enum err on_keys_are(void *owner, uint32_t neighbour, const struct message *message)
+{
+    const struct message_keys_are *keys = &message->keys_are;
+    struct message page = {.page = {.error = keys->error, .rows = keys->rows}};
+    return on_page(owner, neighbour, &page);
+}
+
 link_handler *const promises_handlers[MESSAGE_TYPE_MAX] = {
-    ON(LOADED, on_loaded),   ON(BALLOTED, on_balloted), ON(STORED, on_stored),
-    ON(APPLIED, on_applied), ON(FETCHED, on_fetched),   ON(PAGE, on_page),
+    ON(LOADED, on_loaded),     ON(BALLOTED, on_balloted), ON(STORED, on_stored),
+    ON(APPLIED, on_applied),   ON(FETCHED, on_fetched),   ON(PAGE, on_page),
+    ON(KEYS_ARE, on_keys_are),
 };

@@ -1,12 +1,14 @@
 /* writer.c - puts of random size in batches, several in flight; now and then a new term that
  * replaces the end of the log which is not committed; COMMIT behind, at random distance. */
 #include "common/clock.h"
+#include "protocol/tables/settings.h"
+#include "protocol/wire.h"
 #include "tests/rigs/drive.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { IN_FLIGHT_MAX = 4, BATCH_MAX = 48, BODY_BYTES_MAX = 900 };
+enum { IN_FLIGHT_MAX = 4, BATCH_MAX = 48, BODY_BYTES_MAX = 900, VALUE_BYTES_MIN = 1024 };
 
 static uint64_t random_below(struct drive *drive, uint64_t below)
 {
@@ -46,16 +48,46 @@ static void replace_from(struct drive *drive, uint64_t index)
     drive->overwrites += more > 0;
 }
 
-static void append(struct drive *drive, struct log_kit *kit)
+static struct span raise_feature_level(struct drive *drive, struct log_kit *kit)
+{
+    SCOPED(bytes) body = {0};
+    wire_pack_map(&body, 1);
+    wire_pack_counter(&body, "cluster.feature_level", SETTINGS_FEATURE_LEVEL);
+    struct entry entry = {.kind = ENTRY_SETTINGS, .born = kit->ts, .body = bytes_span(&body)};
+    kit_txid(++drive->txid, entry.txid);
+    return kit_append(kit, &entry);
+}
+
+/* A value so large that state.db refers to the log for it. */
+static struct span put_value(struct drive *drive, struct log_kit *kit)
+{
+    SCOPED(bytes) body = {0};
+    char data[VALUE_BYTES_MIN + BODY_BYTES_MAX],
+        key = (char)('a' + random_below(drive, DRIVE_KEYS));
+    size_t size = VALUE_BYTES_MIN + random_below(drive, BODY_BYTES_MAX);
+    memset(data, 'a' + (int)random_below(drive, 26), size);
+    struct change change = {.has_key = true, .key = SPAN(&key, 1), .data = SPAN(data, size)};
+    change_body_begin(&body, 1);
+    change_body_add(&body, &change);
+    return kit_raw(kit, ++drive->txid, kit->ts, bytes_span(&body));
+}
+
+static struct span put_changes(struct drive *drive, struct log_kit *kit)
 {
     char data[BODY_BYTES_MAX + 1], tag[16];
     size_t size = 1 + random_below(drive, BODY_BYTES_MAX);
     memset(data, 'a' + (int)random_below(drive, 26), size);
     data[size] = '\0';
     snprintf(tag, sizeof tag, "t%u", (unsigned)random_below(drive, 40));
-    struct span record = kit->last == 0 ? kit_bootstrap(kit)
-                                        : kit_put(kit, ++drive->txid, kit->ts,
-                                                  1 + (uint32_t)random_below(drive, 3), tag, data);
+    return kit_put(kit, ++drive->txid, kit->ts, 1 + (uint32_t)random_below(drive, 3), tag, data);
+}
+
+static void append(struct drive *drive, struct log_kit *kit)
+{
+    struct span record = kit->last == 0                ? kit_bootstrap(kit)
+                         : kit->last == 1              ? raise_feature_level(drive, kit)
+                         : random_below(drive, 4) == 0 ? put_value(drive, kit)
+                                                       : put_changes(drive, kit);
     promises_hold(drive, kit->last < DRIVE_INDEX_MAX, "the drive has no room left", kit->last, 0);
     memcpy(drive->sent[kit->last].hash, entry_hash_of(record), HASH_SIZE);
     drive->sent[kit->last].term = kit->term;
