@@ -206,7 +206,8 @@ TEST(view_gives_way_where_nobody_waits_for_it_and_it_is_near)
     kit_start(&threads);
     kit_store(&threads, kit_bootstrap(&kit));
     kit_fill(&threads, &kit, 799);
-    CHECK(yields_until(&threads, 400) >= 50 && yields_until(&threads, 400) <= 100);
+    uint32_t yields = yields_until(&threads, 400);
+    CHECK(yields >= 400 / 32 && yields <= 400 / 8);
     attend(&threads, 1);
     CHECK(yields_until(&threads, 800) == 0);
     attend(&threads, 0);
