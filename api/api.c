@@ -36,17 +36,6 @@ static const struct option options[] = {
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-static void on_hello(struct api *api, const struct frontend_route *route,
-                     const struct message *message)
-{
-    struct message reply;
-    limits_on_hello(api, route);
-    answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &reply);
-    reply.hello_is.now = log_time_now(api);
-    requesters_fill_hello(api, route, &reply.hello_is);
-    reply_send(api, route, message->request, &reply);
-}
-
 static void on_put(struct api *api, const struct frontend_route *route,
                    const struct message *message)
 {
@@ -60,7 +49,7 @@ static void on_put(struct api *api, const struct frontend_route *route,
 
 /* The other requests list a table, and go to tables_list(). */
 static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
-    [MESSAGE_HELLO] = on_hello,
+    [MESSAGE_HELLO] = hello_request,
     [MESSAGE_PUT] = on_put,
     [MESSAGE_GET] = reads_get,
     [MESSAGE_LIST] = reads_list,
@@ -211,6 +200,7 @@ static void on_flush(void *owner)
         reads_wake(api);
         read_barrier_flush(api);
     }
+    hello_reply_to_early(api);
     reads_start_due(api);
     interest_raise(api);
     deletions_flush(api);
@@ -279,6 +269,7 @@ static enum err api_open(void *owner)
     base->loop.now_ms = api->contact_ms = clock_now_ms();
     random_fill(api->fingerprint_key, sizeof api->fingerprint_key);
     node_state_open(api);
+    hello_open(api);
     api->write_queues.ticket = random_u64() / 2;
     random_fill(api->pending_writes.hash_key, sizeof api->pending_writes.hash_key);
     pending_writes_open(&api->pending_writes);

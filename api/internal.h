@@ -89,6 +89,17 @@ struct ack_all {
     uint64_t ticket, sent_ms; /* of the request for the members; ticket 0: none is in flight */
 };
 
+/* Requests that arrived before the api knew its cluster (hello.c). More are answered at once. */
+enum { EARLY_HELLOS_MAX = 1024 };
+struct early_hellos {
+    struct early_hello {
+        struct frontend_route route;
+        uint64_t request;
+    } at[EARLY_HELLOS_MAX];
+    uint32_t count;
+    uint64_t until_ms;
+};
+
 /* The counters that a process sent last (status.c). */
 struct process_counters {
     struct bytes map; /* msgpack; empty: none since the link is up */
@@ -132,6 +143,7 @@ struct api {
     bool plain;
 
     struct frontend frontend;
+    struct early_hellos hellos;
     struct keys keys;               /* of key_file, or of the credentials */
     struct authorities authorities; /* whose certificates are accepted; may be none */
     char *certificate;              /* of this node; NULL: none */
@@ -487,6 +499,12 @@ MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 request_handler tables_list; /* for the listing of any table of which the api has a copy */
 request_handler consumers_request;
 link_handler consumers_on_read;
+
+/* ---- hello.c --------------------------------------------------------------------------------- */
+
+void hello_open(struct api *api);
+request_handler hello_request;
+void hello_reply_to_early(struct api *api); /* in each turn of the loop */
 
 /* ---- status.c -------------------------------------------------------------------------------- */
 

@@ -5,8 +5,10 @@ import signal
 import socket
 import subprocess
 
-from harness import (Skipped, ask_until, ask, check, log_of, must_stay, put, put_until_done, read_json, run_tool,
-                     status, tool, wait_for, wait_up)
+import msgpack
+import zmq
+from harness import (Skipped, ask_until, ask, check, context, log_of, must_stay, put, put_until_done, read_json,
+                     run_tool, status, tool, wait_for, wait_up)
 from pauses import Paused
 
 CHANGEAGENTD = os.path.join(tool.BIN, "changeagentd")
@@ -70,6 +72,29 @@ def test_a_leader_that_waits_for_nothing_serves_reads_and_writes(sandbox):
     wait_for("a leader", 15, is_serving, every=0)
     replies = [ask(api, "list", 10), put(api, "x")]
     check([reply["verb"] for reply in replies] == ["list_is", "put_done"], "%r" % replies)
+
+
+def first_hello(node):
+    """The reply to a hello that a new api gets before it has heard from storage."""
+    processes, api = node.processes(), node.places()["api"]
+    with context.socket(zmq.DEALER) as client:
+        client.linger = 0
+        with Paused([processes["storage"]]):
+            tool.send_signal(processes["api"], signal.SIGKILL)
+            wait_for("a new api", 15, lambda: node.processes().get("api") not in (None, processes["api"]))
+            client.connect(api)
+            for verb in "hello", "status":
+                client.send(msgpack.packb({"verb": verb, "req": 1}))
+            check(client.poll(15000), "no reply")
+        replies = [msgpack.unpackb(client.recv()) for _ in range(2) if client.poll(15000)]
+    return next(reply for reply in replies if reply["verb"] == "hello_is")
+
+
+def test_the_first_hello_names_cluster_and_history(sandbox):
+    """The node waits only so long, so a busy machine may need another try."""
+    node = sandbox.cluster(1).nodes[0]
+    history = status(node)["history"]
+    check(any(first_hello(node).get("history") == history for _ in range(3)), "the reply has no history")
 
 
 def test_follow_ends_with_who_reads_it(sandbox):

@@ -1,0 +1,51 @@
+/* hello.c - replies to hello.
+ *
+ * A client asks once per connection which cluster and history it has reached. An api that has just
+ * started does not know yet, and an empty reply would leave the client without cursors and blind to
+ * a restore. So early requests wait for storage and consensus, but not for long: an operator must
+ * be able to reach a node on which those do not start. */
+#include "api/internal.h"
+
+enum { HELLO_WAIT_MS = 1500 }; /* from the start of the api */
+
+static bool must_wait(const struct api *api)
+{
+    const struct node_state *state = &api->state;
+    bool knows = state->storage_up && state->consensus_up && node_state_knows_history(state);
+    return !knows && api->base.loop.now_ms < api->hellos.until_ms;
+}
+
+static void reply(struct api *api, const struct frontend_route *route, uint64_t request)
+{
+    struct message message;
+    answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &message);
+    message.hello_is.now = log_time_now(api);
+    requesters_fill_hello(api, route, &message.hello_is);
+    reply_send(api, route, request, &message);
+}
+
+void hello_open(struct api *api)
+{
+    api->hellos.until_ms = api->base.loop.now_ms + HELLO_WAIT_MS;
+}
+
+void hello_request(struct api *api, const struct frontend_route *route,
+                   const struct message *message)
+{
+    struct early_hellos *hellos = &api->hellos;
+    limits_on_hello(api, route);
+    if (must_wait(api) && hellos->count < EARLY_HELLOS_MAX)
+        hellos->at[hellos->count++] = (struct early_hello){*route, message->request};
+    else
+        reply(api, route, message->request);
+}
+
+void hello_reply_to_early(struct api *api)
+{
+    struct early_hellos *hellos = &api->hellos;
+    if (hellos->count == 0 || must_wait(api))
+        return;
+    for (uint32_t i = 0; i < hellos->count; i++)
+        reply(api, &hellos->at[i].route, hellos->at[i].request);
+    hellos->count = 0;
+}
