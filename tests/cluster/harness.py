@@ -157,7 +157,7 @@ class Load:
 
     def argv(self, endpoints, client, slot, rate=0, count=0, size=0, keys=0):
         return [LOAD, "--endpoints", endpoints, "--client", client, "--rate", str(rate), "--count", str(count),
-                "--tag", "t%d" % slot, "--bytes", str(size), "--keys", str(keys)]
+                "--tag", "t%d" % slot, "--bytes", str(size)] + (["--keys", str(keys)] if keys else [])
 
     def history(self):
         return [line for path in self.paths for line in history_check.read_lines(path)]
