@@ -32,7 +32,7 @@ void queue_push_no_wake(struct queue *queue, void *item, size_t bytes);
 /* Called by the reader: whether it wants to be woken by the next item. */
 void queue_set_waiting(struct queue *queue, bool waiting);
 
-/* Called by the reader: so many bytes that it has taken still count toward the limit. */
+/* Called by the reader: `bytes` of the items it has taken still count toward the limit. */
 void queue_set_held(struct queue *queue, size_t bytes);
 
 /* Appends an item and wakes the reader. Never blocks, so that two threads that write to each other

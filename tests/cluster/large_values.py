@@ -10,7 +10,7 @@ from harness import ask, ask_until, check, log_of, run_tool, status, tool, wait_
 from membership import add_node, words_to_add
 from retention import configure, segments, settings_of
 
-SIZE, SEGMENT_VALUES = 1000000, 68  # so many fill a segment
+SIZE, SEGMENT_VALUES = 1000000, 68  # the number of values that fills a segment
 
 
 def wait_level(node):
