@@ -135,14 +135,16 @@ static void on_consensus_up(void *owner, uint32_t neighbour)
     admin_on_consensus_up(api);
 }
 
-static void on_apply_thread_up(void *owner, uint32_t neighbour)
+/* The api learns the state only when both links are up, so that what it reports can be read. */
+static void on_storage_link_up(void *owner, uint32_t neighbour)
 {
-    interest_watch(owner);
-}
-
-static void on_state_thread_up(void *owner, uint32_t neighbour)
-{
-    subscriptions_request_tag_heads(owner);
+    struct api *api = owner;
+    if (!link_is_up(&api->apply_thread, 0) || !link_is_up(&api->state_thread, 0))
+        return;
+    if (api->watching)
+        subscriptions_request_tag_heads(api);
+    else
+        interest_watch(api);
 }
 
 static void on_state_thread_down(void *owner, uint32_t neighbour)
@@ -181,9 +183,9 @@ static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
 
 static struct link_options consensus_options = {"api", consensus_handlers, on_consensus_up,
                                                 node_state_on_consensus_lost, 0};
-static struct link_options apply_options = {"api", apply_handlers, on_apply_thread_up,
+static struct link_options apply_options = {"api", apply_handlers, on_storage_link_up,
                                             node_state_on_storage_lost, 0};
-static struct link_options state_options = {"api", state_handlers, on_state_thread_up,
+static struct link_options state_options = {"api", state_handlers, on_storage_link_up,
                                             on_state_thread_down, 0};
 static const struct frontend_handlers frontend_handlers = {on_request,
                                                            on_refuse,

@@ -88,7 +88,9 @@ def test_a_state_that_a_damaged_log_cannot_make_comes_from_the_leader(sandbox):
     wait_for("all of it again", 20, lambda: (status(node) or {}).get("last_id") == last, every=0.1)
     log = log_of(node)
     check("event=state_cannot_be_made" in log and "directory_damaged" not in log, log[-2000:])
-    check(read_all(node) == good + [(last, b"afterwards")], "%s shows something else than the others" % node.name)
+    seen = read_all(node)
+    check(seen == good + [(last, b"afterwards")], "%s shows something else than the others: %s" % (
+        node.name, seen if isinstance(seen, str) else [(id, len(data)) for id, data in seen[len(good) - 1:]]))
 
 
 def hide_key(path, key):

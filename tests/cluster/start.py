@@ -74,6 +74,20 @@ def test_a_leader_that_waits_for_nothing_serves_reads_and_writes(sandbox):
     check([reply["verb"] for reply in replies] == ["list_is", "put_done"], "%r" % replies)
 
 
+def test_the_first_write_after_a_restart_can_be_read(sandbox):
+    """The api has two links to storage. The one for reads is late here, because its socket must be made again."""
+    node = sandbox.cluster(1).nodes[0]
+    api = node.places()["api"]
+    for _ in range(3):
+        killed = node.processes()["api"]
+        os.unlink(os.path.join(node.data, "run", "keeper.ipc"))
+        tool.send_signal(killed, signal.SIGKILL)
+        wait_for("a new api", 30, lambda: node.processes().get("api") not in (None, killed), every=0.001)
+        wait_for("a write", 30, lambda: put(api, "one")["verb"] == "put_done", every=0.001)
+        reply = ask(api, "list", 10)
+        check(reply["verb"] == "list_is", "%r" % reply)
+
+
 def first_hello(node):
     """The reply to a hello that a new api gets before it has heard from storage."""
     processes, api = node.processes(), node.places()["api"]
