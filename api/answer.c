@@ -80,6 +80,9 @@ void answer_refused(const struct node_state *state, const struct effect *effect,
                   is_aborted ? "the write was not done, and never will be" : detail, out);
     if (effect->err != ERR_OUTCOME_EXPIRED)
         out->failed.outcome = SPAN("final", 5);
+    if (effect->err == ERR_LIMIT && effect->change_count > 0)
+        out->failed.detail = SPAN_TEXT("the conditions on prefixes cover more than 20000 keys, "
+                                       "counting deleted ones; use a longer prefix");
     if (effect->err != ERR_PRECONDITION)
         return;
     out->failed.unmet = effect->change_count;
@@ -198,8 +201,7 @@ void answer_status(const struct node_state *state, const char *name, struct repl
     is->waits_for = SPAN_TEXT(state->waits_for);
 }
 
-/* Makes an array of rows that storage encoded. */
-static struct span wrap_rows(uint64_t count, struct span rows, struct reply_texts *texts)
+struct span answer_rows(uint64_t count, struct span rows, struct reply_texts *texts)
 {
     bytes_clear(&texts->bytes);
     wire_pack_array(&texts->bytes, (uint32_t)count);
@@ -214,7 +216,7 @@ static void answer_list(const struct node_state *state, const struct message_pag
     const uint8_t *prev = page->prev_hash.size == HASH_SIZE ? page->prev_hash.data : no_hash;
     *out = (struct message){.type = MESSAGE_LIST_IS};
     struct message_list_is *is = &out->list_is;
-    is->changes = wrap_rows(page->count, page->rows, texts);
+    is->changes = answer_rows(page->count, page->rows, texts);
     is->at_start = page->at_start;
     is->at_end = page->at_end;
     is->first_id = page->first_id;
@@ -275,7 +277,7 @@ void answer_keys(const struct node_state *state, enum message_type verb,
         answer_failed(state, err, NULL, out);
     } else if (verb == MESSAGE_SCAN) {
         *out = (struct message){.type = MESSAGE_SCAN_IS};
-        out->scan_is.changes = wrap_rows(keys->count, keys->rows, texts);
+        out->scan_is.changes = answer_rows(keys->count, keys->rows, texts);
         out->scan_is.at_end = keys->at_end;
         out->scan_is.next = keys->next;
         out->scan_is.last_id = keys->last_id;

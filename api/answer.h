@@ -45,4 +45,7 @@ void answer_keys(const struct node_state *state, enum message_type verb,
                  const struct message_keys_are *keys, struct reply_texts *texts,
                  struct message *out);
 
+/* Makes an array of rows that storage has encoded. */
+struct span answer_rows(uint64_t count, struct span rows, struct reply_texts *texts);
+
 #endif

@@ -162,6 +162,9 @@ static bool client_may(const struct certificate *certificate, const struct messa
     case MESSAGE_CONSUMERS:
         return allows_any(&certificate->read);
     case MESSAGE_HOLDERS:
+    case MESSAGE_WATCH_KEYS:
+    case MESSAGE_SCAN_AT:
+    case MESSAGE_KEY_HISTORY:
         return certificate->read.all;
     case MESSAGE_PUT:
         if (message->put.consumer)
@@ -325,11 +328,17 @@ static struct refusal check_conditions(const struct certificate *certificate, st
     if (expect.size == 0)
         return ALLOWED;
     conditions_begin(&walk, expect);
-    while (conditions_next(&walk, &condition))
-        if (!terms_cover(&certificate->write, condition.name) &&
-            !terms_cover(&certificate->read, condition.name))
-            return deny_text(certificate, condition.is_tag ? "expected tag" : "expected key",
-                             condition.name, "write", &certificate->write, detail);
+    while (conditions_next(&walk, &condition)) {
+        bool (*covers)(const struct terms *, struct span) =
+            condition.is_prefix ? terms_cover_prefix : terms_cover;
+        const char *what = condition.is_prefix ? "expected prefix"
+                           : condition.is_tag  ? "expected tag"
+                                               : "expected key";
+        if (!covers(&certificate->write, condition.name) &&
+            !covers(&certificate->read, condition.name))
+            return deny_text(certificate, what, condition.name, "write", &certificate->write,
+                             detail);
+    }
     return ALLOWED;
 }
 

@@ -10,7 +10,7 @@ enum { INTEREST_LOW, INTEREST_OUTCOMES, INTEREST_CHANGES };
 
 static uint32_t current_interest(const struct api *api)
 {
-    if (feed_is_followed(&api->feed) || (api->pending_reads.polling > 0))
+    if (feed_is_followed(&api->feed) || api->pending_reads.counts[READ_KIND_POLL] > 0)
         return INTEREST_CHANGES;
     bool waits = api->pending_writes.count > 0 || api->pending_aborts.count > 0 ||
                  api->pending_rejections.count > 0 || api->pending_reads.count > 0;

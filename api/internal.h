@@ -475,6 +475,15 @@ request_handler reads_settings;
 /* Begins a read that is allowed: sends the query to storage as soon as enough is applied here. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
+/* The same after a check of the request: replies with its refusal, or with that of the client's
+ * certificate. */
+void reads_begin_if_allowed(struct api *api, const struct frontend_route *route,
+                            const struct message *message, struct refusal refusal,
+                            struct read_query *query);
+/* Makes a long poll wait: storage, which had applied `last_id`, found nothing up to `scanned_to`.
+ */
+void reads_wait_for_match(struct api *api, struct pending_read *pending, uint64_t scanned_to,
+                          uint64_t last_id);
 /* Sends the query to storage when it is its turn, or fails the read if storage is not there. */
 void reads_query_storage(struct api *api, struct pending_read *pending);
 void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
@@ -485,6 +494,18 @@ void reads_on_storage_lost(struct api *api);
 void reads_check_keys(struct api *api); /* refuses those of clients that lost their rights */
 void reads_wake(struct api *api); /* once per turn: continues the reads that waited long enough */
 void reads_expire(struct api *api);
+
+/* ---- key_reads.c ----------------------------------------------------------------------------- */
+
+static inline bool key_reads_has(enum message_type verb)
+{
+    return verb == MESSAGE_WATCH_KEYS || verb == MESSAGE_SCAN_AT || verb == MESSAGE_KEY_HISTORY;
+}
+
+request_handler key_reads_request;
+/* Fills the message for storage, which is valid until the next reply is made. */
+void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message);
+link_handler key_reads_on_watch, key_reads_on_past;
 
 /* ---- checkpoint_replies.c -------------------------------------------------------------------- */
 

@@ -2,6 +2,7 @@
 #include "api/pending_reads.h"
 
 #include "protocol/log/filter.h"
+#include "protocol/log/key_filter.h"
 
 #include <assert.h>
 
@@ -33,12 +34,15 @@ static void copy_query(struct pending_read *pending, const struct read_query *qu
     pending->query = *query;
     bytes_reserve(&pending->texts, size_of(&read->tags) + size_of(&read->all_tags) +
                                        size_of(&read->no_tags) + query->keys.after.size +
-                                       query->keys.prefix.size + 1);
+                                       query->keys.prefix.size + read->key.size +
+                                       query->watch.after.size + 1);
     copy_texts(pending, &read->tags, &own->tags);
     copy_texts(pending, &read->all_tags, &own->all_tags);
     copy_texts(pending, &read->no_tags, &own->no_tags);
     copy_text(pending, query->keys.after, &pending->query.keys.after);
     copy_text(pending, query->keys.prefix, &pending->query.keys.prefix);
+    copy_text(pending, read->key, &own->key);
+    copy_text(pending, query->watch.after, &pending->query.watch.after);
 }
 
 /* ---- long polls by their terms --------------------------------------------------------------- */
@@ -49,15 +53,30 @@ static struct poll_term **bucket_of(struct pending_reads *reads, struct span ter
     return &reads->buckets[hash_short(term) % PENDING_READS_BUCKETS];
 }
 
+static void count_key_poll(struct pending_reads *reads, const struct pending_read *pending,
+                           int change)
+{
+    size_t size = pending->query.read.key.size;
+    if (size == 0 || pending->term_count == 0)
+        return;
+    reads->key_polls[size] += (uint32_t)change;
+    reads->key_poll_count += (uint32_t)change;
+}
+
+/* A poll with a key or prefix is listed under that alone. */
 static void add_terms(struct pending_reads *reads, struct pending_read *pending)
 {
     const struct texts *tags = &pending->query.read.tags;
-    pending->term_count = tags->count > 0 ? tags->count : 1;
+    struct span key = pending->query.read.key;
+    bool by_tags = tags->count > 0 && key.size == 0;
+    pending->term_count = by_tags ? tags->count : 1;
     pending->terms = bytes_zeroed(pending->term_count, sizeof *pending->terms);
+    count_key_poll(reads, pending, 1);
     for (uint32_t i = 0; i < pending->term_count; i++) {
-        struct span text = tags->count > 0 ? tags->at[i] : SPAN("", 0), path;
+        struct span text = by_tags ? tags->at[i] : key, path;
         struct poll_term *term = &pending->terms[i];
-        struct poll_term **first = bucket_of(reads, filter_is_prefix(text, &path) ? path : text);
+        struct poll_term **first =
+            bucket_of(reads, by_tags && filter_is_prefix(text, &path) ? path : text);
         *term = (struct poll_term){.poll = pending, .next = *first, .link = first};
         if (term->next != NULL)
             term->next->link = &term->next;
@@ -142,6 +161,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
     assert(reads->slots[slot] == pending);
     pending_reads_set_state(reads, pending, PENDING_READ_BARRIER);
     reads->slots[slot] = NULL;
+    count_key_poll(reads, pending, -1);
     remove_terms(pending);
     reads->low = slot < reads->low ? slot : reads->low;
     reads->count--;
@@ -186,14 +206,23 @@ void pending_reads_advance(struct pending_read *pending, uint64_t id)
     pending->query.has_since_hash = false;
 }
 
-/* `tags` are those of a change of the effect; NULL: it came without its changes. */
+static bool matches(const struct message_read *read, const struct change *change)
+{
+    const struct filter filter = {&read->tags, &read->all_tags, &read->no_tags};
+    return key_filter_matches((struct key_filter){read->key, read->key_is_prefix}, change->key) &&
+           filter_matches(&filter, &change->tags);
+}
+
+/* `change` is one of the effect; NULL: it came without its changes. */
 static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
-                      const struct effect *effect, const struct texts *tags)
+                      const struct effect *effect, const struct change *change)
 {
     const struct message_read *read = &pending->query.read;
-    struct filter filter = {&read->tags, &read->all_tags, &read->no_tags};
-    if (pending->state != PENDING_READ_MATCH || pending->deadline_ms == 0 ||
-        effect->last_id <= read->since || (tags != NULL && !filter_matches(&filter, tags)))
+    if (pending->kind != READ_KIND_POLL || pending->matched_id == effect->last_id ||
+        effect->last_id <= read->since || (change != NULL && !matches(read, change)))
+        return;
+    pending->matched_id = effect->last_id;
+    if (pending->state != PENDING_READ_MATCH || pending->deadline_ms == 0)
         return;
     pending_reads_advance(pending, reads->seen_id);
     pending->deadline_ms = 0;
@@ -201,22 +230,27 @@ static void wake_poll(struct pending_reads *reads, struct pending_read *pending,
 }
 
 static void wake_term(struct pending_reads *reads, struct span text, const struct effect *effect,
-                      const struct texts *tags)
+                      const struct change *change)
 {
     for (struct poll_term *term = *bucket_of(reads, text); term != NULL; term = term->next)
-        wake_poll(reads, term->poll, effect, tags);
+        wake_poll(reads, term->poll, effect, change);
 }
 
-/* Those without tags, those of each tag, and those of each path above it. */
+/* Those of each beginning of the key, those without tags, those of each tag, and those of each path
+ * above it. */
 static void wake_for_change(struct pending_reads *reads, const struct effect *effect,
-                            const struct texts *tags)
+                            const struct change *change)
 {
-    wake_term(reads, SPAN("", 0), effect, tags);
+    const struct texts *tags = &change->tags;
+    for (size_t size = 1; size <= change->key.size && reads->key_poll_count > 0; size++)
+        if (reads->key_polls[size] > 0)
+            wake_term(reads, SPAN(change->key.data, size), effect, change);
+    wake_term(reads, SPAN("", 0), effect, change);
     for (uint32_t i = 0; i < tags->count; i++) {
         struct span tag = tags->at[i];
         for (size_t size = 1; size <= tag.size; size++)
             if (size == tag.size || tag.data[size - 1] == '/')
-                wake_term(reads, SPAN(tag.data, size), effect, tags);
+                wake_term(reads, SPAN(tag.data, size), effect, change);
     }
 }
 
@@ -233,14 +267,14 @@ static void wake_for_effect(struct pending_reads *reads, const struct effect *ef
     }
     change_walk_begin(&walk, effect->body);
     while (change_walk_next(&walk, &change))
-        wake_for_change(reads, effect, &change.tags);
+        wake_for_change(reads, effect, &change);
 }
 
 void pending_reads_wake(struct pending_reads *reads, const struct effect *effect)
 {
     if (effect->err != ERR_NONE || effect->links.size == 0)
         return;
-    if (reads->polling > 0)
+    if (reads->counts[READ_KIND_POLL] > 0)
         wake_for_effect(reads, effect);
     if (effect->last_id > reads->seen_id)
         reads->seen_id = effect->last_id;

@@ -29,7 +29,7 @@ enum pending_read_state {
     PENDING_READ_MATCH,   /* long poll: until a change matches */
 };
 
-/* One tag or path of a long poll, in the list of those with the same hash. */
+/* One tag, path, key or prefix of a long poll, in the list of those with the same hash. */
 struct poll_term {
     struct pending_read *poll;
     struct poll_term *next, **link; /* `link` points to this one */
@@ -61,12 +61,15 @@ struct pending_read {
     bool has_consensus_counters, has_storage_counters; /* STATUS */
     struct poll_term *terms;                           /* of a long poll */
     uint32_t term_count;
+    uint64_t matched_id; /* of a change that may match, and came while storage was asked */
 };
 
 struct pending_reads {
     struct pending_read *slots[PENDING_READS_MAX];
     /* Long polls by the hashes of their terms: a change looks only at those that it may concern. */
     struct poll_term *buckets[PENDING_READS_BUCKETS];
+    uint32_t key_polls[CHANGE_KEY_MAX + 1]; /* how many have a key or prefix of each size */
+    uint32_t key_poll_count;
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
     uint32_t counts[READ_KIND_COUNT];
     uint32_t polling;  /* how many wait for a match */

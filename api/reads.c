@@ -27,6 +27,8 @@ static void fill_estimate(const struct pending_read *pending, uint64_t applied_i
         .until_time = read->until_time,
         .exact = pending->query.exact,
         .applied_index = applied_index,
+        .key = read->key,
+        .key_is_prefix = read->key_is_prefix,
     };
 }
 
@@ -52,7 +54,9 @@ static void send_query(struct api *api, struct pending_read *pending)
 {
     struct message message = {.type = MESSAGE_READ, .read = pending->query.read};
     uint64_t needed = needed_index(api, pending);
-    if (pending->query.by_key) {
+    if (key_reads_has(pending->verb)) {
+        key_reads_fill_query(api, pending, &message);
+    } else if (pending->query.by_key) {
         message = (struct message){.type = MESSAGE_SCAN_KEYS, .scan_keys = pending->query.keys};
         message.scan_keys.ticket = pending->ticket;
         message.scan_keys.applied_index = needed;
@@ -133,9 +137,9 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
     pending->deadline_ms = now_ms(api) + PENDING_READS_BARRIER_MS;
 }
 
-static void begin_if_allowed(struct api *api, const struct frontend_route *route,
-                             const struct message *message, struct refusal refusal,
-                             struct read_query *query)
+void reads_begin_if_allowed(struct api *api, const struct frontend_route *route,
+                            const struct message *message, struct refusal refusal,
+                            struct read_query *query)
 {
     const struct certificate *limits = requesters_limits(api, route);
     if (refusal.err == ERR_NONE && limits != NULL)
@@ -150,21 +154,21 @@ void reads_get(struct api *api, const struct frontend_route *route, const struct
 {
     struct read_query query;
     struct refusal refusal = request_get(&api->state, &message->get, &query);
-    begin_if_allowed(api, route, message, refusal, &query);
+    reads_begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_list(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct read_query query;
     struct refusal refusal = request_list(&api->state, &message->list, &query);
-    begin_if_allowed(api, route, message, refusal, &query);
+    reads_begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_scan(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct read_query query;
     struct refusal refusal = request_scan(&api->state, &message->scan, &query);
-    begin_if_allowed(api, route, message, refusal, &query);
+    reads_begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_estimate(struct api *api, const struct frontend_route *route,
@@ -172,7 +176,7 @@ void reads_estimate(struct api *api, const struct frontend_route *route,
 {
     struct read_query query;
     struct refusal refusal = request_estimate(&api->state, &message->estimate, &query);
-    begin_if_allowed(api, route, message, refusal, &query);
+    reads_begin_if_allowed(api, route, message, refusal, &query);
 }
 
 static void reply_head(struct api *api, const struct frontend_route *route, uint64_t request)
@@ -227,14 +231,16 @@ static bool starts_polling(const struct api *api, const struct pending_read *pen
            page->at_end && pending->query.read.before == 0;
 }
 
-/* Changes may have been applied since storage read the page: then it is asked again. */
-static void wait_for_match(struct api *api, struct pending_read *pending,
-                           const struct message_page *page)
+/* A match may have been applied since storage read the page: then it is asked again. */
+void reads_wait_for_match(struct api *api, struct pending_read *pending, uint64_t scanned_to,
+                          uint64_t last_id)
 {
     api->counters.polls++;
-    bool is_outdated = page->last_id < api->state.last_id;
-    pending_reads_advance(pending, page->scanned_to);
-    pending_reads_end_slices(&api->pending_reads, pending); /* `page` may be theirs */
+    bool has_seen_all = api->pending_reads.seen_id == api->state.last_id;
+    bool is_outdated =
+        last_id < api->state.last_id && (!has_seen_all || pending->matched_id > last_id);
+    pending_reads_advance(pending, scanned_to);
+    pending_reads_end_slices(&api->pending_reads, pending);
     if (is_outdated) {
         reads_query_storage(api, pending);
         return;
@@ -261,6 +267,14 @@ static const struct message_page *complete_page(struct api *api, struct pending_
     return has_time && page_slices_is_incomplete(read, page) ? NULL : page;
 }
 
+/* Tells the client that its filter by key was applied. Storage of an older release ignores it. */
+static void echo_key(const struct message_read *read, bool is_applied, struct span *key,
+                     struct span *prefix)
+{
+    if (is_applied)
+        *(read->key_is_prefix ? prefix : key) = read->key;
+}
+
 static void reply_page(struct api *api, struct pending_read *pending,
                        const struct message_page *page)
 {
@@ -268,6 +282,8 @@ static void reply_page(struct api *api, struct pending_read *pending,
     answer_page(&api->state, pending->verb, page, &api->texts, &reply);
     if (reply.type == MESSAGE_LIST_IS && pending->query.limit_us > 0)
         reply.list_is.cpu_us = pending->used_us;
+    if (reply.type == MESSAGE_LIST_IS)
+        echo_key(&pending->query.read, page->by_key, &reply.list_is.key, &reply.list_is.prefix);
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);
@@ -280,7 +296,7 @@ void reads_on_page(struct api *api, struct pending_read *pending, const struct m
     if (page == NULL)
         reads_query_storage(api, pending);
     else if (starts_polling(api, pending, page))
-        wait_for_match(api, pending, page);
+        reads_wait_for_match(api, pending, page->scanned_to, page->last_id);
     else
         reply_page(api, pending, page);
 }
@@ -313,6 +329,9 @@ enum err reads_on_estimate(void *owner, uint32_t neighbour, const struct message
         return ERR_NONE;
     cpu_limits_end_query(api, pending, message->weighed.cpu_us, 0, 0);
     answer_estimate(&api->state, &message->weighed, &reply);
+    if (reply.type == MESSAGE_ESTIMATE_IS)
+        echo_key(&pending->query.read, message->weighed.by_key, &reply.estimate_is.key,
+                 &reply.estimate_is.prefix);
     checkpoints_offer(api, &pending->query.read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);

@@ -135,7 +135,7 @@ struct refusal request_readable(const struct node_state *state)
     return ALLOWED;
 }
 
-static struct refusal set_consistency(struct span text, uint64_t max_lag_ms, struct read_query *out)
+struct refusal request_consistency(struct span text, uint64_t max_lag_ms, struct read_query *out)
 {
     bool bounded = span_is(text, "bounded");
     out->linearizable = bounded || span_is(text, "linearizable");
@@ -205,6 +205,10 @@ static struct refusal set_filter(const struct message_list *list, struct read_qu
     const char *detail = NULL;
     struct filter filter = {&list->tags, &list->all_tags, &list->no_tags};
     enum err err = filter_check(&filter, &detail);
+    if (list->key.size > 0 && list->prefix.size > 0)
+        return REFUSED(ERR_BAD_REQUEST, "key, prefix: only one of them");
+    out->read.key_is_prefix = list->prefix.size > 0;
+    out->read.key = out->read.key_is_prefix ? list->prefix : list->key;
     out->read.tags = list->tags;
     out->read.all_tags = list->all_tags;
     out->read.no_tags = list->no_tags;
@@ -252,7 +256,7 @@ struct refusal request_list(const struct node_state *state, const struct message
     set_range(list, out);
     refusal = set_filter(list, out);
     if (refusal.err == ERR_NONE)
-        refusal = set_consistency(list->consistency, list->max_lag_ms, out);
+        refusal = request_consistency(list->consistency, list->max_lag_ms, out);
     if (refusal.err == ERR_NONE)
         refusal = set_start(state, list, out);
     out->wait_for_id = list->min_id > out->read.since ? list->min_id : out->read.since;
@@ -273,7 +277,7 @@ struct refusal request_get(const struct node_state *state, const struct message_
     else
         out->read = (struct message_read){
             .since = get->id - 1, .limit = 1, .bytes = REQUEST_BYTES_MAX, .exact = true};
-    return set_consistency(get->consistency, get->max_lag_ms, out);
+    return request_consistency(get->consistency, get->max_lag_ms, out);
 }
 
 struct refusal request_estimate(const struct node_state *state,
@@ -290,6 +294,8 @@ struct refusal request_estimate(const struct node_state *state,
         .min_id = estimate->min_id,
         .consistency = estimate->consistency,
         .max_lag_ms = estimate->max_lag_ms,
+        .key = estimate->key,
+        .prefix = estimate->prefix,
     };
     struct refusal refusal = request_list(state, &list, out);
     if (refusal.err == ERR_NONE) {
@@ -313,7 +319,7 @@ struct refusal request_scan(const struct node_state *state, const struct message
         .wait_for_id = scan->min_id, .by_key = true, .limit_us = scan->limit_us};
     out->keys = (struct message_scan_keys){
         .after = scan->after, .prefix = scan->prefix, .limit = scan->limit, .bytes = scan->bytes};
-    return set_consistency(scan->consistency, scan->max_lag_ms, out);
+    return request_consistency(scan->consistency, scan->max_lag_ms, out);
 }
 
 struct refusal request_head(const struct node_state *state, const struct message_head *head,
@@ -322,7 +328,7 @@ struct refusal request_head(const struct node_state *state, const struct message
     *out = (struct read_query){.wait_for_id = head->min_id};
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
-    return set_consistency(head->consistency, head->max_lag_ms, out);
+    return request_consistency(head->consistency, head->max_lag_ms, out);
 }
 
 struct refusal request_consumers(const struct node_state *state,
@@ -332,7 +338,7 @@ struct refusal request_consumers(const struct node_state *state,
     struct refusal refusal = request_readable(state);
     if (refusal.err != ERR_NONE)
         return refusal;
-    return set_consistency(consumers->consistency, consumers->max_lag_ms, out);
+    return request_consistency(consumers->consistency, consumers->max_lag_ms, out);
 }
 
 size_t request_cursor(const struct node_state *state, uint64_t id, const uint8_t hash[HASH_SIZE],

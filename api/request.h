@@ -8,6 +8,7 @@
 
 #include "api/node_state.h"
 #include "protocol/log/entry.h"
+#include "protocol/log/watch_position.h"
 #include "protocol/message.h"
 
 enum {
@@ -43,16 +44,17 @@ struct read_query {
     struct message_read read; /* which changes; without ticket */
     uint8_t since_hash[HASH_SIZE];
     bool has_since_hash;
-    uint64_t wait_for_id;          /* must be applied here first; 0: nothing */
-    uint64_t block_ms;             /* long poll: how long to wait for the first match */
-    bool linearizable;             /* all that was acknowledged before must be applied here first */
-    uint64_t max_lag_ms;           /* but for the last so many ms of it; 0: really all */
-    bool by_key;                   /* `keys` is the query, not `read` */
-    bool counts_only;              /* the changes of `read` are only counted */
-    bool exact;                    /* counts_only: and each is read for its size */
+    uint64_t wait_for_id; /* must be applied here first; 0: nothing */
+    uint64_t block_ms;    /* long poll: how long to wait for the first match */
+    bool linearizable;    /* all that was acknowledged before must be applied here first */
+    uint64_t max_lag_ms;  /* but for the last so many ms of it; 0: really all */
+    bool by_key;          /* it reads the collection; for get and scan `keys` is the query */
+    bool counts_only;     /* the changes of `read` are only counted */
+    bool exact;           /* counts_only: and each is read for its size */
     struct message_scan_keys keys; /* without ticket */
     uint64_t limit_us;             /* the time limit that the client has asked for; 0: none */
     bool from_head;                /* read.since is the newest change when the read begins */
+    struct watch_position watch;   /* of watch_keys */
 };
 
 struct refusal request_list(const struct node_state *state, const struct message_list *list,
@@ -68,6 +70,9 @@ struct refusal request_head(const struct node_state *state, const struct message
 
 struct refusal request_consumers(const struct node_state *state,
                                  const struct message_consumers *consumers, struct read_query *out);
+
+/* Sets the consistency of a read from the fields of its request. */
+struct refusal request_consistency(struct span text, uint64_t max_lag_ms, struct read_query *out);
 
 /* May this node answer reads? */
 struct refusal request_readable(const struct node_state *state);

@@ -53,6 +53,12 @@ static inline bool span_equal(struct span a, struct span b)
     return a.size == b.size && (a.size == 0 || memcmp(a.data, b.data, a.size) == 0);
 }
 
+static inline bool span_starts_with(struct span a, struct span prefix)
+{
+    return a.size >= prefix.size &&
+           (prefix.size == 0 || memcmp(a.data, prefix.data, prefix.size) == 0);
+}
+
 static inline bool span_is(struct span a, const char *text)
 {
     return span_equal(a, SPAN_TEXT(text));

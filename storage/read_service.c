@@ -43,37 +43,56 @@ static uint64_t value_or_default(uint64_t value, uint64_t default_value, uint64_
     return value == 0 ? default_value : value < max ? value : max;
 }
 
-/* Returns the value for cpu_since. The CPU time is measured only for a request with a limit. */
-static uint64_t begin_query(struct read_service *service, uint64_t limit_us)
+uint64_t read_service_begin(struct read_service *service, uint64_t limit_us)
 {
     query_timer_start(&service->timer, clock_now_us,
                       value_or_default(limit_us, QUERY_TIME_US, QUERY_TIME_US));
     return limit_us > 0 ? clock_thread_us() : 0;
 }
 
-static uint64_t cpu_since(uint64_t began_us)
+uint64_t read_service_end(struct read_service *service, uint64_t began_us, uint64_t rows)
 {
+    service->reads++;
+    service->rows += rows;
     return began_us > 0 ? clock_thread_us() - began_us : 0;
+}
+
+struct query_callbacks read_service_callbacks(struct read_service *service)
+{
+    return (struct query_callbacks){.first_use = find_tag_start,
+                                    .newest_of_key = find_newest,
+                                    .timer = &service->timer,
+                                    .owner = service,
+                                    .prove_unmatched = prove_unmatched};
+}
+
+enum err read_service_scan_page(struct read_service *service, struct collection_page *page)
+{
+    struct state_writer *writer = service->writer;
+    page->limit = value_or_default(page->limit, COLLECTION_LIMIT_PRESET, COLLECTION_LIMIT_MAX);
+    page->bytes = value_or_default(page->bytes, MiB(1), COLLECTION_BYTES_MAX);
+    page->timer = &service->timer;
+    page->values = &service->values;
+    page->rows = &service->buffers.rows;
+    page->next = &service->next;
+    return collection_scan(&writer->buffer.collection, &state_writer_readable(writer)->keys, page);
 }
 
 bool read_service_read(struct read_service *service, uint32_t neighbour,
                        const struct message_read *read)
 {
-    const struct query_callbacks callbacks = {find_tag_start, find_newest, &service->timer, service,
-                                              prove_unmatched};
+    const struct query_callbacks callbacks = read_service_callbacks(service);
     struct message reply = {.type = MESSAGE_PAGE};
-    uint64_t began_us = begin_query(service, read->limit_us);
+    uint64_t began_us = read_service_begin(service, read->limit_us);
     if (service->writer->lost) {
         reply.page.ticket = read->ticket;
         reply.page.error = SPAN_TEXT(err_name(ERR_BEHIND));
     } else {
         query_read(service->segments, &callbacks, read, &service->buffers, &reply.page);
     }
-    reply.page.cpu_us = cpu_since(began_us);
+    reply.page.cpu_us = read_service_end(service, began_us, reply.page.count);
     reply.page.is_late = began_us > 0 && query_timer_has_expired(&service->timer);
     link_notify(service->link, neighbour, &reply);
-    service->reads++;
-    service->rows += reply.page.count;
     return span_is(reply.page.error, "E_CORRUPT");
 }
 
@@ -81,7 +100,7 @@ bool read_service_count(struct read_service *service, uint32_t neighbour,
                         const struct message_weigh *request)
 {
     struct message reply = {.type = MESSAGE_WEIGHED};
-    uint64_t began_us = begin_query(service, request->limit_us);
+    uint64_t began_us = read_service_begin(service, request->limit_us);
     if (service->writer->lost) {
         reply.weighed.ticket = request->ticket;
         reply.weighed.error = SPAN_TEXT(err_name(ERR_BEHIND));
@@ -89,9 +108,8 @@ bool read_service_count(struct read_service *service, uint32_t neighbour,
         query_count_read(service->segments, request, &service->timer, &service->buffers,
                          &reply.weighed);
     }
-    reply.weighed.cpu_us = cpu_since(began_us);
+    reply.weighed.cpu_us = read_service_end(service, began_us, 0);
     link_notify(service->link, neighbour, &reply);
-    service->reads++;
     return span_is(reply.weighed.error, "E_CORRUPT");
 }
 
@@ -114,18 +132,11 @@ static enum err find_key(struct read_service *service, const struct message_scan
 static enum err scan_keys(struct read_service *service, const struct message_scan_keys *request,
                           struct message_keys_are *keys)
 {
-    struct state_writer *writer = service->writer;
-    struct collection_page page = {
-        .after = request->after,
-        .prefix = request->prefix,
-        .limit = value_or_default(request->limit, COLLECTION_LIMIT_PRESET, COLLECTION_LIMIT_MAX),
-        .bytes = value_or_default(request->bytes, MiB(1), COLLECTION_BYTES_MAX),
-        .timer = &service->timer,
-        .values = &service->values,
-        .rows = &service->buffers.rows,
-        .next = &service->next,
-    };
-    TRY(collection_scan(&writer->buffer.collection, &state_writer_readable(writer)->keys, &page));
+    struct collection_page page = {.after = request->after,
+                                   .prefix = request->prefix,
+                                   .limit = request->limit,
+                                   .bytes = request->bytes};
+    TRY(read_service_scan_page(service, &page));
     keys->count = page.count;
     keys->at_end = page.at_end;
     keys->next = bytes_span(&service->next);
@@ -137,7 +148,7 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
 {
     struct message reply = {.type = MESSAGE_KEYS_ARE};
     struct message_keys_are *keys = &reply.keys_are;
-    uint64_t began_us = begin_query(service, request->limit_us);
+    uint64_t began_us = read_service_begin(service, request->limit_us);
     enum err err = service->writer->lost ? ERR_BEHIND
                    : request->exact      ? find_key(service, request, keys)
                                          : scan_keys(service, request, keys);
@@ -145,12 +156,10 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
         keys->rows = bytes_span(&service->buffers.rows);
     else
         *keys = (struct message_keys_are){.error = SPAN_TEXT(err_name(err))};
-    keys->cpu_us = cpu_since(began_us);
+    keys->cpu_us = read_service_end(service, began_us, keys->count);
     keys->ticket = request->ticket;
     keys->last_id = service->segments->last_id;
     link_notify(service->link, neighbour, &reply);
-    service->reads++;
-    service->rows += keys->count;
     return err == ERR_CORRUPT;
 }
 

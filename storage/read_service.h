@@ -32,4 +32,17 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
 MUST_USE enum err read_service_tag_heads(struct read_service *service, uint32_t neighbour,
                                          const struct message_tag_heads *request);
 
+/* ---- for read_watch.h and read_past.h -------------------------------------------------------- */
+
+/* Starts the timer of a query. Its result goes to read_service_end(), which returns the CPU time if
+ * the request had a limit. */
+uint64_t read_service_begin(struct read_service *service, uint64_t limit_us);
+uint64_t read_service_end(struct read_service *service, uint64_t began_us, uint64_t rows);
+
+struct query_callbacks read_service_callbacks(struct read_service *service);
+
+/* Scans the collection. It sets the limits, buffers and timer of the page. */
+MUST_USE enum err read_service_scan_page(struct read_service *service,
+                                         struct collection_page *page);
+
 #endif

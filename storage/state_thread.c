@@ -10,8 +10,9 @@
 #include "storage/file/io_yield.h"
 #include "storage/flush_thread.h"
 #include "storage/maintenance/maintenance.h"
-#include "storage/maintenance/retention_plan.h"
-#include "storage/read_service.h"
+#include "storage/read_past.h"
+#include "storage/read_watch.h"
+#include "storage/removal_service.h"
 #include "storage/snapshot_service.h"
 #include "storage/state/state_writer.h"
 
@@ -53,23 +54,6 @@ static enum err state_replies_fetch(struct segment_set *segments, const struct m
     return err;
 }
 
-/* Replies to MAY_CUT. Returns the error of retention_plan_cut, which is logged already. */
-static enum err state_replies_may_cut(struct segment_set *segments, struct retention_tags *floors,
-                                      const struct state_buffer *buffer,
-                                      const struct message *request, struct link *link,
-                                      uint32_t neighbour)
-{
-    struct message reply = {.type = MESSAGE_CUT_AT};
-    SCOPED(bytes) body = {0};
-    enum err err = retention_plan_cut(segments, floors, &buffer->at, &buffer->tables,
-                                      &request->may_cut, &body);
-    if (err != ERR_NONE)
-        log_error("cut_not_decided", kv_err(err));
-    reply.cut_at.body = bytes_span(&body);
-    link_notify(link, neighbour, &reply);
-    return err;
-}
-
 /* Replies to MEND. ERR_IO: the disk refused, and nothing is sent. */
 static enum err state_replies_repair(struct maintenance *maintenance, struct segment_set *segments,
                                      uint64_t now_ms, const struct message *request,
@@ -101,7 +85,7 @@ struct state_thread {
     struct maintenance maintenance;
     struct snapshot_service snapshots;
     struct read_service reads;
-    struct retention_tags retention_tags;
+    struct removal_service removals;
     uint64_t applied_bytes, applied_entries; /* counters */
     uint64_t fetches;
     uint64_t request_ms; /* when the last request came */
@@ -200,6 +184,7 @@ static enum err on_applied(struct state_thread *thread, const struct work_item *
     TRY(state_writer_add_effects(&thread->writer, &thread->segments, blob_span(item->effects)));
     TRY(segment_set_cut(&thread->segments, buffer->at.first_id, buffer->at.cut_hash));
     segment_set_advance(&thread->segments, buffer->at.index);
+    applied_times_add(&thread->removals.applied, clock_now_ms(), buffer->at.last_id);
     thread->applied_entries += item->last - item->first + 1;
     thread->applied_bytes += item->effects->size;
     return buffer->at.last_id == thread->segments.last_id ? ERR_NONE : ERR_CORRUPT;
@@ -334,6 +319,24 @@ static enum err on_scan_keys(void *owner, uint32_t neighbour, const struct messa
     return ERR_NONE;
 }
 
+static enum err on_read_watch(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct state_thread *thread = owner;
+    TRY(catch_up(thread, message->read_watch.applied_index));
+    if (read_watch(&thread->reads, neighbour, &message->read_watch))
+        maintenance_scrub_now(&thread->maintenance, "read_corrupt", 0);
+    return ERR_NONE;
+}
+
+static enum err on_read_past(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct state_thread *thread = owner;
+    TRY(catch_up(thread, message->read_past.applied_index));
+    if (read_past(&thread->reads, neighbour, &message->read_past))
+        maintenance_scrub_now(&thread->maintenance, "read_corrupt", message->read_past.id);
+    return ERR_NONE;
+}
+
 static enum err on_fetch(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
@@ -372,8 +375,7 @@ static enum err on_may_cut(void *owner, uint32_t neighbour, const struct message
     TRY(catch_up(thread, 0));
     if (thread->writer.lost)
         return ERR_NONE;
-    if (state_replies_may_cut(&thread->segments, &thread->retention_tags, &thread->writer.buffer,
-                              message, &thread->link, neighbour) == ERR_CORRUPT)
+    if (removal_service_reply(&thread->removals, neighbour, &message->may_cut) == ERR_CORRUPT)
         maintenance_scrub_now(&thread->maintenance, "cut_met_damage", thread->segments.first_id);
     return ERR_NONE;
 }
@@ -439,6 +441,8 @@ static link_handler *const handlers[MESSAGE_TYPE_MAX] = {
     ON(READ, on_read),
     ON(WEIGH, on_weigh),
     ON(SCAN_KEYS, on_scan_keys),
+    ON(READ_WATCH, on_read_watch),
+    ON(READ_PAST, on_read_past),
     ON(FETCH, on_fetch),
     ON(TALLY, on_tally),
     ON(MAY_CUT, on_may_cut),
@@ -459,6 +463,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
         work_item_push(&context->queues->apply, WORK_LOAD, 0,
                        0); /* it loads while segments are opened */
     TRY(state_writer_open_segments(&thread->writer, &thread->segments, context->found));
+    applied_times_add(&thread->removals.applied, clock_now_ms(), thread->segments.last_id);
     thread->flusher =
         (struct flush_thread){.writer = &thread->writer, .state_queue = &context->queues->state};
     maintenance_open(&thread->maintenance, context->disk_low_bytes);
@@ -509,6 +514,9 @@ int state_thread_run(void *context)
                                           .segments = &thread->segments,
                                           .link = &thread->link,
                                           .values.segments = &thread->segments};
+    thread->removals.writer = &thread->writer;
+    thread->removals.segments = &thread->segments;
+    thread->removals.link = &thread->link;
     enum err err = state_thread_open(thread, &options);
     int code = service_exit_code(err);
     if (err == ERR_NONE) {

@@ -15,7 +15,7 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
 {
     struct message message = {.type = MESSAGE_WATCHING};
     uint8_t settings[SETTINGS_COUNT * 8];
-    settings_save(&at->settings, settings);
+    size_t settings_size = settings_save(&at->settings, settings);
     message.watching = (struct message_watching){
         .cluster = cluster_of(at),
         .history = at->history,
@@ -27,7 +27,7 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
         .last_id = at->last_id,
         .hash = SPAN(at->hash, HASH_SIZE),
         .outcome_floor = at->outcome_floor,
-        .settings = SPAN(settings, sizeof settings),
+        .settings = SPAN(settings, settings_size),
     };
 #define SAVE_FROM_MARK(NAME, name, flag) \
     message.watching.name = table_save(&name##_table, &at->name);
@@ -164,7 +164,7 @@ static void make_feed(struct watchers *watchers, struct blob *effects, bool whol
     watchers->sent = watchers->at;
     watchers->has_news = false;
     const struct apply_mark *at = &watchers->sent;
-    settings_save(&at->settings, watchers->settings);
+    size_t settings_size = settings_save(&at->settings, watchers->settings);
     watchers->feed = (struct message){.type = MESSAGE_FEED};
     watchers->feed.feed = (struct message_feed){
         .applied_index = at->index,
@@ -176,7 +176,7 @@ static void make_feed(struct watchers *watchers, struct blob *effects, bool whol
         .fork_id = at->fork_id,
         .effects = blob_span(effects),
         .first_id = at->last_id ? at->first_id : 0,
-        .settings = SPAN(watchers->settings, sizeof watchers->settings),
+        .settings = SPAN(watchers->settings, settings_size),
         .whole = whole,
     };
     add_lists(watchers);

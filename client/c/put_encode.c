@@ -52,7 +52,8 @@ static bool encode_expect(const struct ca_put_options *options, struct bytes *ou
         const char *name = expect->key != NULL ? expect->key : expect->tag;
         if (expect->key != NULL && expect->tag != NULL)
             return false;
-        const struct condition condition = {expect->tag != NULL, client_text(name), expect->id};
+        const struct condition condition = {
+            .is_tag = expect->tag != NULL, .name = client_text(name), .id = expect->id};
         conditions_encode(out, &condition);
     }
     return true;

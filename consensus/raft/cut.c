@@ -1,8 +1,11 @@
 #include "consensus/raft/cut.h"
 
 #include "consensus/raft/cluster_clock.h"
+#include "consensus/raft/persist.h"
 #include "consensus/raft/proposals.h"
+#include "protocol/log/change.h"
 #include "protocol/log/entry.h"
+#include "protocol/wire.h"
 
 /* A peer that gets a snapshot will need the entries behind it (I17). */
 static uint64_t reached(const struct peer *peer)
@@ -51,16 +54,45 @@ void cut_tick(struct raft *raft)
     message->may_cut.ts = cluster_clock_now(raft);
     message->may_cut.log_ts = confirmed_log_time(raft, message->may_cut.ts);
     message->may_cut.last_index = raft->log.last;
+    message->may_cut.leading_ms = persist_disk_is_low(raft) ? 0 : raft->now_ms - raft->elected_ms;
     measure_progress(raft, &message->may_cut);
+}
+
+static void append(struct raft *raft, const struct entry *entry)
+{
+    proposals_append(raft, entry);
+    raft->cut_index = raft->log.last;
+    raft->dirty = true;
+}
+
+/* They pass no validator and no quota. */
+static void append_expiries(struct raft *raft, struct span bodies)
+{
+    struct wire_value body;
+    while (wire_next(&bodies, &body) && body.kind == WIRE_BIN) {
+        struct entry entry = {.kind = ENTRY_DATA,
+                              .flags = ENTRY_EXPIRY,
+                              .born = cluster_clock_log_time(raft),
+                              .body = body.bytes};
+        struct change_walk walk;
+        change_walk_begin(&walk, entry.body);
+        entry.change_count = walk.left;
+        save_u64(entry.txid, core_random(raft, UINT64_MAX));
+        save_u64(entry.txid + 8, core_random(raft, UINT64_MAX));
+        append(raft, &entry);
+    }
 }
 
 void cut_on_cut(struct raft *raft, const struct raft_input *in)
 {
-    struct span body = in->message->cut_at.body;
-    if (body.size == 0 || !may_cut(raft))
+    const struct message_cut_at *reply = &in->message->cut_at;
+    if (!may_cut(raft))
         return;
-    proposals_append(raft, &(struct entry){.kind = ENTRY_CUT, .body = body});
-    raft->cut_index = raft->log.last;
-    raft->counters.cuts++;
-    raft->dirty = true;
+    if (reply->again_ms > 0)
+        raft->cut_due_ms = min_u64(raft->cut_due_ms, raft->now_ms + reply->again_ms);
+    if (reply->body.size > 0) {
+        append(raft, &(struct entry){.kind = ENTRY_CUT, .body = reply->body});
+        raft->counters.cuts++;
+    }
+    append_expiries(raft, reply->expiries);
 }

@@ -1,7 +1,8 @@
-/* cut.h - removing the oldest entries of the log.
+/* cut.h - removing the oldest entries of the log, and the keys that have expired.
  *
  * Storage decides which entries can go. The leader tells it how far the other servers are, and
- * appends the decision to the log, also while the disk is low (S8). */
+ * appends the decision to the log, also while the disk is low (S8). The same reply brings the
+ * deletions of expired keys (storage/apply/expiry.h), which wait while the disk is low. */
 #ifndef CONSENSUS_RAFT_CUT_H
 #define CONSENSUS_RAFT_CUT_H
 

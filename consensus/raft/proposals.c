@@ -151,7 +151,7 @@ void proposals_begin_term(struct raft *raft)
     raft->role = ROLE_LEADER;
     raft->urgent_timeouts = 0;
     raft->clock_suspected = raft->disk_transfer_tried = false;
-    raft->check_due_ms = raft->now_ms;
+    raft->check_due_ms = raft->elected_ms = raft->now_ms;
     raft->cut_due_ms = raft->now_ms + RAFT_CUT_MS;
     raft->cut_index = raft->feature_index = 0;
     raft->membership = (struct membership){0};

@@ -3,6 +3,7 @@
 #include "common/hash.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
+#include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
@@ -27,6 +28,19 @@ static enum err read_deadline(struct span *rest, bool is_first, uint64_t *deadli
     return ERR_NONE;
 }
 
+static enum err read_feature_level(struct span *rest, uint64_t cluster_level, uint64_t *level,
+                                   const char **detail)
+{
+    struct wire_value value;
+    if (cluster_level < CHANGE_LEVEL_KEYS || !wire_next(rest, &value) || value.kind != WIRE_U64 ||
+        value.number > cluster_level)
+        return fail(ERR_UNSUPPORTED, detail,
+                    "the put needs a higher cluster.feature_level (4 for a TTL); upgrade all "
+                    "servers");
+    *level = value.number;
+    return ERR_NONE;
+}
+
 /* `rest` begins with the value of the key; `is_last`: there is nothing else behind it, so the value
  * need not be skipped to find its end. */
 static enum err read_part(struct span key, bool is_last, struct span *rest,
@@ -47,9 +61,10 @@ static enum err read_part(struct span key, bool is_last, struct span *rest,
 /* Finds the parts of a body that is well-formed msgpack. Without `conditional`, terms are fields
  * that nobody knows, as they are to servers of feature level 1. ERR_BAD_REQUEST, ERR_UNSUPPORTED;
  * `detail` lends a sentence. */
-static enum err change_parts_find(struct span body, bool conditional, struct change_parts *parts,
-                                  const char **detail)
+static enum err change_parts_find(struct span body, const struct change_limits *limits,
+                                  struct change_parts *parts, const char **detail)
 {
+    bool conditional = limits->conditional;
     struct wire_value map, key, list;
     *parts = (struct change_parts){0};
     if (!wire_next(&body, &map) || map.kind != WIRE_MAP)
@@ -62,10 +77,15 @@ static enum err change_parts_find(struct span body, bool conditional, struct cha
             return fail(ERR_UNSUPPORTED, detail,
                         "deadline, expect: not before cluster.feature_level is 2 on all servers");
         bool is_inherit = conditional && span_is(key.bytes, "inherit");
-        if (!is_deadline && !is_expect && !is_inherit && !span_is(key.bytes, "changes"))
+        bool is_level = span_is(key.bytes, "feature_level");
+        if (!is_deadline && !is_expect && !is_inherit && !is_level &&
+            !span_is(key.bytes, "changes"))
             return fail(ERR_UNSUPPORTED, detail, "body: a field that this version does not know");
         if (is_deadline)
             TRY(read_deadline(&body, i == 0, &parts->terms.deadline, detail));
+        else if (is_level)
+            TRY(read_feature_level(&body, limits->feature_level, &parts->terms.feature_level,
+                                   detail));
         else
             TRY(read_part(key.bytes, i + 1 == map.number, &body, parts, detail));
     }
@@ -98,15 +118,16 @@ uint64_t change_body_hash(struct span body, bool conditional)
 /* Checks the terms. `is_put`: the changes are new ones. ERR_BAD_REQUEST, ERR_LIMIT,
  * ERR_UNSUPPORTED. */
 static enum err change_parts_check(const struct change_parts *parts, bool is_put,
-                                   const char **detail)
+                                   bool knows_prefixes, const char **detail)
 {
     uint32_t count;
     if (parts->terms.deadline == 0 && parts->terms.expect.size == 0)
         return ERR_NONE;
     if (!is_put)
         return fail(ERR_BAD_REQUEST, detail, "deadline, expect: only with new changes");
-    return parts->terms.expect.size > 0 ? conditions_check(parts->terms.expect, &count, detail)
-                                        : ERR_NONE;
+    return parts->terms.expect.size > 0
+               ? conditions_check(parts->terms.expect, knows_prefixes, &count, detail)
+               : ERR_NONE;
 }
 
 /* ---- checking and reading -------------------------------------------------------------------- */
@@ -121,6 +142,9 @@ const struct change_limits change_limits_default = {
     .tag_bytes_max = 256,
     .changes_max = CHANGES_MAX,
 };
+
+/* For a body that was checked already. */
+static const struct change_limits all_terms = {.conditional = true, .feature_level = UINT64_MAX};
 
 /* The result of a check, with a sentence about the error. */
 struct result {
@@ -356,6 +380,13 @@ static struct result check_form(enum change_form form, const struct change *chan
     return VALID;
 }
 
+static struct result check_ttl(const struct change_limits *limits, const struct change *change)
+{
+    bool counts = limits->strict && limits->feature_level >= CHANGE_LEVEL_KEYS;
+    const char *reason = counts ? ttl_check(change) : NULL;
+    return reason != NULL ? INVALID(ERR_BAD_REQUEST, reason) : VALID;
+}
+
 static struct result check_body(struct span body, enum change_form form,
                                 const struct change_limits *limits, uint32_t *count,
                                 struct change *change)
@@ -367,9 +398,10 @@ static struct result check_body(struct span body, enum change_form form,
         return INVALID(ERR_BAD_REQUEST,
                        "body: not well-formed msgpack (UTF-8, no key twice, at most 64 in a map)");
     struct result result = {.detail = NULL};
-    result.err = change_parts_find(body, limits->conditional, &parts, &result.detail);
+    result.err = change_parts_find(body, limits, &parts, &result.detail);
     if (result.err == ERR_NONE)
-        result.err = change_parts_check(&parts, form == CHANGE_PUT, &result.detail);
+        result.err = change_parts_check(&parts, form == CHANGE_PUT,
+                                        limits->feature_level >= CHANGE_LEVEL_KEYS, &result.detail);
     if (result.err != ERR_NONE)
         return result;
     if (parts.terms.inherit.size > 0 && !limits->inherited)
@@ -382,6 +414,8 @@ static struct result check_body(struct span body, enum change_form form,
         result = read_change(&parts.changes, limits, change);
         if (result.err == ERR_NONE)
             result = check_form(form, change);
+        if (result.err == ERR_NONE)
+            result = check_ttl(limits, change);
     }
     *count = (uint32_t)parts.count;
     return result;
@@ -409,8 +443,8 @@ struct change_terms change_body_terms(struct span body)
 {
     struct change_parts parts;
     const char *detail;
-    bool good =
-        change_may_have_terms(body) && change_parts_find(body, true, &parts, &detail) == ERR_NONE;
+    bool good = change_may_have_terms(body) &&
+                change_parts_find(body, &all_terms, &parts, &detail) == ERR_NONE;
     return good ? parts.terms : (struct change_terms){0};
 }
 
@@ -418,7 +452,7 @@ void change_walk_begin(struct change_walk *walk, struct span body)
 {
     struct change_parts parts;
     const char *detail;
-    enum err err = change_parts_find(body, true, &parts, &detail);
+    enum err err = change_parts_find(body, &all_terms, &parts, &detail);
     walk->rest = parts.changes;
     walk->left = err == ERR_NONE ? (uint32_t)parts.count : 0;
 }
@@ -515,7 +549,8 @@ void change_body_begin_on(struct bytes *out, const struct change_terms *terms, u
 {
     bool has_deadline = terms->deadline != 0, has_expect = terms->expect.size > 0;
     bool has_inherit = terms->inherit.size > 0;
-    wire_pack_map(out, 1u + has_deadline + has_expect + has_inherit);
+    bool has_level = terms->feature_level != 0;
+    wire_pack_map(out, 1u + has_deadline + has_expect + has_inherit + has_level);
     if (has_deadline) {
         wire_pack_text(out, SPAN("deadline", 8)); /* the first key */
         wire_pack_u64(out, terms->deadline);
@@ -528,6 +563,8 @@ void change_body_begin_on(struct bytes *out, const struct change_terms *terms, u
         wire_pack_text(out, SPAN("inherit", 7));
         bytes_append_span(out, terms->inherit);
     }
+    if (has_level)
+        wire_pack_counter(out, "feature_level", terms->feature_level);
     wire_pack_text(out, SPAN("changes", 7));
     wire_pack_array(out, count);
 }

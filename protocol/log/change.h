@@ -28,6 +28,9 @@ struct change_terms {
     uint64_t deadline;   /* log time after which it must not take effect; 0: none */
     struct span expect;  /* lent: its conditions (conditions.h); empty: none */
     struct span inherit; /* borrowed: the mark that the api adds (inheritance.h); empty: none */
+    /* `feature_level` of the body: the put fails below this level. It makes older nodes reject a
+     * put whose TTL they would ignore. 0: none. */
+    uint64_t feature_level;
 };
 
 struct change_parts {
@@ -46,6 +49,9 @@ static inline bool change_may_have_terms(struct span body)
 /* Tells the bodies of one txid apart. `conditional` as above: then the value of a deadline does not
  * count, so that the same write may be sent again with a later one. The body need not be valid. */
 uint64_t change_body_hash(struct span body, bool conditional);
+
+/* From this feature level on there are conditions on prefixes, TTLs, and `feature_level`. */
+enum { CHANGE_LEVEL_KEYS = 4 };
 
 enum {
     CHANGES_MAX = 1024,
@@ -68,6 +74,7 @@ struct change_limits {
      * counts the data alone, not the whole change. */
     bool conditional, data_apart;
     bool inherited; /* the body may have the mark of inheritance.h; never set for a client's body */
+    uint64_t feature_level; /* of the cluster */
 };
 
 extern const struct change_limits change_limits_default; /* 1 MiB, 4 MiB, 64, 256, 1024 */

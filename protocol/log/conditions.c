@@ -10,7 +10,7 @@ static enum err fail(enum err err, const char **detail, const char *sentence)
     return err;
 }
 
-static enum err read_field(struct span key, const struct wire_value *value,
+static enum err read_field(struct span key, const struct wire_value *value, bool knows_prefixes,
                            struct condition *condition, const char **detail)
 {
     if (span_is(key, "id")) {
@@ -19,18 +19,25 @@ static enum err read_field(struct span key, const struct wire_value *value,
                    ? ERR_NONE
                    : fail(ERR_BAD_REQUEST, detail, "expect: id is an integer, the id of a change");
     }
-    if (!span_is(key, "key") && !span_is(key, "tag"))
-        return fail(ERR_UNSUPPORTED, detail, "expect: a condition has key or tag, and id");
+    bool is_prefix = span_is(key, "prefix");
+    if (is_prefix && !knows_prefixes)
+        return fail(ERR_UNSUPPORTED, detail,
+                    "expect: a condition on a prefix needs cluster.feature_level 4; upgrade all "
+                    "servers");
+    if (!span_is(key, "key") && !span_is(key, "tag") && !is_prefix)
+        return fail(ERR_UNSUPPORTED, detail, "expect: a condition has key, tag or prefix, and id");
     if (value->kind != WIRE_TEXT || value->bytes.size == 0 || condition->name.size > 0)
-        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key or one tag");
+        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key, tag or prefix");
     condition->is_tag = span_is(key, "tag");
+    condition->is_prefix = is_prefix;
     condition->name = value->bytes;
     if (value->bytes.size > (condition->is_tag ? (size_t)TAG_BYTES_MAX : (size_t)CHANGE_KEY_MAX))
         return fail(ERR_LIMIT, detail, "expect: a key has at most 1024 bytes, a tag 256");
     return ERR_NONE;
 }
 
-static enum err read_condition(struct span *rest, struct condition *condition, const char **detail)
+static enum err read_condition(struct span *rest, bool knows_prefixes, struct condition *condition,
+                               const char **detail)
 {
     struct wire_value map, key, value;
     *condition = (struct condition){0};
@@ -40,14 +47,15 @@ static enum err read_condition(struct span *rest, struct condition *condition, c
         struct span whole;
         if (!wire_next(rest, &key) || !wire_take(rest, &whole) || !wire_next(&whole, &value))
             return fail(ERR_BAD_REQUEST, detail, "expect: an array of maps");
-        TRY(read_field(key.bytes, &value, condition, detail));
+        TRY(read_field(key.bytes, &value, knows_prefixes, condition, detail));
     }
     if (condition->name.size == 0)
-        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key or one tag");
+        return fail(ERR_BAD_REQUEST, detail, "expect: a condition names one key, tag or prefix");
     return ERR_NONE;
 }
 
-enum err conditions_check(struct span expect, uint32_t *count, const char **detail)
+enum err conditions_check(struct span expect, bool knows_prefixes, uint32_t *count,
+                          const char **detail)
 {
     struct wire_value list;
     struct condition condition;
@@ -57,7 +65,7 @@ enum err conditions_check(struct span expect, uint32_t *count, const char **deta
     if (list.number > CONDITIONS_MAX)
         return fail(ERR_LIMIT, detail, "expect: at most 64 conditions");
     for (uint64_t i = 0; i < list.number; i++)
-        TRY(read_condition(&expect, &condition, detail));
+        TRY(read_condition(&expect, knows_prefixes, &condition, detail));
     *count = (uint32_t)list.number;
     return ERR_NONE;
 }
@@ -76,7 +84,7 @@ bool conditions_next(struct conditions_walk *walk, struct condition *condition)
     if (walk->left == 0)
         return false;
     walk->left--;
-    return read_condition(&walk->rest, condition, &detail) == ERR_NONE;
+    return read_condition(&walk->rest, true, condition, &detail) == ERR_NONE;
 }
 
 void conditions_encode_begin(struct bytes *out, uint32_t count)
@@ -87,7 +95,8 @@ void conditions_encode_begin(struct bytes *out, uint32_t count)
 void conditions_encode(struct bytes *out, const struct condition *condition)
 {
     wire_pack_map(out, 2);
-    wire_pack_text(out, condition->is_tag ? SPAN("tag", 3) : SPAN("key", 3));
+    const char *kind = condition->is_tag ? "tag" : condition->is_prefix ? "prefix" : "key";
+    wire_pack_text(out, SPAN_TEXT(kind));
     wire_pack_text(out, condition->name);
     wire_pack_text(out, SPAN("id", 2));
     wire_pack_u64(out, condition->id);

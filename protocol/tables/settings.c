@@ -24,6 +24,14 @@ static uint64_t *value_at(struct settings *settings, uint32_t row)
     return (uint64_t *)settings + row;
 }
 
+/* Older servers reject a setting that they do not know, and a state that contains one. */
+static uint32_t count_at_level(const struct settings *settings)
+{
+    return settings->feature_level >= SETTINGS_LEVEL_KEYS
+               ? SETTINGS_COUNT
+               : offsetof(struct settings, deleted_s) / sizeof(uint64_t);
+}
+
 static bool is_allowed(const struct row *row, uint64_t value)
 {
     return (row->zero && value == 0) || (value >= row->min && value <= row->max);
@@ -51,7 +59,7 @@ static enum err merge_one(struct settings *settings, struct span *rest, const ch
     if (!wire_next(rest, &name) || name.kind != WIRE_TEXT || !settings_find(name.bytes, &row))
         return fail(ERR_BAD_REQUEST, "there is no setting with this name; `config show` lists all",
                     detail);
-    if (!wire_next(rest, &value) || value.kind != WIRE_U64)
+    if (!wire_next(rest, &value) || value.kind != WIRE_U64 || row >= count_at_level(settings))
         return fail(ERR_BAD_REQUEST, rows[row].rule, detail);
     if (!is_allowed(&rows[row], value.number))
         return fail(ERR_LIMIT, rows[row].rule, detail);
@@ -95,8 +103,8 @@ enum err settings_merge(struct settings *settings, struct span body, const char 
 void settings_encode(const struct settings *settings, struct bytes *out)
 {
     struct settings copy = *settings;
-    wire_pack_map(out, SETTINGS_COUNT);
-    for (uint32_t row = 0; row < SETTINGS_COUNT; row++)
+    wire_pack_map(out, count_at_level(settings));
+    for (uint32_t row = 0; row < count_at_level(settings); row++)
         wire_pack_counter(out, rows[row].name, *value_at(&copy, row));
 }
 
@@ -111,10 +119,12 @@ bool settings_row(const struct settings *settings, uint32_t row, const char **na
     return true;
 }
 
-void settings_save(const struct settings *settings, uint8_t out[SETTINGS_COUNT * 8])
+size_t settings_save(const struct settings *settings, uint8_t out[SETTINGS_COUNT * 8])
 {
-    for (uint32_t row = 0; row < SETTINGS_COUNT; row++)
+    uint32_t count = count_at_level(settings);
+    for (uint32_t row = 0; row < count; row++)
         save_u64(out + (size_t)row * 8, ((const uint64_t *)settings)[row]);
+    return (size_t)count * 8;
 }
 
 enum err settings_load(struct span saved, struct settings *settings)
@@ -135,6 +145,7 @@ struct change_limits settings_limits(const struct settings *settings)
     limits.changes_max = (uint32_t)settings->changes;
     limits.tags_max = (uint32_t)settings->tags;
     limits.conditional = limits.data_apart = settings->feature_level >= 2;
+    limits.feature_level = settings->feature_level;
     return limits;
 }
 

@@ -17,7 +17,8 @@
  * Level 3: a deletion without tags inherits the tags of its key (inheritance.h).
  * Level 4: a txid has a scope, and a rejection can be logged (entry.h). Certificates expire by
  * the clocks, and revocations are kept accordingly (revocation_floor.h). A snapshot may have rows
- * whose values are in the log (storage/state/value_ref.h). */
+ * whose values are in the log (storage/state/value_ref.h). Keys expire (ttl.h), deletions are
+ * forgotten, and a condition can name a prefix. */
 #define SETTINGS_FEATURE_LEVEL 4
 
 enum {
@@ -25,7 +26,8 @@ enum {
     SETTINGS_LEVEL_SCOPES = 4,
     SETTINGS_LEVEL_REJECTIONS = 4,
     SETTINGS_LEVEL_CLOCK_EXPIRY = 4,
-    SETTINGS_LEVEL_VALUE_REFS = 4
+    SETTINGS_LEVEL_VALUE_REFS = 4,
+    SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 
 /* Columns: field, name, default, minimum, maximum, 1 if 0 is allowed although it is below the
@@ -54,7 +56,10 @@ enum {
       "maximum number of tags of a change")                                                    \
     X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                 \
       "cluster.feature_level: cannot be lowered, and at most what this version supports (4)",  \
-      "feature level that every server must support; it can only be raised")
+      "feature level that every server must support; it can only be raised")                   \
+    X(deleted_s, "retention.deleted_s", 2592000, 1, 3153600000, 0,                             \
+      "retention.deleted_s: 1 to 3153600000 seconds, and needs cluster.feature_level 4",       \
+      "seconds that a trimmed deletion is remembered, so that a watch can resume")
 
 struct settings {
 #define SETTINGS_FIELD(field, name, preset, min, max, zero, rule, sentence) uint64_t field;
@@ -89,9 +94,10 @@ bool settings_row(const struct settings *settings, uint32_t row, const char **na
 bool settings_find(struct span name, uint32_t *row);
 
 /* Encodes the values in the order of the table, for other processes and for disk, and back.
- * Settings missing at the end of a shorter list get their default.
+ * settings_save() returns the size, and leaves out what the feature level does not have. Settings
+ * missing at the end of a shorter list get their default.
  * ERR_BAD_MESSAGE: not such a list. */
-void settings_save(const struct settings *settings, uint8_t out[SETTINGS_COUNT * 8]);
+size_t settings_save(const struct settings *settings, uint8_t out[SETTINGS_COUNT * 8]);
 MUST_USE enum err settings_load(struct span saved, struct settings *settings);
 
 /* The limits that apply to puts. */

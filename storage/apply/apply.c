@@ -1,61 +1,11 @@
 #include "storage/apply/apply.h"
 
-#include "protocol/log/conditions.h"
 #include "protocol/tables/revocation_floor.h"
+#include "storage/apply/apply_conditions.h"
 #include "storage/apply/apply_inheritance.h"
 #include "storage/apply/retention.h"
 
 #include <assert.h>
-
-/* ---- permissions ----------------------------------------------------------------------------- */
-
-/* Does a put take effect on its terms: before its deadline, and under its
- * conditions (protocol/log/conditions.h)? */
-
-/* The id of the newest change with this key or tag; 0: there is none. */
-static enum err find_newest(const struct apply *apply, const struct apply_source *source,
-                            const struct condition *condition, uint64_t *id)
-{
-    *id = 0;
-    if (condition->is_tag) {
-        uint32_t number = string_table_find(&apply->tags, condition->name);
-        *id = number != STRING_TABLE_NONE ? apply->heads[number] : 0;
-        return ERR_NONE;
-    }
-    if (recent_keys_find(&apply->keys, condition->name, id) || source->key == NULL)
-        return ERR_NONE;
-    return source->key(source->owner, condition->name, id, NULL);
-}
-
-/* Judges a put by the state before its entry: first the deadline, then the conditions in their
- * order. If one does not hold, effect->err says so: ERR_ABORTED, or ERR_PRECONDITION with the
- * number of the condition in change_count and the id found in first_id. Returns errors of the
- * source. */
-static enum err apply_terms(const struct apply *apply, const struct entry *entry,
-                            const struct apply_source *source, struct effect *effect)
-{
-    struct change_terms terms = change_body_terms(entry->body);
-    struct conditions_walk walk;
-    struct condition condition;
-    if (entry->deadline != terms.deadline) {
-        effect->err = ERR_BAD_REQUEST;
-        return ERR_NONE;
-    }
-    if (terms.deadline != 0 && entry->ts > terms.deadline)
-        effect->err = ERR_ABORTED;
-    conditions_begin(&walk, terms.expect);
-    for (uint16_t number = 1; effect->err == ERR_NONE && conditions_next(&walk, &condition);
-         number++) {
-        uint64_t id;
-        TRY(find_newest(apply, source, &condition, &id));
-        if (id == condition.id)
-            continue;
-        effect->err = ERR_PRECONDITION;
-        effect->first_id = id;
-        effect->change_count = number;
-    }
-    return ERR_NONE;
-}
 
 /* ---- trims ----------------------------------------------------------------------------------- */
 
@@ -80,8 +30,13 @@ static void apply_cut(struct apply *apply, const struct entry *entry)
         return;
     if (cut.by_bytes && !apply->limits.conditional)
         return; /* to servers of feature level 1 the body is damaged */
+    if (cut.forgotten_id != 0 && at->settings.feature_level < SETTINGS_LEVEL_KEYS)
+        return; /* likewise */
     if (passes_hold(apply, &cut, entry->ts))
         return;
+    if (cut.forgotten_id > at->forgotten_id &&
+        cut.forgotten_id < max_u64(cut.first_id, at->first_id))
+        at->forgotten_id = cut.forgotten_id;
     if (cut.keep_index > at->keep_index)
         at->keep_index = cut.keep_index;
     if (cut.first_id <= at->first_id)
@@ -124,7 +79,7 @@ static void apply_change(struct apply *apply, const struct change *change, uint6
         apply->heads[number] = id;
     }
     if (change->has_key) /* at any feature level: it may rise before state.db has the key */
-        recent_keys_add(&apply->keys, change->key, change->removes ? 0 : id,
+        recent_keys_add(&apply->keys, change->key, (struct key_version){id, change->removes},
                         (struct recent_tags){numbers, change->tags.count}, apply->at.index + 1);
     effect_link_append(links, apply->at.hash, previous, (uint16_t)change->tags.count);
 }
@@ -182,11 +137,36 @@ static uint64_t scope_of(const struct apply *apply, const struct entry *entry)
     return apply->at.settings.feature_level >= SETTINGS_LEVEL_SCOPES ? entry->scope : 0;
 }
 
+static bool is_expiry(const struct apply *apply, const struct entry *entry)
+{
+    return entry->kind == ENTRY_DATA && (entry->flags & ENTRY_EXPIRY) != 0 &&
+           apply->at.settings.feature_level >= SETTINGS_LEVEL_KEYS;
+}
+
+/* An expiry would take the id that the next part of a load needs. A put counts even if it fails, so
+ * that a client that waits for a lock ends the pause. */
+static void set_expiry_paused(struct apply_mark *at, bool is_paused)
+{
+    at->is_expiry_paused = is_paused && at->settings.feature_level >= SETTINGS_LEVEL_KEYS;
+}
+
+/* The limits may have been lowered since the keys were written. */
+static struct change_limits expiry_limits(const struct apply *apply)
+{
+    struct change_limits limits = apply->limits;
+    limits.body_bytes_max = change_limits_default.body_bytes_max;
+    limits.changes_max = change_limits_default.changes_max;
+    limits.tags_max = change_limits_default.tags_max;
+    return limits;
+}
+
 /* Fields of later versions are refused in the same way on every node, before the body is read. */
 static bool has_unknown_fields(const struct apply *apply, const struct entry *entry)
 {
     bool has_deadline = entry->deadline != 0 && !apply->limits.conditional;
     uint8_t known = apply->limits.conditional ? ENTRY_UNCHECKED | ENTRY_CERTIFIED : 0;
+    if (is_expiry(apply, entry))
+        known |= ENTRY_EXPIRY;
     return (entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) || has_deadline;
 }
 
@@ -196,6 +176,10 @@ static enum err check_write(const struct apply *apply, const struct entry *entry
     struct change_limits limits = inherits ? apply_inheritance_limits(apply) : apply->limits;
     if (has_unknown_fields(apply, entry))
         return ERR_UNSUPPORTED;
+    if (is_expiry(apply, entry) && apply->at.is_expiry_paused)
+        return ERR_ABORTED;
+    if (is_expiry(apply, entry))
+        limits = expiry_limits(apply);
     enum change_form form = entry->kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT;
     enum err err = change_body_read(entry->body, form, &limits, count, last);
     if (err == ERR_NONE && *count == 0)
@@ -215,13 +199,15 @@ static enum err apply_write(struct apply *apply, const struct entry *entry,
     if (effect->err == ERR_NONE && inheritance != NULL)
         TRY(apply_inheritance_check(apply, entry, inheritance, source, effect));
     if (effect->err == ERR_NONE && apply->limits.conditional && entry->kind == ENTRY_DATA)
-        TRY(apply_terms(apply, entry, source, effect));
+        TRY(apply_conditions_check(apply, entry, source, effect));
     if (effect->err == ERR_NONE)
         apply_changes(apply, entry, count, &last, effect, effects);
     else
         effect_encode(effect, effects);
     if (effect->err != EFFECT_STALE)
         apply_add_outcome(apply, entry);
+    if (entry->kind == ENTRY_IMPORT ? effect->err == ERR_NONE : !is_expiry(apply, entry))
+        set_expiry_paused(&apply->at, entry->kind == ENTRY_IMPORT);
     return ERR_NONE;
 }
 
@@ -316,6 +302,8 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
         at->settings.feature_level >= SETTINGS_LEVEL_CLOCK_EXPIRY &&
         revocation_floor_begin(&apply->tables.revocations, entry->ts / TABLE_NS_PER_S))
         apply->tables.changed[APPLY_TABLE_REVOCATIONS] = entry->index;
+    if (at->ttl_from_id == 0 && at->settings.feature_level >= SETTINGS_LEVEL_KEYS)
+        at->ttl_from_id = at->last_id + 1;
     return ERR_NONE;
 }
 
@@ -420,6 +408,7 @@ static enum err apply_bootstrap(struct apply *apply, const struct entry *entry)
     if (at->bootstrapped) {
         at->parent = at->history;
         at->fork_id = at->last_id;
+        set_expiry_paused(at, true);
     }
     memcpy(at->cluster, entry->body.data, sizeof at->cluster);
     at->history = history;

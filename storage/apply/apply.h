@@ -35,6 +35,10 @@ struct apply_mark {
     uint64_t first_id;           /* first change kept; last_id + 1 if none is */
     uint64_t keep_index;         /* log entries from here on are kept on every node */
     uint8_t cut_hash[HASH_SIZE]; /* change hash at first_id - 1 */
+    /* From feature level 4 on; else zeros. */
+    uint64_t forgotten_id; /* deletions up to this id count as if their keys had never existed */
+    uint64_t ttl_from_id;  /* the first change whose TTL counts */
+    bool is_expiry_paused; /* by a load or a new history, until the next ordinary put */
     struct settings settings;
     MARK_TABLES(TABLE_MEMBER)
     uint64_t settings_index; /* of the entry that last changed the settings or these tables, or 0 */
@@ -67,8 +71,16 @@ struct apply_source {
     void *owner;
     /* Reads the newest change of a key that is not in apply->keys, as state_load_key() does. NULL:
      * all keys ever used are in apply->keys. */
-    enum err (*key)(void *owner, struct span key, uint64_t *id, struct texts *tags);
+    enum err (*key)(void *owner, struct span key, struct key_version *version, struct texts *tags);
+    /* Visits the stored keys with a prefix, also those that are in apply->keys. NULL if `key` is.
+     */
+    enum err (*walk)(void *owner, struct span prefix, key_visitor *visit, void *visitor);
 };
+
+static inline bool apply_is_forgotten(const struct apply_mark *at, struct key_version version)
+{
+    return version.removed && version.id <= at->forgotten_id;
+}
 
 /* `key` is a random number of this process. It decides only where hash tables put their rows. */
 void apply_open(struct apply *apply, const uint8_t key[HASH_KEY_SIZE]);

@@ -4,17 +4,23 @@
 #include "protocol/wire.h"
 
 /* Finds the tags of the newest change of a key, even if that change is a deletion: it hides the
- * older ones from a reader who asks for the latest changes only. */
+ * older ones from a reader who asks for the latest changes only. Each node removes a forgotten
+ * deletion in its own time, so that one has no tags. */
 static enum err find_tags(const struct apply *apply, const struct apply_source *source,
                           struct span key, struct texts *tags)
 {
     struct recent_tags recent;
-    uint64_t id;
+    struct key_version version = {0};
     tags->count = 0;
-    if (!recent_keys_find_tags(&apply->keys, key, &recent))
-        return source->key != NULL ? source->key(source->owner, key, &id, tags) : ERR_NONE;
-    for (; tags->count < recent.count; tags->count++)
-        tags->at[tags->count] = string_table_text(&apply->tags, recent.numbers[tags->count]);
+    if (recent_keys_find(&apply->keys, key, &version) &&
+        recent_keys_find_tags(&apply->keys, key, &recent)) {
+        for (; tags->count < recent.count; tags->count++)
+            tags->at[tags->count] = string_table_text(&apply->tags, recent.numbers[tags->count]);
+    } else if (source->key != NULL) {
+        TRY(source->key(source->owner, key, &version, tags));
+    }
+    if (apply_is_forgotten(&apply->at, version))
+        tags->count = 0;
     return ERR_NONE;
 }
 

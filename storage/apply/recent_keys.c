@@ -47,7 +47,7 @@ void recent_keys_close(struct recent_keys *recent)
     *recent = (struct recent_keys){0};
 }
 
-void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id,
+void recent_keys_add(struct recent_keys *recent, struct span key, struct key_version version,
                      struct recent_tags tags, uint64_t index)
 {
     struct recent_generation *young = &recent->generations[0];
@@ -61,17 +61,18 @@ void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id,
     }
     if (number == known)
         young->keys[number] = (struct recent_key){0};
-    young->keys[number].id = id;
+    young->keys[number].version = version;
     set_tags(young, &young->keys[number], tags);
     young->last_index = index;
 }
 
-bool recent_keys_find(const struct recent_keys *recent, struct span key, uint64_t *id)
+bool recent_keys_find(const struct recent_keys *recent, struct span key,
+                      struct key_version *version)
 {
     uint32_t number;
     const struct recent_generation *generation = find(recent, key, &number);
     if (generation != NULL)
-        *id = generation->keys[number].id;
+        *version = generation->keys[number].version;
     return generation != NULL;
 }
 
@@ -86,6 +87,20 @@ bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
     tags->count = found->tag_count;
     tags->numbers = tags->count > 0 ? generation->tags + found->tags_at : NULL;
     return true;
+}
+
+void recent_keys_walk(const struct recent_keys *recent, struct span prefix, key_visitor *visit,
+                      void *owner)
+{
+    for (size_t i = 0; i < COUNT_OF(recent->generations); i++) {
+        const struct recent_generation *generation = &recent->generations[i];
+        for (uint32_t number = 0, same; number < generation->names.count; number++) {
+            struct span key = string_table_text(&generation->names, number);
+            if (span_starts_with(key, prefix) && find(recent, key, &same) == generation &&
+                !visit(owner, key, generation->keys[number].version))
+                return;
+        }
+    }
 }
 
 void recent_keys_written(struct recent_keys *recent, uint64_t index)

@@ -14,8 +14,17 @@ struct recent_tags {
     uint32_t count;
 };
 
+/* The newest change of a key. */
+struct key_version {
+    uint64_t id; /* 0: the key has none */
+    bool removed;
+};
+
+/* Returns false to end a walk. */
+typedef bool key_visitor(void *owner, struct span key, struct key_version version);
+
 struct recent_key {
-    uint64_t id;    /* of its newest change; 0: deleted */
+    struct key_version version;
     size_t tags_at; /* in `tags` of the generation */
     uint32_t tag_count, tag_capacity;
 };
@@ -39,16 +48,21 @@ struct recent_keys {
 void recent_keys_open(struct recent_keys *recent, const uint8_t key[16]);
 void recent_keys_close(struct recent_keys *recent);
 
-/* `id` is the newest change of the key, made by the entry at `index`; 0: it was deleted. */
-void recent_keys_add(struct recent_keys *recent, struct span key, uint64_t id,
+/* Adds the newest change of the key, made by the entry at `index`. */
+void recent_keys_add(struct recent_keys *recent, struct span key, struct key_version version,
                      struct recent_tags tags, uint64_t index);
 
 /* False: it is not here, so state.db has it, or nobody ever used it. */
-bool recent_keys_find(const struct recent_keys *recent, struct span key, uint64_t *id);
+bool recent_keys_find(const struct recent_keys *recent, struct span key,
+                      struct key_version *version);
 
 /* The same for the tags of that change, which are borrowed until a key is added. */
 bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
                            struct recent_tags *tags);
+
+/* Visits each key with this prefix once, in no particular order. */
+void recent_keys_walk(const struct recent_keys *recent, struct span prefix, key_visitor *visit,
+                      void *owner);
 
 /* state.db has all keys up to the entry at `index`. */
 void recent_keys_written(struct recent_keys *recent, uint64_t index);

@@ -82,19 +82,24 @@ bool retention_is_worthwhile(const struct retention_facts *facts, const struct r
 
 void retention_encode(const struct retention_cut *cut, struct bytes *out)
 {
-    uint8_t body[RETENTION_CUT_SIZE + 1];
+    uint8_t body[RETENTION_CUT_SIZE_MAX];
     save_u64(body, cut->first_id);
     save_u64(body + 8, cut->keep_index);
     save_u64(body + 16, cut->settings_index);
     memcpy(body + 24, cut->hash, HASH_SIZE);
-    body[RETENTION_CUT_SIZE] = 1;
-    bytes_append(out, body, RETENTION_CUT_SIZE + cut->by_bytes);
+    body[RETENTION_CUT_SIZE] = cut->by_bytes;
+    save_u64(body + RETENTION_CUT_SIZE + 1, cut->forgotten_id);
+    bytes_append(out, body,
+                 cut->forgotten_id != 0 ? RETENTION_CUT_SIZE_MAX
+                                        : RETENTION_CUT_SIZE + cut->by_bytes);
 }
 
 enum err retention_decode(struct span body, struct retention_cut *cut)
 {
-    bool by_bytes = body.size == RETENTION_CUT_SIZE + 1 && body.data[RETENTION_CUT_SIZE] == 1;
-    if (body.size != RETENTION_CUT_SIZE && !by_bytes)
+    bool by_bytes = body.size > RETENTION_CUT_SIZE && body.data[RETENTION_CUT_SIZE] == 1;
+    cut->forgotten_id =
+        body.size == RETENTION_CUT_SIZE_MAX ? load_u64(body.data + RETENTION_CUT_SIZE + 1) : 0;
+    if (body.size != (size_t)RETENTION_CUT_SIZE + by_bytes && cut->forgotten_id == 0)
         return ERR_BAD_MESSAGE;
     cut->by_bytes = by_bytes;
     cut->first_id = load_u64(body.data);

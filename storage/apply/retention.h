@@ -20,9 +20,11 @@ struct retention_cut {
                                 rules or clients have changed since, the cut has no effect */
     uint8_t hash[HASH_SIZE]; /* change hash at first_id - 1 */
     bool by_bytes; /* because of max_bytes, which goes before holds; from feature level 2 on */
+    uint64_t forgotten_id; /* the new apply_mark.forgotten_id, or 0; from feature level 4 on */
 };
 
-enum { RETENTION_CUT_SIZE = 24 + HASH_SIZE }; /* by_bytes is one more byte, if it is set */
+/* by_bytes is one more byte, and forgotten_id eight more after that, if they are needed. */
+enum { RETENTION_CUT_SIZE = 24 + HASH_SIZE, RETENTION_CUT_SIZE_MAX = RETENTION_CUT_SIZE + 9 };
 
 void retention_encode(const struct retention_cut *cut, struct bytes *out);
 /* ERR_BAD_MESSAGE: not such bytes. */

@@ -15,6 +15,7 @@ static void unload_lists(struct filter_scan *scan)
     for (uint32_t i = 0; i < scan->list_count; i++)
         index_lookup_ids_close(&scan->lists[i]);
     scan->list_count = 0;
+    index_lookup_ids_close(&scan->key_list);
     scan->handle = NULL;
     scan->reads_changes = false;
 }
@@ -44,6 +45,8 @@ static bool may_match_filter(const struct filter_scan *scan, const struct segmen
     const struct texts *any = scan->filter.any, *all = scan->filter.all;
     if (!handle->indexed)
         return true;
+    if (!key_summary_may_match(&handle->summary.keys, scan->key))
+        return false;
     for (uint32_t i = 0; i < all->count; i++)
         if (!may_contain_term(handle, all->at[i]))
             return false;
@@ -66,6 +69,8 @@ static enum err append_lists(struct filter_scan *scan, const struct index_lookup
 
 static enum err append_all_lists(struct filter_scan *scan, const struct index_lookup *lookup)
 {
+    if (key_filter_is_set(scan->key))
+        TRY(index_lookup_key(lookup, scan->key, scan->low, &scan->key_list));
     TRY(append_lists(scan, lookup, scan->filter.any));
     TRY(append_lists(scan, lookup, scan->filter.all));
     return append_lists(scan, lookup, scan->filter.none);
@@ -92,7 +97,7 @@ static enum err load_lists(struct filter_scan *scan, struct segment_handle *hand
     scan->low = lookup.file != NULL ? 0 : (uint32_t)low;
     lookup.timer = scan->needs_lists ? NULL : scan->timer;
     enum err err = append_all_lists(scan, &lookup);
-    if (err == ERR_TIMEOUT)
+    if (err == ERR_TIMEOUT || err == ERR_NOT_FOUND)
         give_up_lists(scan, handle);
     else
         TRY(err);
@@ -106,17 +111,19 @@ static bool is_in(const struct index_lookup_ids *list, uint64_t offset)
     return slot < list->count && list->offsets[slot] == offset;
 }
 
-/* Finds the id nearest to `offset`, in the direction of the scan, that has one of the tags of
- * `any`. Without `any` it is one that has the first tag of `all`, and without that `offset` itself.
- * False: there is none. */
+/* Finds the id nearest to `offset`, in the direction of the scan, that has the key. Without a key
+ * it is one that has a tag of `any`, without `any` one that has the first tag of `all`, and without
+ * that `offset` itself. False: there is none. */
 static bool find_candidate(const struct filter_scan *scan, bool forwards, uint64_t offset,
                            uint64_t *found)
 {
     uint32_t any = scan->filter.any->count, count = any > 0 ? any : scan->filter.all->count > 0;
+    bool by_key = key_filter_is_set(scan->key);
+    count = by_key ? 1 : count;
     bool any_found = count == 0;
     *found = offset;
     for (uint32_t i = 0; i < count; i++) {
-        const struct index_lookup_ids *list = &scan->lists[i];
+        const struct index_lookup_ids *list = by_key ? &scan->key_list : &scan->lists[i];
         uint32_t slot = index_lookup_ids_slot(list, forwards ? offset : offset + 1);
         if (forwards ? slot == list->count : slot == 0)
             continue;
@@ -131,6 +138,11 @@ static bool find_candidate(const struct filter_scan *scan, bool forwards, uint64
 static bool is_match(const struct filter_scan *scan, uint64_t offset)
 {
     uint32_t at = scan->filter.any->count, none = at + scan->filter.all->count;
+    bool has_any = at == 0 || !key_filter_is_set(scan->key); /* else the candidate may lack it */
+    for (uint32_t i = 0; i < at && !has_any; i++)
+        has_any = is_in(&scan->lists[i], offset);
+    if (!has_any)
+        return false;
     for (; at < none; at++)
         if (!is_in(&scan->lists[at], offset))
             return false;
@@ -182,7 +194,8 @@ static enum err search_changes(struct filter_scan *scan, uint64_t id, uint64_t l
     scan->reader.read_ahead = forwards ? READ_AHEAD : 0;
     for (;; id = forwards ? id + 1 : id - 1) {
         TRY(change_reader_read(&scan->reader, id, &change, &time, hash));
-        *found = filter_matches(&scan->filter, &change.tags) ? id : 0;
+        bool has_key = key_filter_matches(scan->key, change.key);
+        *found = has_key && filter_matches(&scan->filter, &change.tags) ? id : 0;
         if (*found != 0 || id == last || out_of_steps(scan, id))
             return ERR_NONE;
     }
@@ -215,7 +228,7 @@ static bool may_contain_match(struct filter_scan *scan, struct segment_handle *h
 static uint64_t identify(const struct filter_scan *scan)
 {
     const struct texts *lists[] = {scan->filter.any, scan->filter.all, scan->filter.none};
-    uint64_t hash = scan->timer->limit_us;
+    uint64_t hash = scan->timer->limit_us + hash_short(scan->key.text);
     for (size_t list = 0; list < COUNT_OF(lists); list++)
         for (uint32_t i = 0; i < lists[list]->count; i++)
             hash = 31 * hash + hash_short(lists[list]->at[i]);
@@ -272,7 +285,7 @@ enum err filter_scan_next(struct filter_scan *scan, uint64_t id, uint64_t upto, 
         upto = segments->last_id;
     if (id >= upto)
         return ERR_NONE;
-    if (filter_is_empty(&scan->filter)) {
+    if (filter_scan_matches_all(scan)) {
         *found = id + 1;
         return ERR_NONE;
     }
@@ -303,11 +316,11 @@ enum err filter_scan_previous(struct filter_scan *scan, uint64_t id, uint64_t do
     *found = 0;
     if (id > segments->last_id + 1)
         id = segments->last_id + 1;
-    if (downto < segments->first_id)
+    if (downto < segments->first_id && !scan->includes_trimmed)
         downto = segments->first_id;
-    if (id <= downto)
+    if (id <= downto || id == 1)
         return ERR_NONE;
-    if (filter_is_empty(&scan->filter)) {
+    if (filter_scan_matches_all(scan)) {
         *found = id - 1;
         return ERR_NONE;
     }
@@ -353,7 +366,8 @@ enum err filter_scan_exists(struct filter_scan *scan, uint64_t upto, bool *found
 {
     const struct filter *filter = &scan->filter;
     uint64_t id = 0;
-    if (filter->any->count == 0 || filter->all->count + filter->none->count > 0) {
+    if (key_filter_is_set(scan->key) || filter->any->count == 0 ||
+        filter->all->count + filter->none->count > 0) {
         TRY(filter_scan_previous(scan, upto + 1, 0, &id));
         *found = id != 0;
         return ERR_NONE;
@@ -408,7 +422,7 @@ enum err filter_scan_collect(struct filter_scan *scan, struct segment_handle *ha
     segment_set_ids(scan->segments, handle, &scan->first, &scan->next);
     TRY(load_lists(scan, handle, from - scan->first));
     scan->segments_read++;
-    if (scan->list_count == 1 && scan->filter.none->count == 0)
+    if (scan->list_count == 1 && scan->filter.none->count == 0 && !key_filter_is_set(scan->key))
         copy_list(scan, from, upto, offsets);
     else
         TRY(search_all(scan, from, upto, offsets));

@@ -1,4 +1,4 @@
-/* filter_scan.h - finds the ids of changes that match a filter of tags.
+/* filter_scan.h - finds the ids of changes that match a filter of tags and keys.
  *
  * It goes from segment to segment and combines the lists of ids that index_lookup_tag() gives for
  * each tag; no change is read. A scan is bounded: when it takes too long it stops and reports how
@@ -16,14 +16,17 @@ enum {
     FILTER_SCAN_STEPS_MAX = 1 << 21, /* searches in lists by one scan */
 };
 
-/* To open it, zero it and set `segments` and `filter`. */
+/* To open it, zero it and set `segments` and `filter`, and `key` if there is one. */
 struct filter_scan {
     struct segment_set *segments;
     struct filter filter;
+    struct key_filter key;
+    bool includes_trimmed;         /* a search downwards continues into changes that are trimmed */
     struct segment_handle *handle; /* the segment whose lists are loaded; NULL: none */
     uint64_t first, next;          /* its change ids */
     struct index_lookup_ids lists[FILTER_SCAN_TERMS_MAX]; /* of `any`, then `all`, then `none` */
     uint32_t list_count;
+    struct index_lookup_ids key_list;
     uint32_t low;              /* the lists are complete from this offset on */
     uint32_t segments_max;     /* 0: FILTER_SCAN_SEGMENTS_MAX */
     struct query_timer *timer; /* may be NULL */
@@ -37,6 +40,11 @@ struct filter_scan {
 };
 
 void filter_scan_close(struct filter_scan *scan);
+
+static inline bool filter_scan_matches_all(const struct filter_scan *scan)
+{
+    return filter_is_empty(&scan->filter) && !key_filter_is_set(scan->key);
+}
 
 /* Finds the first match above `id` and up to `upto`. *found is 0 if there is none, or if
  * scan->stopped is set. ERR_CORRUPT, ERR_IO. */

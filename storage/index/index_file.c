@@ -264,13 +264,15 @@ static void fill_summary(struct index_summary *summary, const struct segment_ind
 }
 
 static enum err write_file(const char *path, const struct segment_index *index,
-                           const struct index_summary *summary)
+                           const struct index_summary *summary, struct key_summary *keys)
 {
     SCOPED(store) store = {0};
     TRY(store_open(&store, path, &schema));
     TRY(store_begin(&store));
     TRY(write_summary(&store, summary));
     TRY(index_file_write_tables(&store, index));
+    if (!index->lacks_keys)
+        TRY(key_section_write(&store, &index->keys, keys));
     TRY(store_commit_draft(&store));
     return store_seal(&store);
 }
@@ -353,6 +355,7 @@ static enum err read_summary(struct store *store, struct index_summary *summary)
         summary->bloom.size > 0 && summary->first_id > 0 && summary->next_id >= summary->first_id;
     if (!is_intact)
         return ERR_CORRUPT;
+    TRY(key_summary_read(store, &summary->keys));
     return index_file_read_times(store, summary->next_id - summary->first_id, &summary->times,
                                  &summary->times_damaged);
 }
@@ -363,6 +366,7 @@ void index_summary_close(struct index_summary *summary)
 {
     bytes_close(&summary->bloom);
     bytes_close(&summary->times);
+    key_summary_close(&summary->keys);
     *summary = (struct index_summary){0};
 }
 
@@ -370,11 +374,12 @@ enum err index_file_write(const char *segment_path, const struct segment_index *
                           struct index_summary *summary)
 {
     char path[PATH_MAX], temporary[PATH_MAX];
+    SCOPED(key_summary) keys = {0};
     fill_summary(summary, index);
     TRY(index_path(segment_path, ".index", path));
     TRY(index_path(segment_path, ".index.tmp", temporary));
     TRY(remove_temporary(segment_path));
-    enum err err = write_file(temporary, index, summary);
+    enum err err = write_file(temporary, index, summary, &keys);
     if (err != ERR_NONE) {
         (void)!remove_temporary(segment_path);
         return err;
@@ -383,6 +388,9 @@ enum err index_file_write(const char *segment_path, const struct segment_index *
         log_error("index_rename_failed", kv_text("path", path), kv_text("os", strerror(errno)));
         return ERR_IO;
     }
+    key_summary_close(&summary->keys);
+    summary->keys = keys; /* only now does the file have what it describes */
+    keys = (struct key_summary){0};
     return sync_directory_of(path);
 }
 

@@ -10,6 +10,7 @@
 #include "common/digest.h"
 #include "common/hash.h"
 #include "storage/file/store.h"
+#include "storage/index/key_section.h"
 #include "storage/index/segment_index.h"
 
 /* What stays in memory of each sealed segment. */
@@ -23,6 +24,7 @@ struct index_summary {
     struct bytes bloom;               /* of its tags and their prefixes; see bloom.h */
     struct bytes times;               /* as in segment_index; may be empty */
     bool times_damaged;               /* the times could not be read; everything else is intact */
+    struct key_summary keys;
 };
 
 void index_summary_close(struct index_summary *summary);

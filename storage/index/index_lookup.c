@@ -117,6 +117,22 @@ enum err index_lookup_tag(const struct index_lookup *lookup, struct span term, u
     return ERR_NONE;
 }
 
+enum err index_lookup_key(const struct index_lookup *lookup, struct key_filter filter,
+                          uint32_t from, struct index_lookup_ids *ids)
+{
+    if (lookup->file == NULL)
+        segment_keys_find(&lookup->memory->keys, filter, from, &ids->own);
+    else if (lookup->file->keys.store == NULL)
+        return ERR_NOT_FOUND;
+    else
+        TRY(key_section_find(&lookup->file->keys, filter, lookup->timer, &ids->own));
+    ids->offsets = (const uint32_t *)(const void *)ids->own.data;
+    ids->count = (uint32_t)(ids->own.size / sizeof *ids->offsets);
+    if (lookup->file != NULL && filter.is_prefix)
+        sort_ids(ids);
+    return ERR_NONE;
+}
+
 void index_lookup_ids_close(struct index_lookup_ids *ids)
 {
     bytes_close(&ids->own);

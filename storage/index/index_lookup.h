@@ -28,6 +28,9 @@ struct index_lookup_ids {
  * ERR_CORRUPT, ERR_IO; ERR_TIMEOUT if the timer stops it. */
 MUST_USE enum err index_lookup_tag(const struct index_lookup *lookup, struct span term,
                                    uint32_t from, struct index_lookup_ids *ids);
+/* The same for a key or a prefix of keys. ERR_NOT_FOUND: the file has no key section. */
+MUST_USE enum err index_lookup_key(const struct index_lookup *lookup, struct key_filter filter,
+                                   uint32_t from, struct index_lookup_ids *ids);
 void index_lookup_ids_close(struct index_lookup_ids *ids);
 
 /* Finds out whether `term` matches a change with an offset below `end`. For a prefix it stops at

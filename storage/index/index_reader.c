@@ -58,6 +58,10 @@ enum err index_reader_open(struct index_reader *reader, const char *segment_path
         summary->last_index - summary->first_index == summary->next_id - 1 - summary->first_id;
     reader->tag_count = summary->tag_count;
     reader->hashes_at = UINT64_MAX;
+    if (summary->keys.exists)
+        reader->keys = (struct key_section){.store = &reader->store,
+                                            .block_count = summary->keys.block_count,
+                                            .change_count = summary->next_id - summary->first_id};
     return prepare(reader);
 }
 
@@ -68,6 +72,7 @@ void index_reader_close(struct index_reader *reader)
     sqlite3_finalize(reader->hash);
     sqlite3_finalize(reader->name);
     sqlite3_finalize(reader->ids);
+    key_section_close(&reader->keys);
     store_close(&reader->store);
     bytes_close(&reader->runs);
     bytes_close(&reader->hashes);
@@ -329,6 +334,9 @@ enum err index_reader_load(struct index_reader *reader, struct segment_index *in
     for (uint64_t rank = 0; err == ERR_NONE && rank < reader->tag_count; rank++)
         err = load_tag(reader, rank, index);
     TRY(err);
+    index->lacks_keys = reader->keys.store == NULL;
+    if (!index->lacks_keys)
+        TRY(key_section_load(&reader->keys, &index->keys));
     uint64_t hashes = index->next_id - index->first_id + 1;
     bool is_intact = index->hashes.size == hashes * HASH_SIZE &&
                      (index->run_count > 0) == (index->next_id > index->first_id);

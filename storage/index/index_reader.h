@@ -19,6 +19,7 @@ struct index_reader {
     bool one_change_per_record;     /* true of all that was read so far */
     struct bytes runs, hashes, tag; /* read last */
     uint64_t hashes_at;
+    struct key_section keys;
 };
 
 /* ERR_CORRUPT: the file is missing or damaged.  ERR_VERSION, ERR_IO. */

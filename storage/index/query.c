@@ -217,9 +217,12 @@ static enum err is_unused_before(struct query *query, uint64_t since, bool *none
     return ERR_NONE;
 }
 
-static bool is_any_tag(const struct filter *filter)
+static bool is_any_tag(const struct filter_scan *scan)
 {
+    const struct filter *filter = &scan->filter;
     struct span prefix;
+    if (key_filter_is_set(scan->key))
+        return false;
     for (uint32_t i = 0; i < filter->any->count; i++)
         if (filter_is_prefix(filter->any->at[i], &prefix))
             return false;
@@ -229,7 +232,7 @@ static bool is_any_tag(const struct filter *filter)
 /* True if surely no match at `since` or before was cut. */
 static enum err no_match_cut(struct query *query, uint64_t since, bool *none)
 {
-    if (is_any_tag(&query->scan.filter))
+    if (is_any_tag(&query->scan))
         return is_unused_before(query, since, none);
     if (query->backwards)
         return no_trimmed_match(query, 0, none);
@@ -242,7 +245,7 @@ static enum err no_match_before(struct query *query, uint64_t since, bool *none)
 {
     bool found;
     TRY(no_match_cut(query, since, none));
-    if (!*none || is_any_tag(&query->scan.filter))
+    if (!*none || is_any_tag(&query->scan))
         return ERR_NONE;
     filter_scan_reset(&query->scan);
     TRY(filter_scan_exists(&query->scan, since, &found));
@@ -281,7 +284,9 @@ static enum err read_forwards(struct query *query, struct message_page *page)
     page->scanned_to = max_u64(page->scanned_to, query->since);
     page->next_id = page->scanned_to;
     page->at_start = query->request->since == 0 && query->request->since_time == 0;
-    return page->at_start ? ERR_NONE : no_match_before(query, query->since, &page->at_start);
+    if (page->at_start || query->callbacks->ignores_start)
+        return ERR_NONE;
+    return no_match_before(query, query->since, &page->at_start);
 }
 
 /* Rows were found from the newest on; clients get them from the oldest on. */
@@ -378,9 +383,10 @@ static void query_open(struct query *query, struct segment_set *segments,
     };
     query->scan.segments = query->reader.segments = segments;
     query->scan.filter = (struct filter){&request->tags, &request->all_tags, &request->no_tags};
+    query->scan.key = (struct key_filter){request->key, request->key_is_prefix};
     query->scan.timer = callbacks->timer;
     query->reader.records = &buffers->records;
-    bool neighbours = filter_is_empty(&query->scan.filter) && !query->backwards && !request->exact;
+    bool neighbours = filter_scan_matches_all(&query->scan) && !query->backwards && !request->exact;
     query->reader.read_ahead = neighbours ? min_u64(query->limit, READ_AHEAD_MAX) : 0;
 }
 
@@ -402,6 +408,7 @@ void query_read(struct segment_set *segments, const struct query_callbacks *call
     }
     page->first_id = segments->last_id ? segments->first_id : 0;
     page->last_id = segments->last_id;
+    page->by_key = key_filter_is_set(query->scan.key);
     page->rows = bytes_span(&buffers->rows);
     filter_scan_close(&query->scan);
     bytes_free(query);

@@ -1,4 +1,4 @@
-/* query.h - answers a READ: one change, or a page of changes by id, time and tags.
+/* query.h - answers a READ: one change, or a page of changes by id, time, tags and key.
  *
  * The fields of request and page are explained in protocol/messages.def (READ, PAGE). Which ids
  * match is found by filter_scan.h; the changes are read and checked by change_reader.h (S6). */
@@ -29,6 +29,7 @@ struct query_callbacks {
     /* Finds an id such that no trimmed change above `since` and up to it matches. May be NULL. */
     enum err (*prove_unmatched)(void *owner, const struct filter *filter, uint64_t since,
                                 uint64_t *clear_to);
+    bool ignores_start; /* `at_start` of a page that is read forwards is not needed */
 };
 
 struct query_buffers {

@@ -109,7 +109,7 @@ static enum err count_segment(struct query_count *count, struct segment_handle *
     struct filter_scan *scan = &count->scan;
     struct matches matches = {.first = from, .count = upto - from + 1};
     *reached = upto;
-    if (filter_is_empty(&scan->filter)) {
+    if (filter_scan_matches_all(scan)) {
         scan->segments_read++;
     } else {
         bytes_clear(&count->offsets);
@@ -211,6 +211,7 @@ void query_count_read(struct segment_set *segments, const struct message_weigh *
         .segments = segments, .request = request, .buffers = buffers, .reply = reply};
     count->scan.segments = count->reader.segments = segments;
     count->scan.filter = (struct filter){&request->tags, &request->all_tags, &request->no_tags};
+    count->scan.key = (struct key_filter){request->key, request->key_is_prefix};
     count->scan.timer = timer;
     count->scan.steps = FILTER_SCAN_STEPS_MAX - QUERY_COUNT_STEPS_MAX;
     count->reader.records = &buffers->records;
@@ -220,6 +221,7 @@ void query_count_read(struct segment_set *segments, const struct message_weigh *
             (struct message_weighed){.ticket = request->ticket, .error = SPAN_TEXT(err_name(err))};
     reply->first_id = segments->last_id ? segments->first_id : 0;
     reply->last_id = segments->last_id;
+    reply->by_key = key_filter_is_set(count->scan.key);
     filter_scan_close(&count->scan);
     bytes_close(&count->offsets);
     bytes_free(count);

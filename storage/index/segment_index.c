@@ -66,6 +66,7 @@ void segment_index_close(struct segment_index *index)
     bytes_close(&index->times);
     bytes_close(&index->recent);
     string_table_close(&index->tags);
+    segment_keys_close(&index->keys);
     *index = (struct segment_index){0};
 }
 
@@ -109,6 +110,8 @@ void segment_index_add_tagged_change(struct segment_index *index,
                                      const struct effect_changes *effect_changes)
 {
     segment_index_add_change(index, effect_changes->ts, effect_changes->link.hash);
+    segment_keys_add(&index->keys, effect_changes->change.key,
+                     (uint32_t)(index->next_id - 1 - index->first_id));
     for (uint32_t i = 0; i < effect_changes->change.tags.count; i++)
         segment_index_add_tag(index, effect_changes->change.tags.at[i],
                               load_u64(effect_changes->link.previous + (size_t)i * 8));

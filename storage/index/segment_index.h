@@ -1,5 +1,5 @@
 /* segment_index.h - the index of one segment, in memory: where each change is in the log, its hash,
- * and which changes have a tag.
+ * and which changes have a tag or a key.
  *
  * It grows with every applied change until the segment is full. Then index_file.h writes it to the
  * .index file of the segment, from which index_reader.h answers the same questions. */
@@ -9,6 +9,7 @@
 #include "common/err.h"
 #include "common/string_table.h"
 #include "storage/apply/effect_changes.h"
+#include "storage/index/segment_keys.h"
 
 /* In place of the previous change of a tag: the index was rebuilt, and nobody knows it any more. */
 #define SEGMENT_INDEX_UNKNOWN UINT64_MAX
@@ -47,6 +48,8 @@ struct segment_index {
     struct segment_index_list *lists; /* by the number of the tag */
     uint32_t list_capacity;
     struct bytes recent; /* the newest struct segment_index_use, oldest first; not in the file */
+    struct segment_keys keys;
+    bool lacks_keys; /* it was loaded from a file without them */
 };
 
 /* `previous_hash` is the change hash at first_id - 1. */
@@ -62,7 +65,7 @@ MUST_USE enum err segment_index_add_effect(struct segment_index *index,
 
 /* The same step by step: begins the changes of the log entry at `log_index`, ... */
 void segment_index_add_run(struct segment_index *index, uint64_t log_index);
-/* ... adds the next change with its tags, ... */
+/* ... adds the next change with its tags and its key, ... */
 void segment_index_add_tagged_change(struct segment_index *index,
                                      const struct effect_changes *changes);
 /* ... or without them, ... */

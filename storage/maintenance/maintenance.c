@@ -1,6 +1,8 @@
 #include "storage/maintenance/maintenance.h"
 
 #include "common/log.h"
+#include "storage/file/disk_space.h"
+#include "storage/state/deletions.h"
 #include "storage/state/state_damage.h"
 
 enum { REPAIR_STEPS = 4 };
@@ -19,6 +21,7 @@ uint32_t maintenance_steps(uint32_t files, uint64_t taken)
 void maintenance_open(struct maintenance *maintenance, uint64_t spare_bytes)
 {
     segment_repair_open(&maintenance->repair, spare_bytes);
+    maintenance->purge.spare_bytes = spare_bytes;
 }
 
 void maintenance_close(struct maintenance *maintenance)
@@ -27,6 +30,7 @@ void maintenance_close(struct maintenance *maintenance)
     scrub_close(&maintenance->scrub);
     segment_repair_close(&maintenance->repair);
     segment_purge_close(&maintenance->purge);
+    key_reindex_close(&maintenance->reindex);
 }
 
 /* Writes the .index again from its intact parts. On a full disk the old one stays until the next
@@ -91,6 +95,21 @@ static enum err purge(struct maintenance *maintenance, struct segment_set *segme
     return ERR_NONE;
 }
 
+static enum err remove_deletions(struct maintenance *maintenance, struct state_writer *writer,
+                                 uint64_t now_ms)
+{
+    const char *path = writer->state.store.path;
+    bool done = false;
+    enum err err = ERR_NOSPACE;
+    if (disk_space_is_free(path, DISK_SPACE_MARGIN_BYTES))
+        err = deletions_remove(&writer->state.tables, writer->written_at.forgotten_id, &done);
+    if (err == ERR_NOSPACE)
+        maintenance->remove_not_before_ms = now_ms + STATE_WRITER_FULL_MS;
+    else if (done)
+        maintenance->removed_id = writer->written_at.forgotten_id;
+    return err == ERR_NOSPACE ? ERR_NONE : state_damage_on_corrupt(path, err);
+}
+
 enum err maintenance_work(struct maintenance *maintenance, struct segment_set *segments,
                           struct state_writer *writer, uint64_t now_ms, bool *worked)
 {
@@ -103,8 +122,13 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return sealer_step(&maintenance->sealer, segments, now_ms);
     if (segment_repair_due(&maintenance->repair, segments, now_ms))
         return segment_repair_step(&maintenance->repair, segments, now_ms);
+    if (maintenance->removed_id < writer->written_at.forgotten_id &&
+        now_ms >= maintenance->remove_not_before_ms)
+        return remove_deletions(maintenance, writer, now_ms);
     if (scrub_due(&maintenance->scrub, now_ms))
         return scrub(maintenance, segments, writer, now_ms);
+    if (key_reindex_due(&maintenance->reindex, segments, now_ms))
+        return key_reindex_step(&maintenance->reindex, segments, now_ms);
     *worked = false;
     return ERR_NONE;
 }

@@ -6,6 +6,7 @@
 #ifndef STORAGE_MAINTENANCE_MAINTENANCE_H
 #define STORAGE_MAINTENANCE_MAINTENANCE_H
 
+#include "storage/maintenance/key_reindex.h"
 #include "storage/maintenance/scrub.h"
 #include "storage/maintenance/sealer.h"
 #include "storage/maintenance/segment_purge.h"
@@ -39,6 +40,9 @@ struct maintenance {
     struct scrub scrub;
     struct segment_repair repair;
     struct segment_purge purge;
+    struct key_reindex reindex;
+    uint64_t removed_id; /* the rows of deletions up to this id are removed */
+    uint64_t remove_not_before_ms;
 };
 
 /* `spare_bytes` must stay free on the disk beside a segment that is rebuilt. */

@@ -1,6 +1,7 @@
 #include "storage/maintenance/segment_purge.h"
 
 #include "common/log.h"
+#include "storage/file/disk_space.h"
 
 /* Is this segment below the cut, if `state`, at `durable_index`, is durable? */
 static bool is_cut(struct segment_set *segments, uint32_t slot, const struct apply_mark *state,
@@ -39,6 +40,28 @@ static enum err copy_values(struct segment_purge *purge, struct segment_set *seg
     return ERR_NONE;
 }
 
+static bool keeps_past(const struct segment_purge *purge, const struct state_writer *writer)
+{
+    return writer->written_at.settings.feature_level >= SETTINGS_LEVEL_KEYS &&
+           disk_space_is_free(writer->state.store.path,
+                              purge->spare_bytes + DISK_SPACE_MARGIN_BYTES);
+}
+
+static bool waits_for_checkpoint(const struct segment_purge *purge,
+                                 const struct segment_handle *oldest,
+                                 const struct state_writer *writer)
+{
+    return past_values_has_passed(&writer->past, oldest) &&
+           writer->past.durable_index <= oldest->last && keeps_past(purge, writer);
+}
+
+static void give_up_past(struct segment_set *segments, struct state_writer *writer)
+{
+    if (writer->written_at.settings.feature_level >= SETTINGS_LEVEL_KEYS)
+        log_warn("past_values_lost", kv_err(ERR_NOSPACE), kv_u64("earliest_id", segments->last_id));
+    past_values_give_up(&writer->past, segments);
+}
+
 static enum err remove_oldest(struct segment_purge *purge, struct segment_set *segments)
 {
     struct segment_handle *oldest = segments->handles[0];
@@ -72,8 +95,9 @@ bool segment_purge_due(const struct segment_purge *purge, struct segment_set *se
         return true;
     if (!is_cut(segments, 0, &writer->durable_at, writer->durable))
         return false;
-    return !is_referred_to(segments->handles[0], writer) ||
-           (now_ms >= purge->not_before_ms && now_ms >= writer->not_before_ms);
+    if (!is_referred_to(segments->handles[0], writer))
+        return !waits_for_checkpoint(purge, segments->handles[0], writer);
+    return now_ms >= purge->not_before_ms && now_ms >= writer->not_before_ms;
 }
 
 bool segment_purge_needs_checkpoint(struct segment_set *segments, const struct state_writer *writer,
@@ -92,5 +116,10 @@ enum err segment_purge_step(struct segment_purge *purge, struct segment_set *seg
         return slow_delete_step(&purge->deletion);
     if (is_referred_to(segments->handles[0], writer))
         return copy_values(purge, segments, writer, now_ms, met_damage);
+    bool has_passed = past_values_has_passed(&writer->past, segments->handles[0]);
+    if (!has_passed && keeps_past(purge, writer))
+        return state_writer_keep_past(writer, segments);
+    if (!has_passed)
+        give_up_past(segments, writer);
     return remove_oldest(purge, segments);
 }

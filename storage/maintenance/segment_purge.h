@@ -2,7 +2,8 @@
  *
  * The oldest is deleted first, and only if the next one has a durable entry: the log never has a
  * gap and is never empty. Readers do not see cut changes long before that (retention.h). Values
- * that the collection still needs from a segment are made durable in state.db first. */
+ * that the collection still needs from a segment are made durable in state.db first, and so are
+ * those for reads of the past (past_values.h) unless the disk is low. */
 #ifndef STORAGE_MAINTENANCE_SEGMENT_PURGE_H
 #define STORAGE_MAINTENANCE_SEGMENT_PURGE_H
 
@@ -16,6 +17,7 @@ struct segment_purge {
     struct slow_delete deletion; /* of a segment that is no longer part of the log */
     uint64_t not_before_ms;      /* of the next copy of values */
     uint64_t copied_bytes;       /* counter */
+    uint64_t spare_bytes;        /* below this much free space the disk is low */
 };
 
 void segment_purge_close(struct segment_purge *purge);

@@ -122,10 +122,17 @@ static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
     return ERR_NONE;
 }
 
-static enum err find_key(void *owner, struct span key, uint64_t *id, struct texts *tags)
+static enum err find_key(void *owner, struct span key, struct key_version *version,
+                         struct texts *tags)
 {
     struct salvage_dump *dump = owner;
-    return state_load_key(&dump->ids->state, key, id, tags);
+    return state_load_key(&dump->ids->state, key, version, tags);
+}
+
+static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+{
+    struct salvage_dump *dump = owner;
+    return state_load_prefix(&dump->ids->state, prefix, visit, visitor);
 }
 
 static void write_effect(struct salvage_dump *dump, const struct effect *effect)
@@ -154,7 +161,8 @@ static void take_effects(struct salvage_dump *dump, uint64_t index)
 
 static bool apply_record(struct salvage_dump *dump, const struct entry *entry)
 {
-    struct apply_source source = {find_outcome, dump, dump->from_state ? find_key : NULL};
+    struct apply_source source = {find_outcome, dump, dump->from_state ? find_key : NULL,
+                                  dump->from_state ? walk_keys : NULL};
     bytes_clear(&dump->effects);
     if (apply_entry(&dump->apply, entry, &source, &dump->effects) != ERR_NONE)
         return false;

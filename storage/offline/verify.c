@@ -90,7 +90,7 @@ static void take_effects(struct verify *verify, uint64_t index)
 /* Computes the state again, to compare it with state.db and the indexes. */
 static void apply_record(struct verify *verify, const char *file, struct span record)
 {
-    struct apply_source source = {find_outcome, verify, NULL};
+    struct apply_source source = {find_outcome, verify, NULL, NULL};
     struct entry entry;
     bytes_clear(&verify->effects);
     enum err err = entry_decode(record, &entry);
@@ -397,7 +397,8 @@ static bool is_same_mark(const struct apply_mark *a, const struct apply_mark *b)
            a->last_id == b->last_id && a->change_ts == b->change_ts &&
            a->outcome_floor == b->outcome_floor && a->history == b->history &&
            a->bootstrapped == b->bootstrapped && a->parent == b->parent &&
-           a->fork_id == b->fork_id && memcmp(a->cluster, b->cluster, sizeof a->cluster) == 0 &&
+           a->fork_id == b->fork_id && a->forgotten_id == b->forgotten_id &&
+           memcmp(a->cluster, b->cluster, sizeof a->cluster) == 0 &&
            memcmp(a->hash, b->hash, HASH_SIZE) == 0;
 }
 

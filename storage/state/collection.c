@@ -2,6 +2,7 @@
 
 #include "common/worker.h"
 
+#include <assert.h>
 #include <stdlib.h>
 
 void collection_close(struct collection *collection)
@@ -12,11 +13,12 @@ void collection_close(struct collection *collection)
     *collection = (struct collection){0};
 }
 
-void collection_add(struct collection *collection, const struct change *change, uint64_t id,
-                    uint64_t ts, const uint8_t hash[HASH_SIZE], struct value_ref ref)
+struct collection_entry *collection_add(struct collection *collection, const struct change *change,
+                                        uint64_t id, uint64_t ts, const uint8_t hash[HASH_SIZE],
+                                        struct value_ref ref)
 {
-    if (change->key.size == 0)
-        return; /* an empty key is no key */
+    assert(change->key.size > 0);
+    uint32_t known = collection->keys.count;
     uint32_t number = string_table_add(&collection->keys, change->key);
     if (number >= collection->capacity) {
         collection->capacity = collection->capacity ? collection->capacity * 2 : 64;
@@ -30,8 +32,21 @@ void collection_add(struct collection *collection, const struct change *change, 
     } else {
         change_row_encode(id, ts, hash, change, &collection->rows);
     }
-    collection->entries[number] =
-        (struct collection_entry){id, change->removes, at, collection->rows.size - at};
+    struct collection_entry *entry = &collection->entries[number];
+    *entry = (struct collection_entry){.id = id,
+                                       .removed = change->removes,
+                                       .at = at,
+                                       .size = collection->rows.size - at,
+                                       .first_id = number == known ? id : entry->first_id};
+    return entry;
+}
+
+const struct collection_entry *collection_entry_of(const struct collection *collection,
+                                                   struct span key)
+{
+    uint32_t number = string_table_find(&collection->keys, key);
+    assert(number != STRING_TABLE_NONE);
+    return &collection->entries[number];
 }
 
 static struct state_key row_of(const struct collection *collection, uint32_t number)
@@ -116,12 +131,6 @@ struct merge {
     struct state_key stored_row;
 };
 
-static bool begins_with(struct span key, struct span prefix)
-{
-    return prefix.size == 0 ||
-           (key.size >= prefix.size && memcmp(key.data, prefix.data, prefix.size) == 0);
-}
-
 static int compare_keys(const void *one, const void *other)
 {
     return span_compare(*(const struct span *)one, *(const struct span *)other);
@@ -134,7 +143,7 @@ static void sort_pending_keys(struct merge *merge, const struct collection_page 
             bytes_resize(merge->pending, merge->count + at->keys.count, sizeof *merge->pending);
         for (uint32_t number = 0; number < at->keys.count; number++) {
             struct span key = string_table_text(&at->keys, number);
-            if (begins_with(key, page->prefix) && span_compare(key, page->after) > 0)
+            if (span_starts_with(key, page->prefix) && span_compare(key, page->after) > 0)
                 merge->pending[merge->count++] = key;
         }
     }
@@ -184,7 +193,7 @@ static enum err merge_next(struct merge *merge, struct bytes *key, struct bytes 
 /* False: the page is full, and the key belongs to the next one. */
 static bool add_row(struct collection_page *page, const struct state_key *row)
 {
-    if (row->removed)
+    if (row->id == 0 || (row->removed && !page->shows_deletions))
         return true;
     bool fits = page->count == 0 || page->rows->size + row->row.size <= page->bytes;
     if (page->count == page->limit || !fits)
@@ -204,12 +213,15 @@ static enum err fill_page(struct merge *merge, struct collection_page *page, str
          keys_read++) {
         TRY(merge_next(merge, key, bytes, &row));
         struct span text = bytes_span(key);
-        page->at_end = text.size == 0 || !begins_with(text, page->prefix);
+        page->at_end = text.size == 0 || !span_starts_with(text, page->prefix);
         if (page->at_end)
             return ERR_NONE;
-        if (page->count < page->limit)
+        size_t stored_size = row.row.size;
+        if (page->select != NULL)
+            TRY(page->select(page->owner, text, &row));
+        if (page->count < page->limit && row.id != 0)
             TRY(value_reader_load(page->values, &row.row));
-        read += row.row.size;
+        read += max_u64(row.row.size, stored_size);
         if (!add_row(page, &row))
             return ERR_NONE;
         bytes_clear(page->next);

@@ -24,7 +24,10 @@ enum {
 struct collection_entry {
     uint64_t id;
     bool removed;
-    size_t at, size; /* its row in `rows` */
+    size_t at, size;   /* its row in `rows` */
+    uint64_t first_id; /* of the first change of the key in this collection */
+    uint64_t ttl_s;    /* 0: it does not expire */
+    uint64_t ts;       /* log time at which it expires, or at which its deletion arrived */
 };
 
 struct collection {
@@ -37,9 +40,15 @@ struct collection {
 
 void collection_close(struct collection *collection);
 
-/* Adds an applied change that has a key. With a reference, its value is not copied. */
-void collection_add(struct collection *collection, const struct change *change, uint64_t id,
-                    uint64_t ts, const uint8_t hash[HASH_SIZE], struct value_ref ref);
+/* Adds an applied change that has a key. With a reference, its value is not copied. Returns its
+ * entry, in which the caller may set `ttl_s` and `ts`. */
+struct collection_entry *collection_add(struct collection *collection, const struct change *change,
+                                        uint64_t id, uint64_t ts, const uint8_t hash[HASH_SIZE],
+                                        struct value_ref ref);
+
+/* Returns the entry of a key that is in this collection, not counting `older`. */
+const struct collection_entry *collection_entry_of(const struct collection *collection,
+                                                   struct span key);
 
 /* Writes everything to state.db, inside a transaction. collection_clear() follows. */
 MUST_USE enum err collection_write(const struct collection *collection, struct state_keys *keys);
@@ -55,7 +64,7 @@ void collection_swap(struct collection *one, struct collection *other);
 MUST_USE enum err collection_find(const struct collection *collection, struct state_keys *keys,
                                   struct span key, struct state_key *row);
 
-/* A page of keys in the order of their bytes, without deleted ones. */
+/* A page of keys in the order of their bytes. */
 struct collection_page {
     /* set by the caller */
     struct span after, prefix; /* only keys after this one; only those that begin so */
@@ -63,6 +72,10 @@ struct collection_page {
     struct query_timer *timer; /* may be NULL */
     struct value_reader *values;
     struct bytes *rows, *next;
+    /* May be NULL. It can replace the newest row of each key; one with id 0 is left out. */
+    enum err (*select)(void *owner, struct span key, struct state_key *row);
+    void *owner;
+    bool shows_deletions;
     /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
      * else `after`; a client must not learn any other key from it. */
     uint64_t count;

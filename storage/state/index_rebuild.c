@@ -8,6 +8,8 @@ struct index_rebuild {
     struct span rest;
     struct span record; /* empty: none yet */
     uint64_t first_id;  /* first change kept */
+    /* Where an index can begin that includes trimmed changes; NULL once one has begun. */
+    const struct past_base *base;
 };
 
 /* Makes the record at `index` the present one. Records are read in order, about 1 MiB at a time. */
@@ -44,12 +46,26 @@ static void compute_links(struct index_rebuild *rebuild, const struct entry *ent
     }
 }
 
+/* Reads of the past need the trimmed changes of the oldest segment, as far as its base is known. */
+static void begin_at_base(struct index_rebuild *rebuild, const struct outcome *outcome)
+{
+    const struct past_base *base = rebuild->base;
+    if (base == NULL || outcome->first_id < base->next_id)
+        return;
+    rebuild->base = NULL;
+    if (outcome->first_id != base->next_id || base->next_id >= rebuild->first_id)
+        return;
+    rebuild->segments->last_id = base->next_id - 1;
+    memcpy(rebuild->segments->last_hash, base->hash, HASH_SIZE);
+}
+
 static enum err add_changes(void *owner, const struct outcome *outcome)
 {
     struct index_rebuild *rebuild = owner;
     struct entry entry;
     if (outcome->err != ERR_NONE || outcome->change_count == 0)
         return ERR_NONE; /* an error, or settings */
+    begin_at_base(rebuild, outcome);
     if (outcome->first_id <= rebuild->segments->last_id && outcome->first_id < rebuild->first_id)
         return ERR_NONE; /* it was cut */
     enum err err = find_record(rebuild, outcome->index);
@@ -82,7 +98,7 @@ static uint64_t find_start(struct segment_set *segments, const struct apply_mark
 }
 
 enum err index_rebuild(struct segment_set *segments, struct state *state,
-                       const struct apply_mark *at)
+                       const struct apply_mark *at, const struct past_base *base)
 {
     if (at->index == 0)
         return ERR_NONE;
@@ -90,6 +106,8 @@ enum err index_rebuild(struct segment_set *segments, struct state *state,
     memcpy(segments->cut_hash, at->cut_hash, HASH_SIZE);
     struct index_rebuild rebuild = {.segments = segments, .first_id = at->first_id};
     uint64_t from = find_start(segments, at);
+    if (segments->count > 0 && !segments->handles[0]->indexed)
+        rebuild.base = base;
     enum err err = ERR_NONE;
     if (from <= at->index) {
         err = state_walk_outcomes(state, from, add_changes, &rebuild);

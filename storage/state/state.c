@@ -57,6 +57,7 @@ enum err state_open(struct state *state, const char *path)
 {
     TRY(store_open(&state->store, path, &state_schema));
     TRY(prepare_reads(state));
+    state->tables.store = &state->store;
     TRY(prepare_writes(state));
     TRY(outcome_packs_open(&state->packs, &state->store, true));
     return state_keys_open(&state->keys, &state->store, true);
@@ -66,6 +67,7 @@ enum err state_open_reader(struct state *state, const char *path)
 {
     TRY(store_open_reader(&state->store, path, &state_schema));
     TRY(prepare_reads(state));
+    state->tables.store = &state->store;
     TRY(outcome_packs_open(&state->packs, &state->store, false));
     return state_keys_open(&state->keys, &state->store, false);
 }
@@ -78,6 +80,7 @@ void state_close(struct state *state)
         sqlite3_finalize(statements[i]);
     outcome_packs_close(&state->packs);
     state_keys_close(&state->keys);
+    key_tables_close(&state->tables);
     store_close(&state->store);
     *state = (struct state){0};
 }
@@ -130,6 +133,7 @@ enum err state_begin(struct state *state)
 void state_rollback(struct state *state)
 {
     outcome_packs_drop(&state->packs);
+    key_tables_forget(&state->tables);
     store_rollback(&state->store);
 }
 

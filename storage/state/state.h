@@ -12,6 +12,7 @@
 #define STORAGE_STATE_STATE_H
 
 #include "storage/apply/apply.h"
+#include "storage/state/key_tables.h"
 #include "storage/state/state_keys.h"
 #include "storage/state/outcome_packs.h"
 #include "storage/file/store.h"
@@ -21,6 +22,7 @@ extern const struct schema state_schema;
 struct state {
     struct store store;
     struct state_keys keys;
+    struct key_tables tables;
     struct outcome_packs packs;
     sqlite3_stmt *read_mark, *write_mark, *read_tag, *change_tag, *add_tag, *add_config;
 };

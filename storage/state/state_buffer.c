@@ -1,6 +1,8 @@
 #include "storage/state/state_buffer.h"
 
 #include "common/worker.h"
+#include "storage/apply/expiry.h"
+#include "storage/state/key_flush.h"
 
 enum { YIELD_OUTCOMES = 256 }; /* they share one row (outcome_packs.h) */
 
@@ -53,7 +55,10 @@ static enum err write_rows(const struct state_buffer *buffer, struct state *stat
         if (number % YIELD_ROWS == 0)
             worker_yield();
     }
-    TRY(collection_write(&buffer->collection, &state->keys));
+    if (buffer->at.settings.feature_level >= SETTINGS_LEVEL_KEYS)
+        TRY(key_flush(&buffer->collection, &buffer->past, state));
+    else
+        TRY(collection_write(&buffer->collection, &state->keys));
     TRY(write_tables(buffer, state));
     return write_configs(buffer, state);
 }
@@ -106,12 +111,16 @@ void state_buffer_add_change(struct state_buffer *buffer, const struct effect_ch
     const struct change *change = &changes->change;
     for (uint32_t i = 0; i < change->tags.count; i++)
         add_tag_use(buffer, change->tags.at[i], changes->id);
-    if (!change->has_key)
-        return;
+    if (change->key.size == 0)
+        return; /* an empty key is no key */
     struct value_ref ref = {0};
     if (buffer->at.settings.feature_level >= SETTINGS_LEVEL_VALUE_REFS)
         ref = value_ref_choose(changes);
-    collection_add(&buffer->collection, change, changes->id, changes->ts, changes->link.hash, ref);
+    struct collection_entry *entry = collection_add(&buffer->collection, change, changes->id,
+                                                    changes->ts, changes->link.hash, ref);
+    struct expiry expiry = expiry_of(change, changes->id, changes->ts);
+    entry->ttl_s = changes->id >= buffer->at.ttl_from_id ? expiry.ttl_s : 0;
+    entry->ts = change->removes ? changes->effect->ts : expiry.due_ts;
     buffer->rows++;
 }
 

@@ -6,6 +6,7 @@
 #define STORAGE_STATE_STATE_BUFFER_H
 
 #include "storage/state/collection.h"
+#include "storage/state/past_values.h"
 #include "storage/state/state.h"
 #include "storage/state/state_tables.h"
 #include "storage/apply/effect_changes.h"
@@ -35,6 +36,7 @@ struct state_buffer {
     size_t bytes;                       /* of the bodies of all changes */
     bool dirty;                         /* something was added since the last write */
     const struct state_buffer *older;   /* what is being written; may be NULL */
+    struct past_base past;              /* the caller sets it before a write */
 };
 
 /* `key` is a random number of this process; `at` is the mark of state.db. The caller has read

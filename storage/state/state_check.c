@@ -151,6 +151,14 @@ static enum err read_value_refs(struct slice *slice, struct state *state)
     return log_values_check_rows(slice->store, &slice->check->index);
 }
 
+static enum err read_key_tables(struct slice *slice, struct state *state)
+{
+    struct state_check *check = slice->check;
+    for (; check->index < KEY_TABLES_COUNT; check->index++, check->rowid = 0)
+        TRY(key_tables_check(&state->tables, (uint32_t)check->index, &check->rowid));
+    return ERR_NONE;
+}
+
 /* Once in a pass. */
 static enum err check_tables(const struct state_check *check, struct state *state)
 {
@@ -170,6 +178,7 @@ static read_slice *const phases[] = {
     [STATE_CHECK_KEYS] = read_keys,
     [STATE_CHECK_KEY_INDEX] = read_key_index,
     [STATE_CHECK_VALUE_REFS] = read_value_refs,
+    [STATE_CHECK_KEY_TABLES] = read_key_tables,
 };
 
 void state_check_close(struct state_check *check)

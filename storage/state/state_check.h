@@ -14,6 +14,7 @@ enum state_check_phase {
     STATE_CHECK_KEYS,       /* the rows of the collection, in the order of the file */
     STATE_CHECK_KEY_INDEX,  /* its keys, in the order of their index */
     STATE_CHECK_VALUE_REFS, /* the list of values that are in the log (log_values.h) */
+    STATE_CHECK_KEY_TABLES, /* those of key_tables.h; `index` is the number of the table */
 };
 
 /* Zeroed: at the beginning. */

@@ -44,19 +44,46 @@ static enum err prepare_reads(struct state_keys *keys)
 }
 
 /* Changes the row in its place: a REPLACE would write SQLite's index of the keys too. */
-#define UPSERT(rows)                                                 \
-    "INSERT INTO keys VALUES" rows " ON CONFLICT(key) DO UPDATE SET" \
-    " id = excluded.id, removed = excluded.removed, row = excluded.row, crc = excluded.crc"
+#define UPSERT(rows)                                                                        \
+    "INSERT INTO keys VALUES" rows " ON CONFLICT(key) DO UPDATE SET"                        \
+    " id = excluded.id, removed = excluded.removed, row = excluded.row, crc = excluded.crc" \
+    " WHERE observe(key, id, removed, CASE WHEN id < ? THEN row END, crc)"
 #define ROW         "(?, ?, ?, ?, ?)"
 #define TWICE(rows) rows "," rows
 
 enum { COLUMNS = 5 };
+
+static struct span blob_of(sqlite3_value *value)
+{
+    const void *data = sqlite3_value_blob(value);
+    return SPAN(data, (size_t)sqlite3_value_bytes(value));
+}
+
+/* An SQL function, because the statement has found the old row anyway. */
+static void observe(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    struct state_keys *keys = sqlite3_user_data(context);
+    sqlite3_result_int(context, 1);
+    if (keys->observer.on_replaced == NULL || keys->observer_err != ERR_NONE)
+        return;
+    struct span key = blob_of(values[0]);
+    struct state_key old = {(uint64_t)sqlite3_value_int64(values[1]),
+                            sqlite3_value_int(values[2]) != 0, blob_of(values[3])};
+    if (old.row.size > 0 && crc_of(key, &old) != (uint32_t)sqlite3_value_int64(values[4]))
+        old.row = (struct span){0};
+    keys->observer_err = keys->observer.on_replaced(keys->observer.owner, key, &old);
+    if (keys->observer_err != ERR_NONE)
+        sqlite3_result_error_code(context, SQLITE_ABORT);
+}
 
 enum err state_keys_open(struct state_keys *keys, struct store *store, bool writes)
 {
     _Static_assert(STATE_KEYS_BATCH == 32, "as many rows as in the statement");
     keys->store = store;
     if (writes) {
+        TRY(store_check(store, sqlite3_create_function(store->db, "observe", 5,
+                                                       SQLITE_UTF8 | SQLITE_DIRECTONLY, keys,
+                                                       observe, NULL, NULL)));
         TRY(store_prepare(store, UPSERT(ROW), &keys->put));
         TRY(store_prepare(store, UPSERT(TWICE(TWICE(TWICE(TWICE(TWICE(ROW)))))), &keys->put_batch));
     }
@@ -74,7 +101,7 @@ void state_keys_close(struct state_keys *keys)
     *keys = (struct state_keys){0};
 }
 
-static enum err put_rows(struct store *store, sqlite3_stmt *put, const struct span *names,
+static enum err put_rows(struct state_keys *keys, sqlite3_stmt *put, const struct span *names,
                          const struct state_key *rows, int count)
 {
     for (int i = 0; i < count; i++) {
@@ -84,20 +111,22 @@ static enum err put_rows(struct store *store, sqlite3_stmt *put, const struct sp
         bind_blob(put, COLUMNS * i + 4, rows[i].row);
         bind_u64(put, COLUMNS * i + 5, crc_of(names[i], &rows[i]));
     }
-    enum err err = store_step(store, put, NULL);
+    bind_u64(put, COLUMNS * count + 1, keys->observer.rows_below);
+    keys->observer_err = ERR_NONE;
+    enum err err = store_step(keys->store, put, NULL);
     sqlite3_clear_bindings(put);
-    return err;
+    return keys->observer_err != ERR_NONE ? keys->observer_err : err;
 }
 
 enum err state_keys_put(struct state_keys *keys, struct span key, const struct state_key *row)
 {
-    return put_rows(keys->store, keys->put, &key, row, 1);
+    return put_rows(keys, keys->put, &key, row, 1);
 }
 
 enum err state_keys_put_batch(struct state_keys *keys, const struct span *names,
                               const struct state_key *rows)
 {
-    return put_rows(keys->store, keys->put_batch, names, rows, STATE_KEYS_BATCH);
+    return put_rows(keys, keys->put_batch, names, rows, STATE_KEYS_BATCH);
 }
 
 /* Makes sure that a missing key is not just hidden. A flipped bit in the index can lead the search

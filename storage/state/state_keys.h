@@ -1,9 +1,10 @@
 /* state_keys.h - the table of state.db that has the newest change of each key.
  *
  * The row is kept as clients get it (change.h), because the log may be cut below it; only a large
- * value stays in the log until then (value_ref.h). A deleted key keeps its row, marked as removed:
- * otherwise an older change of the key would look like the newest one. Every row has a checksum
- * (S6). Changes that are not written yet are in collection.h. */
+ * value stays in the log until then (value_ref.h). A deleted key keeps its row, marked as removed,
+ * until the deletion is forgotten (deletions.h): otherwise an older change of the key would look
+ * like the newest one. Every row has a checksum (S6). Changes that are not written yet are in
+ * collection.h. */
 #ifndef STORAGE_STATE_STATE_KEYS_H
 #define STORAGE_STATE_STATE_KEYS_H
 
@@ -11,16 +12,26 @@
 
 #include "common/bytes.h"
 
-struct state_keys {
-    struct store *store; /* lent */
-    sqlite3_stmt *put, *put_batch, *read, *scan, *neighbours;
-    struct bytes found; /* the row that is lent */
-};
-
 struct state_key {
     uint64_t id;
     bool removed;
     struct span row; /* lent until the next call */
+};
+
+/* Learns of each row that a put replaces, before it does. `old->row` is empty unless its id is
+ * below `rows_below` and it is intact. The function may write to other tables. */
+struct state_keys_observer {
+    enum err (*on_replaced)(void *owner, struct span key, const struct state_key *old);
+    void *owner;
+    uint64_t rows_below;
+};
+
+struct state_keys {
+    struct store *store; /* lent */
+    sqlite3_stmt *put, *put_batch, *read, *scan, *neighbours;
+    struct bytes found;                  /* the row that is lent */
+    struct state_keys_observer observer; /* may be zeroed */
+    enum err observer_err;
 };
 
 MUST_USE enum err state_keys_open(struct state_keys *keys, struct store *store, bool writes);

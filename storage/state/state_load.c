@@ -2,6 +2,7 @@
 #include "storage/state/state_load.h"
 
 #include "common/log.h"
+#include "common/worker.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_tables.h"
 #include "storage/state/value_ref.h"
@@ -71,6 +72,22 @@ static enum err read_tags(const struct state_key *row, struct texts *tags)
     return ERR_NONE;
 }
 
+static enum err walk_prefix(struct state_keys *keys, struct span prefix, key_visitor *visit,
+                            void *visitor)
+{
+    struct span key;
+    struct state_key row;
+    TRY(state_keys_scan_begin(keys, prefix));
+    for (uint64_t count = 1;; count++) {
+        TRY(state_keys_scan_next(keys, &key, &row));
+        if (key.size == 0 || !span_starts_with(key, prefix) ||
+            !visit(visitor, key, (struct key_version){row.id, row.removed}))
+            return ERR_NONE;
+        if (count % YIELD_ROWS == 0)
+            worker_yield();
+    }
+}
+
 enum err state_load_from(const char *home, struct state *state, struct apply *apply)
 {
     char path[PATH_MAX];
@@ -95,12 +112,21 @@ enum err state_load_outcome(struct state *state, uint64_t index, struct outcome 
     return state_damage_on_corrupt(state->store.path, err == ERR_NOT_FOUND ? ERR_CORRUPT : err);
 }
 
-enum err state_load_key(struct state *state, struct span key, uint64_t *id, struct texts *tags)
+enum err state_load_key(struct state *state, struct span key, struct key_version *version,
+                        struct texts *tags)
 {
     struct state_key row = {0};
     enum err err = state_keys_read(&state->keys, key, &row);
-    *id = row.removed ? 0 : row.id;
+    *version = (struct key_version){row.id, row.removed};
     if (err == ERR_NONE && tags != NULL)
         err = read_tags(&row, tags);
+    return state_damage_on_corrupt(state->store.path, err);
+}
+
+enum err state_load_prefix(struct state *state, struct span prefix, key_visitor *visit,
+                           void *visitor)
+{
+    enum err err = walk_prefix(&state->keys, prefix, visit, visitor);
+    state_keys_scan_end(&state->keys);
     return state_damage_on_corrupt(state->store.path, err);
 }

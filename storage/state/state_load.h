@@ -20,10 +20,13 @@ MUST_USE enum err state_load(const char *home, struct state *state, struct apply
 /* Reads the outcome of an entry that must have one. Damage as above. */
 MUST_USE enum err state_load_outcome(struct state *state, uint64_t index, struct outcome *out);
 
-/* Reads the id of the newest change of a key; 0: there is none, or it was deleted. Unless `tags`
- * is NULL it gets the tags of that change, even of a deletion; they are borrowed until the next
- * call. Damage as above. */
-MUST_USE enum err state_load_key(struct state *state, struct span key, uint64_t *id,
+/* Reads the newest change of a key. Unless `tags` is NULL it gets the tags of that change, even of
+ * a deletion; they are borrowed until the next call. Damage as above. */
+MUST_USE enum err state_load_key(struct state *state, struct span key, struct key_version *version,
                                  struct texts *tags);
+
+/* Visits the keys with a prefix, deleted ones too. Damage as above. */
+MUST_USE enum err state_load_prefix(struct state *state, struct span prefix, key_visitor *visit,
+                                    void *visitor);
 
 #endif

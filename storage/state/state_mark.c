@@ -1,14 +1,17 @@
 #include "storage/state/state_mark.h"
 
 /* The fixed part: numbers, cluster id, hash, flags, times, indexes, the last cut. Then, each only
- * if there is one: the parent history; holders, rules and clients, with their size before them. At
- * the end the settings; an earlier version may have written fewer. */
+ * if there is one: the parent history; the numbers of feature level 4; holders, rules and clients,
+ * with their size before them. At the end the settings; an earlier version may have written fewer.
+ */
 enum {
     MARK_FIXED = 10 * 8 + 16 + 2 * HASH_SIZE + 1,
     MARK_PARENT = 2 * 8,
+    MARK_KEYS = 3 * 8,
     BOOTSTRAPPED = 1, /* flags */
     HAS_PARENT = 2,
     HAS_FIRST_TABLE = 4, /* each of `tables` has a bit, from this one on */
+    HAS_KEYS = 32,
     LIST_SIZE = 2,
 };
 
@@ -17,7 +20,7 @@ static const struct table_member tables[] = {MARK_TABLES(MEMBER)};
 
 _Static_assert(COUNT_OF(tables) == 3, "earlier versions cannot read a mark with more tables");
 
-_Static_assert(MARK_FIXED + MARK_PARENT + LIST_SIZE + HOLDERS_SAVED_MAX + LIST_SIZE +
+_Static_assert(MARK_FIXED + MARK_PARENT + MARK_KEYS + LIST_SIZE + HOLDERS_SAVED_MAX + LIST_SIZE +
                        RULES_SAVED_MAX + LIST_SIZE + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8 ==
                    STATE_MARK_MAX,
                "all of it fits");
@@ -53,13 +56,19 @@ size_t state_mark_encode(const struct apply_mark *mark, uint8_t content[STATE_MA
         save_u64(content + size + 8, mark->fork_id);
         size += MARK_PARENT;
     }
+    if (mark->ttl_from_id != 0) {
+        content[64 + HASH_SIZE] |= HAS_KEYS;
+        save_u64(content + size, mark->ttl_from_id);
+        save_u64(content + size + 8, mark->forgotten_id);
+        save_u64(content + size + 16, mark->is_expiry_paused);
+        size += MARK_KEYS;
+    }
     for (size_t i = 0; i < COUNT_OF(tables); i++) {
         struct span rows = table_save(tables[i].def, (const char *)mark + tables[i].offset);
         content[64 + HASH_SIZE] |= rows.size > 0 ? HAS_FIRST_TABLE << i : 0;
         size += encode_list(content + size, rows);
     }
-    settings_save(&mark->settings, content + size);
-    return size + SETTINGS_COUNT * 8;
+    return size + settings_save(&mark->settings, content + size);
 }
 
 /* Takes a list off the front of `rest`. False: it is not complete. */
@@ -94,10 +103,13 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     if (whole.size < MARK_FIXED || whole.size > STATE_MARK_MAX)
         return ERR_CORRUPT;
     uint8_t flags = content[64 + HASH_SIZE];
-    if (flags >= HAS_FIRST_TABLE << COUNT_OF(tables))
+    if (flags >= 2 * HAS_KEYS)
         return ERR_VERSION;
     if (flags & HAS_PARENT)
         fixed += MARK_PARENT;
+    const uint8_t *keys = content + fixed;
+    if (flags & HAS_KEYS)
+        fixed += MARK_KEYS;
     if (whole.size < fixed)
         return ERR_CORRUPT;
     mark->index = load_u64(content);
@@ -111,6 +123,9 @@ enum err state_mark_decode(struct span whole, struct apply_mark *mark)
     mark->bootstrapped = flags & BOOTSTRAPPED;
     mark->parent = flags & HAS_PARENT ? load_u64(content + MARK_FIXED) : 0;
     mark->fork_id = flags & HAS_PARENT ? load_u64(content + MARK_FIXED + 8) : 0;
+    mark->ttl_from_id = flags & HAS_KEYS ? load_u64(keys) : 0;
+    mark->forgotten_id = flags & HAS_KEYS ? load_u64(keys + 8) : 0;
+    mark->is_expiry_paused = (flags & HAS_KEYS) && load_u64(keys + 16) != 0;
     mark->change_ts = load_u64(content + 65 + HASH_SIZE);
     mark->settings_index = load_u64(content + 73 + HASH_SIZE);
     mark->first_id = load_u64(content + 81 + HASH_SIZE);

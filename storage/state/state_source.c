@@ -24,13 +24,21 @@ static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
     return state_load_outcome(&source->state, index, out);
 }
 
-static enum err find_key(void *owner, struct span key, uint64_t *id, struct texts *tags)
+static enum err find_key(void *owner, struct span key, struct key_version *version,
+                         struct texts *tags)
 {
     struct state_source *source = owner;
     TRY(begin(source));
     if (++source->key_reads % YIELD_ROWS == 0)
         worker_yield(); /* one put can name a thousand keys with large rows */
-    return state_load_key(&source->state, key, id, tags);
+    return state_load_key(&source->state, key, version, tags);
+}
+
+static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+{
+    struct state_source *source = owner;
+    TRY(begin(source));
+    return state_load_prefix(&source->state, prefix, visit, visitor);
 }
 
 /* ---- public, in header order ---------------------------------------------------------------- */
@@ -53,7 +61,7 @@ void state_source_close(struct state_source *source)
 
 struct apply_source state_source_for_apply(struct state_source *source)
 {
-    return (struct apply_source){find_outcome, source, find_key};
+    return (struct apply_source){find_outcome, source, find_key, walk_keys};
 }
 
 enum err state_source_end(struct state_source *source)

@@ -26,6 +26,7 @@ static enum err open_state(struct state_writer *writer, const char *path,
     TRY(state_read_mark(&writer->state, mark));
     TRY(state_tables_read(&writer->state.store, &writer->buffer.tables));
     TRY(trimmed_tags_open(&writer->trimmed, &writer->state.store));
+    TRY(past_values_open(&writer->past, &writer->state.tables));
     TRY(state_open_reader(&writer->reader, path));
     return mark->index > found->last_index ? ERR_CORRUPT : ERR_NONE;
 }
@@ -79,8 +80,10 @@ enum err state_writer_open_segments(struct state_writer *writer, struct segment_
     TRY(segment_set_open(segments, found));
     if (writer->lost)
         return ERR_NONE;
-    TRY(state_damage_on_corrupt(writer->state.store.path,
-                                index_rebuild(segments, &writer->state, &writer->written_at)));
+    TRY(state_damage_on_corrupt(
+        writer->state.store.path,
+        index_rebuild(segments, &writer->state, &writer->written_at, &writer->past.base)));
+    past_values_update(&writer->past, segments, writer->written_at.settings.feature_level);
     writer->flushed_ms = clock_now_ms();
     return state_writer_checkpoint(writer, writer->flushed_ms);
 }
@@ -132,6 +135,7 @@ enum err state_writer_add_effects(struct state_writer *writer, struct segment_se
         if (effect_has_changes(&effect))
             TRY(add_changes(writer, segments, &effect, is_new));
     }
+    past_values_update(&writer->past, segments, writer->buffer.at.settings.feature_level);
     return effects.size == 0 ? ERR_NONE : ERR_CORRUPT;
 }
 
@@ -153,6 +157,7 @@ void state_writer_begin_flush(struct state_writer *writer, struct segment_set *s
     assert(!state_writer_is_busy(writer));
     writer->job.kind = STATE_JOB_FLUSH;
     writer->flushed_ms = now_ms;
+    writer->frozen.past = writer->past.base;
     if (writer->frozen.dirty)
         return; /* the last flush found no room, and is repeated as it was */
     writer->job.keep_index = keep_index(segments);
@@ -205,6 +210,7 @@ static enum err end_checkpoint(struct state_writer *writer, enum err err, uint64
     writer->durable_at = writer->job.mark;
     writer->first_ref = writer->job.first_ref;
     writer->has_copied = false;
+    writer->past.durable_index = writer->past.base.next_index;
     writer->checkpoint_ms = now_ms;
     writer->checkpoints++;
     return ERR_NONE;
@@ -255,6 +261,19 @@ enum err state_writer_copy_values(struct state_writer *writer, struct segment_se
     }
     TRY(state_damage_on_corrupt(writer->state.store.path, err));
     writer->has_copied = step->done;
+    return ERR_NONE;
+}
+
+enum err state_writer_keep_past(struct state_writer *writer, struct segment_set *segments)
+{
+    enum err err =
+        past_values_copy(&writer->past, &writer->buffer.collection, &writer->state, segments);
+    if (err == ERR_NONE && past_values_has_passed(&writer->past, segments->handles[0]))
+        writer->has_copied = true;
+    if (err != ERR_NOSPACE && err != ERR_CORRUPT && err != ERR_NOT_FOUND)
+        return err;
+    log_warn("past_values_lost", kv_err(err), kv_u64("earliest_id", segments->last_id));
+    past_values_give_up(&writer->past, segments);
     return ERR_NONE;
 }
 

@@ -39,6 +39,7 @@ struct state_writer {
     struct state_buffer frozen; /* is being written, or waits for disk space */
     struct state_job job;
     struct trimmed_tags trimmed;
+    struct past_values past;
     uint64_t written, durable;          /* log indexes */
     uint64_t first_ref;                 /* log_values_first() of the durable state */
     bool has_copied;                    /* values wait for a checkpoint */
@@ -105,6 +106,10 @@ MUST_USE enum err state_writer_record_trim(struct state_writer *writer,
 MUST_USE enum err state_writer_copy_values(struct state_writer *writer,
                                            struct segment_set *segments, uint64_t last,
                                            uint64_t now_ms, struct log_values_step *step);
+
+/* Does one step of past_values_copy(). After the last one a checkpoint is due. If the values cannot
+ * be kept, they are given up. Errors: as state_writer_flush(). */
+MUST_USE enum err state_writer_keep_past(struct state_writer *writer, struct segment_set *segments);
 
 /* True: a full segment waits for its entries to be durable here, or the last checkpoint was long
  * ago. */

@@ -93,7 +93,7 @@ static inline void take_into(struct state_buffer *buffer, const struct effect *e
 
 static inline void take(struct node *node, struct span record, uint32_t part)
 {
-    const struct apply_source source = {find_outcome, node, NULL};
+    const struct apply_source source = {find_outcome, node, NULL, NULL};
     struct segment *segment = node->files[part];
     struct bytes effects = {0};
     struct entry entry;
@@ -225,7 +225,7 @@ static inline enum err restart(struct node *node)
     CHECK(state_open(&node->state, node->state_path) == ERR_NONE);
     CHECK(state_read_mark(&node->state, &mark) == ERR_NONE);
     CHECK(segment_set_open(&node->segments, &found) == ERR_NONE);
-    return index_rebuild(&node->segments, &node->state, &mark);
+    return index_rebuild(&node->segments, &node->state, &mark, NULL);
 }
 
 /* Flips a bit of each `find` in a file: SQLite leaves old copies of a row behind. */

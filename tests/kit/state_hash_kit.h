@@ -23,12 +23,17 @@ static inline void hash_mark(struct state_hash *all, const struct apply_mark *ma
     hash_add_u64(&all->hash, mark->history);
     hash_add_u64(&all->hash, mark->bootstrapped);
     uint8_t settings[SETTINGS_COUNT * 8];
-    settings_save(&mark->settings, settings);
+    size_t settings_size = settings_save(&mark->settings, settings);
     hash_add_u64(&all->hash, mark->first_id);
     hash_add_u64(&all->hash, mark->keep_index);
     hash_add(&all->hash, SPAN(mark->cut_hash, HASH_SIZE));
     hash_add_u64(&all->hash, mark->settings_index);
-    hash_add(&all->hash, SPAN(settings, sizeof settings));
+    hash_add(&all->hash, SPAN(settings, settings_size));
+    if (mark->ttl_from_id != 0) {
+        hash_add_u64(&all->hash, mark->ttl_from_id);
+        hash_add_u64(&all->hash, mark->forgotten_id);
+        hash_add_u64(&all->hash, mark->is_expiry_paused);
+    }
     hash_add(&all->hash, SPAN(mark->cluster, sizeof mark->cluster));
     if (mark->parent != 0) {
         hash_add_u64(&all->hash, mark->parent);

@@ -54,7 +54,7 @@ static void remember(struct apply_thread *thread, uint64_t index, struct span ef
 void apply_advance(struct world *world, uint32_t at, uint64_t index, bool tell)
 {
     struct apply_thread *thread = &world->nodes[at].store.apply_thread;
-    const struct apply_source source = {find_outcome, &thread->pending, NULL};
+    const struct apply_source source = {find_outcome, &thread->pending, NULL, NULL};
     struct entry entry;
     struct effect effect = {0};
     struct span record = disk_record(&world->nodes[at].disk, index);
@@ -120,7 +120,7 @@ bool apply_outcome(const struct world *world, uint32_t at, const uint8_t txid[16
 {
     const struct store_model *store = &world->nodes[at].store;
     struct pending_outcomes pending = store->apply_thread.pending;
-    const struct apply_source source = {find_outcome, &pending, NULL};
+    const struct apply_source source = {find_outcome, &pending, NULL, NULL};
     struct outcome outcome;
     if (!store->up ||
         apply_find_outcome(&store->apply_thread.apply, txid, 0, &source, &outcome) != ERR_NONE)

@@ -114,7 +114,7 @@ TEST(a_put_does_not_overtake_the_write_that_it_names)
     CHECK(marked(&bench, 2, 1, "", CHANGES("a")) == EFFECT_STALE);
     CHECK(marked(&bench, 1, 0, "", CHANGES("-")) == ERR_NONE);
     bench.lost = ERR_IO;
-    const struct apply_source source = {find_outcome, &bench, NULL};
+    const struct apply_source source = {find_outcome, &bench, NULL, NULL};
     struct inheritance mark = {.has_after = true};
     struct effect effect = {0};
     kit_txid(1, mark.after);
@@ -160,9 +160,10 @@ TEST(below_feature_level_3_the_mark_is_an_unknown_field)
     bench_close(&bench);
 }
 
-static enum err read_stored(void *owner, struct span key, uint64_t *id, struct texts *tags)
+static enum err read_stored(void *owner, struct span key, struct key_version *version,
+                            struct texts *tags)
 {
-    *id = 1;
+    *version = (struct key_version){1, false};
     *tags = tags_of("s");
     return span_is(key, "damaged") ? ERR_IO : ERR_NONE;
 }
@@ -173,7 +174,7 @@ TEST(the_list_has_recent_and_stored_keys)
     SCOPED(bytes) keys = {0}, list = {0};
     SCOPED(key_tags) table = {0};
     struct texts tags;
-    const struct apply_source source = {find_outcome, &bench, read_stored};
+    const struct apply_source source = {find_outcome, &bench, read_stored, NULL};
     begin(&bench, 3);
     CHECK(plain(&bench, 1, CHANGES("a", "bcd", "ef")) == ERR_NONE);
     wire_pack_text(&keys, SPAN_TEXT("k"));

@@ -1,0 +1,197 @@
+/* key_reads.c - watches and reads of the past: what storage is asked, and what the client gets.
+ *
+ * They wait like any other read (reads.c). A watch whose prefix is quiet is a long poll. */
+#include "api/internal.h"
+
+#include "api/key_requests.h"
+#include "common/time_text.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+void key_reads_request(struct api *api, const struct frontend_route *route,
+                       const struct message *message)
+{
+    struct read_query query;
+    struct refusal refusal;
+    if (message->type == MESSAGE_WATCH_KEYS)
+        refusal = key_requests_watch(&api->state, &message->watch_keys, &query);
+    else if (message->type == MESSAGE_SCAN_AT)
+        refusal = key_requests_scan_at(&api->state, &message->scan_at, &query);
+    else
+        refusal = key_requests_history(&api->state, &message->key_history, &query);
+    reads_begin_if_allowed(api, route, message, refusal, &query);
+}
+
+/* ---- queries --------------------------------------------------------------------------------- */
+
+/* A long poll has moved `read.since` past the changes that did not match. */
+static void fill_watch(struct api *api, struct pending_read *pending,
+                       struct message_read_watch *out)
+{
+    const struct read_query *query = &pending->query;
+    struct watch_position position = query->watch;
+    if (query->block_ms > 0)
+        position.id = query->read.since;
+    bytes_clear(&api->texts.bytes);
+    watch_position_encode(&position, &api->texts.bytes);
+    *out = (struct message_read_watch){
+        .ticket = pending->ticket,
+        .prefix = query->read.key,
+        .position = bytes_span(&api->texts.bytes),
+        .hash = SPAN(query->since_hash, query->has_since_hash ? HASH_SIZE : 0),
+        .is_confirmed = query->linearizable,
+        .limit = query->read.limit,
+        .bytes = query->read.bytes,
+        .applied_index = api->state.applied_index,
+    };
+    cpu_limits_shorten(api, pending, &out->limit_us, &out->bytes);
+}
+
+static void fill_past(struct api *api, struct pending_read *pending, struct message_read_past *out)
+{
+    const struct message_read *read = &pending->query.read;
+    bool is_history = pending->verb == MESSAGE_KEY_HISTORY;
+    *out = (struct message_read_past){
+        .ticket = pending->ticket,
+        .key = read->key,
+        .key_is_prefix = read->key_is_prefix,
+        .after = pending->query.keys.after,
+        .id = is_history ? read->before : read->since,
+        .time = read->at_time,
+        .is_history = is_history,
+        .headers_only = read->headers_only,
+        .limit = read->limit,
+        .bytes = read->bytes,
+        .applied_index = api->state.applied_index,
+    };
+    cpu_limits_shorten(api, pending, &out->limit_us, &out->bytes);
+}
+
+void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message)
+{
+    bool is_watch = pending->verb == MESSAGE_WATCH_KEYS;
+    *message = (struct message){.type = is_watch ? MESSAGE_READ_WATCH : MESSAGE_READ_PAST};
+    if (is_watch)
+        fill_watch(api, pending, &message->read_watch);
+    else
+        fill_past(api, pending, &message->read_past);
+}
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+static struct pending_read *find_query(struct api *api, uint64_t ticket, bool is_watch)
+{
+    struct pending_read *pending = pending_reads_find(&api->pending_reads, ticket);
+    bool fits = pending != NULL && pending->state == PENDING_READ_STORAGE &&
+                key_reads_has(pending->verb) && is_watch == (pending->verb == MESSAGE_WATCH_KEYS);
+    return fits ? pending : NULL;
+}
+
+static enum err error_of(struct span name)
+{
+    return name.size > 0 ? err_by_name((const char *)name.data, name.size) : ERR_NONE;
+}
+
+static void finish(struct api *api, struct pending_read *pending, struct message *reply)
+{
+    reply_send(api, &pending->route, pending->request, reply);
+    pending_reads_remove(&api->pending_reads, pending);
+}
+
+static void answer_watch(struct api *api, const struct message_watch_read *read,
+                         const struct watch_position *position, struct message *out)
+{
+    *out = (struct message){.type = MESSAGE_WATCH_PAGE};
+    struct message_watch_page *page = &out->watch_page;
+    page->reset = read->reset;
+    page->changes = answer_rows(read->count, read->rows, &api->texts);
+    page->synced = read->synced;
+    page->stale = !api->state.synced || api->state.leader == 0;
+    page->born = api->state.ts;
+    if (!read->synced) {
+        page->resume = read->position;
+        return;
+    }
+    struct cursor cursor = {.history = position->history, .id = position->id};
+    memcpy(cursor.cluster, position->cluster, CLUSTER_ID_SIZE);
+    memcpy(cursor.hash, read->hash.data, min_u64(read->hash.size, HASH_SIZE));
+    page->id = position->id;
+    page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
+}
+
+enum err key_reads_on_watch(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct api *api = owner;
+    const struct message_watch_read *read = &message->watch_read;
+    struct pending_read *pending = find_query(api, read->ticket, true);
+    struct watch_position position;
+    struct message reply;
+    if (pending == NULL)
+        return ERR_NONE;
+    uint64_t cpu_us =
+        cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
+    enum err err = error_of(read->error);
+    if (err == ERR_NONE)
+        err = watch_position_decode(read->position, &position);
+    bool is_quiet = err == ERR_NONE && read->synced && !read->reset && read->count == 0;
+    if (is_quiet && pending->poll_until_ms > api->base.loop.now_ms &&
+        position.history == pending->query.watch.history) {
+        reads_wait_for_match(api, pending, position.id, position.id);
+        return ERR_NONE;
+    }
+    if (err == ERR_NONE) {
+        answer_watch(api, read, &position, &reply);
+        reply.watch_page.cpu_us = cpu_us;
+    } else {
+        answer_failed(&api->state, err, NULL, &reply);
+    }
+    finish(api, pending, &reply);
+    return ERR_NONE;
+}
+
+static void answer_too_early(struct api *api, const struct message_past_read *read, char *detail,
+                             size_t capacity, struct message *out)
+{
+    char time[TIME_TEXT_SIZE] = "unknown";
+    if (read->ts > 0)
+        time_text(read->ts, time);
+    snprintf(detail, capacity,
+             "the state at that point is no longer known on this node; the earliest point is "
+             "change %" PRIu64 " (time %s)",
+             read->id, time);
+    answer_failed(&api->state, ERR_TRUNCATED, detail, out);
+    out->failed.earliest_id = read->id;
+    out->failed.first_id = read->first_id;
+    out->failed.remedy = SPAN_TEXT("choose a later point, or restore a backup for an earlier one");
+}
+
+enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct api *api = owner;
+    const struct message_past_read *read = &message->past_read;
+    struct pending_read *pending = find_query(api, read->ticket, false);
+    struct message reply = {.type = MESSAGE_KEY_HISTORY_IS};
+    char detail[256];
+    if (pending == NULL)
+        return ERR_NONE;
+    uint64_t cpu_us =
+        cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
+    enum err err = error_of(read->error);
+    struct span changes = answer_rows(read->count, read->rows, &api->texts);
+    if (err == ERR_TRUNCATED) {
+        answer_too_early(api, read, detail, sizeof detail, &reply);
+    } else if (err != ERR_NONE) {
+        answer_failed(&api->state, err, NULL, &reply);
+    } else if (pending->verb == MESSAGE_KEY_HISTORY) {
+        reply.key_history_is = (struct message_key_history_is){
+            changes, read->at_end, read->id, read->first_id, api->state.ts, cpu_us};
+    } else {
+        reply.type = MESSAGE_SCAN_AT_IS;
+        reply.scan_at_is = (struct message_scan_at_is){
+            changes,       read->at_end, read->next, read->id, SPAN_TEXT(api->state.history_text),
+            api->state.ts, cpu_us};
+    }
+    finish(api, pending, &reply);
+    return ERR_NONE;
+}

@@ -1,0 +1,24 @@
+/* ttl.h - PURE: the time to live of a key, which is a header of its newest change.
+ *
+ * Because it is a header, hashes, dumps and older clients need no new field. When keys expire is
+ * decided in storage/apply/expiry.h. */
+#ifndef PROTOCOL_LOG_TTL_H
+#define PROTOCOL_LOG_TTL_H
+
+#include "protocol/log/change.h"
+
+#define TTL_HEADER "changeagent-ttl" /* its value is a decimal number of seconds */
+
+enum {
+    TTL_MAX_S = 315360000, /* ten years */
+    /* Whatever the clocks do, a key lives for its TTL or for this long, whichever is shorter. */
+    TTL_GUARANTEED_S = 30,
+};
+
+/* Returns the TTL in seconds, or 0 if the change has none that is valid. */
+uint64_t ttl_of(const struct change *change);
+
+/* Returns a constant sentence that says what is wrong with the TTL of a change, or NULL. */
+const char *ttl_check(const struct change *change);
+
+#endif

@@ -1,0 +1,60 @@
+/* expiry.h - PURE: decides when a key with a TTL (protocol/log/ttl.h) is due, and encodes its
+ * deletion.
+ *
+ * Only the leader decides. The deletion is an ordinary put on the condition that the key is
+ * unchanged, so every node applies it alike, and a renewal that precedes it in the log wins.
+ *
+ * A key is due when its log time has passed, and the leader's monotonic clock has also run for the
+ * TTL, or for TTL_GUARANTEED_S, since it applied the change and since it took office. The second
+ * rule keeps a jump of the clocks from ending a lock early, and gives holders time to renew after
+ * an election. The keys are listed in storage/state/expiries.h. */
+#ifndef STORAGE_APPLY_EXPIRY_H
+#define STORAGE_APPLY_EXPIRY_H
+
+#include "protocol/log/change.h"
+
+enum { EXPIRY_STEP_MS = 100, EXPIRY_STEPS = 320 }; /* together more than TTL_GUARANTEED_S */
+
+/* When changes were applied here, by the monotonic clock. Zeroed is empty. */
+struct applied_times {
+    struct {
+        uint64_t before_ms, last_id;
+    } steps[EXPIRY_STEPS]; /* a ring */
+    uint64_t count;
+};
+
+/* Notes that all changes up to `last_id` are applied. */
+void applied_times_add(struct applied_times *times, uint64_t now_ms, uint64_t last_id);
+
+struct expiry {
+    uint64_t due_ts; /* log time */
+    uint64_t id, ttl_s;
+};
+
+struct expiry_clocks {
+    uint64_t log_ts;
+    uint64_t now_ms, leading_ms; /* the monotonic clock, and for how long this node has led */
+    const struct applied_times *applied;
+};
+
+/* Returns the expiry of a change with this id and time; its ttl_s is 0 if it has none. */
+struct expiry expiry_of(const struct change *change, uint64_t id, uint64_t ts);
+
+bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *clocks);
+
+/* Collects deletions into the bodies of entries. Zeroed is empty. */
+struct expiry_batch {
+    struct bytes bodies; /* msgpack bins, one after the other */
+    struct bytes conditions, changes;
+    uint32_t count; /* of deletions that are in no body yet */
+};
+
+void expiry_batch_close(struct expiry_batch *batch);
+
+/* Adds the deletion of the key that `change`, with this id, has written. */
+void expiry_batch_add(struct expiry_batch *batch, const struct change *change, uint64_t id);
+
+/* Moves the remaining deletions into a body. */
+void expiry_batch_finish(struct expiry_batch *batch);
+
+#endif

@@ -1,0 +1,73 @@
+/* key_section.h - the keys in an .index file: writing them, and finding a key or a prefix.
+ *
+ * The table `keys` has one record for each change with a key, sorted by key and offset, in numbered
+ * blocks that fit on a page. A record is the number of bytes that its key shares with the previous
+ * one in the block (2 bytes), the number of other bytes (2), those bytes, and the offset (4). The
+ * table `key_summary` has the number of blocks and a Bloom filter.
+ *
+ * The section is optional. Earlier versions ignore it and write files without it, which
+ * maintenance/key_reindex.h completes. */
+#ifndef STORAGE_INDEX_KEY_SECTION_H
+#define STORAGE_INDEX_KEY_SECTION_H
+
+#include "protocol/log/change.h"
+#include "storage/file/store.h"
+#include "storage/index/query_timer.h"
+#include "storage/index/segment_keys.h"
+
+/* What stays in memory. */
+struct key_summary {
+    bool exists;
+    uint64_t block_count;
+    struct bytes bloom; /* of the keys, and of their first few prefixes that end with a slash */
+};
+
+void key_summary_close(struct key_summary *summary);
+
+/* Returns ERR_CORRUPT or ERR_IO. A missing section is not an error. */
+MUST_USE enum err key_summary_read(struct store *store, struct key_summary *summary);
+
+/* Returns false if no key of the segment can match. */
+bool key_summary_may_match(const struct key_summary *summary, struct key_filter filter);
+
+/* Creates and fills the tables, inside a transaction. Returns ERR_IO or ERR_NOSPACE. */
+MUST_USE enum err key_section_write(struct store *store, const struct segment_keys *keys,
+                                    struct key_summary *summary);
+
+/* ---- reading; the errors are ERR_CORRUPT and ERR_IO ------------------------------------------ */
+
+/* To open it, zero it and set the first three fields. */
+struct key_section {
+    struct store *store; /* borrowed; NULL: the file has no section */
+    uint64_t block_count, change_count;
+    sqlite3_stmt *read;
+};
+
+void key_section_close(struct key_section *section);
+
+/* A position among the records. To open it, zero it and set `section`. */
+struct key_cursor {
+    struct key_section *section;
+    struct span key; /* of the present record; empty at the end */
+    uint32_t offset;
+    uint64_t block;
+    struct bytes content; /* of that block */
+    size_t next;          /* in `content` */
+    uint8_t key_bytes[CHANGE_KEY_MAX];
+};
+
+void key_cursor_close(struct key_cursor *cursor);
+
+/* Goes to the first record whose key is not below `key`. */
+MUST_USE enum err key_cursor_seek(struct key_cursor *cursor, struct span key);
+MUST_USE enum err key_cursor_next(struct key_cursor *cursor);
+
+/* Appends the offsets that match, as uint32_t, key after key. Returns ERR_TIMEOUT if the timer
+ * stops it. */
+MUST_USE enum err key_section_find(struct key_section *section, struct key_filter filter,
+                                   const struct query_timer *timer, struct bytes *offsets);
+
+/* Reads all records, and so checks them. */
+MUST_USE enum err key_section_load(struct key_section *section, struct segment_keys *keys);
+
+#endif

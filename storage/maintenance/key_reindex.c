@@ -1,0 +1,91 @@
+#include "storage/maintenance/key_reindex.h"
+
+#include "common/log.h"
+#include "storage/file/disk_space.h"
+#include "storage/index/change_reader.h"
+
+enum { STEP_CHANGES = 1000, STEP_BYTES = 256 << 10, RETRY_MS = 60000 };
+
+/* An .index file is smaller than its segment. */
+enum { FREE_BYTES_MIN = DISK_SPACE_MARGIN_BYTES + (64 << 20) };
+
+/* The newest comes first: it is read most, and is trimmed last. */
+static struct segment_handle *find_incomplete(const struct segment_set *segments)
+{
+    for (uint32_t slot = segments->count; slot-- > 0;) {
+        struct segment_handle *handle = segments->handles[slot];
+        if (handle->indexed && !handle->summary.keys.exists && !handle->damaged &&
+            segment_set_is_complete(segments, handle))
+            return handle;
+    }
+    return NULL;
+}
+
+static enum err read_keys(struct key_reindex *reindex, struct segment_set *segments,
+                          const struct index_summary *summary)
+{
+    SCOPED(bytes) records = {0};
+    struct change_reader reader = {
+        .segments = segments, .records = &records, .read_ahead = STEP_CHANGES};
+    uint64_t end = min_u64(reindex->next_id + STEP_CHANGES, summary->next_id);
+    for (; reindex->next_id < end && reader.bytes < 2 * STEP_BYTES; reindex->next_id++) {
+        struct change change;
+        struct change_time time;
+        uint8_t hash[HASH_SIZE];
+        TRY(change_reader_read(&reader, reindex->next_id, &change, &time, hash));
+        segment_keys_add(&reindex->keys, change.key,
+                         (uint32_t)(reindex->next_id - summary->first_id));
+    }
+    return ERR_NONE;
+}
+
+static enum err write_index(struct key_reindex *reindex, struct segment_handle *handle)
+{
+    SCOPED(segment_index) index = {0};
+    if (!disk_space_is_free(handle->path, FREE_BYTES_MIN))
+        return ERR_NOSPACE;
+    segment_set_release(handle);
+    TRY(index_file_load(handle->path, &index));
+    index.keys = reindex->keys;
+    index.lacks_keys = false;
+    *reindex = (struct key_reindex){0};
+    handle->bytes = 0;
+    TRY(index_file_write(handle->path, &index, &handle->summary));
+    log_info("keys_indexed", kv_text("path", handle->path), kv_u64("keys", index.keys.names.count));
+    return ERR_NONE;
+}
+
+void key_reindex_close(struct key_reindex *reindex)
+{
+    segment_keys_close(&reindex->keys);
+    *reindex = (struct key_reindex){0};
+}
+
+bool key_reindex_due(const struct key_reindex *reindex, const struct segment_set *segments,
+                     uint64_t now_ms)
+{
+    return now_ms >= reindex->not_before_ms &&
+           (reindex->first_index != 0 || find_incomplete(segments) != NULL);
+}
+
+enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segments,
+                          uint64_t now_ms)
+{
+    struct segment_handle *handle = find_incomplete(segments);
+    if (handle == NULL || handle->first != reindex->first_index)
+        key_reindex_close(reindex);
+    if (handle == NULL)
+        return ERR_NONE;
+    if (reindex->first_index == 0)
+        *reindex =
+            (struct key_reindex){.first_index = handle->first, .next_id = handle->summary.first_id};
+    enum err err = reindex->next_id < handle->summary.next_id
+                       ? read_keys(reindex, segments, &handle->summary)
+                       : write_index(reindex, handle);
+    if (err != ERR_CORRUPT && err != ERR_NOSPACE && err != ERR_NOT_FOUND)
+        return err;
+    log_warn("keys_not_indexed", kv_text("path", handle->path), kv_err(err));
+    key_reindex_close(reindex);
+    reindex->not_before_ms = now_ms + RETRY_MS;
+    return ERR_NONE;
+}

@@ -1,0 +1,26 @@
+/* key_reindex.h - adds the key section (index/key_section.h) to .index files that an earlier
+ * version has written. Until then, a query by key reads the changes of such a segment. */
+#ifndef STORAGE_MAINTENANCE_KEY_REINDEX_H
+#define STORAGE_MAINTENANCE_KEY_REINDEX_H
+
+#include "storage/index/segment_set.h"
+
+/* Zeroed is open. */
+struct key_reindex {
+    uint64_t first_index; /* of the segment that is being read; 0: none */
+    uint64_t next_id;
+    struct segment_keys keys;
+    uint64_t not_before_ms;
+};
+
+void key_reindex_close(struct key_reindex *reindex);
+
+bool key_reindex_due(const struct key_reindex *reindex, const struct segment_set *segments,
+                     uint64_t now_ms);
+
+/* Reads some changes, or writes the file. After corruption or on a full disk it tries again later.
+ * Returns ERR_IO. */
+MUST_USE enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segments,
+                                   uint64_t now_ms);
+
+#endif

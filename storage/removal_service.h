@@ -1,0 +1,24 @@
+/* removal_service.h - tells the leader what is due to be removed: old log entries, old deletions,
+ * and keys that have expired. It runs in the state thread. */
+#ifndef STORAGE_REMOVAL_SERVICE_H
+#define STORAGE_REMOVAL_SERVICE_H
+
+#include "protocol/net/link.h"
+#include "storage/apply/expiry.h"
+#include "storage/maintenance/retention_tags.h"
+#include "storage/state/state_writer.h"
+
+/* To open it, zero it and set the first three fields. */
+struct removal_service {
+    struct state_writer *writer;
+    struct segment_set *segments;
+    struct link *link;
+    struct retention_tags tags;
+    struct applied_times applied; /* the caller adds to it */
+};
+
+/* Replies to MAY_CUT with all that could be decided. Returns the first error, which is logged. */
+MUST_USE enum err removal_service_reply(struct removal_service *service, uint32_t neighbour,
+                                        const struct message_may_cut *request);
+
+#endif

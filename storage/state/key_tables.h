@@ -1,0 +1,82 @@
+/* key_tables.h - the tables that state.db has beside the collection from feature level 4 on.
+ *
+ * All have the same columns and a checksum, and none is read by apply, so their rows can differ
+ * between nodes.
+ *
+ * table       id                      ts         content   used by
+ * expiries    of a change with a TTL  its end    the TTL   expiries.h
+ * deletions   of a deletion           arrival              deletions.h
+ * replaced    of the next change                 a row     past_values.h
+ * purged      of the change                      its row   past_values.h; found by key
+ * notes       enum key_note                      numbers */
+#ifndef STORAGE_STATE_KEY_TABLES_H
+#define STORAGE_STATE_KEY_TABLES_H
+
+#include "storage/file/store.h"
+
+struct key_row {
+    uint64_t id; /* 0 in a result: there is no such row */
+    uint64_t ts;
+    struct span key, content;
+};
+
+enum key_note { KEY_NOTE_PAST = 1, KEY_NOTE_SWEEP = 2 };
+
+/* Each takes its arguments from a key_row; see the SQL in key_tables.c. */
+enum key_statement {
+    KEY_EXPIRY_ADD,
+    KEY_EXPIRY_REMOVE,
+    KEY_EXPIRY_NEXT,
+    KEY_DELETION_ADD,
+    KEY_DELETION_REMOVE,
+    KEY_DELETION_NEXT,
+    KEY_DELETION_UP_TO,
+    KEY_TOMBSTONE_REMOVE,
+    KEY_TOMBSTONE_SWEEP,
+    KEY_REPLACED_ADD,
+    KEY_REPLACED_FIND,
+    KEY_REPLACED_PRUNE,
+    KEY_PURGED_SET,
+    KEY_PURGED_FIND,
+    KEY_PURGED_REMOVE,
+    KEY_PURGED_CLEAR,
+    KEY_NOTE_SET,
+    KEY_NOTE_FIND,
+    KEY_STATEMENT_COUNT,
+};
+
+enum { KEY_TABLES_COUNT = 5, KEY_TABLES_STEP_ROWS = 256 };
+
+/* To open it, zero it and set `store`. */
+struct key_tables {
+    struct store *store; /* borrowed */
+    bool exist;
+    sqlite3_stmt *statements[KEY_STATEMENT_COUNT]; /* prepared by their first use */
+    struct bytes found;
+};
+
+void key_tables_close(struct key_tables *tables);
+
+/* Creates the tables if they are missing, inside a transaction. */
+MUST_USE enum err key_tables_create(struct key_tables *tables);
+
+/* Ends a transaction: commits it, or rolls it back if `err` is an error, which it returns. */
+MUST_USE enum err key_tables_finish(struct key_tables *tables, enum err err);
+
+/* To be called after any other rollback, which may have removed the tables. */
+void key_tables_forget(struct key_tables *tables);
+
+/* Runs a statement that writes. The errors are those of store_step(). */
+MUST_USE enum err key_tables_write(struct key_tables *tables, enum key_statement statement,
+                                   const struct key_row *arguments);
+
+/* Runs a statement that finds one row, which is borrowed until the next call. Missing tables count
+ * as empty. Returns ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err key_tables_read(struct key_tables *tables, enum key_statement statement,
+                                  const struct key_row *arguments, struct key_row *row);
+
+/* Checks some rows of a table, below the rowid *below, which it lowers; 0 means from the end.
+ * Returns ERR_BUSY if there are more, or ERR_CORRUPT. */
+MUST_USE enum err key_tables_check(struct key_tables *tables, uint32_t table, uint64_t *below);
+
+#endif
