@@ -25,6 +25,7 @@
 struct ca;            /* a handle */
 struct ca_page;       /* the result of a read */
 struct ca_follow;     /* a follower */
+struct ca_watch;      /* a watch of keys */
 struct ca_checkpoint; /* see operate.h */
 
 enum ca_code {
@@ -42,7 +43,7 @@ enum ca_code {
     CA_RESET = 11,    /* followers of ca_follow_state: the whole state follows */
 };
 
-/* At the end of what the library fills: room for members that later versions add. */
+/* Room for members that later versions add. In a struct that you fill, it must be zero. */
 enum { CA_SPARE = 64 };
 
 /* Borrowed bytes. */
@@ -59,7 +60,8 @@ struct ca_error {
     uint64_t current;  /* CA_CONFLICT: id of the newest change of that key or tag; 0: none */
     uint32_t unmet;    /* CA_CONFLICT: which condition does not hold; 1 is the first */
     const struct ca_checkpoint *checkpoint; /* CA_TRUNCATED: to start from, or NULL; lent by ca */
-    char spare[CA_SPARE];
+    uint64_t earliest_id; /* CA_TRUNCATED of a read at a point: the earliest point available */
+    char spare[CA_SPARE - 8];
 };
 
 /* All zero is a good choice. */
@@ -87,7 +89,7 @@ enum ca_code ca_open(const char *const *endpoints, size_t count, const struct ca
  * CA_USAGE also: the file cannot be used; options->log gets the reason. */
 enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, const char *path,
                                  const struct ca_options *options, struct ca **handle);
-void ca_close(struct ca *ca); /* and its followers; NULL is fine */
+void ca_close(struct ca *ca); /* and its followers and watches; NULL is fine */
 
 /* Lends the error of the last call that failed, until the next one does. CA_AGAIN is no failure. */
 const struct ca_error *ca_last_error(const struct ca *ca);
@@ -192,6 +194,31 @@ enum ca_code ca_put_with(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options, const struct ca_change *changes,
                          size_t count, struct ca_result *result);
 
+/* A condition that holds if no key under the prefix was written or deleted after change `id`. */
+struct ca_expect_prefix {
+    const char *prefix; /* 1 to 1024 bytes */
+    uint64_t id;
+};
+
+/* Further options of a put. Zeroed options have no effect. */
+struct ca_key_options {
+    /* The keys that the put writes are deleted after this many seconds, at most 315360000, unless
+     * they are written again. Every change needs a key. 0: they do not expire. */
+    uint64_t ttl_s;
+    /* These count as conditions after those in ca_put_options, for error.unmet and for the limit of
+     * 64. The put fails with E_LIMIT if the prefixes contain more than 20000 keys. */
+    const struct ca_expect_prefix *expect;
+    uint32_t expect_count;
+    char spare[CA_SPARE];
+};
+
+/* Like ca_put_with, with a TTL or conditions on prefixes. `write`, `options` and `key_options` may
+ * be NULL. Returns CA_REFUSED with E_UNSUPPORTED if a server of the cluster is too old for them. */
+enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
+                         const struct ca_put_options *options,
+                         const struct ca_key_options *key_options, const struct ca_change *changes,
+                         size_t count, struct ca_result *result);
+
 /* Pipelined: copies the changes and returns at once. The result comes from ca_next, with `token`.
  * Without `spread`, these puts take effect in the order in which they began: when a node refuses
  * one for now, or dies, those behind it wait. Only what was on its way already may come before it.
@@ -204,6 +231,13 @@ enum ca_code ca_put_begin(struct ca *ca, const struct ca_write *write,
 /* The same with options, which may be NULL. */
 enum ca_code ca_put_begin_with(struct ca *ca, const struct ca_write *write,
                                const struct ca_put_options *options,
+                               const struct ca_change *changes, size_t count, void *token,
+                               uint64_t *number);
+
+/* The same with the options of ca_put_keys. */
+enum ca_code ca_put_begin_keys(struct ca *ca, const struct ca_write *write,
+                               const struct ca_put_options *options,
+                               const struct ca_key_options *key_options,
                                const struct ca_change *changes, size_t count, void *token,
                                uint64_t *number);
 
@@ -312,6 +346,20 @@ enum { CA_COUNT_EXACT_MAX = 99999 };
  * changes were cut from the log before they were counted. */
 enum ca_code ca_count(struct ca *ca, const struct ca_query *query, struct ca_count *count);
 
+/* Selects changes by key, in addition to any tags. Set at most one member, to UTF-8 text of at most
+ * 1024 bytes. NULL or an empty prefix selects every change; an empty key is an error. */
+struct ca_key_filter {
+    const char *key;    /* changes of exactly this key */
+    const char *prefix; /* changes of keys that begin with this text */
+};
+
+/* Like ca_list and ca_count, for the changes that also match `filter`, which may be NULL. They
+ * return CA_REFUSED with E_UNSUPPORTED if all nodes are too old to filter by key. */
+enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
+                          const struct ca_key_filter *filter, struct ca_page **page);
+enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
+                           const struct ca_key_filter *filter, struct ca_count *count);
+
 struct ca_page_info {
     bool at_start, at_end;      /* no change before, after the page matches */
     uint64_t first_id, last_id; /* first change kept and newest change of that node */
@@ -320,7 +368,8 @@ struct ca_page_info {
     const char *next, *prev;    /* cursors after and before the page; lent by it */
     const char *next_key;       /* of ca_scan; lent by the page */
     size_t next_key_size;       /* it may contain a NUL */
-    char spare[CA_SPARE];
+    uint64_t next_before;       /* of ca_history: `before` for the next page */
+    char spare[CA_SPARE - 8];
 };
 uint32_t ca_page_count(const struct ca_page *page);
 /* Lends a row until the page is closed; NULL: there are not so many. */
@@ -353,6 +402,44 @@ struct ca_status {
 enum ca_code ca_status(struct ca *ca, int slot, struct ca_status *status);
 void ca_status_close(struct ca_status *status);
 
+/* ---- reading the past ------------------------------------------------------------------- */
+
+/* These functions return CA_REFUSED with E_UNSUPPORTED if all nodes are too old for them. */
+
+struct ca_history {
+    const char *key;
+    uint64_t before;   /* changes before this id; 0: start with the newest */
+    uint32_t limit;    /* changes, at most 10000; 0: 100 */
+    uint32_t bytes;    /* at most 4 MiB; 0: 1 MiB */
+    bool headers_only; /* without data */
+    char spare[CA_SPARE];
+};
+
+/* Returns a page of the changes of a key, newest first, including deletions. The caller closes it.
+ * Continue with `before` = info.next_before until info.at_end; earlier pages can be empty. If
+ * info.first_id is above 1, older changes may have been trimmed. The last row can be older than the
+ * log. */
+enum ca_code ca_history(struct ca *ca, const struct ca_history *query, struct ca_page **page);
+
+/* A point in the past. Set `id` or `time`, and zero the rest. A successful read replaces `time` by
+ * the id that it stands for and fills `history`, so further reads with the same struct see the same
+ * state. They fail with E_HISTORY if the cluster was restored in between. */
+struct ca_point {
+    uint64_t id;   /* the end of the put that contains this change; 0: before the first change */
+    uint64_t time; /* the last change up to this log time, in nanoseconds since 1970 */
+    char history[20];
+    char spare[CA_SPARE];
+};
+
+/* Like ca_get_key and ca_scan, for the state at a point. CA_NOT_FOUND means that the key did not
+ * exist then. Pages of a scan can be empty before info.at_end, and info.last_id is the point.
+ * CA_TRUNCATED means that the point is before error.earliest_id, and CA_REFUSED with E_AHEAD that
+ * the log has not reached it. */
+enum ca_code ca_get_key_at(struct ca *ca, const char *key, struct ca_point *at,
+                           struct ca_page **page);
+enum ca_code ca_scan_at(struct ca *ca, const struct ca_scan *scan, struct ca_point *at,
+                        struct ca_page **page);
+
 /* ---- following -------------------------------------------------------------------------- */
 
 #define CA_SINCE_OLDEST UINT64_MAX /* from the oldest change that the log has kept */
@@ -380,6 +467,12 @@ struct ca_follow_options {
 enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *options,
                             struct ca_follow **follow);
 
+/* The same for the changes that also match `filter`, which may be NULL. With a key or a prefix, the
+ * follower uses long polls instead of the live stream. It ends with E_UNSUPPORTED if all nodes are
+ * too old to filter by key. */
+enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *options,
+                                 const struct ca_key_filter *filter, struct ca_follow **follow);
+
 /* Lends the next change until the next call. CA_AGAIN: none came within wait_ms; only then may you
  * wait on ca_fd. Any other code ends the follower: CA_TRUNCATED, CA_NOMEM, or CA_REFUSED, where
  * E_HISTORY means that the log was replaced by another one. */
@@ -398,5 +491,51 @@ uint64_t ca_follow_id(const struct ca_follow *follow);     /* all up to this id 
 uint64_t ca_follow_healed(const struct ca_follow *follow); /* gaps of the stream that were filled */
 bool ca_follow_live(const struct ca_follow *follow);       /* has caught up and reads the stream */
 void ca_follow_close(struct ca_follow *follow);            /* NULL is fine */
+
+/* ---- watching keys ---------------------------------------------------------------------- */
+
+/* Zeroed options watch all keys, starting with their current state. */
+struct ca_watch_options {
+    const char *prefix; /* keys that begin with this UTF-8 text of at most 1024 bytes */
+    const char *cursor; /* of a CA_WATCH_SYNCED event for the same prefix: resume from there */
+    char spare[CA_SPARE];
+};
+
+enum ca_watch_kind {
+    /* Discard your copy and its cursor; the full state follows. This is the first event of a watch
+     * without a cursor. */
+    CA_WATCH_RESET = 1,
+    /* A key was written or deleted. Apply the changes in order. Between two synced events, ids can
+     * fall, changes can repeat, and keys that you do not have can be deleted. */
+    CA_WATCH_CHANGE = 2,
+    /* Your copy equals the state of the cluster at `id`. Publish it, and store it with `cursor`.
+     * This comes after each group of changes, and every 5 s while nothing changes. */
+    CA_WATCH_SYNCED = 3,
+};
+
+struct ca_watch_event {
+    enum ca_watch_kind kind;
+    const struct ca_row *row; /* CA_WATCH_CHANGE; otherwise NULL */
+    uint64_t id;              /* CA_WATCH_SYNCED: never decreases, except after a reset */
+    const char *cursor;       /* CA_WATCH_SYNCED; otherwise NULL */
+    bool stale; /* CA_WATCH_SYNCED: the node has no leader, so newer changes may exist */
+    char spare[CA_SPARE];
+};
+
+/* Opens a watch, which delivers the current state of a prefix and then every change to it. If the
+ * log was trimmed past its cursor, it delivers only the keys that differ. `options` may be NULL,
+ * and its strings are copied. Returns CA_USAGE for an invalid prefix or cursor, or CA_NOMEM. */
+enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options,
+                           struct ca_watch **watch);
+
+/* Returns the next event, which is borrowed until the next call for this watch. Returns CA_AGAIN if
+ * none came within wait_ms; only then may you wait on ca_fd, for at most ca_wait_ms. The watch
+ * retries without limit while nodes are unavailable, and continues after a restore. Any other code
+ * ends it, and later calls return that code again: CA_NOMEM, or CA_REFUSED with E_HISTORY (the
+ * cursor is of another cluster), E_AHEAD (the cluster has not reached the cursor), E_DENIED or
+ * E_UNSUPPORTED (all nodes are too old). */
+enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
+                           const struct ca_watch_event **event);
+void ca_watch_close(struct ca_watch *watch); /* NULL is fine */
 
 #endif

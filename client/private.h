@@ -19,8 +19,33 @@ void put_order_waive(struct ca *ca, uint64_t number);
  * the put has finished, gets the delay. Call it as put_order_waive. */
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms);
 
-/* Later calls of ca_list and ca_scan ask the node to end each page after about this much work, and
- * add the CPU time that it reports to *cpu_us. A node may do neither. 0 asks for nothing. */
+/* Later calls of ca_list, ca_list_keys, ca_scan, ca_scan_at, ca_get_key_at, ca_history and
+ * watch_step ask the node to end each page after about this much work, and add the CPU time that it
+ * reports to *cpu_us. A node may do neither. 0 asks for nothing. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
+
+/* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
+ * and copy the cursor into it if there is one. */
+struct watch_step {
+    const char *prefix;    /* borrowed; NULL or empty: all keys */
+    uint32_t limit, bytes; /* of a page; 0: 10000 changes, 1 MiB */
+    uint32_t block_ms;     /* with a cursor: how long the node waits for a change, at most 60000 */
+
+    /* Where to continue. A step sets one of the two and empties the other. */
+    char cursor[193];
+    uint8_t resume[2048];
+    size_t resume_size;
+
+    /* The events of the last step are a reset if `reset`, then the rows of its page, and then, if
+     * `synced`, a synced event with `id`, `cursor` and `stale`. */
+    bool reset, synced, stale;
+    uint64_t id;
+};
+
+/* Takes one step of a watch, and returns its changes as a page that the caller closes. A failure
+ * leaves `step` unchanged; after CA_TIMEOUT and CA_NO_LEADER the caller may repeat the step. Other
+ * errors are those of ca_watch_open and ca_watch_next. After a stale reply the handle turns to
+ * another node. The handle's timeout must be longer than block_ms. */
+enum ca_code watch_step(struct ca *ca, struct watch_step *step, struct ca_page **page);
 
 #endif
