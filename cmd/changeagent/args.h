@@ -41,7 +41,7 @@ struct args {
     struct args_list endpoints, tags, headers; /* headers: "name=value" as given */
     struct args_list all_tags, no_tags;
     struct args_list if_keys, if_tags; /* "key=id" as given */
-    struct args_list read_terms, write_terms;
+    struct args_list read_terms, write_terms, read_keys, write_keys;
     struct args_list limits; /* "name=value" as given */
     const char *output_name, *key, *ctype, *file, *cursor, *before, *pids, *data, *config, *write,
         *changes;

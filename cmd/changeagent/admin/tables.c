@@ -190,6 +190,8 @@ static bool read_keep(const char *text, uint64_t *keep_s)
 static int set_rule(struct ca *ca, const struct args *args)
 {
     const char *tag = args->words[1], *reason;
+    if (tag == NULL)
+        return args_usage(args, "TAG is missing");
     struct ca_rule rule = {.changes_s = args->has_changes_s ? args->changes_s : CA_UNCHANGED,
                            .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED};
     if (!read_keep(args->keep, &rule.keep_s))
@@ -210,6 +212,8 @@ static int set_rule(struct ca *ca, const struct args *args)
 
 static int remove_rule(struct ca *ca, const struct args *args)
 {
+    if (args->words[1] == NULL)
+        return args_usage(args, "TAG is missing");
     if (ca_rule_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
     return list_rules(ca, args);
