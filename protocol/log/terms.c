@@ -54,3 +54,53 @@ bool terms_let_write(const struct terms *terms, const struct change *change)
         fits = terms_cover(terms, change->tags.at[i]);
     return fits && (!change->has_key || terms_cover(terms, change->key));
 }
+
+/* ---- permissions by key ---------------------------------------------------------------------- */
+
+bool key_prefix_check(struct span prefix, const char **reason)
+{
+    _Static_assert((int)KEY_PREFIX_MAX == (int)TAG_BYTES_MAX, "tag_check limits the size");
+    if (prefix.size > 0 && prefix.data[prefix.size - 1] == '*') {
+        *reason = "a key prefix is plain text and must not end in *; leave the * out";
+        return false;
+    }
+    if (tag_check(prefix, reason))
+        return true;
+    *reason = "a key prefix must be 1 to 256 bytes of UTF-8 without control characters";
+    return false;
+}
+
+bool key_prefix_is_open_ended(struct span prefix)
+{
+    return prefix.size > 0 && prefix.data[prefix.size - 1] != '/';
+}
+
+bool key_prefixes_add(struct key_prefixes *prefixes, struct span prefix, const char **reason)
+{
+    if (!key_prefix_check(prefix, reason))
+        return false;
+    *reason = "there are more than 32 key prefixes";
+    if (prefixes->list.count == TERMS_MAX)
+        return false;
+    prefixes->list.at[prefixes->list.count++] = prefix;
+    return true;
+}
+
+bool key_prefixes_cover(const struct key_prefixes *prefixes, struct span key_or_prefix)
+{
+    bool covered = false;
+    for (uint32_t i = 0; i < prefixes->list.count && !covered; i++)
+        covered = span_starts_with(key_or_prefix, prefixes->list.at[i]);
+    return covered;
+}
+
+bool key_prefixes_let_write(const struct key_prefixes *prefixes, const struct terms *write,
+                            const struct change *change)
+{
+    bool inherits_tags = change->removes && change->tags.count == 0;
+    bool fits = change->has_key && key_prefixes_cover(prefixes, change->key) &&
+                (!inherits_tags || change->data.size == 0);
+    for (uint32_t i = 0; i < change->tags.count && fits; i++)
+        fits = terms_cover(write, change->tags.at[i]);
+    return fits;
+}

@@ -1,7 +1,10 @@
 /* terms.h - PURE: what somebody may read or write: tags, PATH/star for all tags below a path, or a
  * star for everything.
  *
- * A key is judged as if it were a tag, else one tenant could replace the keys of another. */
+ * A key is judged as if it were a tag, else one tenant could replace the keys of another.
+ *
+ * Permissions by key are separate from terms: they are plain prefixes, and grant the keys that
+ * begin with them, whatever their tags. */
 #ifndef PROTOCOL_LOG_TERMS_H
 #define PROTOCOL_LOG_TERMS_H
 
@@ -31,5 +34,35 @@ bool terms_let_read(const struct terms *terms, const struct texts *tags);
  * needs no tag, because it inherits some (inheritance.h); the caller checks the feature level for
  * that. Such a deletion must have no data, since those tags may lie outside the terms. */
 bool terms_let_write(const struct terms *terms, const struct change *change);
+
+/* ---- permissions by key ---------------------------------------------------------------------- */
+
+enum { KEY_PREFIX_MAX = 256 };
+
+/* The texts are borrowed. Zeroed allows nothing. */
+struct key_prefixes {
+    struct texts list;
+};
+
+/* Returns false if the prefix is empty, ends in a star, is longer than KEY_PREFIX_MAX, or is not
+ * UTF-8 without control characters; `*reason` then gets a constant sentence. */
+bool key_prefix_check(struct span prefix, const char **reason);
+
+/* Returns true if the prefix does not end in a slash. Tools warn about such a prefix, because
+ * "flags" also covers "flagship". */
+bool key_prefix_is_open_ended(struct span prefix);
+
+/* Adds one prefix. Returns false if key_prefix_check rejects it or there are more than TERMS_MAX;
+ * `*reason` then gets a constant sentence. */
+bool key_prefixes_add(struct key_prefixes *prefixes, struct span prefix, const char **reason);
+
+/* Returns true if a key, or the prefix of a request, lies within one of the prefixes. */
+bool key_prefixes_cover(const struct key_prefixes *prefixes, struct span key_or_prefix);
+
+/* Returns true if the prefixes allow this change: its key lies within one of them, and `write`
+ * covers every tag that it has. A deletion without tags must have no data, as in terms_let_write.
+ * A change can be written if this function or terms_let_write allows it. */
+bool key_prefixes_let_write(const struct key_prefixes *prefixes, const struct terms *write,
+                            const struct change *change);
 
 #endif

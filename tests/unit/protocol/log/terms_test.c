@@ -79,6 +79,60 @@ TEST(what_is_no_term_is_refused)
     CHECK(!terms_add(&terms, SPAN_TEXT("a"), &reason));
 }
 
+static struct key_prefixes flags(void)
+{
+    struct key_prefixes prefixes = {0};
+    const char *reason;
+    CHECK(key_prefixes_add(&prefixes, SPAN_TEXT("flags/"), &reason));
+    CHECK(key_prefixes_add(&prefixes, SPAN_TEXT("web"), &reason));
+    return prefixes;
+}
+
+TEST(a_key_prefix_is_plain_text)
+{
+    struct key_prefixes prefixes = flags(), none = {0};
+    CHECK(key_prefixes_cover(&prefixes, SPAN_TEXT("flags/")));
+    CHECK(key_prefixes_cover(&prefixes, SPAN_TEXT("flags/a/b")));
+    CHECK(key_prefixes_cover(&prefixes, SPAN_TEXT("website")));
+    CHECK(!key_prefixes_cover(&prefixes, SPAN_TEXT("flags")));
+    CHECK(!key_prefixes_cover(&prefixes, SPAN_TEXT("")));
+    CHECK(!key_prefixes_cover(&none, SPAN_TEXT("flags/")));
+    CHECK(key_prefix_is_open_ended(SPAN_TEXT("web")) && !key_prefix_is_open_ended(SPAN_TEXT("a/")));
+}
+
+TEST(invalid_key_prefixes_and_too_many_are_rejected)
+{
+    static const char *const invalid[] = {"", "*", "flags/*", "a\r", "\xff"};
+    struct key_prefixes prefixes = {0};
+    const char *reason;
+    for (size_t i = 0; i < COUNT_OF(invalid); i++)
+        CHECK(!key_prefixes_add(&prefixes, SPAN_TEXT(invalid[i]), &reason));
+    for (int i = 0; i < TERMS_MAX; i++)
+        CHECK(key_prefixes_add(&prefixes, SPAN_TEXT("a*b/"), &reason));
+    CHECK(!key_prefixes_add(&prefixes, SPAN_TEXT("a/"), &reason));
+}
+
+TEST(a_key_prefix_allows_changes_without_tags_or_with_allowed_tags)
+{
+    struct key_prefixes prefixes = flags();
+    struct terms write = coke();
+    struct change change = {.has_key = true, .key = SPAN_TEXT("flags/a"), .data = SPAN_TEXT("x")};
+    CHECK(key_prefixes_let_write(&prefixes, &write, &change));
+    change.removes = true; /* the data would appear under inherited tags */
+    CHECK(!key_prefixes_let_write(&prefixes, &write, &change));
+    change.tags = tags_of("coke/eu", "common");
+    CHECK(key_prefixes_let_write(&prefixes, &write, &change));
+    change.tags = tags_of("coke/eu", "pepsi/eu");
+    CHECK(!key_prefixes_let_write(&prefixes, &write, &change));
+    change = (struct change){.has_key = true, .key = SPAN_TEXT("flags/a"), .removes = true};
+    CHECK(key_prefixes_let_write(&prefixes, &write, &change));
+    change.key = SPAN_TEXT("coke/a");
+    CHECK(!key_prefixes_let_write(&prefixes, &write, &change));
+    CHECK(!key_prefixes_let_write(&prefixes, &write, &(struct change){0}));
+}
+
 TEST_MAIN(T(a_term_covers_what_is_below_its_path), T(a_prefix_of_keys_must_be_below_a_path),
           T(one_tag_that_fits_lets_read_and_all_let_write),
-          T(a_change_without_tags_needs_everything), T(what_is_no_term_is_refused))
+          T(a_change_without_tags_needs_everything), T(what_is_no_term_is_refused),
+          T(a_key_prefix_is_plain_text), T(invalid_key_prefixes_and_too_many_are_rejected),
+          T(a_key_prefix_allows_changes_without_tags_or_with_allowed_tags))
