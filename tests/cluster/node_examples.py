@@ -5,6 +5,7 @@ import subprocess
 
 from harness import ROOT, check, put_map, read_json, status, wait_for
 from node_programs import plain_node
+from upgrade import feature_level
 
 
 class Examples:
@@ -17,7 +18,7 @@ class Examples:
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
         with open(os.path.join(ROOT, "docs", "node.md"), encoding="utf-8") as file:
             texts = re.findall(r"^```js\n(.*?)^```$", file.read(), re.M | re.S)
-        for name, text in zip(("read", "follow", "outcome"), texts, strict=True):
+        for name, text in zip(("read", "watch", "follow", "outcome"), texts, strict=True):
             with open(os.path.join(sandbox.dir, name + ".mjs"), "w", encoding="utf-8") as file:
                 file.write(re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text))
 
@@ -89,5 +90,7 @@ def test_node_examples_read_and_write_on_a_trimmed_log(sandbox):
     examples.set_lamps({"lamp/1": None})
     lines = examples.run("read").splitlines()
     check(len(lines) == 3 and lines[0] == "on" and lines[2].endswith("lamp/1 (deleted)"), "%r" % lines)
+    wait_for("feature level 4", 30, lambda: feature_level(examples.node) >= 4, every=0.05)
+    check("'flags/stop': 'yes'" in examples.run("watch"), "the watch has not printed its copy")
     examples.run("outcome")
     check(int(read_json(os.path.join(sandbox.dir, "write.json"))["born"]) > 0, "the write was not stored")

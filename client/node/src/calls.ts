@@ -1,6 +1,8 @@
 /** Arguments to requests, replies to results. Pure, but for the random identity of a write. */
 import { randomBytes } from "node:crypto";
-import { BODY_BYTES_MAX, KEY_BYTES_MAX, checkNames, checkNumber, checkTags, checkText, encodeBody, parseCursor, positionOf } from "./codec.js";
+import {
+  BODY_BYTES_MAX, KEY_BYTES_MAX, checkKey, checkNames, checkNumber, checkTags, checkText, encodeBody, hasTtl, parseCursor, positionOf,
+} from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import { Truncated, UsageError } from "./errors.js";
 import type { Start } from "./follow.js";
@@ -35,6 +37,9 @@ export interface Filter {
   tags?: readonly string[];
   allTags?: readonly string[];
   noTags?: readonly string[];
+  /** In addition: only changes of this key, or of the keys that begin with this prefix. */
+  key?: string;
+  prefix?: string;
 }
 
 export interface Range extends Filter {
@@ -80,7 +85,33 @@ export interface FollowOptions extends Filter, CallOptions {
   hold?: number;
 }
 
-const FILTER_NAMES = ["tags", "allTags", "noTags"];
+/** A point in the past: a number is the id of a change; a Date, or a bigint of nanoseconds, is a log time. */
+export type Point = number | Date | bigint;
+
+export interface GetOptions extends CallOptions {
+  /** Reads the state at this point instead of the current one. */
+  at?: Point;
+}
+
+export interface ScanOptions extends GetOptions {
+  /** Only the keys after this one. */
+  after?: string;
+  limit?: number;
+}
+
+export interface HistoryOptions extends CallOptions {
+  /** The maximum number of changes. */
+  limit?: number;
+  /** Leaves out the data. */
+  headersOnly?: boolean;
+}
+
+export interface WatchOptions extends CallOptions {
+  /** The cursor of the last "synced" event. Without one, the watch begins with a reset and the full state. */
+  cursor?: string;
+}
+
+const FILTER_NAMES = ["tags", "allTags", "noTags", "key", "prefix"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
 const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "headersOnly", "limit", "block", "signal"];
 const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold"];
@@ -116,6 +147,7 @@ const CHECKS: { [name: string]: (name: string, value: any) => unknown } = {
   },
   hold: (name, value) => checkMs(name, value, 30 * 86400 * 1000),
   block: (name, value) => checkMs(name, value, 60000), bytes: (name, value) => checkNumber(name, value, BODY_BYTES_MAX),
+  key: checkKey,
   prefix: (name, value) => checkText(name, value, KEY_BYTES_MAX), after: (name, value) => checkText(name, value, KEY_BYTES_MAX),
 };
 const WIRE_NAMES: { [name: string]: string } = {
@@ -134,19 +166,31 @@ function checkQuery(what: string, given: object, names: readonly string[]): Fiel
   }
   const starts = ["since", "cursor", "before", "now", "oldest"].filter((name) => fields[name]);
   if (starts.length > 1) throw new UsageError(`${starts.join(" and ")}: only one of them`);
+  if (fields.key && fields.prefix) throw new UsageError("key and prefix: only one of them");
   return fields;
 }
 
 export const checkList = (given: ListOptions): Fields => checkQuery("list", given, LIST_NAMES);
 export const checkCount = (given: Range): Fields => checkQuery("count", given, [...RANGE_NAMES, "signal"]);
 export const checkScan = (given: object): Fields => ({ prefix: "", ...checkQuery("scan", given, ["prefix", "after", "limit", "signal"]) });
+export const checkHistory = (key: string, given: HistoryOptions): Fields =>
+  ({ key: checkKey("key", key), ...checkQuery("history", given, ["limit", "headersOnly", "signal"]) });
+export const checkWatch = (prefix: string, given: WatchOptions): Fields =>
+  ({ prefix: checkText("prefix", prefix, KEY_BYTES_MAX), ...checkQuery("watch", given, ["cursor", "signal"]) });
+
+export function checkPoint(at: unknown): Fields {
+  if (typeof at === "number") return { id: checkNumber("at", at) };
+  const time = at instanceof Date || typeof at === "bigint" ? checkTime("at", at) : -1n;
+  if (time < 0n || time >= 1n << 63n) throw new UsageError("at: expected the id of a change, or a time after 1970 as a Date or a bigint");
+  return { time };
+}
 
 export function checkFollow(given: FollowOptions): Start {
   const fields = checkQuery("follow", given, FOLLOW_NAMES);
   if (fields.hold && !fields.consumer) throw new UsageError("hold: it is for a consumer");
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
     cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",
-    holdS: Math.ceil((fields.hold ?? 0) / 1000) };
+    key: fields.key ?? "", prefix: fields.prefix ?? "", holdS: Math.ceil((fields.hold ?? 0) / 1000) };
 }
 
 // ---- requests -------------------------------------------------------------------------------------
@@ -172,6 +216,8 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   if (ack !== "quorum") fields.ack = ack;
   const put = new Request("put", fields), extraMs = ack === "all" ? ALL_MS : 0;
   put.write = write;
+  if (hasTtl(changes)) put.feature = "a TTL";
+  else if (conditions.some((condition) => "prefix" in condition)) put.feature = "a condition on a prefix";
   put.named = write !== undefined;
   put.patienceMs = engine.patienceMs + extraMs;
   if (deadline !== undefined) {
@@ -207,7 +253,16 @@ export function nextPage(fields: Fields, page: Page): Fields | undefined {
   if (fields.reverse) return page.atStart ? undefined : pageBefore(fields, page);
   if (page.atEnd || fields.before || fields.last || fields.at_time) return undefined;
   const { since, now, ...more } = fields;
-  return { ...more, ["prefix" in fields ? "after" : "cursor"]: page.next };
+  return { ...more, cursor: page.next };
+}
+
+export function nextKeys(fields: Fields, page: Page): Fields | undefined {
+  return page.atEnd ? undefined : { ...fields, after: page.next };
+}
+
+/** The first page has turned a time into an id, so that all pages show the same point. */
+export function nextKeysAt({ time, ...fields }: Fields, page: Page): Fields | undefined {
+  return nextKeys({ ...fields, id: page.lastId }, page);
 }
 
 // ---- results --------------------------------------------------------------------------------------

@@ -1,7 +1,8 @@
 import { randomBytes } from "node:crypto";
 import {
-  addCount, checkCount, checkFollow, checkList, checkMs, checkScan, checkWrite, firstPage, nextPage, putRequest, toChanges,
-  toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions, type FollowOptions, type ListOptions, type Range,
+  addCount, checkCount, checkFollow, checkHistory, checkList, checkMs, checkPoint, checkScan, checkWatch, checkWrite, firstPage,
+  nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions,
+  type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type Range, type ScanOptions, type WatchOptions,
   type WriteOptions,
 } from "./calls.js";
 import { KEY_BYTES_MAX, checkNames, checkNumber, checkText } from "./codec.js";
@@ -15,11 +16,12 @@ import { Sockets, nowMs } from "./sockets.js";
 import {
   WriteId, type Change, type Count, type Head, type NewChange, type Page, type Result, type Status, type StoredWrite, type Write,
 } from "./types.js";
+import { Watcher } from "./watcher.js";
 
 const PATIENCE_MS = 1500, COUNT_EXACT_MAX = 99999;
 /** Requests that are sent at once, though more may begin in the same turn: the nodes work while this program encodes. */
 const SEND_AT = 16;
-const PUT_NAMES = ["key", "tags", "type", "ctype", "headers", "delete", ...WRITE_NAMES];
+const PUT_NAMES = ["key", "tags", "type", "ctype", "headers", "delete", "ttl", ...WRITE_NAMES];
 const Z85 = /^[0-9a-zA-Z.\-:+=^!/*?&<>()[\]{}@%$#]{40}$/;
 
 export interface ClientOptions {
@@ -79,7 +81,7 @@ export class Client {
   /** @internal */
   readonly sockets: Sockets;
   /** @internal */
-  readonly followers = new Set<Follower>();
+  readonly followers = new Set<Follower | Watcher>();
   readonly #reads: Fields;
   #scheduled = false;
   #closed = false;
@@ -102,7 +104,7 @@ export class Client {
     this.sockets = new Sockets(this.engine, own ?? file?.keys, path, () => this.work());
   }
 
-  /** Ends all calls and followers, and leaves no socket. */
+  /** Ends all calls, followers and watches, and leaves no socket. */
   async close(): Promise<void> {
     await Promise.all([...this.followers].map((follower) => follower.close()));
     if (this.#closed) return;
@@ -204,11 +206,16 @@ export class Client {
   // ---- reading ----
 
   /** The change with this id, or the newest one of a key. Undefined: there is none, or the key was deleted. */
-  async get(what: number | { key: string }, options: CallOptions = {}): Promise<Change | undefined> {
+  async get(what: number | { key: string }, options: GetOptions = {}): Promise<Change | undefined> {
     const isId = typeof what === "number";
     if (!isId) checkNames("get", what, ["key"]);
     const asked = isId ? { id: checkNumber("id", what) } : { key: checkText("key", what.key, KEY_BYTES_MAX) };
     if (!asked.id && !asked.key) throw new UsageError("get: ids start at 1, and a key has at least one byte");
+    if (options.at !== undefined) {
+      if (isId) throw new UsageError("at: only a key can be read at a point; pass { key } instead of an id");
+      const { changes } = await this.#ask(this.#read("scan_at", { ...asked, ...checkPoint(options.at) }), options.signal);
+      return toChanges(this.engine, changes)[0];
+    }
     try {
       const { change } = await this.#ask(this.#read("get", asked), options.signal);
       return change ? toChanges(this.engine, [change])[0] : undefined;
@@ -220,12 +227,40 @@ export class Client {
 
   /** Changes in the order of the log. Iterate over them with `for await`, or take one page(). */
   list(options: ListOptions = {}): Changes {
-    return new Changes((fields) => this.#page("list", fields, options.signal), checkList(options));
+    return new Changes((fields) => this.#page("list", fields, options.signal), checkList(options), nextPage);
   }
 
   /** The newest change of each key, in the order of the keys. Deleted keys are left out. */
-  scan(prefix = "", options: CallOptions & { after?: string; limit?: number } = {}): Changes {
-    return new Changes((fields) => this.#page("scan", fields, options.signal), checkScan({ ...options, prefix }));
+  scan(prefix = "", options: ScanOptions = {}): Changes {
+    const { at, ...others } = options, query = checkScan({ ...others, prefix });
+    if (at !== undefined) return this.#scanAt({ ...query, ...checkPoint(at) }, options.signal);
+    return new Changes((fields) => this.#page("scan", fields, options.signal), query, nextKeys);
+  }
+
+  #scanAt(query: Fields, signal?: AbortSignal): Changes {
+    let history: string | undefined;
+    return new Changes(async (fields) => {
+      const page = await this.#ask(this.#read("scan_at", fields), signal);
+      history ??= page.history;
+      if (page.history !== history) throw new Refused("E_HISTORY", "the cluster was restored during the scan; start a new scan");
+      return toPage(this.engine, { ...page, last_id: page.id });
+    }, query, nextKeysAt);
+  }
+
+  /** The changes of a key, including deletions, newest first. The last one can be older than the log. */
+  history(key: string, options: HistoryOptions = {}): AsyncIterableIterator<Change> {
+    return this.#history(checkHistory(key, options), options.signal);
+  }
+
+  async *#history(fields: Fields, signal?: AbortSignal): AsyncGenerator<Change, void, undefined> {
+    for (let left: number = fields.limit ?? Infinity, before = 0; left > 0;) {
+      const page = await this.#ask(this.#read("key_history", firstPage({ ...fields, before }, Math.min(left, 1000))), signal);
+      const changes = toChanges(this.engine, page.changes);
+      yield* changes;
+      if (page.at_end) return;
+      left -= changes.length;
+      before = page.next;
+    }
   }
 
   async #page(verb: string, fields: Fields, signal?: AbortSignal): Promise<Page> {
@@ -281,17 +316,27 @@ export class Client {
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
     return new Follower(this, start, options.signal);
   }
+
+  /** Delivers the current state of the keys that begin with `prefix`, and then every change of them. With a `cursor` it
+   * delivers only what has changed since, even if the log was trimmed. */
+  watch(prefix = "", options: WatchOptions = {}): Watcher {
+    const start = checkWatch(prefix, options);
+    if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
+    return new Watcher(this, (request, signal) => this.#ask(request, signal), start, options.signal);
+  }
 }
 
 /** The changes that a query finds. They are read while you iterate. */
 export class Changes implements AsyncIterable<Change> {
   readonly #read: (fields: Fields) => Promise<Page>;
   readonly #fields: Fields;
+  readonly #next: (fields: Fields, page: Page) => Fields | undefined;
 
   /** @internal */
-  constructor(read: (fields: Fields) => Promise<Page>, fields: Fields) {
+  constructor(read: (fields: Fields) => Promise<Page>, fields: Fields, next: (fields: Fields, page: Page) => Fields | undefined) {
     this.#read = read;
     this.#fields = fields;
+    this.#next = next;
   }
 
   /** The first page, of `limit` changes or 100. */
@@ -307,7 +352,7 @@ export class Changes implements AsyncIterable<Change> {
       yield* page.changes;
       if (left && page.changes.length >= left) return;
       left -= left && page.changes.length;
-      fields = nextPage(firstPage(fields, left), page);
+      fields = this.#next(firstPage(fields, left), page);
     }
   }
 }

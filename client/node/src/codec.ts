@@ -58,6 +58,11 @@ export function checkText(name: string, text: unknown, most: number): string {
   return text;
 }
 
+export function checkKey(name: string, key: unknown): string {
+  if (key === "") throw new UsageError(`${name}: an empty string is not allowed here`);
+  return checkText(name, key, KEY_BYTES_MAX);
+}
+
 export function checkNumber(name: string, number: unknown, most: number | bigint = Number.MAX_SAFE_INTEGER): number {
   if (!Number.isSafeInteger(number)) throw new UsageError(`${name}: an integer up to 2^53 is expected, not ${String(number)}`);
   if ((number as number) < 0 || (number as number) > most) throw new UsageError(`${name}: ${number} is not from 0 to ${most}`);
@@ -79,7 +84,10 @@ export function checkTags(name: string, tags: unknown, paths: boolean): string[]
 
 // ---- the body of a put ----------------------------------------------------------------------------
 
-const CHANGE_NAMES = ["data", "key", "tags", "type", "ctype", "headers", "delete"];
+const CHANGE_NAMES = ["data", "key", "tags", "type", "ctype", "headers", "delete", "ttl"];
+const TTL_HEADER = "changeagent-ttl", TTL_MAX_MS = 315360000 * 1000;
+/** A put with a TTL names this feature level, so that servers that would ignore the header reject the put. */
+const TTL_FEATURE_LEVEL = 4;
 
 function checkType(type: unknown): number | bigint {
   if (typeof type !== "bigint") return checkNumber("type", type);
@@ -97,6 +105,19 @@ function encodeHeaders(headers: unknown): Fields {
   return headers;
 }
 
+/** Returns the headers of the change, including the one for its TTL. */
+function headersOf({ headers, ttl, key, delete: deletes }: NewChange): Fields | undefined {
+  if (ttl === undefined) return headers;
+  if (typeof ttl !== "number" || !(ttl >= 1000 && ttl <= TTL_MAX_MS))
+    throw new UsageError(`ttl: ${String(ttl)} is not from 1000 to ${TTL_MAX_MS} ms (one second to ten years)`);
+  if (!key || deletes) throw new UsageError("ttl: only a change that writes a key can have a TTL");
+  return { ...encodeHeaders(headers ?? {}), [TTL_HEADER]: String(Math.ceil(ttl / 1000)) };
+}
+
+export function hasTtl(changes: readonly NewChange[]): boolean {
+  return changes.some((change) => change?.ttl !== undefined);
+}
+
 function changeFields(change: NewChange): Fields {
   checkNames("a change", change, CHANGE_NAMES);
   const data = typeof change.data === "string" ? Buffer.from(change.data) : (change.data ?? new Uint8Array(0));
@@ -107,16 +128,19 @@ function changeFields(change: NewChange): Fields {
     if (change.key === undefined) throw new UsageError("delete: it needs a key");
     fields.delete = true;
   }
-  if (change.headers && Object.keys(change.headers).length > 0) fields.headers = encodeHeaders(change.headers);
+  const headers = headersOf(change);
+  if (headers && Object.keys(headers).length > 0) fields.headers = encodeHeaders(headers);
   if (change.ctype) fields.ctype = checkText("ctype", change.ctype, CTYPE_BYTES_MAX);
   fields.data = data;
   return fields;
 }
 
 function expectFields(one: Expect): Fields {
-  checkNames("expect", one, ["key", "tag", "id"]);
-  if ("key" in one === "tag" in one) throw new UsageError("expect: each condition has either a key or a tag");
+  checkNames("expect", one, ["key", "tag", "prefix", "id"]);
+  if (["key", "tag", "prefix"].filter((name) => name in one).length !== 1)
+    throw new UsageError("expect: each condition has either a key, a tag or a prefix");
   const id = checkNumber("expect", one.id);
+  if ("prefix" in one) return { prefix: checkKey("expect", one.prefix), id };
   return "key" in one ? { key: checkText("expect", one.key, KEY_BYTES_MAX), id } : { tag: checkTags("expect", [one.tag], false)[0], id };
 }
 
@@ -133,6 +157,7 @@ export function encodeBody(changes: readonly NewChange[], expect: readonly Expec
   const fields: Fields = {};
   if (deadline) fields.deadline = (1n << 64n) - 1n;
   if (expect.length > 0) fields.expect = expect.map(expectFields);
+  if (hasTtl(changes)) fields.feature_level = TTL_FEATURE_LEVEL;
   fields.changes = changes.map(changeFields);
   const body = encode(fields);
   if (body.length > CHANGE_BYTES_MAX) // else no change is that large

@@ -14,8 +14,11 @@ const HELLO_MS = 500, BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY
 const DRIFT_MS = 60000;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
-  head: "head_is", status: "status_is", consumers: "consumers_are",
+  head: "head_is", status: "status_is", consumers: "consumers_are", watch_keys: "watch_page", scan_at: "scan_at_is",
+  key_history: "key_history_is",
 };
+/** Requests that older nodes do not know, with their names for an error message. */
+const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at: "a read with `at`", key_history: "history()" };
 
 /** `done` is called once, with the reply, or with undefined and `error` set. */
 export class Request {
@@ -41,12 +44,24 @@ export class Request {
   queued = false;
   /** It was denied, and tried again with another certificate. */
   renewed = false;
+  /** What a put uses that older clusters reject, for the error message. */
+  feature = "";
+  /** The slots of the nodes that turned out to be too old for this request. */
+  outdated: Set<number> | undefined;
   done: (request: Request, reply: Fields | undefined) => void = () => {};
 
   constructor(readonly verb: string, readonly fields: Fields) {
     fields.verb = verb;
   }
 }
+
+/** Older nodes ignore a filter by key and return all changes. Newer ones repeat the filter in the reply. */
+function ignoresFilter({ verb, fields }: Request, reply: Fields): boolean {
+  if (verb !== "list" && verb !== "estimate") return false;
+  return (fields.key ?? "") !== (reply.key ?? "") || (fields.prefix ?? "") !== (reply.prefix ?? "");
+}
+
+const needsUpgrade = (feature: string): string => `the servers are too old for ${feature}; upgrade all of them`;
 
 export type Log = (event: string, about: string) => void;
 export type Send = [slot: number, body: Buffer];
@@ -162,13 +177,26 @@ export class Engine {
     const found = this.#sends.get(reply.req ?? 0);
     if (found === undefined) return; // it has finished; this reply was late
     const { request, send } = found;
-    if (reply.verb === "failed") {
+    if (reply.verb === "failed" && reply.error === "E_UNKNOWN_VERB" && NEWER_VERBS[request.verb]) {
+      this.#onOutdated(request, send, slot, NEWER_VERBS[request.verb]!);
+    } else if (reply.verb === "failed") {
+      if (reply.error === "E_UNSUPPORTED" && request.feature) reply.detail = `${needsUpgrade(request.feature)} (${reply.detail})`;
       this.#onFailed(request, send, reply, nowMs);
+    } else if (reply.verb === REPLIES[request.verb] && ignoresFilter(request, reply)) {
+      this.#onOutdated(request, send, slot, "a filter by key or prefix");
     } else if (reply.verb === REPLIES[request.verb]) {
       this.#noteSeen(reply);
       request.attempt.done();
       this.#finish(request, reply);
     }
+  }
+
+  /** Tries the other nodes. One that is unreachable may be newer, so the request fails only when all have replied. */
+  #onOutdated(request: Request, send: number, slot: number, feature: string): void {
+    const outdated = (request.outdated ??= new Set()).add(slot);
+    const retryable = this.nodes.some((node, other) => node.state !== "foreign" && !outdated.has(other));
+    const detail = needsUpgrade(feature) + this.#unreachable(request);
+    this.#onFailed(request, send, { error: "E_UNSUPPORTED", detail, retryable }, this.nowMs);
   }
 
   #noteBorn(born: bigint, nowMs: number): void {
@@ -187,6 +215,7 @@ export class Engine {
     const newest = reply.verb === "put_done" || reply.verb === "outcome_is" ? reply.last_id
       : reply.verb === "estimate_is" ? reply.scanned_to
       : reply.verb === "head_is" ? reply.id
+      : reply.verb === "watch_page" ? (reply.changes ?? []).reduce((id: number, row: Fields) => Math.max(id, row.id), reply.id ?? 0)
       : rows.length > 0 ? Math.max(rows[0].id, rows[rows.length - 1].id) : 0;
     this.seen = Math.max(this.seen, newest ?? 0);
   }
@@ -246,6 +275,7 @@ export class Engine {
     const eachOnce = attempt.count < this.nodes.length && !pinned;
     if (verb === "outcome" && failed.error === "E_OPEN") return Boolean(fields.abort);
     if (verb === "outcome" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
+    if (failed.error === "E_AHEAD" && NEWER_VERBS[verb]) return verb !== "watch_keys" && (fields.id ?? 0) <= this.seen;
     // It only lags, unless the position is from elsewhere.
     if (failed.error === "E_AHEAD" && verb !== "put") return !fields.cursor && (fields.since ?? 0) <= this.seen;
     // Another node may be able to read it.
@@ -372,7 +402,7 @@ export class Engine {
     const avoid = attempt.otherNode ? request.slot : -1;
     const ring = nodes.map((_, step) => (this.#current + step) % nodes.length);
     const answering = ring.filter((slot) => nodes[slot]!.state === "answers");
-    const other = answering.find((slot) => slot !== avoid);
+    const other = answering.find((slot) => slot !== avoid && !request.outdated?.has(slot)) ?? answering.find((slot) => slot !== avoid);
     if (other !== undefined) this.#current = other;
     return other ?? answering[0] ?? -1;
   }

@@ -13,6 +13,8 @@ export class ChangeagentError extends Error {
   readonly write: Write | undefined;
   /** Truncated: the first change that is kept. */
   readonly firstId: number;
+  /** Truncated, from a read with `at`: the earliest point that can be read. */
+  readonly earliestId: number;
   /** Truncated: where a copy of the state is, if the cluster has one. */
   readonly checkpoint: Fields | undefined;
   /** E_HISTORY: the present history of the log, the one that it continues, and the last change that both have. */
@@ -30,6 +32,7 @@ export class ChangeagentError extends Error {
     this.detail = detail;
     this.write = write;
     this.firstId = reply.first_id ?? 0;
+    this.earliestId = reply.earliest_id ?? 0;
     this.checkpoint = reply.checkpoint ? withJson(reply.checkpoint) : undefined;
     this.history = reply.history ?? "";
     this.parent = reply.parent ?? "";

@@ -26,6 +26,9 @@ export interface Start {
   tags: readonly string[];
   allTags: readonly string[];
   noTags: readonly string[];
+  /** Empty if there is no such filter. */
+  key: string;
+  prefix: string;
   since: number;
   cursor: string;
   now: boolean;
@@ -127,6 +130,7 @@ export class FollowerCore {
   constructor(private readonly engine: Engine, private readonly stream: Stream, private readonly start: Start, nowMs: number) {
     const terms = [...start.tags, ...start.allTags, ...start.noTags];
     this.#byPages = start.allTags.length + start.noTags.length > 0 || terms.some((tag) => tag.endsWith("/*"));
+    this.#byPages ||= Boolean(start.key || start.prefix); // the live stream has no topics for keys
     this.#topics = start.tags.length > 0 ? start.tags.map((tag) => `t${tag}\0`) : ["a"];
     this.position = new Position(start);
     this.rules = new Rules(this.#byPages ? 0 : this.#topics.length, this.position.id(), nowMs);
@@ -277,6 +281,7 @@ export class FollowerCore {
       this.#aheadDueMs ||= nowMs + this.engine.timeoutMs;
       if (nowMs < this.#aheadDueMs) return;
     }
+    if (error instanceof TimedOut && error.code === "E_UNSUPPORTED") this.engine.warn("a follower is waiting:", error.detail);
     // The file may have replaced the key that the request was sent with.
     if (error.code === "E_DENIED" && this.engine.certificate && !this.#wasDenied) this.#wasDenied = true;
     else if (!(error instanceof TimedOut || error instanceof NoLeader)) this.error = error;
@@ -307,6 +312,8 @@ export class FollowerCore {
     if (start.tags.length > 0) fields.tags = start.tags;
     if (start.allTags.length > 0) fields.all_tags = start.allTags;
     if (start.noTags.length > 0) fields.no_tags = start.noTags;
+    if (start.key) fields.key = start.key;
+    if (start.prefix) fields.prefix = start.prefix;
     const blockMs = this.#byPages && rules.state === "live" ? Math.min(Math.floor(engine.timeoutMs / 2), BLOCK_MS) : 0;
     // The node waits for a match; it must have a leader, or it would wait for ever.
     if (this.#byPages) Object.assign(fields, { consistency: "bounded", max_lag_ms: CONTACT_MS, block_ms: blockMs });

@@ -23,9 +23,10 @@ const REPLY: { [name: string]: Kind } = {
   req: "number", born: "time", now: "time", error: "text", detail: "text", retryable: "flag", outcome: "text",
   retry_after_ms: "number", first_id: "number", last_id: "number", id: "number", ts: "time", hash: "bytes",
   history: "text", cursor: "text", cluster: "text", stream: "text", ack: "text", changes: "list", change: "map",
-  next: "text", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
+  next: "text or number", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
   bytes: "number", exact: "flag", stale: "flag", head: "number", contact_ms: "number", parent: "text",
   fork_id: "number", unmet: "number", current: "number", verbs: "list", consumers: "list", endpoints: "list",
+  reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number",
 };
 const ROW: { [name: string]: Kind } = {
   ts: "time", type: "time", key: "text", tags: "list", ctype: "text", headers: "map", delete: "flag", writer: "bytes",

@@ -24,8 +24,9 @@ export class WriteId implements Write {
   }
 }
 
-/** A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none. */
-export type Expect = { key: string; id: number } | { tag: string; id: number };
+/** A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none. With a
+ * prefix: no key that begins with it has changed after this id. */
+export type Expect = { key: string; id: number } | { tag: string; id: number } | { prefix: string; id: number };
 
 /** A change to be written. All of it is optional. */
 export interface NewChange {
@@ -41,6 +42,8 @@ export interface NewChange {
   headers?: Readonly<Record<string, string>>;
   /** Deletes the key. */
   delete?: boolean;
+  /** Milliseconds, rounded up to whole seconds: the key is deleted after this time, unless it is written again. */
+  ttl?: number;
 }
 
 /** The milliseconds of log time, in which its last six digits are lost. */
@@ -109,6 +112,13 @@ export class Change {
   }
 }
 
+/** What a watch delivers. At "reset", discard your copy and its cursor. Apply each "change" in order. At "synced", the
+ * copy equals the state of the cluster at change `id`; `stale` means that the node has no leader and may lag. */
+export type WatchEvent =
+  | { readonly type: "reset" }
+  | { readonly type: "change"; readonly change: Change }
+  | { readonly type: "synced"; readonly id: number; readonly cursor: string; readonly stale: boolean };
+
 /** What became of a write. */
 export interface Result {
   /** Of its first change; 0 with the ack "sent", which has only the identity. */
@@ -135,6 +145,7 @@ export interface Page {
   /** Nothing after it matches; a page may be short, or empty, and not at the end. */
   readonly atEnd: boolean;
   readonly firstId: number;
+  /** In a scan with `at`, the id of that point: pass it as `at` for the next page. */
   readonly lastId: number;
   /** No match up to this id is missing. */
   readonly scannedTo: number;

@@ -1,0 +1,124 @@
+/** A watch. The nodes decide between a scan, the log, a difference and a reset, and keep no state: the client sends back
+ * the position of the last page, to any node. */
+import { setImmediate } from "node:timers/promises";
+import type { Client } from "./client.js";
+import { Request } from "./engine.js";
+import { NoLeader, Refused, TimedOut } from "./errors.js";
+import { Handover } from "./handover.js";
+import type { Fields } from "./msgpack.js";
+import { nowMs } from "./sockets.js";
+import { Change, type WatchEvent } from "./types.js";
+
+/** A node waits this long for a change, which is the interval of "synced" events while nothing changes. */
+const BLOCK_MS = 5000;
+/** While events are waiting, the event loop still runs this often. */
+const YIELD_MS = 20;
+
+type Next = IteratorResult<WatchEvent, undefined>;
+type Ask = (request: Request, signal: AbortSignal) => Promise<Fields>;
+
+function* eventsOf(page: Fields): Generator<WatchEvent> {
+  if (page.reset) yield { type: "reset" };
+  for (const row of page.changes ?? []) yield { type: "change", change: new Change(row, "") };
+  if (page.synced) yield { type: "synced", id: page.id ?? 0, cursor: page.cursor, stale: page.stale ?? false };
+}
+
+/** The events of a watch. It continues through restarts, elections, trims, restores and the absence of all nodes, and
+ * throws only errors that a retry cannot change. A signal, close() or leaving the loop ends it without an error. */
+export class Watcher implements AsyncIterableIterator<WatchEvent> {
+  readonly #client: Client;
+  readonly #ask: Ask;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onAbort = (): void => void this.close();
+  readonly #closing = new AbortController();
+  readonly #events: AsyncGenerator<WatchEvent, undefined>;
+  /** The result of the last call of next(). */
+  #handover: Handover<WatchEvent> | undefined;
+  #error: unknown;
+  /** The node to ask next; -1 leaves the choice to the engine. */
+  #slot = -1;
+
+  /** @internal */
+  constructor(client: Client, ask: Ask, start: Fields, signal: AbortSignal | undefined) {
+    this.#client = client;
+    this.#ask = ask;
+    this.#signal = signal;
+    this.#events = this.#run(start);
+    client.followers.add(this);
+    if (signal?.aborted) void this.close();
+    else signal?.addEventListener("abort", this.#onAbort, { once: true });
+  }
+
+  /** If the previous call lost a Promise.race(), this one returns the event that the previous one did not deliver. */
+  next(): Promise<Next> {
+    if (this.#error) return Promise.reject(this.#error);
+    if (this.#closing.signal.aborted) return this.return();
+    if (!this.#handover?.isUnread) this.#handover = new Handover(this.#events.next());
+    return this.#handover.offer();
+  }
+
+  async *#run(start: Fields): AsyncGenerator<WatchEvent, undefined> {
+    const { prefix } = start, closing = this.#closing.signal;
+    const blockMs = Math.min(Math.floor(this.#client.engine.timeoutMs / 2), BLOCK_MS);
+    try {
+      for (let fields = start; ;) {
+        const page = await this.#readPage(fields);
+        let yieldDueMs = nowMs() + YIELD_MS;
+        for (const event of eventsOf(page)) {
+          if (nowMs() >= yieldDueMs) yieldDueMs = await setImmediate().then(() => nowMs() + YIELD_MS);
+          closing.throwIfAborted();
+          yield event;
+        }
+        fields = page.synced ? { prefix, cursor: page.cursor, block_ms: blockMs } : { prefix, resume: page.resume };
+      }
+    } catch (error) {
+      if (closing.aborted) return undefined;
+      this.#error = error;
+      await this.close();
+      throw error;
+    }
+  }
+
+  async #readPage(fields: Fields): Promise<Fields> {
+    const { engine } = this.#client;
+    for (let wasDenied = false; ;) {
+      const request = new Request("watch_keys", { ...fields });
+      request.patienceMs = engine.patienceMs + (fields.block_ms ?? 0);
+      request.preferred = this.#slot;
+      try {
+        const page = await this.#ask(request, this.#closing.signal);
+        this.#slot = page.stale ? this.#nodeAfter(request.slot) : request.slot;
+        return page;
+      } catch (error) {
+        this.#slot = -1;
+        // The credentials file may have replaced the key that the request was sent with.
+        if (error instanceof Refused && error.code === "E_DENIED" && engine.certificate && !wasDenied) wasDenied = true;
+        else if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
+        else if (error.code === "E_UNSUPPORTED") engine.warn("a watch is waiting:", error.detail);
+      }
+    }
+  }
+
+  /** Returns the next node that answers, which is the same one if no other does, or -1. */
+  #nodeAfter(slot: number): number {
+    const { nodes } = this.#client.engine;
+    return nodes.map((_, step) => (slot + 1 + step) % nodes.length).find((next) => nodes[next]!.state === "answers") ?? -1;
+  }
+
+  /** Called when a loop is left. */
+  async return(): Promise<Next> {
+    await this.close();
+    return { value: undefined, done: true };
+  }
+
+  /** Ends the loop. */
+  async close(): Promise<void> {
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#client.followers.delete(this);
+    this.#closing.abort();
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+}
