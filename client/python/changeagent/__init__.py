@@ -7,11 +7,11 @@
         print(client.get(key="lamp/7").data)
 
 AsyncClient has the same calls for asyncio. docs/python.md is the manual."""
-from ._asyncio import AsyncClient, AsyncFollower
-from ._blocking import Client, Follower
+from ._asyncio import AsyncClient, AsyncFollower, AsyncWatcher
+from ._blocking import Client, Follower, Watcher
 from .errors import Conflict, Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated, UsageError
-from .types import Change, Count, Expect, Head, Page, Result, Status, Write
+from .types import Change, Count, Expect, Head, Page, Reset, Result, Status, Synced, WatchEvent, Write
 
-__all__ = ["AsyncClient", "AsyncFollower", "Change", "Client", "Conflict", "Count", "Error", "Expect", "Follower",
-           "Head", "NoLeader", "OutcomeOpen", "Page", "Refused", "Result", "Status", "TimedOut", "Truncated",
-           "UsageError", "Write"]
+__all__ = ["AsyncClient", "AsyncFollower", "AsyncWatcher", "Change", "Client", "Conflict", "Count", "Error", "Expect",
+           "Follower", "Head", "NoLeader", "OutcomeOpen", "Page", "Refused", "Reset", "Result", "Status", "Synced",
+           "TimedOut", "Truncated", "UsageError", "WatchEvent", "Watcher", "Write"]

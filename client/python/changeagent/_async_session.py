@@ -8,8 +8,7 @@ from typing import Optional
 
 from ._context import check_descriptors
 from ._engine import NEVER, Engine
-from ._follow import Follower
-from ._followers import Followers
+from ._followers import Followers, Source
 from ._options import Access
 from ._request import Reply, Request
 from ._sockets import Sockets, clock_ms
@@ -96,7 +95,7 @@ class AsyncSession:
         self.work()
         await asyncio.sleep(POLL_S)
 
-    async def close_follower(self, core: Follower) -> None:
+    async def close_follower(self, core: Source[object]) -> None:
         """If the caller is cancelled, the position is still sent while the client is open."""
         if not self._is_inherited():
             core.stop(clock_ms())

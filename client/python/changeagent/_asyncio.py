@@ -5,20 +5,23 @@ import asyncio
 import os
 import weakref
 from types import TracebackType
-from typing import Any, AsyncIterator, Mapping, Optional, Sequence, Set, Type, TypeVar, Union
+from typing import Any, AsyncIterator, Generic, Mapping, Optional, Sequence, Set, Type, TypeVar, Union
 
 from ._async_session import AsyncSession
-from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
-                     result_of)
+from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
+                     check_seconds, check_watch, first_page, next_page, result_of)
 from ._engine import Engine
 from ._follow import Follower as Core
+from ._followers import Source
 from ._log import Log
 from ._options import find_access, find_endpoints, find_max_lag
 from ._sockets import Subscription, clock_ms
+from ._watch import Watcher as WatchCore
 from .errors import Refused
-from .types import Change, Count, Head, Page, Result, Status, Write
+from .types import Change, Count, Head, Page, Result, Status, WatchEvent, Write
 
 T = TypeVar("T")
+Self = TypeVar("Self")
 YIELD_EVERY = 100  # changes of a follower, after which other tasks get their turn
 
 
@@ -65,9 +68,11 @@ class AsyncClient:
 
     async def put(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                   type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None, expect: Expects = None,
-                  deadline: Optional[float] = None, ack: str = "quorum", write: Optional[Write] = None) -> Result:
+                  deadline: Optional[float] = None, ack: str = "quorum", write: Optional[Write] = None,
+                  ttl: Optional[float] = None) -> Result:
         """See Client.put."""
-        return await self.put_many([Change(data, key, tags, type, ctype, headers)], expect, deadline, ack, write)
+        return await self.put_many([Change(data, key, tags, type, ctype, headers, ttl=ttl)], expect, deadline, ack,
+                                   write)
 
     async def put_many(self, changes: Sequence[Change], expect: Expects = None, deadline: Optional[float] = None,
                        ack: str = "quorum", write: Optional[Write] = None) -> Result:
@@ -89,27 +94,35 @@ class AsyncClient:
 
     # ---- reading ----
 
-    async def get(self, id: Optional[int] = None, *, key: Optional[str] = None) -> Optional[Change]:
+    async def get(self, id: Optional[int] = None, *, key: Optional[str] = None,
+                  at: Optional[Point] = None) -> Optional[Change]:
         """See Client.get."""
-        return await self._run(self._calls.get(id, key))
+        return await self._run(self._calls.get(id, key, at))
 
     def list(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
              no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
              before: Optional[str] = None, until: Optional[int] = None, since_time: Optional[Time] = None,
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
-             block: Optional[float] = None) -> "AsyncChanges":
+             block: Optional[float] = None, key: Optional[str] = None,
+             prefix: Optional[str] = None) -> "AsyncChanges":
         """See Client.list; to be used with `async for`, or `await …page()`."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return AsyncChanges(self, check_query(given))
 
-    def scan(self, prefix: str = "", *, after: str = "", limit: int = 0) -> "AsyncChanges":
+    def scan(self, prefix: str = "", *, after: str = "", limit: int = 0, at: Optional[Point] = None) -> "AsyncChanges":
         """See Client.scan."""
-        return AsyncChanges(self, check_query({"prefix": prefix, "after": after, "limit": limit}))
+        return AsyncChanges(self, check_scan(prefix, after, limit, at))
+
+    def history(self, key: str, *, before: Optional[int] = None, limit: int = 0,
+                headers_only: bool = False) -> "AsyncChanges":
+        """See Client.history."""
+        return AsyncChanges(self, check_history(key, before, limit, headers_only))
 
     async def count(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                     no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, until: Optional[int] = None,
-                    since_time: Optional[Time] = None, until_time: Optional[Time] = None) -> Count:
+                    since_time: Optional[Time] = None, until_time: Optional[Time] = None,
+                    key: Optional[str] = None, prefix: Optional[str] = None) -> Count:
         """See Client.count."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return await self._run(self._calls.count(check_query(given)))
@@ -127,10 +140,10 @@ class AsyncClient:
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
-               oldest: bool = False) -> "AsyncFollower":
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None) -> "AsyncFollower":
         """See Client.follow; to be used with `async for`."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest)
+                             now=now, oldest=oldest, key=key, prefix=prefix)
         session = self._session
         stream = Subscription(session.open())
         core = Core(self._engine, stream, start, session.work, clock_ms())
@@ -138,6 +151,14 @@ class AsyncClient:
         session.followers.add(follower, core)
         session.schedule()
         return follower
+
+    def watch(self, prefix: str = "", cursor: Optional[str] = None, *, page_size: int = 0) -> "AsyncWatcher":
+        """See Client.watch; to be used with `async for`."""
+        core = WatchCore(self._engine, *check_watch(prefix, cursor, page_size))
+        self._session.open()
+        watcher = AsyncWatcher(self, core)
+        self._session.followers.add(watcher, core)
+        return watcher
 
 
 class AsyncChanges:
@@ -148,25 +169,26 @@ class AsyncChanges:
 
     async def page(self) -> Page:
         """The first page, of `limit` changes or 100."""
-        return await self._client._run(self._client._calls.page(self._fields))
+        page, _ = await self._client._run(self._client._calls.page(self._fields))
+        return page
 
     async def __aiter__(self) -> AsyncIterator[Change]:
         left = self._fields.get("limit") or 0
         fields: Optional[Mapping[str, Any]] = first_page(self._fields, left)
         while fields is not None:
-            page = await self._client._run(self._client._calls.page(fields))
+            page, asked = await self._client._run(self._client._calls.page(fields))
             for change in page.changes:
                 yield change
             if left and len(page.changes) >= left:
                 return
             left -= len(page.changes) if left else 0
-            fields = next_page(first_page(fields, left), page)
+            fields = next_page(first_page(asked, left), page)
 
 
-class AsyncFollower:
-    """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
+class _AsyncEvents(Generic[T]):
+    """How a follower and a watcher wait for their next event."""
 
-    def __init__(self, client: AsyncClient, core: Core, stream: Subscription) -> None:
+    def __init__(self, client: AsyncClient, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._given = client, client._session, core, 0
         waits: Set[asyncio.Future[None]] = set()
 
@@ -175,17 +197,14 @@ class AsyncFollower:
                 if not wait.done():
                     wait.set_result(None)
 
-        self._waits, stream.wake, core.wake = waits, wake, wake
+        self._waits, core.wake = waits, wake
+        if stream is not None:
+            stream.wake = wake
 
-    @property
-    def cursor(self) -> str:
-        """See Follower.cursor."""
-        return self._core.cursor()
-
-    def __aiter__(self) -> "AsyncFollower":
+    def __aiter__(self: Self) -> Self:
         return self
 
-    async def __anext__(self) -> Change:
+    async def __anext__(self) -> T:
         core = self._core
         self._given += 1
         if self._given % YIELD_EVERY == 0:
@@ -212,17 +231,32 @@ class AsyncFollower:
             timer.cancel()
             self._waits.discard(wait)
 
-    def ack(self) -> None:
-        """See Follower.ack."""
-        self._core.ack(clock_ms())
-
     async def close(self) -> None:
         """Ends it, also while a task waits for its next change. A consumer stores its position first."""
         await self._session.close_follower(self._core)
 
-    async def __aenter__(self) -> "AsyncFollower":
+    async def __aenter__(self: Self) -> Self:
         return self
 
     async def __aexit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
                         trace: Optional[TracebackType]) -> None:
         await self.close()
+
+
+class AsyncFollower(_AsyncEvents[Change]):
+    """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
+
+    _core: Core
+
+    @property
+    def cursor(self) -> str:
+        """See Follower.cursor."""
+        return self._core.cursor()
+
+    def ack(self) -> None:
+        """See Follower.ack."""
+        self._core.ack(clock_ms())
+
+
+class AsyncWatcher(_AsyncEvents[WatchEvent]):
+    """See Watcher. Cancelling a task that waits for an event loses no event."""

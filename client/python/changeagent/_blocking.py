@@ -6,22 +6,25 @@ import weakref
 from collections import deque
 from itertools import islice
 from types import TracebackType
-from typing import Any, Deque, Iterable, Iterator, Mapping, Optional, Sequence, Type, TypeVar, Union
+from typing import Any, Deque, Generic, Iterable, Iterator, Mapping, Optional, Sequence, Type, TypeVar, Union
 
-from ._calls import (Call, Calls, Expects, Time, check_follow, check_query, check_seconds, first_page, next_page,
-                     result_of)
+from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
+                     check_seconds, check_watch, first_page, next_page, result_of)
 from ._codec import check_number, encode_body
 from ._engine import NEVER, Engine
 from ._follow import Follower as Core
+from ._followers import Source
 from ._log import Log
 from ._loop import Started, Waiter
 from ._options import find_access, find_endpoints, find_max_lag
 from ._session import Session
 from ._sockets import Subscription, clock_ms
+from ._watch import Watcher as WatchCore
 from .errors import Refused, UsageError
-from .types import Change, Count, Head, Page, Result, Status, Write
+from .types import Change, Count, Head, Page, Result, Status, WatchEvent, Write
 
 T = TypeVar("T")
+Self = TypeVar("Self")
 
 
 class Client:
@@ -70,12 +73,14 @@ class Client:
 
     def put(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (), type: int = 0,
             ctype: str = "", headers: Optional[Mapping[str, str]] = None, expect: Expects = None,
-            deadline: Optional[float] = None, ack: str = "quorum", write: Optional[Write] = None) -> Result:
+            deadline: Optional[float] = None, ack: str = "quorum", write: Optional[Write] = None,
+            ttl: Optional[float] = None) -> Result:
         """Writes one change, and returns when the outcome is known or the time is up.
 
         With `deadline`, in seconds, it is done by then or never. With `write`, from new_write(), a write that may have
-        been sent before takes effect only once."""
-        return self.put_many([Change(data, key, tags, type, ctype, headers)], expect, deadline, ack, write)
+        been sent before takes effect only once. With `ttl`, in whole seconds, the key is deleted after that time unless
+        it is written again."""
+        return self.put_many([Change(data, key, tags, type, ctype, headers, ttl=ttl)], expect, deadline, ack, write)
 
     def put_many(self, changes: Sequence[Change], expect: Expects = None, deadline: Optional[float] = None,
                  ack: str = "quorum", write: Optional[Write] = None) -> Result:
@@ -124,28 +129,40 @@ class Client:
 
     # ---- reading ----
 
-    def get(self, id: Optional[int] = None, *, key: Optional[str] = None) -> Optional[Change]:
-        """The change with this id, or the newest one of this key. None: there is none, or the key was deleted."""
-        return self._run(self._calls.get(id, key))
+    def get(self, id: Optional[int] = None, *, key: Optional[str] = None,
+            at: Optional[Point] = None) -> Optional[Change]:
+        """The change with this id, or the newest one of this key. None: there is none, or the key was deleted.
+
+        With `at`, the id of a change or a datetime, it reads the key as it was at that point."""
+        return self._run(self._calls.get(id, key, at))
 
     def list(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
              no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
              before: Optional[str] = None, until: Optional[int] = None, since_time: Optional[Time] = None,
              until_time: Optional[Time] = None, at_time: Optional[Time] = None, now: bool = False, last: bool = False,
              reverse: bool = False, latest: bool = False, headers_only: bool = False, limit: int = 0,
-             block: Optional[float] = None) -> "Changes":
+             block: Optional[float] = None, key: Optional[str] = None, prefix: Optional[str] = None) -> "Changes":
         """Changes in the order of the log: with any of `tags`, all of `all_tags` and none of `no_tags`. "coke/*" means
-        all tags below coke. Iterate over them, or take one page()."""
+        all tags below coke. `key` or `prefix` also selects by key. Iterate over them, or take one page()."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return Changes(self, check_query(given))
 
-    def scan(self, prefix: str = "", *, after: str = "", limit: int = 0) -> "Changes":
-        """The newest change of each key, in the order of the keys. Deleted keys are left out."""
-        return Changes(self, check_query({"prefix": prefix, "after": after, "limit": limit}))
+    def scan(self, prefix: str = "", *, after: str = "", limit: int = 0, at: Optional[Point] = None) -> "Changes":
+        """The newest change of each key, in the order of the keys. Deleted keys are left out.
+
+        With `at`, the id of a change or a datetime, all pages show the state at that point."""
+        return Changes(self, check_scan(prefix, after, limit, at))
+
+    def history(self, key: str, *, before: Optional[int] = None, limit: int = 0,
+                headers_only: bool = False) -> "Changes":
+        """The changes of a key, the newest first, including deletions; with `before`, those with a lower id. After a
+        trim, the last one can be older than the log: it is the value that the key had where the log begins."""
+        return Changes(self, check_history(key, before, limit, headers_only))
 
     def count(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
               no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, until: Optional[int] = None,
-              since_time: Optional[Time] = None, until_time: Optional[Time] = None) -> Count:
+              since_time: Optional[Time] = None, until_time: Optional[Time] = None,
+              key: Optional[str] = None, prefix: Optional[str] = None) -> Count:
         """Counts changes without reading them."""
         given = {name: value for name, value in locals().items() if name != "self"}
         return self._run(self._calls.count(check_query(given)))
@@ -163,7 +180,7 @@ class Client:
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
-               oldest: bool = False) -> "Follower":
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None) -> "Follower":
         """Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since`
         or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
@@ -171,7 +188,7 @@ class Client:
         stored position. A change is done when the next one is requested. With `hold`, the log is kept from the
         position on for this many seconds after the consumer's last sign of life."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest)
+                             now=now, oldest=oldest, key=key, prefix=prefix)
         session = self._session
         session.check_usable()
         with session.loop.lock:
@@ -184,6 +201,19 @@ class Client:
                 session.work()
             return follower
 
+    def watch(self, prefix: str = "", cursor: Optional[str] = None, *, page_size: int = 0) -> "Watcher":
+        """Delivers the current state of the keys that begin with `prefix`, and then every change, indefinitely.
+
+        With the `cursor` of a Synced event, it delivers only what has changed since then, even if the log was trimmed.
+        `page_size` limits the changes per request; 0 means 10000."""
+        core, session = WatchCore(self._engine, *check_watch(prefix, cursor, page_size)), self._session
+        session.check_usable()
+        with session.loop.lock:
+            session.check_open()
+            watcher = Watcher(self, core)
+            session.followers.add(watcher, core)
+            return watcher
+
 
 class Changes:
     """The changes that a query finds. They are read while you iterate."""
@@ -193,46 +223,38 @@ class Changes:
 
     def page(self) -> Page:
         """The first page, of `limit` changes or 100."""
-        return self._client._run(self._client._calls.page(self._fields))
+        page, _ = self._client._run(self._client._calls.page(self._fields))
+        return page
 
     def __iter__(self) -> Iterator[Change]:
         left = self._fields.get("limit") or 0
         fields: Optional[Mapping[str, Any]] = first_page(self._fields, left)
         while fields is not None:
-            page = self._client._run(self._client._calls.page(fields))
+            page, asked = self._client._run(self._client._calls.page(fields))
             yield from page.changes
             if left and len(page.changes) >= left:
                 return
             left -= len(page.changes) if left else 0
-            fields = next_page(first_page(fields, left), page)
+            fields = next_page(first_page(asked, left), page)
 
 
-class Follower:
-    """Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end
-    it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+class _Events(Generic[T]):
+    """How a follower and a watcher wait for their next event."""
 
-    def __init__(self, client: Client, core: Core, stream: Subscription) -> None:
+    def __init__(self, client: Client, core: Source[T], stream: Optional[Subscription] = None) -> None:
         self._client, self._session, self._core, self._stream = client, client._session, core, stream
 
-    @property
-    def cursor(self) -> str:
-        """The position after the last change. It also moves over changes that do not match: store it now and then.
-        Empty: it is not known yet."""
-        self._session.check_process()
-        with self._session.loop.lock:
-            return self._core.cursor()
-
-    def __iter__(self) -> "Follower":
+    def __iter__(self: Self) -> Self:
         return self
 
-    def __next__(self) -> Change:
+    def __next__(self) -> T:
         change = self.next()
         if change is None:
             raise StopIteration
         return change
 
-    def next(self, timeout: Optional[float] = None) -> Optional[Change]:
-        """The next change; None: there was none in this time, or the follower is closed."""
+    def next(self, timeout: Optional[float] = None) -> Optional[T]:
+        """The next change or event. Returns None if there was none in this time, or after close()."""
         session, core, has_begun = self._session, self._core, False
         session.check_usable()
         try:
@@ -249,10 +271,12 @@ class Follower:
                 session.recover()
             raise
 
-    def _wait(self, end_ms: int) -> Optional[Change]:
+    def _wait(self, end_ms: int) -> Optional[T]:
         """Looks at the sockets at least once, so that a timeout of 0 makes progress."""
         session, core, waiter = self._session, self._core, Waiter()
-        self._stream.wake = core.wake = lambda: session.loop.notify(waiter)
+        core.wake = lambda: session.loop.notify(waiter)
+        if self._stream is not None:
+            self._stream.wake = core.wake
         while True:
             session.work()
             if core.is_waiting():
@@ -263,6 +287,32 @@ class Follower:
             change = core.next(now)
             if change is not None or (now >= end_ms and core.is_waiting()):
                 return change
+
+    def close(self) -> None:
+        """Ends it, also while another thread waits for its next change. A consumer stores its position first."""
+        self._session.close_follower(self._core)
+
+    def __enter__(self: Self) -> Self:
+        return self
+
+    def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
+                 trace: Optional[TracebackType]) -> None:
+        self.close()
+
+
+class Follower(_Events[Change]):
+    """Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end
+    it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+
+    _core: Core
+
+    @property
+    def cursor(self) -> str:
+        """The position after the last change. It also moves over changes that do not match: store it now and then.
+        Empty: it is not known yet."""
+        self._session.check_process()
+        with self._session.loop.lock:
+            return self._core.cursor()
 
     def ack(self) -> None:
         """For a consumer: the last change is done, too."""
@@ -276,13 +326,7 @@ class Follower:
                     session.recover()
                     raise
 
-    def close(self) -> None:
-        """Ends it, also while another thread waits for its next change. A consumer stores its position first."""
-        self._session.close_follower(self._core)
 
-    def __enter__(self) -> "Follower":
-        return self
-
-    def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
-                 trace: Optional[TracebackType]) -> None:
-        self.close()
+class Watcher(_Events[WatchEvent]):
+    """The events of a watch: Reset, Change and Synced. It continues through restarts, elections, trims and restores.
+    It ends with Refused if the cursor belongs to another cluster, access is denied, or the servers are too old."""

@@ -10,7 +10,7 @@ import datetime
 import os
 import re
 import struct
-from typing import Any, Dict, Generator, List, Mapping, Optional, Sequence, TypeVar, Union
+from typing import Any, Dict, Generator, List, Mapping, Optional, Sequence, Tuple, TypeVar, Union
 
 from ._codec import (BODY_BYTES_MAX, KEY_BYTES_MAX, NO_HASH, check_number, check_tags, check_text, cursor_parse,
                      decode_change, encode_body, position_of)
@@ -23,6 +23,7 @@ from .types import EPOCH, Change, Count, Expect, Head, Page, Result, Status, Wri
 T = TypeVar("T")
 Call = Generator[Request, Reply, T]
 Time = Union[int, datetime.datetime]
+Point = Union[int, datetime.datetime]  # the id of a change, or a time
 Expects = Union[Expect, Sequence[Expect], None]
 
 COUNT_EXACT_MAX, PAGE_LIMIT_MAX, DEADLINE_MS_MAX, REPLY_MS, ALL_MS = 99999, 10000, 60000, 500, 2000
@@ -66,6 +67,21 @@ def check_time(name: str, time: Any) -> int:
     if time.tzinfo is None:
         raise UsageError("%s: a datetime without a time zone; use one with tzinfo" % name)
     return check_number(name, (time - EPOCH) // datetime.timedelta(microseconds=1) * 1000)
+
+
+def check_key(key: Any) -> str:
+    if not check_text("key", key, KEY_BYTES_MAX):
+        raise UsageError("key: it has at least one byte")
+    return str(key)
+
+
+def check_point(at: Any) -> Dict[str, Any]:
+    """As fields of the request."""
+    if isinstance(at, datetime.datetime):
+        return {"verb": "scan_at", "time": check_time("at", at)}
+    if not isinstance(at, int):
+        raise UsageError("at: the id of a change or a datetime is expected, not %s" % type(at).__name__)
+    return {"verb": "scan_at", "id": check_number("at", at)}
 
 
 class Calls:
@@ -141,14 +157,22 @@ class Calls:
         position = position_of(self.engine.cluster, self.engine.history)
         return [decode_change(row, position) for row in rows or ()]
 
-    def get(self, id: Optional[int], key: Optional[str]) -> Call[Optional[Change]]:
+    def get(self, id: Optional[int], key: Optional[str], at: Optional[Point]) -> Call[Optional[Change]]:
         if (id is None) == (key is None):
             raise UsageError("get: either id or key")
         if id is not None and check_number("id", id) == 0:
             raise UsageError("id: they start at 1")
-        if key is not None and not check_text("key", key, KEY_BYTES_MAX):
-            raise UsageError("key: it has at least one byte")
-        return self._get(self._read("get", {"id": id, "key": key}))
+        if key is not None:
+            check_key(key)
+        if at is None:
+            return self._get(self._read("get", {"id": id, "key": key}))
+        if key is None:
+            raise UsageError("at: it needs a key, because a change with an id is always the same")
+        return self._get_at({"key": key, **check_point(at)})
+
+    def _get_at(self, fields: Mapping[str, Any]) -> Call[Optional[Change]]:
+        page, _ = yield from self.page(fields)
+        return page.changes[0] if page.changes else None
 
     def _get(self, get: Request) -> Call[Optional[Change]]:
         try:
@@ -159,16 +183,24 @@ class Calls:
             return None
         return self._changes([found["change"]])[0] if found.get("change") else None
 
-    def page(self, fields: Mapping[str, Any]) -> Call[Page]:
-        """One page of a list, or of a scan, whose `next` is a key."""
-        verb = "scan" if "prefix" in fields else "list"
+    def page(self, fields: Mapping[str, Any]) -> Call[Tuple[Page, Mapping[str, Any]]]:
+        """One page of a list, or of the request that `verb` names. Also returns the fields for next_page(), in which
+        the point of a read in the past is an id."""
+        verb = fields.get("verb", "list")
+        if fields.get("time") or (verb == "key_history" and not fields.get("before")):
+            head = yield from self.head()  # these requests have no `min_id`, so this waits for what the client has seen
+            fields = {**fields, "before": head.id + 1} if verb == "key_history" else fields
         ask = self._read(verb, fields)
         ask.patience_ms = self.engine.patience_ms + (fields.get("block_ms") or 0)
         page = yield ask
-        last = page.get("last_id") or 0
+        last = page.get("id" if verb == "scan_at" else "last_id") or 0
+        if verb == "scan_at":
+            if fields.get("history") not in (None, page.get("history")):
+                raise Refused("E_HISTORY", "the log was restored during the scan; start the scan again")
+            fields = {**fields, "id": last, "time": 0, "history": page.get("history")}
         return Page(self._changes(page.get("changes")), page.get("next") or "", str(page.get("prev") or ""),
                     page.get("at_start") or False, page.get("at_end") or False, page.get("first_id") or 0, last,
-                    last if verb == "scan" else page.get("scanned_to") or 0)
+                    (page.get("scanned_to") or 0) if verb == "list" else last), fields
 
     def head(self) -> Call[Head]:
         head = yield self._read("head", {})
@@ -240,6 +272,8 @@ def check_query(given: Mapping[str, Any]) -> Dict[str, Any]:
             name, value = "block_ms", check_seconds(name, value, 60)
         elif name in ("prefix", "after"):
             value = check_text(name, value, KEY_BYTES_MAX)
+        elif name == "key":
+            value = check_key(value)
         elif name == "bytes":
             value = check_number(name, value, BODY_BYTES_MAX)
         elif name in ("since", "until", "limit"):
@@ -248,7 +282,24 @@ def check_query(given: Mapping[str, Any]) -> Dict[str, Any]:
     starts = [name for name in ("since", "cursor", "before", "now", "oldest") if fields.get(name)]
     if len(starts) > 1:
         raise UsageError("%s: only one of them" % " and ".join(starts))
+    if "key" in fields and fields.get("prefix"):
+        raise UsageError("key and prefix: only one of them")
     return fields
+
+
+def check_scan(prefix: Any, after: Any, limit: Any, at: Any) -> Dict[str, Any]:
+    fields = check_query({"prefix": prefix, "after": after, "limit": limit})
+    return {**fields, "verb": "scan"} if at is None else {**fields, **check_point(at)}
+
+
+def check_history(key: Any, before: Any, limit: Any, headers_only: Any) -> Dict[str, Any]:
+    return {"verb": "key_history", "key": check_key(key), "limit": check_number("limit", limit),
+            "before": 0 if before is None else check_number("before", before), "headers_only": bool(headers_only)}
+
+
+def check_watch(prefix: Any, cursor: Any, page_size: Any) -> Tuple[str, str, int]:
+    return (check_text("prefix", prefix, KEY_BYTES_MAX), "" if cursor is None else check_cursor("cursor", cursor),
+            check_number("page_size", page_size, PAGE_LIMIT_MAX))
 
 
 def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
@@ -258,6 +309,8 @@ def first_page(fields: Mapping[str, Any], most: int) -> Dict[str, Any]:
 
 def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]:
     """None: that was all. An end such as `last` or `before` is one page, but for `reverse`, which reads back."""
+    if fields.get("verb") == "key_history":
+        return None if page.at_end else {**fields, "before": int(page.next or 1)}
     if fields.get("reverse"):
         if not (page.at_start or page.changes) and page.prev == fields.get("before"):  # it would come again forever
             raise Truncated("E_TRUNCATED", "earlier changes were trimmed; the log begins at change %d" % page.first_id,
@@ -266,7 +319,7 @@ def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]
     if page.at_end or fields.get("before") or fields.get("last") or fields.get("at_time"):
         return None
     more = {name: value for name, value in fields.items() if name not in ("since", "now")}
-    return {**more, "after" if "prefix" in fields else "cursor": page.next}
+    return {**more, "after" if "verb" in fields else "cursor": page.next}
 
 
 def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
@@ -278,4 +331,5 @@ def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
     hold_s = 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
     terms = [tuple(fields.get(name) or ()) for name in ("tags", "all_tags", "no_tags")]
     return Start(terms[0], terms[1], terms[2], fields.get("since") or 0, fields.get("cursor") or "",
-                 bool(fields.get("now")), consumer or "", hold_s, bool(fields.get("oldest")))
+                 bool(fields.get("now")), consumer or "", hold_s, bool(fields.get("oldest")),
+                 fields.get("key") or "", fields.get("prefix") or "")

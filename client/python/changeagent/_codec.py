@@ -9,11 +9,12 @@ from typing import Any, Callable, Dict, List, Mapping, NamedTuple, Optional, Seq
 import msgpack
 
 from .errors import UsageError
-from .types import Change, Expect
+from .types import TTL_HEADER, Change, Expect
 
 CHANGE_BYTES_MAX, BODY_BYTES_MAX, CHANGES_MAX = 1 << 20, 4 << 20, 1024
 TAGS_MAX, TAG_BYTES_MAX, KEY_BYTES_MAX, CTYPE_BYTES_MAX, HEADERS_BYTES_MAX = 64, 256, 1024, 128, 16 << 10
 NUMBER_MAX = (1 << 63) - 1
+TTL_MAX_S, TTL_FEATURE_LEVEL = 315360000, 4
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
 CURSOR = re.compile(r"ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,20})\.([0-9a-f]{64})")
 CHANGES = b"\xa7changes"
@@ -107,6 +108,14 @@ def encode_headers(headers: Any) -> Dict[str, str]:
     return dict(headers)
 
 
+def _check_ttl(change: Change) -> None:
+    if not 1 <= (change.ttl or 0) <= TTL_MAX_S:
+        raise UsageError("ttl: %.40s is not a whole number of seconds from 1 to %d (ten years)"
+                         % (change.headers[TTL_HEADER], TTL_MAX_S))
+    if not change.key or change.delete:
+        raise UsageError("ttl: only a change that writes a key can expire; give a key")
+
+
 def _are_usual_tags(tags: Any) -> bool:
     """True for most valid ones, and faster than check_tags. Of so few characters, no limit can be passed."""
     try:
@@ -136,6 +145,8 @@ def encode_change(change: Change) -> bytes:
         fields["delete"] = True
     if change.headers:
         fields["headers"] = encode_headers(change.headers)
+        if TTL_HEADER in change.headers:
+            _check_ttl(change)
     if change.ctype:
         fields["ctype"] = check_text("ctype", change.ctype, CTYPE_BYTES_MAX)
     fields["data"] = data
@@ -148,10 +159,15 @@ def encode_change(change: Change) -> bytes:
 def encode_expect(expect: Sequence[Expect]) -> bytes:
     rows = []
     for one in expect:
-        if not isinstance(one, Expect) or (one.key is None) == (one.tag is None):
-            raise UsageError("expect: each condition is an Expect with either a key or a tag")
-        row: Dict[str, Any] = {"key": check_text("expect", one.key, KEY_BYTES_MAX)} if one.key is not None else {
-            "tag": check_tags("expect", [one.tag], False)[0]}
+        if not isinstance(one, Expect) or (one.key, one.tag, one.prefix).count(None) != 2:
+            raise UsageError("expect: each condition is an Expect with either a key, a tag or a prefix")
+        row: Dict[str, Any] = {}
+        if one.key is not None:
+            row["key"] = check_text("expect", one.key, KEY_BYTES_MAX)
+        elif one.prefix is not None:
+            row["prefix"] = check_text("expect", one.prefix, KEY_BYTES_MAX)
+        else:
+            row["tag"] = check_tags("expect", [one.tag], False)[0]
         row["id"] = check_number("expect", one.id)
         rows.append(row)
     if len(rows) > 64:
@@ -164,19 +180,32 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
     if not 1 <= len(changes) <= CHANGES_MAX:
         raise UsageError("changes: %d of them; a put has 1 to %d" % (len(changes), CHANGES_MAX), "E_LIMIT")
     count = len(changes)
-    if count == 1 and not expect and not deadline:
+    if count == 1 and not expect and not deadline and isinstance(changes[0], Change) and not changes[0].headers:
         return ONE_CHANGE + encode_change(changes[0])
-    parts = [bytes((0x81 + bool(expect) + deadline,))]  # a map of so many fields
+    encoded = [encode_change(change) for change in changes]
+    has_ttl = any(change.headers and TTL_HEADER in change.headers for change in changes)
+    parts = [bytes((0x81 + bool(expect) + deadline + has_ttl,))]  # a map of so many fields
     if deadline:
         parts += [pack("deadline"), pack(2 ** 64 - 1)]
     if expect:
         parts += [pack("expect"), encode_expect(expect)]
+    if has_ttl:  # an older cluster rejects this field, whereas it would store the header and ignore it
+        parts += [pack("feature_level"), pack(TTL_FEATURE_LEVEL)]
     parts += [CHANGES, bytes((0x90 + count,)) if count < 16 else struct.pack(">BH", 0xdc, count)]
-    parts += [encode_change(change) for change in changes]
+    parts += encoded
     body = b"".join(parts)
     if len(body) > BODY_BYTES_MAX:
         raise UsageError("changes: the put has %d bytes; the limit is %d" % (len(body), BODY_BYTES_MAX), "E_LIMIT")
     return body
+
+
+def describe_needs(body: bytes) -> str:
+    """The end of the error message for a put that the cluster does not support."""
+    fields = msgpack.unpackb(body)
+    if "feature_level" in fields:
+        return "; a TTL needs upgraded servers"
+    has_prefix = any("prefix" in row for row in fields.get("expect", ()))
+    return "; a condition on a prefix needs upgraded servers" if has_prefix else ""
 
 
 def set_deadline(body: bytes, log_time: int) -> bytes:

@@ -13,7 +13,8 @@ from ._attempt import DONE, FAILED, PAUSED, READY, SENT, Attempt, Refusal
 from ._codec import pack, set_deadline
 from ._log import Log
 from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, add_nodes, describe_unreachable, resolve_stream
-from ._replies import REPLIES, decode, error_of, highest_id, is_worth_retry, needs_newer_born
+from ._replies import (REPLIES, decode, error_of, highest_id, is_from_older_node, is_worth_retry, needs_newer_born,
+                       upgrade_needed)
 from ._request import Reply, Request, ignore
 
 HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
@@ -90,7 +91,8 @@ class Engine:
         if reply is None:
             write = request.write() if "txid" in request.fields else None
             unreachable = describe_unreachable([self.nodes[request.preferred]] if request.pinned else self.nodes)
-            request.error = error_of(request.attempt, request.verb, request.refusal, write, unreachable)
+            request.error = error_of(request.attempt, request.verb, request.refusal, write, unreachable,
+                                     request.fields.get("body", b""))
         for number in request.numbers:
             self._sends.pop(number, None)
         request.done(request, reply)  # before the request is forgotten: see recover()
@@ -167,7 +169,9 @@ class Engine:
         request, send = found
         if born:
             self._born_ms = max(self._born_ms, request.sent_ms)
-        if verb == "failed":
+        if is_from_older_node(request, reply):
+            self._on_older_node(request, send, slot, now_ms)
+        elif verb == "failed":
             self._on_failed(request, send, reply, now_ms)
         elif verb == REPLIES[request.verb]:
             self.seen = max(self.seen, highest_id(reply))
@@ -234,6 +238,14 @@ class Engine:
         request.fields["born"] = max(request.fields["born"], rejected_at)
         request.attempt.again()
         self._enqueue(request)
+
+    def _on_older_node(self, request: Request, send: int, slot: int, now_ms: int) -> None:
+        """The request fails when every node has turned out to be too old for it."""
+        request.too_old = tuple({slot, *request.too_old})
+        has_others = any(node.state != FOREIGN for other, node in enumerate(self.nodes) if other not in request.too_old)
+        if has_others:
+            self.log("node is too old for a request by key, trying others:", self.nodes[slot].endpoint)
+        self._on_failed(request, send, upgrade_needed(request, has_others), now_ms)
 
     def _on_failed(self, request: Request, send: int, failed: Reply, now_ms: int) -> None:
         attempt = request.attempt
@@ -335,6 +347,11 @@ class Engine:
         preferred = request.slot if attempt.same_node else request.preferred
         if request.pinned:
             return preferred if nodes[preferred].up else -1
+        if request.too_old:
+            newer = [slot for slot, node in enumerate(nodes) if node.state == ANSWERS and slot not in request.too_old]
+            if newer:
+                self.current = next((slot for slot in newer if slot > request.slot), newer[0])
+                return self.current
         if preferred >= 0 and not attempt.other_node and nodes[preferred].state == ANSWERS:
             return preferred
         avoid = request.slot if attempt.other_node else -1

@@ -41,6 +41,8 @@ class Start(NamedTuple):
     consumer: str = ""  # the name under which the cluster keeps the place
     hold_s: int = 0
     oldest: bool = False
+    key: str = ""
+    prefix: str = ""
 
 
 class Position:
@@ -84,7 +86,8 @@ class Follower:
     def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object], now_ms: int) -> None:
         self._engine, self._stream, self._start = engine, stream, start
         terms = [*start.tags, *start.all_tags, *start.no_tags]
-        self._by_pages = bool(start.all_tags or start.no_tags) or any(tag.endswith("/*") for tag in terms)
+        self._by_pages = (bool(start.all_tags or start.no_tags or start.key or start.prefix)
+                          or any(tag.endswith("/*") for tag in terms))
         self._topics = [b"t" + tag.encode() + b"\0" for tag in start.tags] or [b"a"]
         self._slots = {topic: slot for slot, topic in enumerate(self._topics)}
         self.position = Position(start)
@@ -115,9 +118,9 @@ class Follower:
 
     # ---- the position of a consumer ----
 
-    def succeed(self, other: Follower) -> None:
+    def succeed(self, other: object) -> None:
         """See Place.succeed."""
-        if self._place is not None and other._place is not None:
+        if self._place is not None and isinstance(other, Follower) and other._place is not None:
             self._place.succeed(other._place)
 
     def _on_place(self, id: Optional[int]) -> None:
@@ -286,6 +289,8 @@ class Follower:
                            ("no_tags", self._start.no_tags)):
             if tags:
                 fields[name] = list(tags)
+        if self._start.key or self._start.prefix:
+            fields["key" if self._start.key else "prefix"] = self._start.key or self._start.prefix
         if self._by_pages:  # the node waits for a match; it must have a leader, or it would wait for ever
             fields.update(consistency="bounded", max_lag_ms=rules.CONTACT_MS, block_ms=block_ms)
         request = Request("list", fields, self._on_page)

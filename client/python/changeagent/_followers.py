@@ -1,25 +1,44 @@
-"""The followers of a client, including those that the program has dropped without close(), as `break` does."""
+"""The followers and watchers of a client, including those that the program has dropped without close()."""
 from __future__ import annotations
 
 import weakref
 from collections import deque
-from typing import Deque, Set
+from typing import Any, Callable, Deque, Optional, Protocol, Set, TypeVar
 
 from ._follow import Follower
+
+Event = TypeVar("Event", covariant=True)
+
+
+class Source(Protocol[Event]):
+    """What the clients need from the core of a follower or a watcher; see _follow.py for the meanings."""
+
+    is_stopped: bool
+    undo: Any
+    wake: Callable[[], None]
+
+    def next(self, now_ms: int) -> Optional[Event]: ...
+    def take_back(self) -> None: ...
+    def is_waiting(self) -> bool: ...
+    def next_ms(self, now_ms: int) -> int: ...
+    def stop(self, now_ms: int, /) -> None: ...
+    def is_finished(self) -> bool: ...
+    def cancel(self) -> None: ...
 
 
 class Followers:
     """The thread that frees a follower must not touch the sockets, so the client's next work stops it."""
 
     def __init__(self) -> None:
-        self._cores: Set[Follower] = set()
-        self._dropped: Deque[Follower] = deque()
+        self._cores: Set[Source[object]] = set()
+        self._dropped: Deque[Source[object]] = deque()
 
-    def add(self, follower: object, core: Follower) -> None:
+    def add(self, follower: object, core: Source[object]) -> None:
         """`core` must not refer to `follower`."""
         others = [other for other in self._cores if not other.is_finished()]
-        for other in others:
-            core.succeed(other)
+        if isinstance(core, Follower):
+            for other in others:
+                core.succeed(other)
         self._cores = {core, *others}
         weakref.finalize(follower, self._dropped.append, core).atexit = False
 

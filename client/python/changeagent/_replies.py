@@ -8,6 +8,7 @@ import msgpack
 
 from . import errors
 from ._attempt import Attempt
+from ._codec import describe_needs
 from ._request import Reply, Request
 from .types import Write
 
@@ -18,15 +19,21 @@ REPLY_TYPES: Dict[str, Any] = {
     "cursor": str, "cluster": str, "stream": str, "ack": str, "changes": list, "change": dict, "next": str,
     "prev": (str, int), "at_start": bool, "at_end": bool, "scanned_to": int, "count": int, "bytes": int, "exact": bool,
     "stale": bool, "head": int, "contact_ms": int, "parent": str, "fork_id": int, "unmet": int, "current": int,
-    "verbs": list, "consumers": list, "endpoints": list}
+    "verbs": list, "consumers": list, "endpoints": list, "reset": bool, "synced": bool, "resume": bytes,
+    "earliest_id": int}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
 FIELDS_MAX = 1024  # of a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
-           "consumers": "consumers_are"}
-SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id"}
+           "consumers": "consumers_are", "watch_keys": "watch_page", "scan_at": "scan_at_is",
+           "key_history": "key_history_is"}
+SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id",
+        "watch_page": "id", "scan_at_is": "id"}
+KEY_FILTER = "a filter by key or prefix"
+NEWER_FEATURES = {"watch_keys": "watch", "scan_at": "reading at a point in the past", "key_history": "history",
+                  "list": KEY_FILTER, "estimate": KEY_FILTER}
 
 SENTENCES = {
     "E_TIMEOUT": "no reply in time; try again",
@@ -67,6 +74,8 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
         return None
     if reply["verb"] == "event":
         return reply if row_is_valid(reply) else None
+    if reply["verb"] == "key_history_is":  # only here `next` is a number
+        reply["next"] = str(reply["next"]) if isinstance(reply.get("next"), int) else ""
     if len(reply) > FIELDS_MAX or not _reply_fits(tuple(reply), tuple(map(type, reply.values()))):
         return None
     if "changes" not in reply and "change" not in reply:
@@ -77,9 +86,23 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
 
 def highest_id(reply: Reply) -> int:
     """The highest id that this reply has shown to the client; 0 if there is none."""
-    if reply["verb"] == "list_is" and reply.get("changes"):
+    if reply["verb"] in ("list_is", "key_history_is") and reply.get("changes"):
         return int(max(reply["changes"][0]["id"], reply["changes"][-1]["id"]))
     return (reply.get(SEEN[reply["verb"]]) or 0) if reply["verb"] in SEEN else 0
+
+
+def is_from_older_node(request: Request, reply: Reply) -> bool:
+    """Such a node does not know the request, or has ignored its filter by key and therefore does not repeat it."""
+    if reply["verb"] == "failed":
+        return reply.get("error") == "E_UNKNOWN_VERB" and request.verb in NEWER_FEATURES
+    return request.verb in ("list", "estimate") and any(
+        request.fields.get(name) and reply.get(name) != request.fields[name] for name in ("key", "prefix"))
+
+
+def upgrade_needed(request: Request, is_retryable: bool) -> Reply:
+    """The failure that stands for the reply of an older node."""
+    return {"error": "E_UNSUPPORTED", "retryable": is_retryable,
+            "detail": "no node that replied supports %s; upgrade the servers" % NEWER_FEATURES[request.verb]}
 
 
 def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) -> bool:
@@ -91,7 +114,7 @@ def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) 
     if verb == "outcome" and error == "E_UNKNOWN_VERB":
         return each_once
     if error == "E_AHEAD" and verb != "put":  # it only lags, unless the position is from elsewhere
-        from_elsewhere = fields.get("cursor") or (fields.get("since") or 0) > seen
+        from_elsewhere = fields.get("cursor") or (fields.get("id" if verb == "scan_at" else "since") or 0) > seen
         return not from_elsewhere
     if error in ("E_CORRUPT", "E_IO") and verb != "put":  # another node may be able to read it
         return each_once
@@ -116,11 +139,13 @@ def _class_of(attempt: Attempt, asks_outcome: bool) -> Type[errors.Error]:
 
 
 def error_of(attempt: Attempt, verb: str, refusal: Optional[Mapping[str, Any]], write: Optional[Write],
-             unreachable: str) -> errors.Error:
+             unreachable: str, body: bytes = b"") -> errors.Error:
     """`refusal`: the last reply `failed`, if there was one. Its detail counts if it has the error that is raised."""
     name = attempt.error
     last = refusal if refusal is not None and refusal.get("error") == name else None
     detail = str((last or {}).get("detail") or SENTENCES.get(name, ""))
     if last is None and name in ("E_TIMEOUT", "E_ABORTED", "E_OPEN"):
         detail += unreachable
+    if name == "E_UNSUPPORTED":
+        detail += describe_needs(body) if body else unreachable
     return _class_of(attempt, verb == "outcome")(name, detail, write, last)

@@ -1,7 +1,7 @@
 """One request of a client, as the engine keeps it."""
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, List, Optional
+from typing import Any, Callable, Dict, List, Optional, Tuple
 
 from ._attempt import Attempt
 from .errors import Error
@@ -19,7 +19,7 @@ class Request:
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
-                 "renewed", "is_plain", "start_ms", "sent_ms", "began")
+                 "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old")
 
     def __init__(self, verb: str, fields: Reply,
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
@@ -38,6 +38,7 @@ class Request:
         self.renewed = False                     # it was denied, and tried again with another certificate
         self.is_plain = False                    # a put with all its fields, and with none of the settings above
         self.start_ms = self.sent_ms = 0         # the start of a plain put, and the last send
+        self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
 
     def write(self) -> Write:
         """Of a put, or the one whose outcome is asked for."""

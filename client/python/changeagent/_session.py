@@ -13,8 +13,7 @@ from typing import Callable, Iterable, List
 
 from ._context import check_descriptors
 from ._engine import NEVER, Engine
-from ._follow import Follower
-from ._followers import Followers
+from ._followers import Followers, Source
 from ._loop import Loop, Started, Waiter
 from ._options import Access
 from ._request import Reply, Request
@@ -156,7 +155,7 @@ class Session:
             finally:
                 end()
 
-    def close_follower(self, core: Follower) -> None:
+    def close_follower(self, core: Source[object]) -> None:
         def stop(now_ms: int) -> bool:
             core.stop(now_ms)
             return core.is_finished()

@@ -15,12 +15,13 @@ class Error(Exception):
     detail: str                         # a sentence with advice
     write: Optional[Write]              # of a write: its identity, for outcome() or to send it again
     first_id: int                       # Truncated: the first change that is kept
+    earliest_id: int                    # Truncated, of a read with `at`: the earliest point that is available
     checkpoint: Optional[Mapping[str, Any]]  # Truncated: where a copy of the state is, if the cluster has one
     history: str                        # E_HISTORY: the present history of the log,
     parent: str                         # the one that it continues,
     fork_id: int                        # and the last change that both have
     unmet: int                          # Conflict: which condition does not hold; 1 is the first
-    current: int                        # Conflict: id of the newest change of its key or tag; 0: none
+    current: int                        # Conflict: id of the newest change of its key, tag or prefix; 0: none
 
     def __init__(self, name: str, detail: str, write: Optional[Write] = None,
                  reply: Optional[Mapping[str, Any]] = None) -> None:
@@ -30,7 +31,7 @@ class Error(Exception):
         self.first_id, self.checkpoint = more.get("first_id") or 0, more.get("checkpoint")
         self.history, self.parent = more.get("history") or "", more.get("parent") or ""
         self.fork_id, self.unmet = more.get("fork_id") or 0, more.get("unmet") or 0
-        self.current = more.get("current") or 0
+        self.current, self.earliest_id = more.get("current") or 0, more.get("earliest_id") or 0
 
     def __reduce__(self) -> Tuple[Any, ...]:
         """For pickle and copy, which by default call the class with `args`."""

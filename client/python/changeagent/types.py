@@ -6,9 +6,10 @@ import datetime
 import json
 from typing import Any, List, Mapping, NamedTuple, Optional, Sequence, Union
 
-__all__ = ["Change", "Count", "Expect", "Head", "Page", "Result", "Status", "Write"]
+__all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "Status", "Synced", "WatchEvent", "Write"]
 
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
+TTL_HEADER = "changeagent-ttl"
 
 
 def to_datetime(ts: int) -> datetime.datetime:
@@ -24,11 +25,13 @@ class Write(NamedTuple):
 
 
 class Expect(NamedTuple):
-    """A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none."""
+    """A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none.
+    With `prefix`: no key that begins with it has changed after this id."""
 
     key: Optional[str] = None
     tag: Optional[str] = None
     id: int = 0
+    prefix: Optional[str] = None
 
 
 class Change:
@@ -52,10 +55,13 @@ class Change:
 
     def __init__(self, data: Union[bytes, str] = b"", key: Optional[str] = None, tags: Sequence[str] = (),
                  type: int = 0, ctype: str = "", headers: Optional[Mapping[str, str]] = None,
-                 delete: bool = False) -> None:
+                 delete: bool = False, ttl: Optional[float] = None) -> None:
         self.data = data.encode() if isinstance(data, str) else data
         self.key, self.tags, self.type, self.ctype = key, tags, type, ctype
         self.headers, self.delete = headers or {}, delete
+        if ttl is not None and isinstance(self.headers, Mapping):  # both are checked when the change is written
+            seconds = int(ttl) if isinstance(ttl, float) and ttl.is_integer() else ttl
+            self.headers = {**self.headers, TTL_HEADER: str(seconds)}
         self.id = self.ts = 0
         self.hash = self.writer = b""
         self.size = len(self.data) if isinstance(self.data, bytes) else 0
@@ -70,6 +76,12 @@ class Change:
     def time(self) -> datetime.datetime:
         """`ts` in UTC."""
         return to_datetime(self.ts)
+
+    @property
+    def ttl(self) -> Optional[int]:
+        """The key expires this many seconds after the time of the change. None: the change has no TTL."""
+        text = self.headers.get(TTL_HEADER, "")
+        return int(text) if text.isascii() and text.isdigit() and len(text) <= 20 else None
 
     def text(self) -> str:
         """The data as text. UnicodeDecodeError: it is not UTF-8."""
@@ -86,6 +98,22 @@ class Change:
     def __repr__(self) -> str:
         shown = self.data if len(self.data) <= 40 else self.data[:40] + b"..."
         return "Change(id=%d, key=%r, tags=%r, data=%r)" % (self.id, self.key, list(self.tags), shown)
+
+
+@dataclasses.dataclass(frozen=True)
+class Reset:
+    """An event of a watch: discard your copy and its cursor. The full state follows."""
+
+
+class Synced(NamedTuple):
+    """An event of a watch: your copy equals the state of the cluster at change `id`."""
+
+    id: int
+    cursor: str      # store it with the copy; watch(prefix, cursor) continues from here
+    stale: bool      # the node has no leader, so the cluster may have newer changes
+
+
+WatchEvent = Union[Reset, Change, Synced]
 
 
 class Result(NamedTuple):
@@ -110,12 +138,12 @@ class Page(NamedTuple):
     """Some changes in the order of the log, and where the pages around them are."""
 
     changes: List[Change]
-    next: str          # list(cursor=…) continues after this page; scan(after=…) behind this key
+    next: str          # list(cursor=…) continues after this page; scan(after=…) and history(before=int(…)) likewise
     prev: str          # list(before=…) gives the page before this one
     at_start: bool     # nothing before this page matches
     at_end: bool       # nothing after it does; a page may be short, or empty, and not at the end
     first_id: int      # the first change that is kept
-    last_id: int       # the newest change of that node
+    last_id: int       # the newest change of that node; with scan(at=…), the id of that point
     scanned_to: int    # no match up to this id is missing
 
 

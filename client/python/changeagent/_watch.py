@@ -1,0 +1,114 @@
+"""A watch: requests pages and turns them into events. The nodes decide what a page contains, and when a reset is
+needed. Pure: time is an argument."""
+from __future__ import annotations
+
+import copy
+from typing import Callable, List, Optional
+
+from ._codec import decode_change
+from ._engine import Engine
+from ._follow import BLOCK_MS, LAG_MS
+from ._nodes import ANSWERS
+from ._request import Reply, Request
+from .errors import Error, NoLeader, TimedOut
+from .types import Reset, Synced, WatchEvent
+
+
+class Watcher:
+    """The next page is requested when all events of the previous one have been returned."""
+
+    def __init__(self, engine: Engine, prefix: str, cursor: str, page_size: int) -> None:
+        self._engine, self._prefix, self._page_size = engine, prefix, page_size
+        self._position: Reply = {"cursor": cursor}  # the fields that say where the next page begins
+        self._block_ms = self._pause_ms = 0
+        self._slot = -1  # the node for the next request; -1: any
+        self._request: Optional[Request] = None
+        self._events: List[WatchEvent] = []
+        self._next_event = 0
+        self._was_denied = False            # the last request
+        self.error: Optional[Error] = None  # that ended it
+        self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
+        self.is_stopped = False
+        self.undo: Optional[int] = None     # the index of the event that next() is taking
+
+    def _other_node(self, slot: int) -> int:
+        nodes = self._engine.nodes
+        ring = ((slot + step) % len(nodes) for step in range(1, len(nodes)))
+        return next((other for other in ring if nodes[other].state == ANSWERS), slot)
+
+    def _on_error(self, error: Error) -> None:
+        self._slot, self._pause_ms = -1, self._engine.now_ms + LAG_MS
+        if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
+            self._was_denied = True  # the file may have replaced the key that the request was sent with
+        elif not isinstance(error, (TimedOut, NoLeader)):
+            self.error = error
+
+    def _on_page(self, page: Reply, slot: int) -> None:
+        events: List[WatchEvent] = [Reset()] if page.get("reset") else []
+        events += [decode_change(row, "") for row in page.get("changes") or ()]
+        position, is_stale = {"resume": page.get("resume") or b""}, bool(page.get("stale"))
+        if page.get("synced"):
+            synced = Synced(page.get("id") or 0, page.get("cursor") or "", is_stale)
+            events.append(synced)
+            position = {"cursor": synced.cursor}
+            self._block_ms = min(self._engine.timeout_ms // 2, BLOCK_MS)
+            self._pause_ms = self._engine.now_ms + LAG_MS if is_stale else 0
+        self._slot, self._was_denied = self._other_node(slot) if is_stale else slot, False
+        self._events, self._next_event, self._position = events, 0, position
+
+    def _on_reply(self, request: Request, page: Optional[Reply]) -> None:
+        if self._request is not request:
+            return
+        self._request = None
+        self.wake()
+        if page is None:
+            assert request.error is not None
+            self._on_error(request.error)
+        else:
+            self._on_page(page, request.slot)
+
+    def _request_page(self, now_ms: int) -> None:
+        request = Request("watch_keys", {"verb": "watch_keys", "prefix": self._prefix, "limit": self._page_size,
+                                         "block_ms": self._block_ms, **self._position}, self._on_reply)
+        request.patience_ms, request.preferred = self._engine.patience_ms + self._block_ms, self._slot
+        self._engine.start(request, now_ms)
+        self._request = request
+
+    def next(self, now_ms: int) -> Optional[WatchEvent]:
+        """Returns None if there is no event yet. The error that ended the watch is raised by every call."""
+        if self._next_event < len(self._events):
+            self.undo = self._next_event
+            self._next_event += 1
+            return self._events[self.undo]
+        self.undo = None
+        if self.error is not None:
+            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+        if self._request is None and now_ms >= self._pause_ms:
+            self._request_page(now_ms)
+        return None
+
+    def take_back(self) -> None:
+        """An exception kept the event that next() was taking from the application, so it is delivered again."""
+        if self.undo is not None:
+            self._next_event, self.undo = self.undo, None
+
+    def is_waiting(self) -> bool:
+        """Whether next() has nothing to return until a reply arrives or time passes."""
+        return self._next_event >= len(self._events) and self.error is None
+
+    def next_ms(self, now_ms: int) -> int:
+        """When next() should be called again, if nothing arrives."""
+        return max(now_ms, self._pause_ms) if self._request is None else now_ms + BLOCK_MS
+
+    def stop(self, _: int) -> None:
+        self.cancel()
+
+    def is_finished(self) -> bool:
+        return self.is_stopped
+
+    def cancel(self) -> None:
+        self.is_stopped = True
+        request, self._request, self._events = self._request, None, []
+        if request is not None:
+            self._engine.cancel(request)
+        self.wake()
