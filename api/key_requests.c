@@ -76,7 +76,8 @@ struct refusal key_requests_watch(const struct node_state *state,
 struct refusal key_requests_scan_at(const struct node_state *state,
                                     const struct message_scan_at *scan, struct read_query *out)
 {
-    *out = (struct read_query){.limit_us = scan->limit_us, .wait_for_id = scan->id};
+    *out = (struct read_query){.limit_us = scan->limit_us,
+                               .wait_for_id = max_u64(scan->id, scan->min_id)};
     if (scan->key.size > 0 && scan->prefix.size + scan->after.size > 0)
         return REFUSED(ERR_BAD_REQUEST, "key: not together with prefix or after");
     if (scan->id > 0 && scan->time > 0)
@@ -102,7 +103,8 @@ struct refusal key_requests_history(const struct node_state *state,
     out->read.key = history->key;
     out->read.before = history->before;
     out->read.headers_only = history->headers_only;
-    out->wait_for_id = out->read.since = history->before > 0 ? history->before - 1 : 0;
+    out->read.since = history->before > 0 ? history->before - 1 : 0;
+    out->wait_for_id = max_u64(out->read.since, history->min_id);
     struct refusal refusal = set_page(history->limit, REQUEST_LIMIT_DEFAULT, history->bytes, out);
     if (refusal.err == ERR_NONE)
         refusal = request_consistency(history->consistency, history->max_lag_ms, out);
