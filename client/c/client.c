@@ -113,6 +113,8 @@ void ca_close(struct ca *ca)
         return;
     while (ca->follows != NULL)
         ca_follow_close(ca->follows);
+    while (ca->watches != NULL)
+        ca_watch_close(ca->watches);
     free_requests(ca);
     zmtp_socket_close(&ca->socket);
     node_list_close(ca);

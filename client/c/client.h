@@ -49,6 +49,9 @@ struct client_request {
     uint64_t began;       /* log time at the first send of a named write */
     uint64_t patience_ms;
     uint64_t *retry_after_ms; /* see put_limit_wait; NULL: it waits for a quota until its timeout */
+    const char *unsupported;  /* a constant that replaces the detail of E_UNSUPPORTED, or NULL */
+    uint64_t older_nodes;     /* a bit for each endpoint that is too old for the request */
+    bool was_supported;       /* a node has served such a request, so wait for unreachable ones */
     client_request_done *done;
     void *owner; /* for `done` */
     struct ca_result result;
@@ -109,6 +112,7 @@ struct ca {
     char cluster[36], history[20];
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
+    struct ca_watch *watches;
     struct wait_log wait_log;
     struct log_limit log_limit;
     struct ca_error error;           /* for ca_last_error */
@@ -146,6 +150,14 @@ static inline struct ca_bytes client_bytes(struct span span)
 enum ca_code client_fail(struct ca *ca, enum ca_code code, enum err err, const char *detail);
 enum ca_code client_fail_as(struct ca *ca, const struct ca_error *error);
 enum ca_code client_no_memory(struct ca *ca);
+
+/* The same for an error that is returned by a later call. */
+void client_set_error(struct ca_error *error, enum ca_code code, enum err err, const char *detail);
+
+/* Returns true for the first E_DENIED in a row, which `*was_denied` remembers. The request may have
+ * been sent under a key that the credentials file has replaced since, so it is worth another one.
+ */
+bool client_forgives(const struct ca *ca, const struct ca_error *error, bool *was_denied);
 
 /* Passes a line to the log of the program, the same one at most once a minute. */
 void client_log(struct ca *ca, const char *event, const char *about);
@@ -206,11 +218,27 @@ struct span client_consistency(const struct ca *ca, uint64_t *max_lag_ms);
 bool client_query_is_valid(const struct ca_query *query);
 void client_set_tags(struct texts *texts, const char *const *tags, uint32_t count);
 
+/* Adds the CPU time of a page to the counter of reads_limit_time. */
+void client_add_cpu_time(struct ca *ca, const struct ca_page *page);
+
+/* Like client_call, for a reply that becomes a page. Also adds its CPU time. */
+enum ca_code client_read_page(struct ca *ca, struct client_request *request,
+                              enum err (*copy)(void *into, const struct message *reply),
+                              struct ca_page **page);
+
+/* ---- key_check.c ----------------------------------------------------------------------------- */
+
+/* These return CA_USAGE and set the error of the call. A prefix may be NULL or empty. */
+enum ca_code client_check_key(struct ca *ca, const char *key);
+enum ca_code client_check_prefix(struct ca *ca, const char *prefix);
+enum ca_code client_check_filter(struct ca *ca, const struct ca_key_filter *filter);
+
 /* ---- put_encode.c ---------------------------------------------------------------------------- */
 
-/* Appends the body of a put; `options` may be NULL. CA_USAGE, CA_NOMEM. */
+/* Appends the body of a put; both options may be NULL. CA_USAGE, CA_NOMEM. */
 enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
-                        const struct ca_change *changes, size_t count, struct bytes *out);
+                        const struct ca_key_options *key_options, const struct ca_change *changes,
+                        size_t count, struct bytes *out);
 
 /* Writes the deadline into a body that was encoded with one. */
 void put_set_deadline(struct bytes *body, uint64_t deadline);
@@ -250,5 +278,6 @@ MUST_USE enum err page_open(struct span rows, bool single, struct ca_page **page
 uint64_t page_cpu_us(const struct ca_page *page);
 void page_set_info(struct ca_page *page, const struct message_list_is *reply);
 void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply);
+void page_set_history_info(struct ca_page *page, const struct message_key_history_is *reply);
 
 #endif

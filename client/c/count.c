@@ -9,7 +9,8 @@ static enum err copy_estimate(void *into, const struct message *reply)
     return ERR_NONE;
 }
 
-static enum ca_code count_part(struct ca *ca, const struct ca_query *query, bool exact,
+static enum ca_code count_part(struct ca *ca, const struct ca_query *query,
+                               const struct ca_key_filter *keys, bool exact,
                                struct message_estimate_is *is)
 {
     struct client_request *request = requests_open(ca, MESSAGE_ESTIMATE);
@@ -23,6 +24,8 @@ static enum ca_code count_part(struct ca *ca, const struct ca_query *query, bool
     client_set_tags(&estimate->no_tags, query->no_tags, query->no_count);
     estimate->since_time = query->since_time;
     estimate->until_time = query->until_time;
+    estimate->key = client_text(keys->key);
+    estimate->prefix = client_text(keys->prefix);
     estimate->exact = exact;
     estimate->min_id = ca->seen;
     estimate->consistency = client_consistency(ca, &estimate->max_lag_ms);
@@ -30,12 +33,13 @@ static enum ca_code count_part(struct ca *ca, const struct ca_query *query, bool
 }
 
 /* Changes that are written meanwhile are not counted: the first reply determines the end. */
-static enum ca_code sum_up(struct ca *ca, struct ca_query query, bool exact, struct ca_count *count)
+static enum ca_code sum_up(struct ca *ca, struct ca_query query, const struct ca_key_filter *keys,
+                           bool exact, struct ca_count *count)
 {
     struct message_estimate_is is = {0};
     *count = (struct ca_count){.exact = true, .last_id = query.until};
     for (bool first = true; !is.at_end; first = false) {
-        enum ca_code code = count_part(ca, &query, exact, &is);
+        enum ca_code code = count_part(ca, &query, keys, exact, &is);
         if (code != CA_OK)
             return code;
         if (!is.at_end && is.scanned_to <= query.since)
@@ -62,21 +66,30 @@ static bool is_for_count(const struct ca_query *query)
            !query->reverse && !query->headers_only && !query->latest;
 }
 
-enum ca_code ca_count(struct ca *ca, const struct ca_query *query, struct ca_count *count)
+enum ca_code ca_count_keys(struct ca *ca, const struct ca_query *query,
+                           const struct ca_key_filter *filter, struct ca_count *count)
 {
+    const struct ca_key_filter keys = filter != NULL ? *filter : (struct ca_key_filter){0};
     *count = (struct ca_count){0};
+    if (client_check_filter(ca, &keys) != CA_OK)
+        return CA_USAGE;
     if (!is_for_count(query))
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
                            "only tags, since, until, since_time and until_time apply to a count");
     if (!client_query_is_valid(query))
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "tags: at most 64 of 1 to 256 bytes");
-    enum ca_code code = sum_up(ca, *query, false, count);
+    enum ca_code code = sum_up(ca, *query, &keys, false, count);
     if (code != CA_OK || count->exact || count->count > CA_COUNT_EXACT_MAX)
         return code;
     struct ca_query again = *query;
     struct ca_count estimate = *count;
     again.until = query->until > 0 && query->until < count->last_id ? query->until : count->last_id;
-    code = sum_up(ca, again, true, count);
+    code = sum_up(ca, again, &keys, true, count);
     count->last_id = estimate.last_id;
     return code;
+}
+
+enum ca_code ca_count(struct ca *ca, const struct ca_query *query, struct ca_count *count)
+{
+    return ca_count_keys(ca, query, NULL, count);
 }

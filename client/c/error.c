@@ -32,12 +32,17 @@ const struct ca_error *ca_last_error(const struct ca *ca)
     return &ca->error;
 }
 
-enum ca_code client_fail(struct ca *ca, enum ca_code code, enum err err, const char *detail)
+void client_set_error(struct ca_error *error, enum ca_code code, enum err err, const char *detail)
 {
     const char *sentence = detail != NULL ? detail : err_sentence(err);
-    ca->error = (struct ca_error){.code = code};
-    span_to_string(ca->error.name, sizeof ca->error.name, SPAN_TEXT(err_name(err)));
-    span_to_string(ca->error.detail, sizeof ca->error.detail, SPAN_TEXT(sentence));
+    *error = (struct ca_error){.code = code};
+    span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(err)));
+    span_to_string(error->detail, sizeof error->detail, SPAN_TEXT(sentence));
+}
+
+enum ca_code client_fail(struct ca *ca, enum ca_code code, enum err err, const char *detail)
+{
+    client_set_error(&ca->error, code, err, detail);
     return code;
 }
 
@@ -50,6 +55,14 @@ enum ca_code client_fail_as(struct ca *ca, const struct ca_error *error)
 enum ca_code client_no_memory(struct ca *ca)
 {
     return client_fail(ca, CA_NOMEM, ERR_NOMEM, NULL);
+}
+
+bool client_forgives(const struct ca *ca, const struct ca_error *error, bool *was_denied)
+{
+    if (ca->renewal == NULL || *was_denied || strcmp(error->name, err_name(ERR_DENIED)) != 0)
+        return false;
+    *was_denied = true;
+    return true;
 }
 
 void client_log(struct ca *ca, const char *event, const char *about)

@@ -124,6 +124,16 @@ void page_set_scan_info(struct ca_page *page, const struct message_scan_is *repl
                                        .next_key_size = size};
 }
 
+void page_set_history_info(struct ca_page *page, const struct message_key_history_is *reply)
+{
+    page->cpu_us = reply->cpu_us;
+    page->info = (struct ca_page_info){.at_end = reply->at_end,
+                                       .first_id = reply->first_id,
+                                       .next = page->next,
+                                       .prev = page->prev,
+                                       .next_before = reply->next};
+}
+
 void ca_page_close(struct ca_page *page)
 {
     if (page == NULL)

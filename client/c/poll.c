@@ -1,6 +1,7 @@
 /* poll.c - the event loop of a handle: receives, handles timeouts, sends. */
 #include "client/c/stream.h"
 
+#include "client/c/watch.h"
 #include "common/clock.h"
 #include "common/text.h"
 
@@ -166,6 +167,15 @@ static uint32_t ready_followers(struct ca *ca)
     return found;
 }
 
+static uint32_t ready_readers(struct ca *ca)
+{
+    uint32_t found = ready_followers(ca);
+    uint64_t now = ca->watches != NULL ? clock_now_ms() : 0;
+    for (const struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next)
+        found += watch_is_due(watch, now);
+    return found;
+}
+
 uint32_t client_poll(struct ca *ca, uint32_t wait_ms)
 {
     zmtp_socket_wait(&ca->socket, 0);
@@ -179,10 +189,10 @@ uint32_t client_poll(struct ca *ca, uint32_t wait_ms)
 
 uint32_t ca_poll(struct ca *ca, uint32_t wait_ms)
 {
-    uint32_t found = client_poll(ca, 0) + ready_followers(ca);
+    uint32_t found = client_poll(ca, 0) + ready_readers(ca);
     if (found > 0 || wait_ms == 0)
         return found;
-    return client_poll(ca, wait_ms) + ready_followers(ca);
+    return client_poll(ca, wait_ms) + ready_readers(ca);
 }
 
 /* A follower that loads a checkpoint also waits for what is not in ca_fd. */
@@ -196,30 +206,38 @@ static uint32_t shortest_wait_of_followers(const struct ca *ca, uint32_t wait_ms
 
 /* Its node replies when there is a change. Until then, or until that reply is overdue, there is
  * nothing to do. */
-static bool is_long_polling(const struct ca_follow *follow, uint64_t now)
+static bool is_long_polling(const struct ca *ca, const struct client_request *request, uint64_t now)
 {
-    const struct client_request *request = follow->request;
-    return request != NULL && request->message.type == MESSAGE_LIST &&
-           request->message.list.block_ms > 0 && request->attempt.state == ATTEMPT_SENT &&
-           request->slot < follow->ca->endpoints.count &&
-           follow->ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
+    if (request == NULL)
+        return false;
+    const struct message *message = &request->message;
+    bool blocks = (message->type == MESSAGE_LIST && message->list.block_ms > 0) ||
+                  (message->type == MESSAGE_WATCH_KEYS && message->watch_keys.block_ms > 0);
+    return blocks && request->attempt.state == ATTEMPT_SENT &&
+           request->slot < ca->endpoints.count && ca->nodes[request->slot].conn.up &&
+           now + QUIET_MS <= request->attempt.due_ms;
 }
 
 static uint32_t longest_wait(const struct ca *ca, uint64_t now)
 {
     uint32_t long_polls = 0;
-    bool follower_has_timers = false;
+    bool has_timers = false;
     for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
-        bool waits = is_long_polling(follow, now);
+        bool waits = is_long_polling(ca, follow->request, now);
         long_polls += waits;
-        follower_has_timers |= !waits || follow->place != NULL || follow->tick != NULL;
+        has_timers |= !waits || follow->place != NULL || follow->tick != NULL;
+    }
+    for (const struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next) {
+        bool waits = is_long_polling(ca, watch->request, now);
+        long_polls += waits;
+        has_timers |= !waits && !watch->has_reported_error;
     }
     if (ca->request_count > long_polls)
         return ca->born == 0 ? START_MS : TICK_MS;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
         if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN)
             return 5 * TICK_MS;
-    return follower_has_timers ? 5 * TICK_MS : QUIET_MS;
+    return has_timers ? 5 * TICK_MS : QUIET_MS;
 }
 
 uint32_t ca_wait_ms(const struct ca *ca)

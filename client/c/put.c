@@ -61,17 +61,29 @@ static enum ca_code set_options(struct ca *ca, const struct ca_put_options *opti
     return CA_OK;
 }
 
+/* An older server only says that the body has a field that it does not know. */
+static const char *upgrade_advice(const struct ca_key_options *options)
+{
+    if (options != NULL && options->ttl_s > 0)
+        return "a TTL needs cluster.feature_level 4; upgrade all servers";
+    if (options != NULL && options->expect_count > 0)
+        return "a condition on a prefix needs cluster.feature_level 4; upgrade all servers";
+    return NULL;
+}
+
 static enum ca_code open_changes(struct ca *ca, const struct ca_write *write,
                                  const struct ca_put_options *options,
+                                 const struct ca_key_options *key_options,
                                  const struct ca_change *changes, size_t count,
                                  struct client_request **gives)
 {
     enum ca_code code = put_open(ca, write, gives);
     if (code != CA_OK)
         return code;
+    (*gives)->unsupported = upgrade_advice(key_options);
     code = options != NULL ? set_options(ca, options, *gives) : CA_OK;
     if (code == CA_OK)
-        code = put_encode(ca, options, changes, count, &(*gives)->buffer);
+        code = put_encode(ca, options, key_options, changes, count, &(*gives)->buffer);
     if (code != CA_OK) {
         requests_close(ca, *gives);
         return code;
@@ -146,13 +158,21 @@ enum ca_code put_wait(struct ca *ca, struct client_request *request, enum ca_cod
     return code == CA_OK ? CA_OK : client_fail_as(ca, &call.result->error);
 }
 
+enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
+                         const struct ca_put_options *options,
+                         const struct ca_key_options *key_options, const struct ca_change *changes,
+                         size_t count, struct ca_result *result)
+{
+    struct client_request *request;
+    enum ca_code code = open_changes(ca, write, options, key_options, changes, count, &request);
+    return put_wait(ca, request, code, result);
+}
+
 enum ca_code ca_put_with(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options, const struct ca_change *changes,
                          size_t count, struct ca_result *result)
 {
-    struct client_request *request;
-    enum ca_code code = open_changes(ca, write, options, changes, count, &request);
-    return put_wait(ca, request, code, result);
+    return ca_put_keys(ca, write, options, NULL, changes, count, result);
 }
 
 enum ca_code ca_put_named(struct ca *ca, const struct ca_write *write,
@@ -261,16 +281,25 @@ static enum ca_code start_put(struct ca *ca, struct client_request *request, voi
     return CA_OK;
 }
 
-enum ca_code ca_put_begin_with(struct ca *ca, const struct ca_write *write,
+enum ca_code ca_put_begin_keys(struct ca *ca, const struct ca_write *write,
                                const struct ca_put_options *options,
+                               const struct ca_key_options *key_options,
                                const struct ca_change *changes, size_t count, void *token,
                                uint64_t *number)
 {
     struct client_request *request;
     if (ca->outstanding >= ca->options.outstanding)
         return CA_AGAIN;
-    enum ca_code code = open_changes(ca, write, options, changes, count, &request);
+    enum ca_code code = open_changes(ca, write, options, key_options, changes, count, &request);
     return code == CA_OK ? start_put(ca, request, token, number) : code;
+}
+
+enum ca_code ca_put_begin_with(struct ca *ca, const struct ca_write *write,
+                               const struct ca_put_options *options,
+                               const struct ca_change *changes, size_t count, void *token,
+                               uint64_t *number)
+{
+    return ca_put_begin_keys(ca, write, options, NULL, changes, count, token, number);
 }
 
 enum ca_code ca_put_begin(struct ca *ca, const struct ca_write *write,

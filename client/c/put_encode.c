@@ -1,25 +1,33 @@
 /* put_encode.c - the body of a put: its changes, and the terms on which they take effect. */
 #include "client/c/client.h"
 
+#include "common/text.h"
 #include "protocol/log/change.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/limit_text.h"
+#include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>
 
-static bool encode_headers(const struct ca_headers *headers, struct bytes *out)
+static bool encode_headers(const struct ca_headers *headers, uint64_t ttl_s, struct bytes *out)
 {
-    wire_pack_map(out, headers->count);
+    wire_pack_map(out, headers->count + (ttl_s > 0));
     for (uint32_t i = 0; i < 2 * headers->count; i++) {
         if (headers->pairs[i] == NULL)
             return false;
         wire_pack_text(out, SPAN_TEXT(headers->pairs[i]));
     }
+    if (ttl_s > 0) {
+        char digits[U64_DIGITS_MAX];
+        wire_pack_text(out, SPAN_TEXT(TTL_HEADER));
+        wire_pack_text(out, SPAN(digits, format_u64(ttl_s, digits)));
+    }
     return true;
 }
 
-static bool encode_change(const struct ca_change *change, struct bytes *headers, struct bytes *out)
+static bool encode_change(const struct ca_change *change, uint64_t ttl_s, struct bytes *headers,
+                          struct bytes *out)
 {
     struct change row = {
         .type = change->type,
@@ -34,8 +42,8 @@ static bool encode_change(const struct ca_change *change, struct bytes *headers,
         return false;
     for (uint32_t i = 0; i < change->tag_count; i++)
         row.tags.at[row.tags.count++] = client_text(change->tags[i]);
-    if (change->headers.count > 0) {
-        if (!encode_headers(&change->headers, headers))
+    if (change->headers.count > 0 || ttl_s > 0) {
+        if (!encode_headers(&change->headers, ttl_s, headers))
             return false;
         row.headers = bytes_span(headers);
     }
@@ -46,7 +54,6 @@ static bool encode_change(const struct ca_change *change, struct bytes *headers,
 /* What is wrong with a condition is found when the whole body is checked. */
 static bool encode_expect(const struct ca_put_options *options, struct bytes *out)
 {
-    conditions_encode_begin(out, options->expect_count);
     for (uint32_t i = 0; i < options->expect_count; i++) {
         const struct ca_expect *expect = &options->expect[i];
         const char *name = expect->key != NULL ? expect->key : expect->tag;
@@ -59,6 +66,46 @@ static bool encode_expect(const struct ca_put_options *options, struct bytes *ou
     return true;
 }
 
+static enum ca_code encode_prefixes(struct ca *ca, const struct ca_key_options *options,
+                                    struct bytes *out)
+{
+    for (uint32_t i = 0; i < options->expect_count; i++) {
+        const struct ca_expect_prefix *expect = &options->expect[i];
+        const struct condition condition = {
+            .is_prefix = true, .name = client_text(expect->prefix), .id = expect->id};
+        if (condition.name.size == 0)
+            return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "the prefix of a condition is empty");
+        if (client_check_prefix(ca, expect->prefix) != CA_OK)
+            return CA_USAGE;
+        conditions_encode(out, &condition);
+    }
+    return CA_OK;
+}
+
+static bool has_ttl_header(const struct ca_headers *headers)
+{
+    for (size_t i = 0; i < headers->count; i++)
+        if (span_is(client_text(headers->pairs[2 * i]), TTL_HEADER))
+            return true;
+    return false;
+}
+
+/* Returns a constant sentence that says why the changes cannot have this TTL, or NULL. */
+static const char *check_ttl(uint64_t ttl_s, const struct ca_change *changes, size_t count)
+{
+    bool writes_key = false;
+    if (ttl_s > TTL_MAX_S)
+        return "the TTL must be from 1 to 315360000 seconds (ten years)";
+    for (size_t i = 0; i < count; i++) {
+        if (client_text(changes[i].key).size == 0)
+            return "a TTL needs a key in every change of the put";
+        if (has_ttl_header(&changes[i].headers))
+            return "the TTL is given twice: as an option and as the header " TTL_HEADER;
+        writes_key |= !changes[i].removes;
+    }
+    return writes_key ? NULL : "a TTL needs a change that writes a key; this put only deletes";
+}
+
 /* Behind the head of the map, the first key, and the type of a number with 8 bytes. */
 enum { DEADLINE_OFFSET = 1 + 1 + 8 + 1 };
 
@@ -69,35 +116,50 @@ void put_set_deadline(struct bytes *body, uint64_t deadline)
 }
 
 static enum ca_code encode_terms(struct ca *ca, const struct ca_put_options *options,
-                                 struct bytes *expect, struct change_terms *terms)
+                                 const struct ca_key_options *key_options, struct bytes *expect,
+                                 struct change_terms *terms)
 {
+    uint64_t conditions = (uint64_t)options->expect_count + key_options->expect_count;
     *terms = (struct change_terms){0};
-    if (options != NULL && options->deadline_ms > 0)
+    if (options->deadline_ms > 0)
         terms->deadline = UINT64_MAX; /* put_set_deadline */
-    if (options == NULL || options->expect_count == 0)
+    if (key_options->ttl_s > 0)
+        terms->feature_level = CHANGE_LEVEL_KEYS;
+    if (conditions == 0)
         return CA_OK;
-    if (options->expect_count > CONDITIONS_MAX)
+    if (conditions > CONDITIONS_MAX)
         return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put has at most 64 conditions");
+    conditions_encode_begin(expect, (uint32_t)conditions);
     if (!encode_expect(options, expect))
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
                            "a condition names a key or a tag, not both");
+    enum ca_code code = encode_prefixes(ca, key_options, expect);
     terms->expect = bytes_span(expect);
-    return expect->failed ? client_no_memory(ca) : CA_OK;
+    return expect->failed ? client_no_memory(ca) : code;
 }
 
 enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
-                        const struct ca_change *changes, size_t count, struct bytes *out)
+                        const struct ca_key_options *key_options, const struct ca_change *changes,
+                        size_t count, struct bytes *out)
 {
+    static const struct ca_put_options no_options;
+    static const struct ca_key_options no_key_options;
     SCOPED(bytes) headers = {.soft = true}, expect = {.soft = true};
     struct change_terms terms;
+    options = options != NULL ? options : &no_options;
+    key_options = key_options != NULL ? key_options : &no_key_options;
     if (count == 0 || count > CHANGES_MAX)
         return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put has 1 to 1024 changes");
-    enum ca_code code = encode_terms(ca, options, &expect, &terms);
+    uint64_t ttl_s = key_options->ttl_s;
+    const char *reason = ttl_s > 0 ? check_ttl(ttl_s, changes, count) : NULL;
+    if (reason != NULL)
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, reason);
+    enum ca_code code = encode_terms(ca, options, key_options, &expect, &terms);
     if (code != CA_OK)
         return code;
     change_body_begin_on(out, &terms, (uint32_t)count);
     for (size_t i = 0; i < count; i++)
-        if (!encode_change(&changes[i], &headers, out))
+        if (!encode_change(&changes[i], changes[i].removes ? 0 : ttl_s, &headers, out))
             return client_fail(ca, CA_USAGE, ERR_LIMIT, "too many tags, or a header is NULL");
     return out->failed || headers.failed ? client_no_memory(ca) : CA_OK;
 }
@@ -109,6 +171,7 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     uint32_t count;
     struct change_limits limits = change_limits_default;
     limits.conditional = limits.data_apart = true; /* the server says what its cluster can do */
+    limits.feature_level = CHANGE_LEVEL_KEYS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);
     if (err == ERR_LIMIT && limit_text(body, &limits, text))
         detail = text;
@@ -120,7 +183,7 @@ enum ca_code ca_body_encode(struct ca *ca, const struct ca_change *changes, size
 {
     SCOPED(bytes) out = {.soft = true};
     *body = NULL;
-    enum ca_code code = put_encode(ca, NULL, changes, count, &out);
+    enum ca_code code = put_encode(ca, NULL, NULL, changes, count, &out);
     if (code == CA_OK)
         code = put_check(ca, bytes_span(&out), CHANGE_PUT);
     if (code != CA_OK)

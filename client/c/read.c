@@ -50,13 +50,19 @@ enum ca_code ca_get_key(struct ca *ca, const char *key, struct ca_page **page)
     return client_call(ca, request, copy_get, page);
 }
 
-static enum ca_code read_page(struct ca *ca, struct client_request *request,
+void client_add_cpu_time(struct ca *ca, const struct ca_page *page)
+{
+    if (ca->read_cpu_us != NULL)
+        *ca->read_cpu_us += page_cpu_us(page);
+}
+
+enum ca_code client_read_page(struct ca *ca, struct client_request *request,
                               enum err (*copy)(void *into, const struct message *reply),
                               struct ca_page **page)
 {
     enum ca_code code = client_call(ca, request, copy, page);
-    if (*page != NULL && ca->read_cpu_us != NULL)
-        *ca->read_cpu_us += page_cpu_us(*page);
+    if (*page != NULL)
+        client_add_cpu_time(ca, *page);
     return code;
 }
 
@@ -84,7 +90,7 @@ enum ca_code ca_scan(struct ca *ca, const struct ca_scan *scan, struct ca_page *
     request->message.scan.min_id = ca->seen;
     request->message.scan.consistency = client_consistency(ca, &request->message.scan.max_lag_ms);
     request->message.scan.limit_us = ca->read_limit_us;
-    return read_page(ca, request, copy_scan, page);
+    return client_read_page(ca, request, copy_scan, page);
 }
 
 static enum err copy_list(void *into, const struct message *reply)
@@ -139,24 +145,35 @@ static void fill_list(struct message_list *list, const struct ca_query *query)
     list->latest = query->latest;
 }
 
-enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page **page)
+enum ca_code ca_list_keys(struct ca *ca, const struct ca_query *query,
+                          const struct ca_key_filter *filter, struct ca_page **page)
 {
+    const struct ca_key_filter keys = filter != NULL ? *filter : (struct ca_key_filter){0};
     *page = NULL;
+    if (client_check_filter(ca, &keys) != CA_OK)
+        return CA_USAGE;
     if (!client_query_is_valid(query))
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "tags: at most 64 of 1 to 256 bytes");
     struct client_request *request = requests_open(ca, MESSAGE_LIST);
     if (request == NULL)
         return client_no_memory(ca);
     fill_list(&request->message.list, query);
+    request->message.list.key = client_text(keys.key);
+    request->message.list.prefix = client_text(keys.prefix);
     request->message.list.min_id = ca->seen;
     request->message.list.consistency = client_consistency(ca, &request->message.list.max_lag_ms);
     request->patience_ms = ca->options.patience_ms + query->block_ms;
     request->message.list.limit_us = ca->read_limit_us;
-    enum ca_code code = read_page(ca, request, copy_list, page);
+    enum ca_code code = client_read_page(ca, request, copy_list, page);
     uint32_t count = *page != NULL ? ca_page_count(*page) : 0;
     if (count > 0)
         client_note_seen(ca, ca_page_row(*page, query->reverse ? 0 : count - 1)->id);
     return code;
+}
+
+enum ca_code ca_list(struct ca *ca, const struct ca_query *query, struct ca_page **page)
+{
+    return ca_list_keys(ca, query, NULL, page);
 }
 
 static enum err copy_head(void *into, const struct message *reply)

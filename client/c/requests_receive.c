@@ -2,6 +2,7 @@
  * it sent again. */
 #include "client/c/checkpoint_reply.h"
 #include "client/c/client.h"
+#include "client/c/older_nodes.h"
 
 #include "common/clock.h"
 #include "common/text.h"
@@ -59,6 +60,10 @@ static uint64_t *min_id_of(struct message *request)
         return &request->estimate.min_id;
     case MESSAGE_HEAD:
         return &request->head.min_id;
+    case MESSAGE_SCAN_AT:
+        return &request->scan_at.min_id;
+    case MESSAGE_KEY_HISTORY:
+        return &request->key_history.min_id;
     default:
         return NULL;
     }
@@ -126,13 +131,27 @@ static enum err_outcome outcome_by_name(struct span name, enum err error)
     return span_is(name, "none") ? ERR_OUTCOME_NONE : err_outcome(error);
 }
 
+/* Returns true if the caller named a position that the log may never have reached. */
+static bool may_not_exist(const struct ca *ca, const struct message *request)
+{
+    switch (request->type) {
+    case MESSAGE_LIST:
+        return request->list.cursor.size > 0 || request->list.since > ca->seen;
+    case MESSAGE_ESTIMATE:
+        return request->estimate.since > ca->seen;
+    case MESSAGE_SCAN_AT:
+        return request->scan_at.id > ca->seen;
+    case MESSAGE_KEY_HISTORY:
+        return request->key_history.before > ca->seen + 1;
+    default:
+        return request->type == MESSAGE_WATCH_KEYS;
+    }
+}
+
 /* E_AHEAD for a position that this handle has seen only means that the node lags: a retry helps. */
 static bool is_lag(const struct ca *ca, const struct message *request, enum err err)
 {
-    bool may_not_exist = (request->type == MESSAGE_LIST &&
-                          (request->list.cursor.size > 0 || request->list.since > ca->seen)) ||
-                         (request->type == MESSAGE_ESTIMATE && request->estimate.since > ca->seen);
-    return err == ERR_AHEAD && request->type != MESSAGE_PUT && !may_not_exist;
+    return err == ERR_AHEAD && request->type != MESSAGE_PUT && !may_not_exist(ca, request);
 }
 
 /* Another node may be able to read what is damaged on the disk of this one. Each node is asked
@@ -242,8 +261,11 @@ static void on_failed(struct ca *ca, struct client_request *request, uint32_t se
         .retry_after_ms = failed->retry_after_ms,
     };
     span_to_string(error->name, sizeof error->name, failed->error);
-    span_to_string(error->detail, sizeof error->detail, failed->detail);
+    bool has_advice = err == ERR_UNSUPPORTED && request->unsupported != NULL;
+    span_to_string(error->detail, sizeof error->detail,
+                   has_advice ? SPAN_TEXT(request->unsupported) : failed->detail);
     error->first_id = failed->first_id;
+    error->earliest_id = failed->earliest_id;
     error->unmet = (uint32_t)failed->unmet;
     error->current = failed->current;
     if (checkpoint_reply_copy_one(failed->checkpoint, &ca->checkpoint))
@@ -313,7 +335,9 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         send -= 256;
     if (send <= request->attempt.former)
         return;
-    if (reply.type == MESSAGE_FAILED) {
+    if (older_nodes_is_reply(&request->message, &reply)) {
+        older_nodes_on_reply(ca, request, slot, send);
+    } else if (reply.type == MESSAGE_FAILED) {
         on_failed(ca, request, send, &reply.failed);
     } else if (reply.type == request->message.type + 1) {
         attempt_on_reply(&request->attempt);

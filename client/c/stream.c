@@ -58,7 +58,7 @@ static void list_failed(struct ca_follow *follow, const struct ca_error *error)
 {
     uint64_t now = clock_now_ms();
     bool is_passing = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER ||
-                      stream_forgives(follow, error, &follow->was_denied);
+                      client_forgives(follow->ca, error, &follow->was_denied);
     follow->pause_ms = now + STREAM_LAG_MS;
     if (error->code == CA_TRUNCATED && follow->from_oldest && error->first_id > 0)
         start_at_oldest(follow, error->first_id, now);
@@ -86,6 +86,7 @@ static void on_page(struct ca *ca, struct client_request *request, const struct 
     page_set_info(follow->page, &reply->list_is);
     follow->next_row = 0;
     follow->was_denied = false;
+    follow->has_had_page = true;
     if (follow->from_oldest && reply->list_is.first_id > follow->core.position + 1)
         start_at_oldest(follow, reply->list_is.first_id, clock_now_ms());
     follow->from_oldest = false;
@@ -153,6 +154,9 @@ static void stream_request_page(struct ca_follow *follow)
         list->tags.at[list->tags.count++] = topics_tag(&follow->topics, i);
     list->all_tags = follow->topics.all_tags;
     list->no_tags = follow->topics.no_tags;
+    list->key = SPAN_TEXT(follow->key);
+    list->prefix = SPAN_TEXT(follow->prefix);
+    request->was_supported = follow->has_had_page;
     if (follow->topics.by_pages)
         wait_for_match(follow, request);
     request->preferred = follow->slot;
@@ -469,6 +473,23 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
                : client_fail(ca, code, code == CA_NOMEM ? ERR_NOMEM : ERR_BAD_REQUEST,
                              "at most 64 tags of 1 to 256 bytes, a cursor that is one, and a "
                              "consumer of 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'");
+}
+
+enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *options,
+                                 const struct ca_key_filter *filter, struct ca_follow **opened)
+{
+    *opened = NULL;
+    enum ca_code code = filter != NULL ? client_check_filter(ca, filter) : CA_OK;
+    if (code == CA_OK)
+        code = ca_follow_open(ca, options, opened);
+    if (code != CA_OK || filter == NULL)
+        return code;
+    struct ca_follow *follow = *opened;
+    span_to_string(follow->key, sizeof follow->key, client_text(filter->key));
+    span_to_string(follow->prefix, sizeof follow->prefix, client_text(filter->prefix));
+    if (follow->key[0] != 0 || follow->prefix[0] != 0)
+        use_pages(follow, clock_now_ms()); /* the stream has no topics for keys */
+    return CA_OK;
 }
 
 const char *ca_follow_cursor(struct ca_follow *follow)

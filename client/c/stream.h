@@ -14,6 +14,8 @@ struct ca_follow {
     struct ca *ca;
     struct follow core; /* decides what is returned */
     struct topics topics;
+    char key[CHANGE_KEY_MAX + 1], prefix[CHANGE_KEY_MAX + 1]; /* of its filter; empty: none */
+    bool has_had_page;
     struct position position;
     struct sub_socket socket;
     uint32_t slot, tried; /* the node of the socket, or CLIENT_ANY; the node tried last */
@@ -46,18 +48,5 @@ static inline bool stream_has_start(const struct ca_follow *follow)
 }
 
 enum { STREAM_LAG_MS = 50 }; /* between two requests to a node that lags */
-
-/* Returns true for the first E_DENIED in a row, which `*was_denied` remembers. The request may have
- * been sent under a key that the credentials file has replaced since, so it is worth another one.
- */
-static inline bool stream_forgives(const struct ca_follow *follow, const struct ca_error *error,
-                                   bool *was_denied)
-{
-    if (follow->ca->renewal == NULL || *was_denied ||
-        strcmp(error->name, err_name(ERR_DENIED)) != 0)
-        return false;
-    *was_denied = true;
-    return true;
-}
 
 #endif

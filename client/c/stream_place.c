@@ -109,7 +109,7 @@ static void on_read(struct ca *ca, struct client_request *request, const struct 
     if (reply == NULL) {
         place->due_ms = now + RETRY_MS;
         if (!is_passing(&request->result.error) &&
-            !stream_forgives(follow, &request->result.error, &place->was_denied))
+            !client_forgives(follow->ca, &request->result.error, &place->was_denied))
             follow->error = request->result.error;
     } else if (find(reply->consumers_are.consumers, place->name, &row)) {
         start_at(follow, &row, now);
@@ -172,7 +172,7 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
         place->sent = place->sending;
         place->has_sent = true;
         place->was_denied = false;
-    } else if (stream_forgives(follow, error, &place->was_denied)) {
+    } else if (client_forgives(follow->ca, error, &place->was_denied)) {
         place->due_ms = clock_now_ms() + RETRY_MS;
         return;
     } else if (is_for_ever(error)) {

@@ -1,0 +1,34 @@
+/* watch.h - a watch: takes one step after the other, and turns each page into events. */
+#ifndef CLIENT_C_WATCH_H
+#define CLIENT_C_WATCH_H
+
+#include "client/c/watch_step.h"
+
+/* The events of one step that have not been returned yet. */
+struct watch_events {
+    struct ca_page *page; /* NULL: there is no such step */
+    uint32_t next_row;
+    bool reset, synced, stale;
+    uint64_t id;
+    char cursor[CLIENT_TEXT_MAX];
+};
+
+struct ca_watch {
+    struct ca_watch *next; /* of the same handle */
+    struct ca *ca;
+    char prefix[CHANGE_KEY_MAX + 1];
+    struct watch_step step;
+    struct client_request *request;
+    struct ca_page *received; /* the page of `step`, until `events` takes it */
+    struct watch_events events;
+    struct ca_watch_event event; /* borrowed by the caller */
+    uint64_t pause_ms;           /* no request is sent before this time */
+    bool was_denied;             /* the last request */
+    struct ca_error error;       /* that ended the watch */
+    bool has_reported_error;
+};
+
+/* Returns true if ca_watch_next has something to return or a request to send. */
+bool watch_is_due(const struct ca_watch *watch, uint64_t now_ms);
+
+#endif
