@@ -190,7 +190,7 @@ static uint64_t count_reads(void)
 
 static double ask(struct bench *bench, const struct message_read *read, uint64_t wanted)
 {
-    const struct query_callbacks calls = {first_use, newest, NULL, bench, NULL};
+    const struct query_callbacks calls = {first_use, newest, NULL, bench, NULL, false};
     struct message_page page;
     uint64_t reads = count_reads(), begin = clock_now_us();
     query_read(&bench->segments, &calls, read, &bench->buffers, &page);

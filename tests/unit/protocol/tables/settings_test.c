@@ -69,6 +69,7 @@ TEST(bounds_belong_to_it)
         const char *name, *sentence;
         uint64_t value;
         struct settings fresh = settings_default;
+        fresh.feature_level = row + 1 == SETTINGS_COUNT ? SETTINGS_LEVEL_KEYS : 1;
         CHECK(settings_row(&settings_default, row, &name, &value, &sentence));
         CHECK(merge_one(&fresh, name, value) == ERR_NONE);
     }
@@ -102,8 +103,7 @@ TEST(numbers_come_back_and_a_shorter_list_keeps_presets)
     uint8_t saved[SETTINGS_COUNT * 8];
     struct settings settings = settings_default, loaded;
     CHECK(merge(&settings, "limits.changes", 7, NULL) == ERR_NONE);
-    settings_save(&settings, saved);
-    CHECK(settings_load(SPAN(saved, sizeof saved), &loaded) == ERR_NONE);
+    CHECK(settings_load(SPAN(saved, settings_save(&settings, saved)), &loaded) == ERR_NONE);
     CHECK(memcmp(&loaded, &settings, sizeof loaded) == 0);
     CHECK(settings_load(SPAN(saved, 16), &loaded) == ERR_NONE);
     CHECK(loaded.min_age_s == 60 && loaded.changes == settings_default.changes);
@@ -129,3 +129,14 @@ TEST(the_feature_level_is_found_and_bounded)
 TEST_MAIN(T(the_feature_level_is_found_and_bounded), T(what_is_named_changes_and_nothing_else),
           T(a_wrong_one_spoils_all_and_is_named), T(bounds_belong_to_it), T(garbage_is_refused),
           T(numbers_come_back_and_a_shorter_list_keeps_presets))
+
+TEST(older_servers_never_meet_a_setting_of_feature_level_4)
+{
+    uint8_t saved[SETTINGS_COUNT * 8];
+    struct settings settings = settings_default;
+    CHECK(merge_one(&settings, "retention.deleted_s", 5) == ERR_BAD_REQUEST);
+    CHECK(settings_save(&settings, saved) == (size_t)9 * 8);
+    settings.feature_level = SETTINGS_LEVEL_KEYS;
+    CHECK(merge_one(&settings, "retention.deleted_s", 5) == ERR_NONE);
+    CHECK(settings_save(&settings, saved) == sizeof saved);
+}

@@ -73,7 +73,7 @@ static enum err cut(struct bench *bench, uint64_t first_id, uint64_t keep_index,
                     uint64_t settings_index)
 {
     struct bytes body = {0};
-    struct retention_cut cut = {first_id, keep_index, settings_index, {1}, false};
+    struct retention_cut cut = {first_id, keep_index, settings_index, {1}, false, 0};
     struct entry entry = {.kind = ENTRY_CUT};
     retention_encode(&cut, &body);
     entry.body = bytes_span(&body);
@@ -300,6 +300,11 @@ TEST(the_mark_comes_back_from_its_bytes)
             CHECK(hold(&bench, 2, "c", 4) == ERR_NONE);
         if (round == 2)
             bench.apply.at.parent = 7;
+        if (round == 3) {
+            bench.apply.at.ttl_from_id = 5;
+            bench.apply.at.forgotten_id = 3;
+            bench.apply.at.is_expiry_paused = true;
+        }
         for (uint64_t i = 0; round == 3 && i < HOLDERS_MAX - 1; i++) {
             char name[16];
             snprintf(name, sizeof name, "h%llu", (unsigned long long)i);
@@ -319,7 +324,7 @@ TEST(the_mark_comes_back_from_its_bytes)
         size_t size = state_mark_encode(&bench.apply.at, content);
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_NONE);
         CHECK(memcmp(&back, &bench.apply.at, sizeof back) == 0);
-        content[64 + HASH_SIZE] |= 32; /* what a later version may put there */
+        content[64 + HASH_SIZE] |= 64; /* what a later version may put there */
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_VERSION);
         content[64 + HASH_SIZE] &= (uint8_t)~32;
         size_t fewest = size - sizeof(struct settings); /* an older version may have had none */

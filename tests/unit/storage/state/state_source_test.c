@@ -14,10 +14,10 @@ static void write_key(struct state *state, uint64_t id)
 
 static uint64_t read_key(struct state_source *reader)
 {
-    uint64_t id = 0;
+    struct key_version version = {0};
     struct apply_source source = state_source_for_apply(reader);
-    CHECK(source.key(source.owner, SPAN_TEXT("k"), &id, NULL) == ERR_NONE);
-    return id;
+    CHECK(source.key(source.owner, SPAN_TEXT("k"), &version, NULL) == ERR_NONE);
+    return version.id;
 }
 
 TEST(a_slice_sees_one_state_and_the_next_slice_the_newest_one)
