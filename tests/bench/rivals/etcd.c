@@ -7,7 +7,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { GRPC_HEAD = 5, WINDOW = 16 << 20 };
+enum { GRPC_HEAD = 5, WINDOW = 16 << 20, PAGE_KEYS = 10000 };
 
 /* One call on its way. */
 struct put {
@@ -15,7 +15,12 @@ struct put {
     bool ok;
     struct bytes body;
     size_t sent;
+    uint64_t next_key, key_count; /* of a page of read_all */
+    bool is_watch;                /* its stream stays open */
+    struct bytes received;        /* of a watch */
 };
+
+static void read_page(struct conn *conn, uint32_t slot, uint64_t first, uint64_t count);
 
 /* Protocol buffers: a length-delimited field. */
 static void add_field(struct bytes *out, uint8_t number, struct span value)
@@ -39,7 +44,9 @@ static ssize_t read_body(nghttp2_session *session, int32_t stream, uint8_t *to, 
     (void)session, (void)stream, (void)owner;
     memcpy(to, put->body.data + put->sent, size);
     put->sent += size;
-    if (put->sent == put->body.size)
+    if (size == 0 && put->is_watch)
+        return NGHTTP2_ERR_DEFERRED;
+    if (put->sent == put->body.size && !put->is_watch)
         *flags |= NGHTTP2_DATA_FLAG_EOF;
     return (ssize_t)size;
 }
@@ -55,13 +62,55 @@ static int on_header(nghttp2_session *session, const nghttp2_frame *frame, const
     return 0;
 }
 
+static uint64_t take_varint(const uint8_t **at)
+{
+    uint64_t value = 0;
+    for (int shift = 0;; shift += 7) {
+        value |= (uint64_t)(**at & 127) << shift;
+        if (*(*at)++ < 128)
+            return value;
+    }
+}
+
+/* A WatchResponse begins with its header, whose third number is the revision. */
+static uint64_t revision_of(const uint8_t *response)
+{
+    uint64_t value = 0;
+    for (int field = 0; field < 4; field++) {
+        take_varint(&response);
+        value = take_varint(&response);
+    }
+    return value;
+}
+
+static int on_data(nghttp2_session *session, uint8_t flags, int32_t stream, const uint8_t *data,
+                   size_t size, void *owner)
+{
+    struct put *put = nghttp2_session_get_stream_user_data(session, stream);
+    if (put == NULL || !put->is_watch)
+        return 0;
+    struct bytes *received = &put->received;
+    bytes_append(received, data, size);
+    while (received->size >= GRPC_HEAD) {
+        size_t whole = GRPC_HEAD + __builtin_bswap32(load_u32(received->data + 1));
+        if (received->size < whole)
+            break;
+        load_watched(owner, revision_of(received->data + GRPC_HEAD));
+        received->size -= whole;
+        memmove(received->data, received->data + whole, received->size);
+    }
+    return 0;
+}
+
 static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, void *owner)
 {
     struct put *put = nghttp2_session_get_stream_user_data(session, stream);
-    (void)owner;
     if (put == NULL)
         return 0;
-    load_acked(put->slot, put->ok && error == 0);
+    if (put->ok && put->next_key < put->key_count)
+        read_page(owner, put->slot, put->next_key, put->key_count);
+    else
+        load_acked(put->slot, put->ok && error == 0);
     bytes_close(&put->body);
     bytes_free(put);
     return 0;
@@ -85,10 +134,12 @@ static bool open_etcd(struct conn *conn)
         return false;
     nghttp2_session_callbacks_set_on_header_callback(callbacks, on_header);
     nghttp2_session_callbacks_set_on_stream_close_callback(callbacks, on_close);
+    nghttp2_session_callbacks_set_on_data_chunk_recv_callback(callbacks, on_data);
     bool ok = nghttp2_session_client_new(&session, callbacks, conn) == 0;
     nghttp2_session_callbacks_del(callbacks);
     conn->own = session;
-    if (!ok || nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, 2) != 0)
+    if (!ok || nghttp2_submit_settings(session, NGHTTP2_FLAG_NONE, settings, 2) != 0 ||
+        nghttp2_session_set_local_window_size(session, NGHTTP2_FLAG_NONE, 0, WINDOW) != 0)
         return false;
     pump(conn);
     return load_say(conn);
@@ -162,6 +213,35 @@ static void read_etcd(struct conn *conn, uint32_t slot, bool linearizable)
     submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Range"), put);
 }
 
+/* The range ends where the page does, because etcd counts all keys in it whatever the limit. */
+static void read_page(struct conn *conn, uint32_t slot, uint64_t first, uint64_t count)
+{
+    static const uint8_t serializable[] = {7 << 3, 1};
+    struct put *put = begin_call(slot);
+    put->next_key = first + PAGE_KEYS;
+    put->key_count = count;
+    add_field(&put->body, 1, load_key(first));
+    add_field(&put->body, 2, load_key(put->next_key));
+    bytes_append(&put->body, serializable, sizeof serializable);
+    submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.KV/Range"), put);
+}
+
+static void read_all_etcd(struct conn *conn, uint32_t slot, uint64_t count)
+{
+    read_page(conn, slot, 0, count);
+}
+
+static void watch_etcd(struct conn *conn)
+{
+    SCOPED(bytes) create = {0};
+    struct put *put = begin_call(UINT32_MAX);
+    put->is_watch = true;
+    add_field(&create, 1, SPAN_TEXT("k"));
+    add_field(&create, 2, SPAN_TEXT("l"));
+    add_field(&put->body, 1, bytes_span(&create));
+    submit_call(conn, (nghttp2_nv)HEADER(":path", "/etcdserverpb.Watch/Watch"), put);
+}
+
 static size_t input_etcd(struct conn *conn)
 {
     ssize_t taken = nghttp2_session_mem_recv(conn->own, conn->in.data, conn->in.size);
@@ -172,5 +252,6 @@ static size_t input_etcd(struct conn *conn)
     return (size_t)taken;
 }
 
-const struct protocol protocol_etcd = {"etcd",     open_etcd, write_etcd,      pump,
-                                       input_etcd, read_etcd, write_batch_etcd};
+const struct protocol protocol_etcd = {"etcd",     open_etcd, write_etcd,       pump,
+                                       input_etcd, read_etcd, write_batch_etcd, read_all_etcd,
+                                       watch_etcd};

@@ -8,12 +8,16 @@
  *   preload    the same with 128 keys in each request, the most that etcd accepts by default
  *   overwrite  writes random ones of those keys
  *   get        reads random ones of them, linearizably
- *   local-get  the same from what the asked server has */
+ *   local-get  the same from what the asked server has
+ *   read-all   reads all of them, as the start of a watch does
+ *   watch      one connection writes KEYS new keys a second, and all others watch; the times are
+ *              those from an acknowledgement until a watcher has the write */
 #include "tests/bench/rivals/load.h"
 
 #include "cmd/changeagent/bench/histogram.h"
 #include "common/clock.h"
 #include "common/worker.h"
+#include "tests/bench/rivals/delivery.h"
 
 #include <arpa/inet.h>
 #include <errno.h>
@@ -25,11 +29,20 @@
 #include <sys/socket.h>
 #include <unistd.h>
 
-enum { CONNS_MAX = 64, OUTSTANDING_MAX = 65536, READ_SIZE = 256 << 10, WAIT_MS = 100 };
+enum { CONNS_MAX = 1024, OUTSTANDING_MAX = 65536, READ_SIZE = 256 << 10, WAIT_MS = 100 };
 
 enum { VALUE_SHIFTS = 4096, PRELOAD_KEYS = 128 };
 
-enum mode { MODE_APPEND, MODE_FILL, MODE_PRELOAD, MODE_OVERWRITE, MODE_GET, MODE_LOCAL_GET };
+enum mode {
+    MODE_APPEND,
+    MODE_FILL,
+    MODE_PRELOAD,
+    MODE_OVERWRITE,
+    MODE_GET,
+    MODE_LOCAL_GET,
+    MODE_READ_ALL,
+    MODE_WATCH
+};
 
 static struct {
     const struct protocol *protocol;
@@ -42,6 +55,8 @@ static struct {
     uint64_t acked, errors;
     bool measuring;
     struct histogram times;
+    struct delivery delivery;
+    uint32_t watching;
 } load;
 
 static void die(const char *what)
@@ -50,11 +65,16 @@ static void die(const char *what)
     exit(1);
 }
 
-struct span load_next_key(void)
+struct span load_key(uint64_t number)
 {
     static char key[32];
-    uint64_t number = load.mode <= MODE_PRELOAD ? load.next_key++ : (uint64_t)random() % load.keys;
     return SPAN(key, (size_t)snprintf(key, sizeof key, "k%020llu", (unsigned long long)number));
+}
+
+struct span load_next_key(void)
+{
+    bool is_new = load.mode <= MODE_PRELOAD || load.mode == MODE_WATCH;
+    return load_key(is_new ? load.next_key++ : (uint64_t)random() % load.keys);
 }
 
 static bool is_filled(void)
@@ -66,13 +86,23 @@ void load_acked(uint32_t slot, bool ok)
 {
     if (slot >= load.outstanding || load.started_us[slot] == 0)
         return;
-    if (load.measuring && ok) {
-        load.acked++;
+    load.acked += load.measuring && ok;
+    if (load.mode == MODE_WATCH)
+        delivery_add_write(&load.delivery, clock_now_us());
+    else if (load.measuring && ok)
         histogram_add(&load.times, clock_now_us() - load.started_us[slot]);
-    }
     load.errors += !ok;
     load.started_us[slot] = 0;
     load.idle[load.idle_count++] = slot;
+}
+
+void load_watched(struct conn *conn, uint64_t id)
+{
+    if (conn->start_id == 0) {
+        conn->start_id = id;
+        load.watching++;
+    }
+    delivery_add_event(&load.delivery, &conn->watched, id - conn->start_id, clock_now_us());
 }
 
 /* ---- one connection ---------------------------------------------------------------------------
@@ -159,7 +189,9 @@ static void write_all(int epoll, struct span payload)
         uint32_t slot = load.idle[--load.idle_count];
         load.started_us[slot] = now_us;
         struct conn *conn = &load.conns[slot % load.conn_count];
-        if (load.mode >= MODE_GET)
+        if (load.mode == MODE_READ_ALL)
+            load.protocol->read_all(conn, slot, load.keys);
+        else if (load.mode >= MODE_GET)
             load.protocol->read(conn, slot, load.mode == MODE_GET);
         else if (load.mode == MODE_PRELOAD)
             load.protocol->write_batch(conn, slot, next_value(payload), PRELOAD_KEYS);
@@ -180,20 +212,74 @@ static void write_all(int epoll, struct span payload)
     }
 }
 
+static void send_now(struct conn *conn)
+{
+    load.protocol->flush(conn);
+    if (!load_say(conn))
+        die("send");
+}
+
+/* With watchers it takes few at a time, so that writes leave on schedule. */
+static void receive(int epoll, int wait_ms)
+{
+    struct epoll_event events[64];
+    int count = epoll_wait(epoll, events, COUNT_OF(events), wait_ms);
+    for (int i = 0; i < count; i++) {
+        struct conn *conn = events[i].data.ptr;
+        if (!read_some(conn, MSG_DONTWAIT))
+            die("the server hung up");
+        load_taken(conn, load.protocol->input(conn));
+        if (load.mode == MODE_WATCH)
+            send_now(conn);
+    }
+}
+
+/* The writer's connection is read in every round, or its acknowledgements would seem late. */
+static void write_on_schedule(int epoll, uint64_t until_us, struct span payload)
+{
+    struct conn *writer = &load.conns[0];
+    for (uint64_t due_us = clock_now_us(); clock_now_us() < until_us; receive(epoll, 1)) {
+        if (!read_some(writer, MSG_DONTWAIT))
+            die("the server hung up");
+        load_taken(writer, load.protocol->input(writer));
+        for (; due_us <= clock_now_us() && load.idle_count > 0; due_us += 1000000 / load.keys) {
+            uint32_t slot = load.idle[--load.idle_count];
+            load.started_us[slot] = due_us;
+            load.protocol->write(writer, slot, next_value(payload));
+        }
+        send_now(writer);
+    }
+}
+
 static void run_for(int epoll, double seconds, struct span payload)
 {
     uint64_t until_us = clock_now_us() + (uint64_t)(seconds * 1e6);
-    struct epoll_event events[CONNS_MAX];
+    if (load.mode == MODE_WATCH)
+        write_on_schedule(epoll, until_us, payload);
     while (clock_now_us() < until_us && !(is_filled() && load.idle_count == load.outstanding)) {
         write_all(epoll, payload);
-        int count = epoll_wait(epoll, events, CONNS_MAX, WAIT_MS);
-        for (int i = 0; i < count; i++) {
-            struct conn *conn = events[i].data.ptr;
-            if (!read_some(conn, MSG_DONTWAIT))
-                die("the server hung up");
-            load_taken(conn, load.protocol->input(conn));
-        }
+        receive(epoll, WAIT_MS);
     }
+}
+
+static void begin_watches(int epoll)
+{
+    load.delivery.times = &load.times;
+    load.delivery.first_measured = UINT64_MAX;
+    for (uint32_t i = 1; i < load.conn_count; i++) {
+        load.protocol->watch(&load.conns[i]);
+        send_now(&load.conns[i]);
+    }
+    while (load.watching + 1 < load.conn_count)
+        receive(epoll, WAIT_MS);
+}
+
+/* What a watcher has not received yet counts with the time that it has waited. */
+static void end_watches(void)
+{
+    for (uint32_t i = 1; i < load.conn_count; i++)
+        delivery_add_event(&load.delivery, &load.conns[i].watched, load.delivery.acked,
+                           clock_now_us());
 }
 
 static double cpu_s(void)
@@ -217,12 +303,12 @@ static const struct protocol *choose(const char *name)
 
 static void choose_mode(const char *name, const char *keys)
 {
-    static const char *const names[] = {"append",    "fill", "preload",
-                                        "overwrite", "get",  "local-get"};
+    static const char *const names[] = {"append", "fill",      "preload",  "overwrite",
+                                        "get",    "local-get", "read-all", "watch"};
     while (load.mode < COUNT_OF(names) && strcmp(names[load.mode], name) != 0)
         load.mode++;
     load.keys = strtoull(keys, NULL, 10);
-    load.next_key = load.mode == MODE_APPEND ? clock_wall_ns(NULL) : 0;
+    load.next_key = load.mode == MODE_APPEND || load.mode == MODE_WATCH ? clock_wall_ns(NULL) : 0;
     srandom((unsigned)clock_now_us());
     errno = EINVAL;
     if (load.mode == COUNT_OF(names) || (load.mode != MODE_APPEND && load.keys == 0) ||
@@ -286,11 +372,16 @@ int main(int argc, char **argv)
     int epoll = epoll_create1(EPOLL_CLOEXEC);
     (void)worker_use_batch_priority(); /* as our own bench */
     open_all(argv[2], epoll);
+    if (load.mode == MODE_WATCH)
+        begin_watches(epoll);
     run_for(epoll, atof(argv[7]), SPAN(payload, size));
     load.measuring = true;
+    load.delivery.first_measured = load.delivery.acked;
     double cpu = cpu_s();
     uint64_t begin_us = clock_now_us();
     run_for(epoll, atof(argv[6]), SPAN(payload, size));
+    if (load.mode == MODE_WATCH)
+        end_watches();
     report((double)(clock_now_us() - begin_us) / 1e6, cpu_s() - cpu);
     return load.acked > 0 ? 0 : 1;
 }

@@ -11,9 +11,10 @@ struct conn {
     int fd;
     uint32_t number;
     struct bytes in, out;
-    size_t sent;     /* of `out` */
-    bool is_blocked; /* it waits for room to send the rest */
-    void *own;       /* of the protocol */
+    size_t sent;                /* of `out` */
+    bool is_blocked;            /* it waits for room to send the rest */
+    void *own;                  /* of the protocol */
+    uint64_t start_id, watched; /* of a watcher: where it began, and how many writes it has */
 };
 
 struct protocol {
@@ -30,6 +31,10 @@ struct protocol {
     void (*read)(struct conn *conn, uint32_t slot, bool linearizable);
     /* Like `write`, for `count` keys in one request. NULL if the system has no such request. */
     void (*write_batch)(struct conn *conn, uint32_t slot, struct span payload, uint32_t count);
+    /* Reads the first `count` keys, in pages. NULL if the system has no watches. */
+    void (*read_all)(struct conn *conn, uint32_t slot, uint64_t count);
+    /* Watches all keys, and calls load_watched() when it has begun and after each event. */
+    void (*watch)(struct conn *conn);
 };
 
 extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protocol_redis,
@@ -38,7 +43,12 @@ extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protoc
 /* Returns the key for the next write or read. It is valid until the next call. */
 struct span load_next_key(void);
 
+struct span load_key(uint64_t number);
+
 void load_acked(uint32_t slot, bool ok);
+
+/* The watcher has everything up to this id or revision. */
+void load_watched(struct conn *conn, uint64_t id);
 
 /* For `open`: sends what is in conn->out, then reads until `input` bytes contain `text`. */
 bool load_say(struct conn *conn);

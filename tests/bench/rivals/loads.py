@@ -3,12 +3,15 @@ system, and for a rate the ratio of ours to each other system."""
 import contextlib
 import functools
 import os
+import resource
 import statistics
 import subprocess
 import sys
 import tempfile
 import time
 
+import msgpack
+import zmq
 from systems import RIVALS, Load, Ours, result_of, tool
 
 FULL_SPEED = 256  # outstanding writes
@@ -195,5 +198,50 @@ def catch_up(options):
                             "memory_mb": round(ours.peak_memory_bytes() / 1e6)}}
 
 
+def watches(options):
+    resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
+    with clusters(only_etcd(options)) as systems:
+        yield compare("from the acknowledgement to each of 1000 watchers, with 100 writes a second", systems, options,
+                      Load(1001, 1001, options.size, options.seconds, 1, "watch", 100))
+    with clusters(only_etcd(options)) as systems:
+        for system in systems:
+            system.run(Load(16, options.connections, options.size, FOREVER_S, 0, "preload", 100_000))
+        yield compare("the first state of 100000 keys", systems, options,
+                      Load(1, 1, options.size, options.seconds, 1, "read-all", 100_000))
+
+
+def log_with_hits(ours, options, changes):
+    """Writes other keys, and ten changes of one key evenly between them. Returns a function that times a request."""
+    client = zmq.Context.instance().socket(zmq.REQ)
+    client.linger = 0
+    client.connect(ours.leader_node().places()["api"])
+
+    def ask(**fields):
+        begun = time.perf_counter()
+        client.send(msgpack.packb(fields))
+        return msgpack.unpackb(client.recv()), time.perf_counter() - begun
+    for _ in range(10):
+        ours.run(Load(16, options.connections, 16, FOREVER_S, 0, "preload", changes // 10))
+        ask(verb="put", txid=os.urandom(16), body=msgpack.packb({"changes": [{"key": "rare/key"}]}))
+
+    def microseconds(**fields):
+        replies = [ask(**fields) for _ in range(200)]
+        if any(len(reply.get("changes", ())) != 10 for reply, _ in replies):
+            raise tool.Failed("%s does not return the ten changes: %.300r" % (fields["verb"], replies[-1][0]))
+        return round(1e6 * statistics.median(seconds for _, seconds in replies))
+    return microseconds
+
+
+def history(options):
+    with clusters([]) as (small,), clusters([]) as (large,):
+        timers = [log_with_hits(small, options, 100_000), log_with_hits(large, options, options.keys)]
+        for fields in {"verb": "key_history", "key": "rare/key"}, {"verb": "list", "prefix": "rare/"}:
+            turns = [[timer(**fields) for timer in timers] for _ in range(options.turns)]
+            yield {"title": "%s with 10 hits, in 100000 changes and in %d" % (fields["verb"], options.keys),
+                   "ours": {"small_us": statistics.median(turn[0] for turn in turns),
+                            "large_us": statistics.median(turn[1] for turn in turns),
+                            "ratio": round(statistics.median(turn[1] / turn[0] for turn in turns), 2)}}
+
+
 LOADS = {"writes": writes, "sizes": sizes, "keys": many_keys, "gets": gets, "disk": disk, "distance": distance,
-         "catch-up": catch_up}
+         "catch-up": catch_up, "watch": watches, "history": history}

@@ -67,5 +67,5 @@ static size_t input_nats(struct conn *conn)
     return conn->in.size - rest.size;
 }
 
-const struct protocol protocol_nats = {"nats",     open_nats, write_nats, flush_nats,
-                                       input_nats, NULL,      NULL};
+const struct protocol protocol_nats = {"nats", open_nats, write_nats, flush_nats, input_nats,
+                                       NULL,   NULL,      NULL,       NULL};

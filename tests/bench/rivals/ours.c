@@ -41,13 +41,37 @@ static void flush_ours(struct conn *conn)
     zmtp_sent(&ours->zmtp, waiting.size);
 }
 
-static void on_reply(struct ours *ours, struct span frame)
+/* A request with a slot ends when it is synced; one without continues. */
+static void on_watch_page(struct conn *conn, const struct message *reply)
 {
+    const struct message_watch_page *page = &reply->watch_page;
+    struct ours *ours = conn->own;
+    if (page->synced && reply->request > 0) {
+        load_acked((uint32_t)reply->request - 1, true);
+        return;
+    }
+    if (page->synced)
+        load_watched(conn, page->id + 1); /* like a revision, it begins at 1 */
+    send_message(ours, &(struct message){.type = MESSAGE_WATCH_KEYS,
+                                         .request = reply->request,
+                                         .watch_keys = {.prefix = SPAN_TEXT("k"),
+                                                        .cursor = page->cursor,
+                                                        .resume = page->resume,
+                                                        .block_ms = 5000}});
+}
+
+static void on_reply(struct conn *conn, struct span frame)
+{
+    struct ours *ours = conn->own;
     struct message reply;
     const char *field;
     require(message_decode_map(frame, &reply, &field));
     if (reply.type == MESSAGE_HELLO_IS)
         ours->born = reply.hello_is.born;
+    else if (reply.type == MESSAGE_WATCH_PAGE)
+        on_watch_page(conn, &reply);
+    else if (reply.request == 0)
+        require(ERR_BAD_REQUEST); /* a watch has failed */
     else
         load_acked((uint32_t)reply.request - 1, reply.type != MESSAGE_FAILED);
     if (reply.type == MESSAGE_PUT_DONE)
@@ -65,7 +89,7 @@ static size_t input_ours(struct conn *conn)
         memcpy(buffer, conn->in.data + taken, size);
         zmtp_received(&ours->zmtp, size);
         while ((err = zmtp_next(&ours->zmtp, &message)) == ERR_NONE)
-            on_reply(ours, message.frames[0]);
+            on_reply(conn, message.frames[0]);
         require(err == ERR_NOT_FOUND ? ERR_NONE : err);
     }
     return conn->in.size;
@@ -138,5 +162,19 @@ static void read_ours(struct conn *conn, uint32_t slot, bool linearizable)
                                                       .consistency = SPAN_TEXT(consistency)}});
 }
 
-const struct protocol protocol_ours = {"ours",     open_ours, write_ours,      flush_ours,
-                                       input_ours, read_ours, write_batch_ours};
+static void read_all_ours(struct conn *conn, uint32_t slot, uint64_t count)
+{
+    send_message(conn->own, &(struct message){.type = MESSAGE_WATCH_KEYS,
+                                              .request = slot + 1,
+                                              .watch_keys.prefix = SPAN_TEXT("k")});
+}
+
+static void watch_ours(struct conn *conn)
+{
+    send_message(conn->own, &(struct message){.type = MESSAGE_WATCH_KEYS,
+                                              .watch_keys.prefix = SPAN_TEXT("k")});
+}
+
+const struct protocol protocol_ours = {"ours",           open_ours,     write_ours,
+                                       flush_ours,       input_ours,    read_ours,
+                                       write_batch_ours, read_all_ours, watch_ours};

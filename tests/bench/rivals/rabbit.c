@@ -244,5 +244,5 @@ static size_t input_rabbit(struct conn *conn)
     return conn->in.size - rest.size;
 }
 
-const struct protocol protocol_rabbit = {"rabbit",     open_rabbit, write_rabbit, flush_rabbit,
-                                         input_rabbit, NULL,        NULL};
+const struct protocol protocol_rabbit = {
+    "rabbit", open_rabbit, write_rabbit, flush_rabbit, input_rabbit, NULL, NULL, NULL, NULL};

@@ -93,5 +93,5 @@ static size_t input_redis(struct conn *conn)
     return conn->in.size - rest.size;
 }
 
-const struct protocol protocol_redis = {"redis",     open_redis, write_redis, flush_redis,
-                                        input_redis, NULL,       NULL};
+const struct protocol protocol_redis = {"redis", open_redis, write_redis, flush_redis, input_redis,
+                                        NULL,    NULL,       NULL,        NULL};
