@@ -3,7 +3,7 @@ import os
 import random
 
 from damage import sealed_files
-from harness import check, log_of, run_tool, status, wait_for, wait_leader
+from harness import check, log_of, run_tool, wait_for, wait_leader
 from keys_kit import Model, Watcher, count_changes, expect, history, list_ids, request, scan_at, trim, wait_level
 from large_values import verify
 from membership import add_node, words_to_add
@@ -42,7 +42,7 @@ def check_past(node, model, rng, count=12):
 
 
 def check_filters(node, model, first_id=1):
-    for fields in {"key": "a/1"}, {"key": "a"}, {"prefix": "a"}, {"prefix": "a/1"}, {"prefix": "b/c/"}, {"prefix": "z/"}:
+    for fields in [{"key": "a/1"}, {"key": "a"}] + [{"prefix": prefix} for prefix in ("a", "a/1", "b/c/", "z/")]:
         matches = fields["key"].__eq__ if "key" in fields else lambda key: key.startswith(fields["prefix"])
         wanted = [id for id in model.ids(matches) if id >= first_id]
         check(list_ids(node, since=first_id - 1, limit=7, **fields) == wanted, "list %r" % fields)
@@ -52,10 +52,11 @@ def check_filters(node, model, first_id=1):
 
 
 def purge(node, model):
-    """Trims up to the last change, and waits until the sealed segments are deleted."""
-    model.put(node, [("", b"end")])
+    """Trims up to the last change, and waits until the sealed segments are deleted. Returns its id."""
+    last = model.put(node, [("", b"end")])
     trim(node)
     wait_for("the deletion of segments", 60, lambda: len(segments(node)) == 1)
+    return last
 
 
 def test_the_past_is_exact_across_trims_restarts_and_a_snapshot(sandbox):
@@ -112,7 +113,6 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     start_with(older_programs(PREVIOUS), [node])
     wait_leader([node])
     write_some(node, model, rng, 40)
-    trimmed = model.put(node, [("", b"trimmed")])
     model.fill_segment(node)
     write_some(node, model, rng, 10)
     wait_for("a sealed file", 60, lambda: sealed_files(node))
@@ -125,7 +125,6 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     wait_for("the key section", 60, lambda: "event=keys_indexed" in log_of(node))
     check_filters(node, model)
     check_past(node, model, rng)
-    check(status(node)["first_id"] < trimmed, "the log was trimmed")
     purge(node, model)
     write_some(node, model, rng, 20)
     check_past(node, model, rng)
@@ -137,19 +136,19 @@ def test_a_log_that_was_trimmed_before_the_upgrade_names_its_earliest_point(sand
     start_with(older_programs(PREVIOUS), [node])
     wait_leader([node])
     model.put(node, [("lost", b"1"), ("kept", b"1"), ("same", b"1")])
-    trimmed = model.put(node, [("", b"")])
-    trim(node)
+    model.fill_segment(node)
+    trimmed = purge(node, model) - 1
     upgraded = model.put(node, [("lost", b"2")])
     node.stop()
     cluster.up()
     wait_level(node)
     model.put(node, [("kept", b"2")])
     for _ in range(2):
-        for key in "kept", "same", "lost":
-            found, state = scan_at(node, key=key, id=trimmed)
-            if state is None:  # the trimmed changes are still in the segment, so it may well know them
-                check(key == "lost" and found["earliest_id"] == upgraded, "%s: %r" % (key, found))
-            else:
-                check(state == {key: b"1"}, "%s was %r" % (key, state))
+        for key in "kept", "same":
+            check(scan_at(node, key=key, id=trimmed) == (trimmed, {key: b"1"}), "%s is not known" % key)
+        for fields in {"key": "lost"}, {"prefix": ""}:
+            failed, _ = scan_at(node, id=trimmed, **fields)
+            check((failed["error"], failed["earliest_id"]) == ("E_TRUNCATED", upgraded), "%r" % failed)
+        check(scan_at(node, id=upgraded) == (upgraded, model.state(upgraded)), "the earliest point is not known")
         node.stop()
         cluster.up()

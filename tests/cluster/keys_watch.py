@@ -6,7 +6,7 @@ import msgpack
 import zmq
 from catchup import backup
 from harness import check, context, status, wait_for, wait_leader
-from keys_kit import Model, Watcher, expect, request, set_settings, trim, try_put, wait_level
+from keys_kit import Model, Watcher, request, set_settings, trim, try_put, wait_level
 from restoring import restored
 
 

@@ -126,10 +126,6 @@ TEST(the_feature_level_is_found_and_bounded)
     CHECK(merge_one(&settings, "cluster.feature_level", SETTINGS_FEATURE_LEVEL) == ERR_NONE);
 }
 
-TEST_MAIN(T(the_feature_level_is_found_and_bounded), T(what_is_named_changes_and_nothing_else),
-          T(a_wrong_one_spoils_all_and_is_named), T(bounds_belong_to_it), T(garbage_is_refused),
-          T(numbers_come_back_and_a_shorter_list_keeps_presets))
-
 TEST(older_servers_never_meet_a_setting_of_feature_level_4)
 {
     uint8_t saved[SETTINGS_COUNT * 8];
@@ -140,3 +136,9 @@ TEST(older_servers_never_meet_a_setting_of_feature_level_4)
     CHECK(merge_one(&settings, "retention.deleted_s", 5) == ERR_NONE);
     CHECK(settings_save(&settings, saved) == sizeof saved);
 }
+
+TEST_MAIN(T(what_is_named_changes_and_nothing_else), T(a_wrong_one_spoils_all_and_is_named),
+          T(bounds_belong_to_it), T(garbage_is_refused),
+          T(numbers_come_back_and_a_shorter_list_keeps_presets),
+          T(the_feature_level_is_found_and_bounded),
+          T(older_servers_never_meet_a_setting_of_feature_level_4))

@@ -326,8 +326,9 @@ TEST(the_mark_comes_back_from_its_bytes)
         CHECK(memcmp(&back, &bench.apply.at, sizeof back) == 0);
         content[64 + HASH_SIZE] |= 64; /* what a later version may put there */
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_VERSION);
-        content[64 + HASH_SIZE] &= (uint8_t)~32;
-        size_t fewest = size - sizeof(struct settings); /* an older version may have had none */
+        content[64 + HASH_SIZE] &= (uint8_t)~64;
+        uint8_t saved[SETTINGS_COUNT * 8]; /* an older version may have had no settings */
+        size_t fewest = size - settings_save(&bench.apply.at.settings, saved);
         CHECK(state_mark_decode(SPAN(content, fewest - 1), &back) == ERR_CORRUPT);
         CHECK(state_mark_decode(SPAN(content, fewest), &back) == ERR_NONE);
     }
