@@ -43,12 +43,6 @@ static void on_reply(struct ca *ca, struct client_request *request, const struct
         watch->pause_ms = clock_now_ms() + PAUSE_MS;
 }
 
-static bool needs_request(const struct ca_watch *watch, uint64_t now_ms)
-{
-    return watch->request == NULL && watch->received == NULL && watch->error.code == CA_OK &&
-           now_ms >= watch->pause_ms;
-}
-
 static void start_request(struct ca_watch *watch)
 {
     struct client_request *request = watch_step_open_request(watch->ca, &watch->step);
@@ -63,12 +57,6 @@ static void start_request(struct ca_watch *watch)
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
-
-static bool has_event(const struct watch_events *events)
-{
-    return events->page != NULL &&
-           (events->reset || events->synced || events->next_row < ca_page_count(events->page));
-}
 
 static struct ca_watch_event take_event(struct watch_events *events)
 {
@@ -102,7 +90,7 @@ static void turn_page(struct ca_watch *watch)
                                     .id = step->id};
     span_to_string(events->cursor, sizeof events->cursor, SPAN_TEXT(step->cursor));
     watch->received = NULL;
-    if (!step->synced && needs_request(watch, clock_now_ms())) {
+    if (!step->synced && watch_needs_request(watch, clock_now_ms())) {
         start_request(watch);
         client_poll(watch->ca, 0);
     }
@@ -114,7 +102,7 @@ static enum ca_code wait_for_event(struct ca_watch *watch, uint32_t wait_ms)
     uint64_t end_ms = clock_now_ms() + wait_ms;
     for (;;) {
         turn_page(watch);
-        if (has_event(&watch->events))
+        if (watch_has_event(&watch->events))
             return CA_OK;
         if (watch->received != NULL)
             continue;
@@ -123,7 +111,7 @@ static enum ca_code wait_for_event(struct ca_watch *watch, uint32_t wait_ms)
             return client_fail_as(watch->ca, &watch->error);
         }
         uint64_t now_ms = clock_now_ms();
-        if (needs_request(watch, now_ms))
+        if (watch_needs_request(watch, now_ms))
             start_request(watch);
         if (client_poll(watch->ca, 0) > 0 || watch_is_due(watch, now_ms))
             continue;
@@ -131,12 +119,6 @@ static enum ca_code wait_for_event(struct ca_watch *watch, uint32_t wait_ms)
             return CA_AGAIN;
         client_poll(watch->ca, (uint32_t)(end_ms - now_ms));
     }
-}
-
-bool watch_is_due(const struct ca_watch *watch, uint64_t now_ms)
-{
-    return has_event(&watch->events) || watch->received != NULL || needs_request(watch, now_ms) ||
-           (watch->error.code != CA_OK && !watch->has_reported_error);
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
@@ -167,7 +149,7 @@ enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
                            const struct ca_watch_event **event)
 {
     *event = NULL;
-    enum ca_code code = has_event(&watch->events) ? CA_OK : wait_for_event(watch, wait_ms);
+    enum ca_code code = watch_has_event(&watch->events) ? CA_OK : wait_for_event(watch, wait_ms);
     if (code != CA_OK)
         return code;
     watch->event = take_event(&watch->events);

@@ -28,7 +28,24 @@ struct ca_watch {
     bool has_reported_error;
 };
 
+static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)
+{
+    return watch->request == NULL && watch->received == NULL && watch->error.code == CA_OK &&
+           now_ms >= watch->pause_ms;
+}
+
+static inline bool watch_has_event(const struct watch_events *events)
+{
+    return events->page != NULL &&
+           (events->reset || events->synced || events->next_row < ca_page_count(events->page));
+}
+
 /* Returns true if ca_watch_next has something to return or a request to send. */
-bool watch_is_due(const struct ca_watch *watch, uint64_t now_ms);
+static inline bool watch_is_due(const struct ca_watch *watch, uint64_t now_ms)
+{
+    return watch_has_event(&watch->events) || watch->received != NULL ||
+           watch_needs_request(watch, now_ms) ||
+           (watch->error.code != CA_OK && !watch->has_reported_error);
+}
 
 #endif

@@ -1,4 +1,4 @@
-/* read_past.c - the history of a key, and keys as they were at a point in the past. */
+/* past_reads.c - the history of a key, and keys as they were at a point in the past. */
 #include "client/c/client.h"
 
 #include "common/text.h"
