@@ -9,6 +9,7 @@
 #include "gateway/handlers/cors.h"
 #include "gateway/handlers/event_stream.h"
 #include "gateway/handlers/key_read.h"
+#include "gateway/handlers/key_watch.h"
 #include "gateway/handlers/metrics.h"
 #include "gateway/handlers/links.h"
 #include "gateway/handlers/page_files.h"
@@ -27,6 +28,8 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_key_read] = key_read_start,
     [ROUTE_key_write] = key_write_start,
     [ROUTE_key_delete] = key_write_start,
+    [ROUTE_key_history] = key_history_start,
+    [ROUTE_watch] = key_watch_start,
     [ROUTE_hooks] = hooks_start,
     [ROUTE_cluster] = members_start,
     [ROUTE_members] = members_start,

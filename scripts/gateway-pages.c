@@ -31,6 +31,7 @@ static void print_metrics(void)
 
 #define NONE  "no token"
 #define TERMS "its terms"
+#define KEYS  "`--read-keys`, or `--read '*'`"
 #define ALL   "`--read '*'`"
 
 /* What # and * stand for. */

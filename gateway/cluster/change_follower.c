@@ -34,6 +34,7 @@ static void add(struct change_follower *follower, const struct ca_row *row, stru
     change_json_write(row->id, row->ts, &change, json);
     print_cursor(follower, row->id, row->hash, item.cursor);
     item.tags = change.tags;
+    item.key = change.key;
     item.json = bytes_span(json);
     ring_add(follower->ring, &item);
 }
@@ -98,14 +99,20 @@ static enum ca_code run_once(struct change_follower *follower, struct ca *ca)
 static int run(void *self)
 {
     struct change_follower *follower = self;
+    bool was_denied = false;
     while (!stops(follower)) {
         if (!ring_wait_consumers(follower->ring, IDLE_MS))
             continue;
         struct ca *ca = cluster_handle_get(&follower->handle);
         if (ca != NULL && run_once(follower, ca) == CA_OK)
             continue;
-        log_warn("follower_restarts", kv_text("reason", ca != NULL ? ca_last_error(ca)->detail
-                                                                   : "no handle can be opened"));
+        /* Credentials that may read only by key are denied every time. */
+        bool is_denied = ca != NULL && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
+        if (!is_denied || !was_denied)
+            log_warn("follower_restarts",
+                     kv_text("reason",
+                             ca != NULL ? ca_last_error(ca)->detail : "no handle can be opened"));
+        was_denied = is_denied;
         poll(NULL, 0, PAUSE_MS);
         cluster_handle_close(&follower->handle); /* it would stay with the log that it knows */
     }

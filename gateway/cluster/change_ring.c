@@ -9,7 +9,7 @@ struct ring_stored {
     uint64_t id, ts;
     size_t size; /* of the whole */
     char cursor[CURSOR_TEXT_MAX];
-    struct span json;
+    struct span key, json;
     uint32_t tag_count;
     struct span tags[]; /* sorted */
 };
@@ -19,7 +19,7 @@ static struct ring_stored *store(const struct ring_item *item)
     size_t tags = 0, head = sizeof(struct ring_stored) + item->tags.count * sizeof(struct span);
     for (uint32_t i = 0; i < item->tags.count; i++)
         tags += item->tags.at[i].size;
-    size_t size = head + tags + item->json.size;
+    size_t size = head + tags + item->key.size + item->json.size;
     struct ring_stored *stored = bytes_zeroed(1, size);
     uint8_t *at = (uint8_t *)stored + head;
     stored->id = item->id;
@@ -32,6 +32,10 @@ static struct ring_stored *store(const struct ring_item *item)
         at += item->tags.at[i].size;
     }
     filter_sort_tags(stored->tags, stored->tag_count);
+    if (item->key.size > 0)
+        memcpy(at, item->key.data, item->key.size);
+    stored->key = SPAN(at, item->key.size);
+    at += item->key.size;
     memcpy(at, item->json.data, item->json.size);
     stored->json = SPAN(at, item->json.size);
     return stored;
@@ -42,6 +46,7 @@ static void fill_item(struct ring_item *item, const struct ring_stored *stored)
     item->id = stored->id;
     item->ts = stored->ts;
     memcpy(item->cursor, stored->cursor, sizeof item->cursor);
+    item->key = stored->key;
     item->json = stored->json;
     item->tags.count = stored->tag_count;
     memcpy(item->tags.at, stored->tags, stored->tag_count * sizeof *stored->tags);
@@ -50,6 +55,8 @@ static void fill_item(struct ring_item *item, const struct ring_stored *stored)
 /* The item comes from fill_item. */
 static bool matches(const struct ring_consumer *consumer, const struct ring_item *item)
 {
+    if (consumer->by_key && !key_filter_matches(consumer->waiter.filter, item->key))
+        return false;
     return item->ts >= consumer->since_time &&
            (filter_is_empty(&consumer->filter) ||
             filter_matches_sorted(&consumer->filter, &item->tags));
@@ -68,11 +75,31 @@ static bool is_behind(const struct ring *ring, const struct ring_consumer *consu
 {
     bool is_same_log = memcmp(consumer->position.cursor, ring->head.cursor, LOG_NAME_SIZE) == 0;
     bool is_usable = ring->live && is_same_log && consumer->permissions == ring->permissions;
+    if (consumer->by_key && consumer->position.id < ring->hidden_id)
+        return true;
     return !is_usable || consumer->position.id < ring->base;
 }
 
-static void wake(struct ring_consumer *consumer)
+/* Nothing up to the head has matched, or the consumer would have been removed earlier. */
+static void remove_waiter(struct ring *ring, struct ring_consumer *consumer)
 {
+    if (consumer->waiter.at == NULL)
+        return;
+    key_waiters_remove(ring->waiters, &consumer->waiter);
+    if (consumer->position.id < ring->head.id)
+        consumer->position = ring->head;
+}
+
+/* Returns the consumer after `at`, or the first one for NULL. */
+static struct ring_consumer *next_consumer(const struct ring *ring, const struct ring_consumer *at)
+{
+    struct ring_consumer *next = at != NULL ? at->next : ring->consumers[false];
+    return next != NULL || (at != NULL && at->by_key) ? next : ring->consumers[true];
+}
+
+static void wake(struct ring *ring, struct ring_consumer *consumer)
+{
+    remove_waiter(ring, consumer);
     consumer->waits = false;
     consumer->wake(consumer->owner);
 }
@@ -87,6 +114,7 @@ void ring_open(struct ring *ring)
     pthread_cond_init(&ring->has_consumers, &attributes);
     pthread_condattr_destroy(&attributes);
     pthread_mutex_init(&ring->lock, NULL);
+    ring->waiters = bytes_zeroed(1, sizeof *ring->waiters);
     ring->capacity = 1024;
     ring->items = bytes_zeroed(ring->capacity, sizeof(struct ring_stored *));
 }
@@ -119,6 +147,7 @@ void ring_close(struct ring *ring)
         return;
     clear(ring);
     bytes_free(ring->items);
+    bytes_free(ring->waiters);
     ring->items = NULL;
     pthread_cond_destroy(&ring->has_consumers);
     pthread_mutex_destroy(&ring->lock);
@@ -129,29 +158,30 @@ bool ring_wait_consumers(struct ring *ring, uint32_t wait_ms)
     uint64_t end_us = clock_now_us() + 1000ull * wait_ms;
     struct timespec end = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
     pthread_mutex_lock(&ring->lock);
-    if (ring->consumers == NULL)
+    if (ring->consumer_count == 0)
         pthread_cond_timedwait(&ring->has_consumers, &ring->lock, &end);
-    bool found = ring->consumers != NULL;
+    bool found = ring->consumer_count > 0;
     pthread_mutex_unlock(&ring->lock);
     return found;
 }
 
 static void wake_all(struct ring *ring)
 {
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
+    for (struct ring_consumer *at = NULL; (at = next_consumer(ring, at)) != NULL;)
         if (at->waits)
-            wake(at);
+            wake(ring, at);
 }
 
 void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t permissions)
 {
     pthread_mutex_lock(&ring->lock);
+    wake_all(ring);
     clear(ring);
+    ring->hidden_id = ring->confirmed.asked_ms = 0;
     ring->base = base->id;
     ring->head = *base;
     ring->permissions = permissions;
     ring->live = true;
-    wake_all(ring);
     pthread_mutex_unlock(&ring->lock);
 }
 
@@ -166,14 +196,42 @@ static void grow(struct ring *ring)
     ring->capacity *= 2;
 }
 
-/* Moves the waiting consumers to the head, or wakes them. `item` is the change there, or NULL. */
+/* Called before the head passes changes up to `id` that the ring lacks. Waiters by key read them at
+ * the next tick, which limits their reads when most changes are hidden. */
+static void hide(struct ring *ring, uint64_t id)
+{
+    ring->hidden_id = id;
+    for (struct ring_consumer *at = ring->consumers[true]; at != NULL && ring->waiters->count > 0;
+         at = at->next) {
+        if (at->waiter.at == NULL || at->position.id >= id)
+            continue;
+        remove_waiter(ring, at);
+        at->due_ms = 0;
+    }
+}
+
+struct arrival {
+    struct ring *ring;
+    const struct ring_item *item; /* the head is still before it */
+};
+
+static void wake_if_matching(void *context, void *owner)
+{
+    const struct arrival *arrival = context;
+    struct ring_consumer *consumer = owner;
+    if (consumer->position.id < arrival->item->id && matches(consumer, arrival->item))
+        wake(arrival->ring, consumer);
+}
+
+/* Moves the waiting consumers that do not select by key to the head, or wakes them. `item` is the
+ * change there, or NULL. */
 static void announce_head(struct ring *ring, const struct ring_item *item)
 {
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
+    for (struct ring_consumer *at = ring->consumers[false]; at != NULL; at = at->next) {
         if (!at->waits || at->position.id >= ring->head.id)
             continue;
         if (is_behind(ring, at) || (item != NULL && matches(at, item)))
-            wake(at);
+            wake(ring, at);
         else
             at->position = ring->head;
     }
@@ -187,6 +245,9 @@ void ring_add(struct ring *ring, const struct ring_item *item)
     pthread_mutex_lock(&ring->lock);
     if (ring->count == ring->capacity)
         grow(ring);
+    if (item->id > ring->head.id + 1)
+        hide(ring, item->id - 1);
+    key_waiters_find(ring->waiters, item->key, wake_if_matching, &(struct arrival){ring, &sorted});
     set_position(&ring->head, item);
     ring->bytes += stored->size;
     *slot_of(ring, ring->count++) = stored;
@@ -200,6 +261,7 @@ void ring_advance(struct ring *ring, const struct ring_position *position)
 {
     pthread_mutex_lock(&ring->lock);
     if (position->id > ring->head.id) {
+        hide(ring, position->id);
         ring->head = *position;
         announce_head(ring, NULL);
     }
@@ -219,11 +281,12 @@ void ring_stop(struct ring *ring)
 void ring_join(struct ring *ring, struct ring_consumer *consumer)
 {
     pthread_mutex_lock(&ring->lock);
-    consumer->next = ring->consumers;
-    consumer->at = &ring->consumers;
+    consumer->waiter.owner = consumer;
+    consumer->at = &ring->consumers[consumer->by_key];
+    consumer->next = *consumer->at;
     if (consumer->next != NULL)
         consumer->next->at = &consumer->next;
-    ring->consumers = consumer;
+    *consumer->at = consumer;
     ring->consumer_count++;
     pthread_cond_signal(&ring->has_consumers);
     pthread_mutex_unlock(&ring->lock);
@@ -234,6 +297,7 @@ void ring_leave(struct ring *ring, struct ring_consumer *consumer)
     if (consumer->at == NULL)
         return;
     pthread_mutex_lock(&ring->lock);
+    remove_waiter(ring, consumer);
     *consumer->at = consumer->next;
     if (consumer->next != NULL)
         consumer->next->at = consumer->at;
@@ -303,6 +367,8 @@ bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_m
     pthread_mutex_lock(&ring->lock);
     bool has_news = is_behind(ring, consumer) || consumer->position.id < ring->head.id;
     bool waits = !has_news && begin_wait(consumer, due_ms);
+    if (waits && consumer->by_key)
+        key_waiters_add(ring->waiters, &consumer->waiter);
     pthread_mutex_unlock(&ring->lock);
     return waits;
 }
@@ -315,12 +381,56 @@ bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_
     return waits;
 }
 
+bool ring_sleep(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms)
+{
+    pthread_mutex_lock(&ring->lock);
+    bool waits = begin_wait(consumer, due_ms);
+    pthread_mutex_unlock(&ring->lock);
+    return waits;
+}
+
+bool ring_has_ended(struct ring *ring, const struct ring_consumer *consumer)
+{
+    pthread_mutex_lock(&ring->lock);
+    bool ended = consumer->ended;
+    pthread_mutex_unlock(&ring->lock);
+    return ended;
+}
+
+static bool is_recent(const struct ring_confirmation *confirmed, uint64_t now_ms)
+{
+    return confirmed->asked_ms > 0 && now_ms < confirmed->asked_ms + RING_CONFIRMED_MS;
+}
+
+void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
+                  const struct ring_confirmation *confirmed)
+{
+    pthread_mutex_lock(&ring->lock);
+    bool is_better = confirmed->position.id >= ring->confirmed.position.id ||
+                     !is_recent(&ring->confirmed, confirmed->asked_ms);
+    if (is_better && !is_behind(ring, consumer))
+        ring->confirmed = *confirmed;
+    pthread_mutex_unlock(&ring->lock);
+}
+
+bool ring_find_confirmed(struct ring *ring, const struct ring_consumer *consumer, uint64_t min_id,
+                         uint64_t now_ms, struct ring_confirmation *confirmed)
+{
+    pthread_mutex_lock(&ring->lock);
+    *confirmed = ring->confirmed;
+    uint64_t id = confirmed->position.id;
+    bool found = is_recent(confirmed, now_ms) && !is_behind(ring, consumer) && min_id <= id &&
+                 id <= consumer->position.id;
+    pthread_mutex_unlock(&ring->lock);
+    return found;
+}
+
 void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends)
 {
     pthread_mutex_lock(&ring->lock);
     consumer->ended |= ends;
     if (consumer->waits)
-        wake(consumer);
+        wake(ring, consumer);
     pthread_mutex_unlock(&ring->lock);
 }
 
@@ -335,21 +445,21 @@ struct ring_position ring_position(struct ring *ring, const struct ring_consumer
 void ring_tick(struct ring *ring, uint64_t now_ms)
 {
     pthread_mutex_lock(&ring->lock);
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next)
+    for (struct ring_consumer *at = NULL; (at = next_consumer(ring, at)) != NULL;)
         if (at->waits && at->due_ms <= now_ms)
-            wake(at);
+            wake(ring, at);
     pthread_mutex_unlock(&ring->lock);
 }
 
 void ring_end(struct ring *ring, const struct tokens *tokens)
 {
     pthread_mutex_lock(&ring->lock);
-    for (struct ring_consumer *at = ring->consumers; at != NULL; at = at->next) {
+    for (struct ring_consumer *at = NULL; (at = next_consumer(ring, at)) != NULL;) {
         if (tokens != NULL && at->rights != NULL && tokens_have(tokens, at->rights))
             continue;
         at->ended = true;
         if (at->waits)
-            wake(at);
+            wake(ring, at);
     }
     pthread_mutex_unlock(&ring->lock);
 }

@@ -2,18 +2,21 @@
  *
  * One thread adds the changes (change_follower.h). Consumers are event streams and long polls: each
  * has a position, and no queue. A consumer that the ring cannot serve reads from the cluster. Ids
- * have gaps if the gateway's credentials do not permit it to read every change. */
+ * have gaps if the gateway's credentials do not permit it to read every change. A consumer that
+ * selects by key reads such gaps from the cluster, because permissions by key may cover them. While
+ * it waits, changes of other keys cost nothing for it. */
 #ifndef GATEWAY_CLUSTER_CHANGE_RING_H
 #define GATEWAY_CLUSTER_CHANGE_RING_H
 
 #include "common/bytes.h"
+#include "gateway/cluster/key_waiters.h"
 #include "gateway/http/tokens.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/filter.h"
 
 #include <pthread.h>
 
-enum { RING_BYTES_MAX = 16 << 20, RING_PAUSE_MS = 250 };
+enum { RING_BYTES_MAX = 16 << 20, RING_PAUSE_MS = 250, RING_CONFIRMED_MS = 1000 };
 
 /* Copies a cursor of the client library. */
 static inline void ring_copy_cursor(char to[CURSOR_TEXT_MAX], const char *cursor)
@@ -27,6 +30,7 @@ struct ring_item {
     uint64_t id, ts;
     char cursor[CURSOR_TEXT_MAX]; /* behind this change */
     struct texts tags;            /* to be matched when it is added; they are lent by the row */
+    struct span key;
     struct span json;
 };
 
@@ -36,12 +40,21 @@ struct ring_position {
     char cursor[CURSOR_TEXT_MAX];
 };
 
+/* A position that a node has reported as the end of a put. */
+struct ring_confirmation {
+    struct ring_position position;
+    uint64_t asked_ms;
+    bool is_stale; /* the node had no leader */
+};
+
 struct ring_consumer {
     struct ring_consumer *next, **at; /* in the list of the ring */
     struct ring_position position;
-    uint64_t permissions;         /* with which it last read from the cluster */
-    uint64_t since_time;          /* earlier changes do not match */
-    struct filter filter;         /* points to the lists of the request */
+    uint64_t permissions; /* with which it last read from the cluster */
+    uint64_t since_time;  /* earlier changes do not match */
+    struct filter filter; /* points to the lists of the request */
+    bool by_key;          /* changes must also match waiter.filter; set before ring_join */
+    struct key_waiter waiter;
     const struct rights *rights;  /* NULL: there are no tokens */
     uint64_t due_ms;              /* wakes then at the latest */
     bool waits, ended;            /* ended: by ring_end */
@@ -61,8 +74,12 @@ struct ring {
     struct ring_position head; /* ... and up to this position */
     uint64_t permissions;      /* with which the changes were read */
     size_t bytes;
-    bool live; /* false: no changes are being added */
-    struct ring_consumer *consumers;
+    bool live;                          /* false: no changes are being added */
+    uint64_t hidden_id;                 /* the newest change that is missing in the ring; 0: none */
+    struct ring_confirmation confirmed; /* an `asked_ms` of 0: there is none */
+    struct ring_consumer *consumers[2]; /* indexed by `by_key` */
+    /* Consumers by key that wait at the head. Their positions move only when they are removed. */
+    struct key_waiters *waiters;
     uint64_t consumer_count;
 };
 
@@ -109,10 +126,25 @@ bool ring_wait(struct ring *ring, struct ring_consumer *consumer, uint64_t due_m
  * there is worth another try. Returns false if the ring can serve it by now. */
 bool ring_pause(struct ring *ring, struct ring_consumer *consumer, uint64_t now_ms);
 
+/* Begins to wait until this time at the latest, even if there are changes to read. Returns false if
+ * the consumer has ended. */
+bool ring_sleep(struct ring *ring, struct ring_consumer *consumer, uint64_t due_ms);
+
+bool ring_has_ended(struct ring *ring, const struct ring_consumer *consumer);
+
+/* Shares the confirmation of the consumer's position with the other consumers. */
+void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
+                  const struct ring_confirmation *confirmed);
+
+/* Finds a confirmation between `min_id` and the consumer's position that is not older than
+ * RING_CONFIRMED_MS. Returns false if there is none. */
+bool ring_find_confirmed(struct ring *ring, const struct ring_consumer *consumer, uint64_t min_id,
+                         uint64_t now_ms, struct ring_confirmation *confirmed);
+
 /* Wakes the consumer if it waits. With `ends`, it never waits again. */
 void ring_interrupt(struct ring *ring, struct ring_consumer *consumer, bool ends);
 
-/* Copies the position, which moves on while the consumer waits. */
+/* Copies the position of a consumer that does not wait. It has moved on during a wait. */
 struct ring_position ring_position(struct ring *ring, const struct ring_consumer *consumer);
 
 /* Wakes those that are due. */

@@ -35,6 +35,7 @@ struct gateway {
     struct http_limits limits;   /* of each client, unless its token has its own */
     struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
+    bool confirms;               /* atomic: a quiet watch is asking a node; see key_watch.c */
     bool checks_host;            /* only loopback names are accepted in Host */
     bool asks_for_token;         /* tokens are used: what needs a right needs a token */
 };

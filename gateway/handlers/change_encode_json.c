@@ -2,14 +2,31 @@
 
 #include "protocol/export/change_json.h"
 #include "common/json_scan.h"
+#include "common/text.h"
+#include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
 #include <stdio.h>
 
 #define CLIENT_HEADER "http-client"
 
-/* Copies the headers without ours, and adds it for a token. Appends nothing if none are left. */
-static void set_headers(struct span headers, const struct rights *rights, struct bytes *out)
+/* The start of a body depends on its changes, so they are collected first. */
+struct encoder {
+    const struct encode_options *options;
+    struct bytes changes;
+    uint32_t count;
+    bool has_ttl;
+};
+
+static void encoder_close(struct encoder *encoder)
+{
+    bytes_close(&encoder->changes);
+}
+
+/* Copies the headers without ours, and adds it for a token. A TTL above 0 replaces the one in the
+ * headers. Appends nothing if none are left. */
+static void set_headers(struct span headers, const struct rights *rights, uint64_t ttl_s,
+                        struct bytes *out)
 {
     SCOPED(bytes) pairs = {0};
     struct wire_value map, name, value;
@@ -17,6 +34,8 @@ static void set_headers(struct span headers, const struct rights *rights, struct
     bool has_map = headers.size > 0 && wire_next(&headers, &map);
     while (has_map && wire_next(&headers, &name) && wire_next(&headers, &value)) {
         if (span_is(name.bytes, CLIENT_HEADER))
+            continue;
+        if (ttl_s > 0 && span_is(name.bytes, TTL_HEADER))
             continue;
         wire_pack_text(&pairs, name.bytes);
         wire_pack_text(&pairs, value.bytes);
@@ -27,28 +46,60 @@ static void set_headers(struct span headers, const struct rights *rights, struct
         wire_pack_text(&pairs, SPAN_TEXT(rights->name));
         count++;
     }
+    if (ttl_s > 0) {
+        char digits[U64_DIGITS_MAX];
+        size_t size = format_u64(ttl_s, digits);
+        wire_pack_text(&pairs, SPAN_TEXT(TTL_HEADER));
+        wire_pack_text(&pairs, SPAN(digits, size));
+        count++;
+    }
     if (count == 0)
         return;
     wire_pack_map(out, count);
     bytes_append_span(out, bytes_span(&pairs));
 }
 
-enum err change_encode_for(const struct change *change, const struct rights *rights,
-                           struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+static enum err check_rights(const struct change *change, const struct rights *rights,
+                             char wrong[ENCODE_WRONG_MAX])
+{
+    if (rights == NULL || terms_let_write(&rights->write, change) ||
+        key_prefixes_let_write(&rights->write_keys, &rights->write, change))
+        return ERR_NONE;
+    snprintf(wrong, ENCODE_WRONG_MAX,
+             "the token %s may not write this: each tag, and the key, must lie within its "
+             "terms, and there must be a tag, except in a deletion without data; a key within its "
+             "--write-keys needs no tag",
+             rights->name);
+    return ERR_DENIED;
+}
+
+static enum err add_change(struct encoder *encoder, const struct change *change,
+                           char wrong[ENCODE_WRONG_MAX])
 {
     SCOPED(bytes) headers = {0};
     struct change own = *change;
-    if (rights != NULL && !terms_let_write(&rights->write, change)) {
-        snprintf(wrong, ENCODE_WRONG_MAX,
-                 "the token %s may not write this: each tag, and the key, must lie within its "
-                 "terms, and there must be a tag, except in a deletion without data",
-                 rights->name);
-        return ERR_DENIED;
-    }
-    set_headers(change->headers, rights, &headers);
+    const struct encode_options *options = encoder->options;
+    TRY(check_rights(change, options->rights, wrong));
+    set_headers(change->headers, options->rights, change->removes ? 0 : options->ttl_s, &headers);
     own.headers = bytes_span(&headers);
-    change_body_add(body, &own);
+    const char *reason = ttl_check(&own);
+    if (reason != NULL) {
+        snprintf(wrong, ENCODE_WRONG_MAX, "%s", reason);
+        return ERR_BAD_REQUEST;
+    }
+    encoder->has_ttl |= ttl_of(&own) > 0;
+    encoder->count++;
+    change_body_add(&encoder->changes, &own);
     return ERR_NONE;
+}
+
+/* With the feature level, a cluster that would ignore a TTL rejects the put. */
+static void write_body(const struct encoder *encoder, struct bytes *body)
+{
+    const struct change_terms terms = {.expect = encoder->options->expect,
+                                       .feature_level = encoder->has_ttl ? CHANGE_LEVEL_KEYS : 0};
+    change_body_begin_on(body, &terms, encoder->count);
+    bytes_append_span(body, bytes_span(&encoder->changes));
 }
 
 static bool is_ignored(struct span name, struct span value)
@@ -76,14 +127,13 @@ static enum err check_used(struct span object, char wrong[ENCODE_WRONG_MAX])
     return ERR_BAD_REQUEST;
 }
 
-static enum err encode_one(struct span value, const struct rights *rights, struct bytes *body,
-                           char wrong[ENCODE_WRONG_MAX])
+static enum err encode_one(struct encoder *encoder, struct span value, char wrong[ENCODE_WRONG_MAX])
 {
     SCOPED(change_json) json = {0};
     TRY(change_json_read(&json, value, wrong));
     if (json.change.data.size == 0)
         TRY(check_used(value, wrong));
-    return change_encode_for(&json.change, rights, body, wrong);
+    return add_change(encoder, &json.change, wrong);
 }
 
 /* Finds the array of {"changes":[…]}. An empty span: it is a single change. */
@@ -106,8 +156,7 @@ static enum err find_list(struct span text, struct span *list, char wrong[ENCODE
     return ERR_BAD_REQUEST;
 }
 
-static enum err encode_list(struct span list, const struct rights *rights, struct bytes *body,
-                            char wrong[ENCODE_WRONG_MAX])
+static enum err encode_list(struct encoder *encoder, struct span list, char wrong[ENCODE_WRONG_MAX])
 {
     struct span rest = list, item;
     uint32_t count = 0, at = 0;
@@ -118,10 +167,9 @@ static enum err encode_list(struct span list, const struct rights *rights, struc
                  count);
         return count == 0 ? ERR_BAD_REQUEST : ERR_LIMIT;
     }
-    change_body_begin(body, count);
     for (rest = list; json_next_item(&rest, &item); at++) {
         char reason[ENCODE_WRONG_MAX];
-        enum err err = encode_one(item, rights, body, reason);
+        enum err err = encode_one(encoder, item, reason);
         if (err != ERR_NONE) {
             snprintf(wrong, ENCODE_WRONG_MAX, "changes[%u]: %.480s", at, reason);
             return err;
@@ -130,9 +178,10 @@ static enum err encode_list(struct span list, const struct rights *rights, struc
     return ERR_NONE;
 }
 
-enum err change_encode_json(struct span text, const struct rights *rights, struct bytes *body,
-                            char wrong[ENCODE_WRONG_MAX])
+enum err change_encode_json(struct span text, const struct encode_options *options,
+                            struct bytes *body, char wrong[ENCODE_WRONG_MAX])
 {
+    SCOPED(encoder) encoder = {.options = options};
     struct json_fault fault;
     struct span list;
     if (text.size >= 3 && memcmp(text.data, "\xef\xbb\xbf", 3) == 0) /* byte-order mark */
@@ -144,8 +193,16 @@ enum err change_encode_json(struct span text, const struct rights *rights, struc
     }
     text = json_trim(text);
     TRY(find_list(text, &list, wrong));
-    if (list.size > 0)
-        return encode_list(list, rights, body, wrong);
-    change_body_begin(body, 1);
-    return encode_one(text, rights, body, wrong);
+    TRY(list.size > 0 ? encode_list(&encoder, list, wrong) : encode_one(&encoder, text, wrong));
+    write_body(&encoder, body);
+    return ERR_NONE;
+}
+
+enum err change_encode_one(const struct change *change, const struct encode_options *options,
+                           struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+{
+    SCOPED(encoder) encoder = {.options = options};
+    TRY(add_change(&encoder, change, wrong));
+    write_body(&encoder, body);
+    return ERR_NONE;
 }

@@ -6,14 +6,22 @@
 
 enum { ENCODE_WRONG_MAX = 512 };
 
-/* Encodes one change, or those of {"changes":[…]}. `rights` may be NULL.
+/* What a request adds to its changes. Zeroed adds nothing. */
+struct encode_options {
+    const struct rights *rights; /* NULL: there are no tokens */
+    struct span expect;          /* as in struct change_terms */
+    uint64_t ttl_s;              /* for the changes that are not deletions; 0: none */
+};
+
+/* Appends the body for one change, or for those of {"changes":[…]}. The header http-client of each
+ * change names the token; nobody else can set it.
  * ERR_BAD_REQUEST, ERR_LIMIT, ERR_DENIED: `wrong` gets a sentence that names the place. */
-MUST_USE enum err change_encode_json(struct span text, const struct rights *rights,
+MUST_USE enum err change_encode_json(struct span text, const struct encode_options *options,
                                      struct bytes *body, char wrong[ENCODE_WRONG_MAX]);
 
-/* Adds a change to a body. Its header http-client names the token; nobody else can set it.
- * ERR_DENIED: the token may not write it. */
-MUST_USE enum err change_encode_for(const struct change *change, const struct rights *rights,
-                                    struct bytes *body, char wrong[ENCODE_WRONG_MAX]);
+/* The same for a change that is not JSON. */
+MUST_USE enum err change_encode_one(const struct change *change,
+                                    const struct encode_options *options, struct bytes *body,
+                                    char wrong[ENCODE_WRONG_MAX]);
 
 #endif

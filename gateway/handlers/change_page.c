@@ -193,6 +193,7 @@ static void open_poll(struct http_request *request)
         .wake = resume,
         .owner = request,
     };
+    change_query_select_keys(params, &poll->consumer);
     request->poll = poll;
     request->on_hangup = end_poll;
     http_loop_watch(&request->gateway->loop, request);

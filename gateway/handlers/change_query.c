@@ -5,10 +5,16 @@
 
 #include <stdio.h>
 
+static struct key_filter key_filter_of(const struct params *params)
+{
+    bool is_prefix = !params_has(params, PARAM_KEY);
+    return (struct key_filter){params->text[is_prefix ? PARAM_PREFIX : PARAM_KEY], is_prefix};
+}
+
 bool change_query_allow(struct http_request *request)
 {
     struct texts *tags = &request->params.lists[0];
-    if (rights_read_all(request->rights))
+    if (rights_read_keys(request->rights, key_filter_of(&request->params).text))
         return true;
     const struct terms *terms = &request->rights->read;
     for (uint32_t i = 0; i < tags->count; i++)
@@ -21,8 +27,17 @@ bool change_query_allow(struct http_request *request)
         *tags = terms->list;
     if (tags->count == 0)
         http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
-                         "the token may not read anything");
+                         request->rights->read_keys.list.count > 0
+                             ? "the token may read only by key; add a key or prefix that lies "
+                               "within its --read-keys"
+                             : "the token may not read anything");
     return tags->count > 0;
+}
+
+void change_query_select_keys(const struct params *params, struct ring_consumer *consumer)
+{
+    consumer->waiter.filter = key_filter_of(params);
+    consumer->by_key = consumer->waiter.filter.text.size > 0;
 }
 
 void change_query_drop_relative_time(struct params *params)
@@ -40,6 +55,11 @@ bool change_query_check_start(struct http_request *request)
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
                          "oldest: cannot be combined with since, cursor or since-time; give only "
                          "one start");
+        return false;
+    }
+    if (params_has(params, PARAM_KEY) && params_has(params, PARAM_PREFIX)) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "key: cannot be combined with prefix; give only one of them");
         return false;
     }
     if (params_has(params, PARAM_CURSOR))
@@ -156,6 +176,8 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
                                struct change_query_size size, struct ca_page **page,
                                struct ca_error *error)
 {
+    const struct ca_key_filter keys = {(const char *)request->params.text[PARAM_KEY].data,
+                                       (const char *)request->params.text[PARAM_PREFIX].data};
     struct change_query query;
     struct ca *ca = reader_handle(reader);
     *error = (struct ca_error){.code = CA_NOMEM};
@@ -164,7 +186,7 @@ enum ca_code change_query_read(const struct http_request *request, struct reader
     query.query.bytes = size.bytes;
     if (ca == NULL || resolve(&query, request->rights, ca, error) != CA_OK)
         return error->code;
-    while (ca_list(ca, &query.query, page) != CA_OK) {
+    while (ca_list_keys(ca, &query.query, &keys, page) != CA_OK) {
         *error = *ca_last_error(ca);
         if (error->code != CA_TRUNCATED ||
             !avoid_trimmed(&query.query, &request->params, error->first_id))

@@ -2,6 +2,7 @@
 #ifndef GATEWAY_HANDLERS_CHANGE_QUERY_H
 #define GATEWAY_HANDLERS_CHANGE_QUERY_H
 
+#include "gateway/cluster/change_ring.h"
 #include "gateway/http/http_request.h"
 
 enum { QUERY_BYTES = 1 << 20 };
@@ -11,13 +12,17 @@ struct change_query_size {
     uint32_t changes, bytes;
 };
 
-/* Limits the lists of tags to what the token may read. False: it may not; the reply says so. */
+/* Limits the lists of tags to what the token may read, unless its permissions by key cover the
+ * request. False: it may not; the reply says so. */
 bool change_query_allow(struct http_request *request);
+
+/* Makes a consumer of the ring select by the parameter `key` or `prefix`, if there is one. */
+void change_query_select_keys(const struct params *params, struct ring_consumer *consumer);
 
 /* For a client that resumes: evaluated again, a relative `since-time` would skip changes. */
 void change_query_drop_relative_time(struct params *params);
 
-/* Returns false if the parameters name starts that exclude each other; the reply says so. */
+/* Returns false if parameters exclude each other; the reply says so. */
 bool change_query_check_start(struct http_request *request);
 
 /* Makes the request continue at a cursor, which is borrowed, instead of its original start. */

@@ -1,12 +1,15 @@
 #include "gateway/handlers/change_write.h"
 
 #include "common/json_out.h"
+#include "common/text.h"
+#include "common/time_parse.h"
 #include "gateway/handlers/change_encode_json.h"
 #include "gateway/handlers/change_query.h"
 #include "gateway/http/preconditions.h"
 #include "gateway/cluster/read_job.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/inheritance.h"
+#include "protocol/log/ttl.h"
 
 #include <stdio.h>
 #include <strings.h>
@@ -116,13 +119,73 @@ static bool check_put(struct http_request *request, struct put *put, enum err er
     return false;
 }
 
+static enum err read_ttl(struct span text, uint64_t *ttl_s, char wrong[ENCODE_WRONG_MAX])
+{
+    bool is_time = parse_u64(text, ttl_s) || duration_parse((const char *)text.data, ttl_s);
+    if (is_time && *ttl_s >= 1 && *ttl_s <= TTL_MAX_S)
+        return ERR_NONE;
+    snprintf(wrong, ENCODE_WRONG_MAX,
+             "ttl: must be from 1 to %d seconds (ten years), as in 30, 90s or 2d", TTL_MAX_S);
+    return ERR_BAD_REQUEST;
+}
+
+/* The prefix may itself contain an equals sign. */
+static enum err read_if_prefix(const struct http_request *request, struct condition *condition,
+                               char wrong[ENCODE_WRONG_MAX])
+{
+    const char *text = (const char *)request->params.text[PARAM_IF_PREFIX].data;
+    const char *equals = strrchr(text, '=');
+    if (equals == NULL || equals == text || equals - text > CHANGE_KEY_MAX ||
+        !parse_u64(SPAN_TEXT(equals + 1), &condition->id)) {
+        snprintf(wrong, ENCODE_WRONG_MAX,
+                 "if-prefix: must be a prefix of 1 to %d bytes and the id of a change, as in "
+                 "flags/=17",
+                 CHANGE_KEY_MAX);
+        return ERR_BAD_REQUEST;
+    }
+    condition->is_prefix = true;
+    condition->name = SPAN(text, (size_t)(equals - text));
+    if (rights_expect_prefix(request->rights, condition->name))
+        return ERR_NONE;
+    snprintf(wrong, ENCODE_WRONG_MAX,
+             "if-prefix: the token %s needs --read-keys or --write-keys that cover this prefix",
+             request->rights->name);
+    return ERR_DENIED;
+}
+
+/* Reads `ttl` and `if-prefix`. `of_key` may be NULL; otherwise it becomes the first condition. The
+ * options borrow `expect`. */
+static enum err read_options(const struct http_request *request, const struct condition *of_key,
+                             struct bytes *expect, struct encode_options *options,
+                             char wrong[ENCODE_WRONG_MAX])
+{
+    struct condition conditions[2] = {0};
+    uint32_t count = 0;
+    *options = (struct encode_options){.rights = request->rights};
+    if (params_has(&request->params, PARAM_TTL))
+        TRY(read_ttl(request->params.text[PARAM_TTL], &options->ttl_s, wrong));
+    if (of_key != NULL)
+        conditions[count++] = *of_key;
+    if (params_has(&request->params, PARAM_IF_PREFIX))
+        TRY(read_if_prefix(request, &conditions[count++], wrong));
+    if (count > 0)
+        conditions_encode_begin(expect, count);
+    for (uint32_t i = 0; i < count; i++)
+        conditions_encode(expect, &conditions[i]);
+    options->expect = bytes_span(expect);
+    return ERR_NONE;
+}
+
 /* NULL: the reply says what is wrong. */
 static struct put *encode_body(struct http_request *request)
 {
     char wrong[ENCODE_WRONG_MAX];
     struct put *put = open_put(request);
-    enum err err =
-        change_encode_json(bytes_span(&request->body), request->rights, &put->body, wrong);
+    SCOPED(bytes) expect = {0};
+    struct encode_options options;
+    enum err err = read_options(request, NULL, &expect, &options, wrong);
+    if (err == ERR_NONE)
+        err = change_encode_json(bytes_span(&request->body), &options, &put->body, wrong);
     return check_put(request, put, err, wrong) ? put : NULL;
 }
 
@@ -224,14 +287,12 @@ static enum err encode_key(const struct http_request *request, struct put *put,
         .ctype = type != NULL && !removes ? SPAN_TEXT(type) : (struct span){0},
         .data = removes ? (struct span){0} : bytes_span(&request->body),
     };
-    if (is_conditional(&conditions)) {
-        conditions_encode_begin(&expect, 1);
-        conditions_encode(&expect, &(struct condition){.name = change.key, .id = put->expected});
-    }
-    struct change_terms terms = {.expect = bytes_span(&expect)};
+    const struct condition of_key = {.name = change.key, .id = put->expected};
+    struct encode_options options;
+    TRY(read_options(request, is_conditional(&conditions) ? &of_key : NULL, &expect, &options,
+                     wrong));
     bytes_clear(&put->body);
-    change_body_begin_on(&put->body, &terms, 1);
-    return change_encode_for(&change, request->rights, &put->body, wrong);
+    return change_encode_one(&change, &options, &put->body, wrong);
 }
 
 /* The log compares with one id only. If it found another one for which the conditions of the
@@ -246,8 +307,9 @@ static void on_key_done(struct put *put)
     const struct preconditions conditions = conditions_of(request);
     const struct ca_error *error = &put->result.error;
     char wrong[ENCODE_WRONG_MAX];
-    if (error->code == CA_CONFLICT && !put->is_named && error->current != put->expected &&
-        is_conditional(&conditions) && preconditions_hold(&conditions, error->current)) {
+    if (error->code == CA_CONFLICT && error->unmet <= 1 && !put->is_named &&
+        error->current != put->expected && is_conditional(&conditions) &&
+        preconditions_hold(&conditions, error->current)) {
         put->expected = error->current;
         if (++put->tries < CONDITION_TRIES_MAX && encode_key(request, put, wrong) == ERR_NONE) {
             put_thread_submit(&request->gateway->puts, put);

@@ -11,20 +11,7 @@
 enum {
     ALIVE_MS = 15000, /* proxies close what is silent for longer */
     PAGE_CHANGES = 1000,
-    PAGE_BYTES = 256 << 10,
     OUT_KEPT = 16 << 10,
-};
-
-struct event_stream {
-    struct ring_consumer consumer;
-    struct bytes out; /* what follows, from `sent` on */
-    size_t sent;
-    uint64_t due_ms;     /* when it must say something */
-    uint64_t start_time; /* of a stream that starts at the end, until it has found the end */
-    bool has_begun;      /* the first page was read, so there is a position */
-    bool live;           /* it has reached the end of the log, and has said so */
-    bool is_stuck;       /* the last read from the cluster failed, or did not move the position */
-    bool ended;          /* after `out` */
 };
 
 void event_stream_close(struct http_request *request)
@@ -40,42 +27,42 @@ void event_stream_close(struct http_request *request)
 
 /* ---- events ---------------------------------------------------------------------------------- */
 
-static void add(struct event_stream *stream, const char *text)
+void event_stream_add(struct event_stream *stream, const char *text)
 {
     bytes_append_span(&stream->out, SPAN_TEXT(text));
 }
 
-static void add_id(struct http_request *request, const char *cursor)
+void event_stream_add_id(struct http_request *request, const char *cursor)
 {
     char text[CURSOR_TEXT_MAX];
     ring_copy_cursor(text, cursor);
     rights_hide_hash(request->rights, text);
-    add(request->stream, "id: ");
-    add(request->stream, text);
-    add(request->stream, "\n");
+    event_stream_add(request->stream, "id: ");
+    event_stream_add(request->stream, text);
+    event_stream_add(request->stream, "\n");
 }
 
 /* An event with nothing but an id moves the position at which the client resumes. */
 static void add_position(struct http_request *request, const char *cursor)
 {
-    add_id(request, cursor);
-    add(request->stream, "\n");
+    event_stream_add_id(request, cursor);
+    event_stream_add(request->stream, "\n");
 }
 
-static void add_data(struct event_stream *stream, struct span json)
+void event_stream_add_data(struct event_stream *stream, struct span json)
 {
-    add(stream, "data: ");
+    event_stream_add(stream, "data: ");
     bytes_append_span(&stream->out, json);
-    add(stream, "\n\n");
+    event_stream_add(stream, "\n\n");
 }
 
-static void add_error(struct http_request *request, const struct ca_error *error)
+void event_stream_add_error(struct http_request *request, const struct ca_error *error)
 {
     struct http_reply *reply = &request->reply;
     http_request_fail(request, error, false);
-    add(request->stream, "event: end\n");
-    add_data(request->stream,
-             SPAN(reply->body.data, reply->body.size - 1)); /* without its newline */
+    event_stream_add(request->stream, "event: end\n");
+    event_stream_add_data(request->stream,
+                          SPAN(reply->body.data, reply->body.size - 1)); /* without its newline */
     http_reply_close(reply);
     request->stream->ended = true;
 }
@@ -110,23 +97,23 @@ static void add_page(struct http_request *request, const struct ca_page *page)
         cursor.id = row->id;
         memcpy(cursor.hash, row->hash.data, row->hash.size == HASH_SIZE ? HASH_SIZE : 0);
         cursor_print(&cursor, text);
-        add_id(request, text);
-        add_data(stream, bytes_span(&json));
+        event_stream_add_id(request, text);
+        event_stream_add_data(stream, bytes_span(&json));
     }
     gateway_count(&request->gateway->counters.events, ca_page_count(page));
     set_position(stream, info.next);
     if (!info.at_end || stream->live)
         return;
     stream->live = true;
-    add(stream, "event: live\n");
-    add_id(request, info.next);
-    add(stream, "data: {}\n\n");
+    event_stream_add(stream, "event: live\n");
+    event_stream_add_id(request, info.next);
+    event_stream_add(stream, "data: {}\n\n");
 }
 
 static enum ca_code read_page(struct http_request *request, struct reader *reader,
                               struct ca_error *error)
 {
-    struct change_query_size size = {PAGE_CHANGES, PAGE_BYTES};
+    struct change_query_size size = {PAGE_CHANGES, EVENT_STREAM_PAGE_BYTES};
     struct ca_page *page;
     enum ca_code code = change_query_read(request, reader, size, &page, error);
     if (code != CA_OK)
@@ -147,7 +134,7 @@ static bool catch_up(struct http_request *request, struct reader *reader)
     if (read_page(request, reader, &error) == CA_OK) {
         stream->is_stuck = stream->consumer.position.id == before;
     } else if (!http_status_is_temporary(http_status_of(&error))) {
-        add_error(request, &error);
+        event_stream_add_error(request, &error);
         reader_reset(reader);
     }
     return true;
@@ -178,6 +165,16 @@ static enum ca_code find_end(struct http_request *request, struct reader *reader
     return CA_OK;
 }
 
+void event_stream_fail_start(struct http_request *request, struct reader *reader,
+                             const struct ca_error *error)
+{
+    if (http_status_is_temporary(http_status_of(error)))
+        return;
+    event_stream_close(request);
+    http_request_fail(request, error, false);
+    reader_reset(reader);
+}
+
 /* Even a stream that starts at the end reads a page, for which a node checks its tags. */
 static bool begin(struct http_request *request, struct reader *reader)
 {
@@ -188,11 +185,8 @@ static bool begin(struct http_request *request, struct reader *reader)
     request->stream->has_begun = code == CA_OK;
     /* A time from Last-Event-ID only selects the first page. */
     request->params.number[PARAM_SINCE_TIME] = request->stream->consumer.since_time;
-    if (code == CA_OK || http_status_is_temporary(http_status_of(&error)))
-        return true;
-    event_stream_close(request);
-    http_request_fail(request, &error, false);
-    reader_reset(reader);
+    if (code != CA_OK)
+        event_stream_fail_start(request, reader, &error);
     return true;
 }
 
@@ -202,7 +196,7 @@ static void add_time(struct event_stream *stream, uint64_t ns)
     char text[48];
     snprintf(text, sizeof text, "id: @%llu.%09llu\n\n", (unsigned long long)(ns / 1000000000),
              (unsigned long long)(ns % 1000000000));
-    add(stream, text);
+    event_stream_add(stream, text);
 }
 
 /* The id is repeated, because some clients forget it when they reconnect. A wrong one is rejected
@@ -259,27 +253,34 @@ static void probe(struct http_request *request)
 bool event_stream_is_wanted(const struct http_request *request)
 {
     const char *accept = http_request_header(request, "Accept");
+    if (request->route->name == ROUTE_watch)
+        return true;
     return request->route->name == ROUTE_changes_read &&
            http_headers_prefer(accept, "text/event-stream", "application/json");
 }
 
-enum http_next event_stream_start(struct http_request *request)
+void event_stream_open(struct http_request *request, struct event_stream *stream,
+                       event_stream_advance *advance)
 {
-    struct event_stream *stream = bytes_zeroed(1, sizeof *stream);
     const struct texts *lists = request->params.lists;
     stream->consumer.filter = (struct filter){&lists[0], &lists[1], &lists[2]};
     stream->consumer.rights = request->rights;
     stream->consumer.wake = wake;
     stream->consumer.suspend = suspend;
     stream->consumer.owner = request;
+    stream->advance = advance;
     stream->due_ms = clock_now_ms() + ALIVE_MS;
     request->stream = stream;
-    add(stream, "retry: 1000\n\n");
-    set_start(request);
-    ring_join(&request->gateway->ring, &stream->consumer);
+    event_stream_add(stream, "retry: 1000\n\n");
+}
+
+enum http_next event_stream_begin(struct http_request *request,
+                                  bool (*job)(struct http_request *request, struct reader *reader))
+{
+    ring_join(&request->gateway->ring, &request->stream->consumer);
     if (request->over_limit.size > 0 || gateway_stops(request->gateway))
         return HTTP_REPLY;
-    return read_job_submit(request, begin);
+    return read_job_submit(request, job);
 }
 
 /* ---- the reply ---------------------------------------------------------------------------------
@@ -294,8 +295,8 @@ static bool take_change(void *owner, const struct ring_item *item)
 {
     struct taking *taking = owner;
     struct event_stream *stream = taking->request->stream;
-    add_id(taking->request, item->cursor);
-    add_data(stream, item->json);
+    event_stream_add_id(taking->request, item->cursor);
+    event_stream_add_data(stream, item->json);
     gateway_count(&taking->request->gateway->counters.events, 1);
     return stream->out.size < taking->max;
 }
@@ -308,9 +309,9 @@ static void postpone(struct http_request *request)
     if (stream->start_time != 0)
         add_time(stream, stream->start_time);
     if (request->over_limit.size > 0) {
-        add(stream, ": ");
+        event_stream_add(stream, ": ");
         bytes_append_span(&stream->out, bytes_span(&request->over_limit));
-        add(stream, "\n\n");
+        event_stream_add(stream, "\n\n");
     }
     stream->ended = true;
 }
@@ -350,6 +351,15 @@ static bool advance(struct http_request *request, size_t max)
     return ring_wait(ring, &stream->consumer, stream->due_ms);
 }
 
+enum http_next event_stream_start(struct http_request *request)
+{
+    struct event_stream *stream = bytes_zeroed(1, sizeof *stream);
+    change_query_select_keys(&request->params, &stream->consumer);
+    event_stream_open(request, stream, advance);
+    set_start(request);
+    return event_stream_begin(request, begin);
+}
+
 /* Fills `out`. False: there is nothing now, and the request is suspended. */
 static bool fill(struct http_request *request, size_t max)
 {
@@ -359,7 +369,7 @@ static bool fill(struct http_request *request, size_t max)
         http_loop_watch(&request->gateway->loop, request);
     }
     while (stream->out.size == 0 && !stream->ended)
-        if (advance(request, max))
+        if (stream->advance(request, max))
             return false;
     return true;
 }

@@ -1,30 +1,84 @@
 #include "gateway/handlers/key_read.h"
 
+#include "common/clock.h"
 #include "common/json_out.h"
+#include "common/text.h"
+#include "common/time_parse.h"
 #include "gateway/handlers/change_data.h"
 #include "gateway/cluster/read_job.h"
 #include "protocol/export/change_json.h"
 
-static void write_keys(struct http_request *request, const struct ca_page *page)
+bool key_read_allow_all(struct http_request *request, struct span key_or_prefix, const char *what)
+{
+    if (rights_read_keys(request->rights, key_or_prefix))
+        return true;
+    http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                     "%s is never filtered by tags, so the token %s needs --read-keys with a "
+                     "prefix that covers the requested keys, or --read '*'",
+                     what, request->rights->name);
+    return false;
+}
+
+static bool reject(struct http_request *request, const char *name, const char *reason)
+{
+    http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST, "%s: %s", name, reason);
+    return false;
+}
+
+/* Reads `at` and `history`, if they are given. Returns false if the reply says what is wrong. */
+static bool read_point(struct http_request *request, struct span keys, struct ca_point *point)
+{
+    const struct params *params = &request->params;
+    const char *at = (const char *)params->text[PARAM_AT].data;
+    char reason[TIME_PARSE_WRONG_MAX];
+    uint64_t history;
+    if (at == NULL)
+        return !params_has(params, PARAM_HISTORY) || reject(request, "history", "needs at");
+    if (params_has(params, PARAM_HISTORY) &&
+        !cursor_parse_history(params->text[PARAM_HISTORY], &history))
+        return reject(request, "history", "must be the 16 hexadecimal digits of the page before");
+    span_to_string(point->history, sizeof point->history, params->text[PARAM_HISTORY]);
+    if (at[strspn(at, "0123456789")] == '\0') {
+        if (!parse_u64(SPAN_TEXT(at), &point->id) || point->id > INT64_MAX)
+            return reject(request, "at", "is too large for the id of a change");
+    } else if (!time_parse(at, clock_wall_ns(NULL), &point->time, reason)) {
+        return reject(request, "at", reason);
+    }
+    return key_read_allow_all(request, keys, "a read with `at`");
+}
+
+/* Begins the reply with the changes of a page. With `terms`, only those that they allow. */
+static struct json_out write_changes(struct http_request *request, const struct ca_page *page,
+                                     const struct terms *terms)
 {
     struct json_out json = {.to = &request->reply.body};
-    struct ca_page_info info;
     struct change change;
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "changes", '[');
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         cluster_access_change(row, &change);
-        if (!rights_read_all(request->rights) &&
-            !terms_let_read(&request->rights->read, &change.tags))
-            continue;
-        change_json_write(row->id, row->ts, &change, json_out_value(&json, NULL));
+        if (terms == NULL || terms_let_read(terms, &change.tags))
+            change_json_write(row->id, row->ts, &change, json_out_value(&json, NULL));
     }
     json_out_end(&json, ']');
+    return json;
+}
+
+static void write_keys(struct http_request *request, const struct ca_page *page,
+                       const struct ca_point *point)
+{
+    bool reads_all = rights_read_keys(request->rights, request->params.text[PARAM_PREFIX]);
+    struct json_out json = write_changes(request, page, reads_all ? NULL : &request->rights->read);
+    struct ca_page_info info;
     ca_page_info(page, &info);
     json_out_flag(&json, "atEnd", info.at_end);
     json_out_text(&json, "next", SPAN(info.next_key, info.next_key_size));
     json_out_number(&json, "lastId", info.last_id);
+    if (params_has(&request->params, PARAM_AT)) {
+        json_out_number(&json, "at", point->id);
+        json_out_string(&json, "history", point->history);
+    }
     json_out_end_line(&json, '}');
 }
 
@@ -33,12 +87,16 @@ static bool read_keys(struct http_request *request, struct reader *reader)
     const struct params *params = &request->params;
     struct ca *ca = reader_handle(reader);
     struct ca_page *page;
+    struct ca_point point = {0};
     struct ca_scan scan = {.after = (const char *)params->text[PARAM_AFTER].data,
                            .prefix = (const char *)params->text[PARAM_PREFIX].data,
                            .limit = (uint32_t)params->number[PARAM_LIMIT]};
-    if (ca == NULL || ca_scan(ca, &scan, &page) != CA_OK)
+    if (!read_point(request, params->text[PARAM_PREFIX], &point))
+        return true;
+    if (ca == NULL || (params_has(params, PARAM_AT) ? ca_scan_at(ca, &scan, &point, &page)
+                                                    : ca_scan(ca, &scan, &page)) != CA_OK)
         return read_job_fail(request, reader, ca);
-    write_keys(request, page);
+    write_keys(request, page, &point);
     ca_page_close(page);
     return true;
 }
@@ -46,24 +104,32 @@ static bool read_keys(struct http_request *request, struct reader *reader)
 /* `next` is the last key that was looked at, so all keys of the range must be the token's own. */
 enum http_next keys_read_start(struct http_request *request)
 {
-    if (rights_read_all(request->rights) ||
-        terms_cover_prefix(&request->rights->read, request->params.text[PARAM_PREFIX]))
+    struct span prefix = request->params.text[PARAM_PREFIX];
+    if (params_has(&request->params, PARAM_AT) || rights_read_keys(request->rights, prefix) ||
+        terms_cover_prefix(&request->rights->read, prefix))
         return read_job_submit(request, read_keys);
     http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
-                     "prefix: must begin with a path that the token may read, as in ?prefix=PATH/");
+                     "prefix: must begin with a path that the token may read, as in ?prefix=PATH/, "
+                     "or with one of its --read-keys");
     return HTTP_REPLY;
 }
 
 static bool read_key(struct http_request *request, struct reader *reader)
 {
+    const struct params *params = &request->params;
+    const char *key = (const char *)params->key.data;
     struct ca *ca = reader_handle(reader);
     struct ca_page *page;
+    struct ca_point point = {0};
     struct change change;
-    if (ca == NULL || ca_get_key(ca, (const char *)request->params.key.data, &page) != CA_OK)
+    if (!read_point(request, params->key, &point))
+        return true;
+    if (ca == NULL || (params_has(params, PARAM_AT) ? ca_get_key_at(ca, key, &point, &page)
+                                                    : ca_get_key(ca, key, &page)) != CA_OK)
         return read_job_fail(request, reader, ca);
     const struct ca_row *row = ca_page_row(page, 0);
     cluster_access_change(row, &change);
-    if (change_data_allow(request, &change))
+    if (rights_read_keys(request->rights, params->key) || change_data_allow(request, &change))
         change_data_write(request, row);
     ca_page_close(page);
     return true;
@@ -72,4 +138,37 @@ static bool read_key(struct http_request *request, struct reader *reader)
 enum http_next key_read_start(struct http_request *request)
 {
     return read_job_submit(request, read_key);
+}
+
+static bool read_history(struct http_request *request, struct reader *reader)
+{
+    const struct params *params = &request->params;
+    struct ca *ca = reader_handle(reader);
+    struct ca_page *page;
+    struct ca_page_info info;
+    struct ca_history history = {.key = (const char *)params->key.data,
+                                 .before = params->number[PARAM_BEFORE],
+                                 .limit = (uint32_t)params->number[PARAM_LIMIT]};
+    if (ca == NULL || ca_history(ca, &history, &page) != CA_OK)
+        return read_job_fail(request, reader, ca);
+    struct json_out json = write_changes(request, page, NULL);
+    ca_page_info(page, &info);
+    json_out_flag(&json, "atEnd", info.at_end);
+    json_out_number(&json, "next", info.next_before);
+    json_out_number(&json, "firstId", info.first_id);
+    json_out_end_line(&json, '}');
+    ca_page_close(page);
+    return true;
+}
+
+enum http_next key_history_start(struct http_request *request)
+{
+    struct params *params = &request->params;
+    uint64_t *before = &params->number[PARAM_BEFORE];
+    if (params_has(params, PARAM_BEFORE) &&
+        (!parse_u64(params->text[PARAM_BEFORE], before) || *before > INT64_MAX))
+        reject(request, "before", "must be the id of a change, such as `next` of the page before");
+    else if (key_read_allow_all(request, params->key, "a history"))
+        return read_job_submit(request, read_history);
+    return HTTP_REPLY;
 }

@@ -139,6 +139,8 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
     struct json_out json = begin_error(reply, status, sentence, name, outcomes[outcome]);
     if (error->code == CA_TRUNCATED)
         json_out_number(&json, "firstId", error->first_id);
+    if (error->code == CA_TRUNCATED && error->earliest_id > 0)
+        json_out_number(&json, "earliestId", error->earliest_id);
     if (error->code == CA_CONFLICT)
         json_out_number(&json, "current", error->current);
     if (error->checkpoint != NULL)

@@ -28,7 +28,8 @@ void http_request_fail(struct http_request *request, const struct ca_error *erro
 {
     struct ca_error shown = *error;
     struct ca_checkpoint checkpoint;
-    if (!is_write && http_status_of(error) == HTTP_GONE)
+    bool is_by_key = request->route->right == RIGHT_KEYS || params_has(&request->params, PARAM_AT);
+    if (!is_write && !is_by_key && http_status_of(error) == HTTP_GONE)
         explain_gone(error, &shown);
     /* The node's text would tell an absent key from one that the token may not read. */
     if (error->code == CA_NOT_FOUND && !rights_read_all(request->rights))

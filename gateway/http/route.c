@@ -138,7 +138,7 @@ static enum err take_value(struct params *params, enum param_name slot, struct s
         break;
     case TEXT:
     case LIST:
-        if (text.size == 0 || text.size > max)
+        if ((text.size == 0 && slot != PARAM_PREFIX) || text.size > max)
             return refuse(wrong, "%s: must have 1 to %llu bytes", name, (unsigned long long)max);
         if (param_table[slot].kind == LIST && list->count == TEXTS_MAX)
             return refuse(wrong, "%s: at most %d of them", name, TEXTS_MAX);

@@ -11,7 +11,7 @@ enum route_name {
     ROUTE_COUNT
 };
 
-enum route_right { RIGHT_NONE, RIGHT_TERMS, RIGHT_ALL };
+enum route_right { RIGHT_NONE, RIGHT_TERMS, RIGHT_KEYS, RIGHT_ALL };
 
 enum param_name {
 #define PARAM(NAME, name, kind, max, sentence) PARAM_##NAME,

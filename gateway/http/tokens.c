@@ -7,6 +7,9 @@
 
 #include <stdio.h>
 
+#define READ_KEYS  "read_keys="
+#define WRITE_KEYS "write_keys="
+
 /* ---- rights ---------------------------------------------------------------------------------- */
 
 struct rights *rights_acquire(struct rights *rights)
@@ -21,7 +24,14 @@ void rights_release(struct rights *rights)
     if (rights == NULL || __atomic_sub_fetch(&rights->references, 1, __ATOMIC_ACQ_REL) > 0)
         return;
     bytes_close(&rights->text);
+    bytes_close(&rights->keys);
     bytes_free(rights);
+}
+
+bool rights_expect_prefix(const struct rights *rights, struct span prefix)
+{
+    return rights_read_keys(rights, prefix) || key_prefixes_cover(&rights->write_keys, prefix) ||
+           terms_cover_prefix(&rights->read, prefix) || terms_cover_prefix(&rights->write, prefix);
 }
 
 void rights_hide_hash(const struct rights *rights, char *cursor)
@@ -71,15 +81,49 @@ static struct span next_word(struct span *line)
     return word;
 }
 
+/* Reads a word that begins with `name`. The memory in `text` was reserved. */
+static bool take_prefix(struct key_prefixes *prefixes, struct bytes *text, const char *name,
+                        struct span word, const char **reason)
+{
+    bytes_append_span(text, SPAN_TEXT(name));
+    size_t from = text->size;
+    *reason = "in a key prefix, write a percent sign as %25";
+    for (size_t at = strlen(name); at < word.size; at++) {
+        uint8_t byte = word.data[at];
+        if (byte == '%' &&
+            (at + 2 >= word.size || !hex_decode(SPAN(word.data + at + 1, 2), &byte, 1)))
+            return false;
+        at += word.data[at] == '%' ? 2 : 0;
+        bytes_append(text, &byte, 1);
+    }
+    bytes_append(text, "", 1);
+    return key_prefixes_add(prefixes, SPAN(text->data + from, text->size - from - 1), reason);
+}
+
+static bool take_option(struct rights *rights, struct span word, const char **reason)
+{
+    if (span_starts_with(word, SPAN_TEXT(READ_KEYS)))
+        return take_prefix(&rights->read_keys, &rights->keys, READ_KEYS, word, reason);
+    if (span_starts_with(word, SPAN_TEXT(WRITE_KEYS)))
+        return take_prefix(&rights->write_keys, &rights->keys, WRITE_KEYS, word, reason);
+    *reason = "only key prefixes and limits can follow NAME READ WRITE HASH; a limit is NAME=N "
+              "with N above 0 and a NAME of:"
+#define HTTP_LIMIT(NAME, name, preset, what) " " #name
+#include "gateway/http/http_limits.def"
+        ;
+    return http_limits_parse(&rights->limits, word);
+}
+
 /* Reads the words after the first four, and removes them from the line. */
-static bool take_limits(struct http_limits *limits, struct span *line)
+static bool take_options(struct rights *rights, struct span *line, const char **reason)
 {
     struct span rest = *line, word;
     for (int i = 0; i < 4; i++)
         next_word(&rest);
     line->size -= rest.size;
+    bytes_reserve(&rights->keys, rest.size);
     while ((word = next_word(&rest)).size > 0)
-        if (!http_limits_parse(limits, word))
+        if (!take_option(rights, word, reason))
             return false;
     return true;
 }
@@ -89,12 +133,8 @@ static const char *read_rights(struct rights *rights, struct span line)
 {
     const char *reason = "";
     struct span words[4];
-    if (!take_limits(&rights->limits, &line))
-        return "only limits can follow NAME READ WRITE HASH, as NAME=N with N above 0 and a NAME "
-               "of:"
-#define HTTP_LIMIT(NAME, name, preset, what) " " #name
-#include "gateway/http/http_limits.def"
-            ;
+    if (!take_options(rights, &line, &reason))
+        return reason;
     bytes_reserve(&rights->text, 2 * line.size);
     bytes_append_span(&rights->text, line);
     bytes_append_span(&rights->text, line); /* as it is, for tokens_have */
@@ -166,7 +206,8 @@ bool tokens_have(const struct tokens *tokens, const struct rights *rights)
 {
     for (uint32_t i = 0; i < tokens->count; i++)
         if (memcmp(tokens->at[i]->hash, rights->hash, HASH_SIZE) == 0)
-            return span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text));
+            return span_equal(bytes_span(&tokens->at[i]->text), bytes_span(&rights->text)) &&
+                   span_equal(bytes_span(&tokens->at[i]->keys), bytes_span(&rights->keys));
     return false;
 }
 
@@ -177,8 +218,9 @@ static int usage(const char *reason)
     fprintf(stderr,
             "changeagent-gateway: %s\n"
             "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]… "
-            "[--limit NAME=N]…\n"
-            "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n",
+            "[--read-keys PREFIX]… [--write-keys PREFIX]… [--limit NAME=N]…\n"
+            "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n"
+            "A PREFIX is plain text, such as flags/, and covers all keys that begin with it.\n",
             reason);
     return 2;
 }
@@ -196,7 +238,26 @@ static void add_limit(struct bytes *list, const char *limit)
     bytes_append_span(list, SPAN_TEXT(limit));
 }
 
-static int print_token(const char *name, struct span read, struct span write, struct span limits)
+/* An invalid prefix is reported when the line is checked. */
+static void add_prefix(struct bytes *list, const char *name, const char *prefix)
+{
+    const char *reason;
+    bytes_append(list, " ", 1);
+    bytes_append_span(list, SPAN_TEXT(name));
+    for (const uint8_t *at = (const uint8_t *)prefix; *at != '\0'; at++) {
+        bool is_escaped = *at <= ' ' || *at == '%';
+        bytes_append(list, is_escaped ? (const uint8_t *)"%" : at, 1);
+        if (is_escaped)
+            hex_append(SPAN(at, 1), list);
+    }
+    if (key_prefix_check(SPAN_TEXT(prefix), &reason) && key_prefix_is_open_ended(SPAN_TEXT(prefix)))
+        fprintf(stderr,
+                "changeagent-gateway: warning: the prefix %s does not end in /, so it also covers "
+                "keys such as %s2\n",
+                prefix, prefix);
+}
+
+static int print_token(const char *name, struct span read, struct span write, struct span options)
 {
     uint8_t secret[32], hash[HASH_SIZE];
     char token[2 * sizeof secret + 1], hash_text[2 * HASH_SIZE + 1], wrong[TOKENS_WRONG_MAX];
@@ -210,7 +271,7 @@ static int print_token(const char *name, struct span read, struct span write, st
         bytes_append(&line, " ", i > 0);
         bytes_append_span(&line, words[i].size > 0 ? words[i] : SPAN("-", 1));
     }
-    bytes_append_span(&line, limits);
+    bytes_append_span(&line, options);
     struct tokens *check = bytes_zeroed(1, sizeof *check);
     enum err err = tokens_read(check, bytes_span(&line), wrong);
     tokens_close(check);
@@ -223,7 +284,7 @@ static int print_token(const char *name, struct span read, struct span write, st
 
 int tokens_print_new(int argc, char **argv)
 {
-    SCOPED(bytes) read = {0}, write = {0}, limits = {0};
+    SCOPED(bytes) read = {0}, write = {0}, keys = {0}, limits = {0};
     const char *name = NULL;
     for (int i = 1; i < argc; i += 2) {
         const char *value = i + 1 < argc ? argv[i + 1] : NULL;
@@ -235,10 +296,22 @@ int tokens_print_new(int argc, char **argv)
             add_term(&read, value);
         else if (strcmp(argv[i], "--write") == 0)
             add_term(&write, value);
+        else if (strcmp(argv[i], "--read-keys") == 0)
+            add_prefix(&keys, READ_KEYS, value);
+        else if (strcmp(argv[i], "--write-keys") == 0)
+            add_prefix(&keys, WRITE_KEYS, value);
         else if (strcmp(argv[i], "--limit") == 0)
             add_limit(&limits, value);
         else
-            return usage("--new-token goes together with --read, --write and --limit only");
+            return usage("--new-token goes together with --read, --write, --read-keys, "
+                         "--write-keys and --limit only");
     }
-    return print_token(name, bytes_span(&read), bytes_span(&write), bytes_span(&limits));
+    bool has_keys = keys.size > 0;
+    bytes_append_span(&keys, bytes_span(&limits));
+    int code = print_token(name, bytes_span(&read), bytes_span(&write), bytes_span(&keys));
+    if (code == 0 && has_keys)
+        fputs("changeagent-gateway: note: upgrade all nodes and gateways before you add this line. "
+              "A gateway without permissions by key rejects the whole file.\n",
+              stderr);
+    return code;
 }

@@ -6,6 +6,8 @@
  *
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
  * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
+ * So may permissions by key, such as read_keys=flags/ and write_keys=flags/, each with one
+ * percent-encoded prefix. A gateway that does not know them rejects the file.
  * Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
@@ -24,9 +26,11 @@ struct rights {
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
     struct terms read, write;
+    struct key_prefixes read_keys, write_keys;
     struct http_limits limits;
     struct token_cpu cpu;
     struct bytes text; /* of the terms */
+    struct bytes keys; /* the key prefixes, each after its kind and before a NUL */
 };
 
 struct rights *rights_acquire(struct rights *rights); /* NULL is allowed, here and below */
@@ -36,6 +40,15 @@ static inline bool rights_read_all(const struct rights *rights) /* NULL: there a
 {
     return rights == NULL || rights->read.all;
 }
+
+/* True if the token may read all changes of this key or prefix, whatever their tags. */
+static inline bool rights_read_keys(const struct rights *rights, struct span key_or_prefix)
+{
+    return rights_read_all(rights) || key_prefixes_cover(&rights->read_keys, key_or_prefix);
+}
+
+/* True if the token may make a write depend on the keys under this prefix. */
+bool rights_expect_prefix(const struct rights *rights, struct span prefix);
 
 /* Replaces the hash in a cursor by zeros for who may not read everything: it covers all changes. */
 void rights_hide_hash(const struct rights *rights, char *cursor);

@@ -40,7 +40,7 @@ static void read_body(struct span text)
     char wrong[ENCODE_WRONG_MAX];
     const char *detail;
     uint32_t count;
-    if (change_encode_json(text, NULL, &body, wrong) != ERR_NONE)
+    if (change_encode_json(text, &(struct encode_options){0}, &body, wrong) != ERR_NONE)
         return;
     enum err err =
         change_body_check(bytes_span(&body), CHANGE_PUT, &change_limits_default, &count, &detail);

@@ -198,6 +198,69 @@ TEST(time_and_the_end_wake_everybody)
     CHECK(ring_consumers(&ring) == 0);
 }
 
+static void add_key(uint64_t id, const char *key)
+{
+    struct ring_item item = {.id = id, .key = SPAN_TEXT(key), .json = SPAN_TEXT("{}")};
+    memcpy(item.cursor, at(LOG_A, id).cursor, sizeof item.cursor);
+    ring_add(&ring, &item);
+}
+
+static void wait_for_prefix(struct ring_consumer *consumer, const char *prefix)
+{
+    consumer->by_key = true;
+    consumer->waiter.filter = (struct key_filter){SPAN_TEXT(prefix), true};
+    ring_join(&ring, consumer);
+    CHECK(ring_wait(&ring, consumer, 100));
+}
+
+TEST(a_consumer_by_key_is_not_touched_by_other_keys)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    wait_for_prefix(&consumer, "a/");
+    add_key(11, "b/1");
+    CHECK(woken == 0 && consumer.position.id == 10);
+    add_key(12, "a/1");
+    CHECK(woken == 1 && consumer.position.id == 11);
+    add_key(13, "b/2");
+    CHECK(read_some(&consumer, 9) == RING_READ && taken_count == 1 && taken[0] == 12);
+    CHECK(ring_wait(&ring, &consumer, 100));
+    add_key(14, "b/3");
+    ring_end(&ring, NULL);
+    CHECK(woken == 2 && consumer.position.id == 14);
+}
+
+TEST(a_consumer_by_key_reads_gaps_from_the_cluster)
+{
+    struct ring_consumer consumer = consumer_at(10);
+    wait_for_prefix(&consumer, "a/");
+    add_key(11, "b/1");
+    add_key(13, "a/1");
+    ring_tick(&ring, 1);
+    CHECK(woken == 1 && consumer.position.id == 11 && read_some(&consumer, 9) == RING_BEHIND);
+    consumer.position = at(LOG_A, 13);
+    CHECK(ring_wait(&ring, &consumer, 100));
+    struct ring_position later = at(LOG_A, 14);
+    ring_advance(&ring, &later);
+    ring_tick(&ring, 1);
+    CHECK(woken == 2 && consumer.position.id == 13 && read_some(&consumer, 9) == RING_BEHIND);
+}
+
+TEST(a_confirmation_is_shared_while_it_is_recent_and_fits)
+{
+    struct ring_consumer asking = consumer_at(12), other = consumer_at(13), slow = consumer_at(11);
+    struct ring_confirmation found;
+    ring_confirm(&ring, &asking, &(struct ring_confirmation){asking.position, 100, false});
+    CHECK(ring_find_confirmed(&ring, &other, 12, 200, &found) && found.position.id == 12);
+    CHECK(!ring_find_confirmed(&ring, &other, 13, 200, &found));
+    CHECK(!ring_find_confirmed(&ring, &slow, 0, 200, &found));
+    CHECK(!ring_find_confirmed(&ring, &other, 0, 100 + RING_CONFIRMED_MS, &found));
+    other.position = at(LOG_B, 13);
+    CHECK(!ring_find_confirmed(&ring, &other, 0, 200, &found));
+    struct ring_position base = at(LOG_B, 10);
+    ring_begin(&ring, &base, 0);
+    CHECK(!ring_find_confirmed(&ring, &other, 0, 200, &found));
+}
+
 TEST_MAIN(T_FIXTURE(a_consumer_reads_on_from_its_position, set_up, tear_down),
           T_FIXTURE(only_what_matches_wakes_a_consumer, set_up, tear_down),
           T_FIXTURE(nobody_waits_while_there_is_news, set_up, tear_down),
@@ -209,4 +272,7 @@ TEST_MAIN(T_FIXTURE(a_consumer_reads_on_from_its_position, set_up, tear_down),
           T_FIXTURE(ids_may_have_gaps, set_up, tear_down),
           T_FIXTURE(consumers_pass_the_changes_that_the_gateway_may_not_read, set_up, tear_down),
           T_FIXTURE(consumers_of_a_stopped_ring_read_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(a_consumer_by_key_is_not_touched_by_other_keys, set_up, tear_down),
+          T_FIXTURE(a_consumer_by_key_reads_gaps_from_the_cluster, set_up, tear_down),
+          T_FIXTURE(a_confirmation_is_shared_while_it_is_recent_and_fits, set_up, tear_down),
           T_FIXTURE(time_and_the_end_wake_everybody, set_up, tear_down))

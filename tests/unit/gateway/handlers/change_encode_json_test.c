@@ -9,7 +9,8 @@ static struct bytes body;
 static enum err encode(const char *text, const struct rights *rights)
 {
     bytes_clear(&body);
-    return change_encode_json(SPAN_TEXT(text), rights, &body, wrong);
+    return change_encode_json(SPAN_TEXT(text), &(struct encode_options){.rights = rights}, &body,
+                              wrong);
 }
 
 static uint32_t changes_in_body(struct change *last)

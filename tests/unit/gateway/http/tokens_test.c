@@ -93,5 +93,23 @@ TEST(mistakes_are_named_with_their_line)
                   "line 1: the last word is the hash of the token: 64 hexadecimal digits");
 }
 
-TEST_MAIN(T(a_file_as_people_write_it_is_read), T(rights_that_changed_are_others),
-          T(limits_follow_the_hash_and_are_not_permissions), T(mistakes_are_named_with_their_line))
+TEST(key_prefixes_follow_the_hash_and_are_permissions)
+{
+    CHECK(read_text("a - - " HASH " read_keys=a%20b/ streams=3 write_keys=c/") == ERR_NONE);
+    struct rights *old = rights_acquire(tokens.at[0]);
+    CHECK(rights_read_keys(old, SPAN_TEXT("a b/x")) && !rights_read_keys(old, SPAN_TEXT("c/")));
+    CHECK(rights_expect_prefix(old, SPAN_TEXT("c/")) && !rights_expect_prefix(old, SPAN_TEXT("c")));
+    CHECK(read_text("a - - " HASH " read_keys=a%20b/ write_keys=c/") == ERR_NONE);
+    CHECK(tokens_have(&tokens, old));
+    CHECK(read_text("a - - " HASH " write_keys=a%20b/ write_keys=c/") == ERR_NONE);
+    CHECK(!tokens_have(&tokens, old));
+    rights_release(old);
+    CHECK(read_text("a - - " HASH " read_keys=") == ERR_CONFIG);
+    CHECK(read_text("a - - " HASH " read_keys=a%00") == ERR_CONFIG);
+    check_refused("a - - " HASH " read_keys=a%2",
+                  "line 1: in a key prefix, write a percent sign as %25");
+}
+
+TEST_MAIN(T(key_prefixes_follow_the_hash_and_are_permissions), T(a_file_as_people_write_it_is_read),
+          T(rights_that_changed_are_others), T(limits_follow_the_hash_and_are_not_permissions),
+          T(mistakes_are_named_with_their_line))

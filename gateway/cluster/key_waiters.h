@@ -1,0 +1,33 @@
+/* key_waiters.h - PURE: finds the waiters whose key or prefix matches a changed key.
+ *
+ * The time of a search depends on the length of the key, not on the number of other waiters. */
+#ifndef GATEWAY_CLUSTER_KEY_WAITERS_H
+#define GATEWAY_CLUSTER_KEY_WAITERS_H
+
+#include "protocol/log/change.h"
+#include "protocol/log/key_filter.h"
+
+enum { KEY_WAITERS_BUCKETS = 16384 };
+
+struct key_waiter {
+    struct key_waiter *next, **at; /* in its bucket; `at` is NULL unless it was added */
+    struct key_filter filter;      /* its text is borrowed */
+    void *owner;
+};
+
+/* Zeroed is empty. */
+struct key_waiters {
+    struct key_waiter *buckets[KEY_WAITERS_BUCKETS];
+    uint32_t with_size[CHANGE_KEY_MAX + 1]; /* number of waiters whose text has this size */
+    uint32_t count;
+};
+
+void key_waiters_add(struct key_waiters *waiters, struct key_waiter *waiter);
+void key_waiters_remove(struct key_waiters *waiters, struct key_waiter *waiter);
+
+/* Calls `visit` once for each waiter that matches the key. It may remove that waiter. An empty key
+ * matches none. */
+void key_waiters_find(struct key_waiters *waiters, struct span key,
+                      void (*visit)(void *context, void *owner), void *context);
+
+#endif

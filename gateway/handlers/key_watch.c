@@ -1,0 +1,276 @@
+#include "gateway/handlers/key_watch.h"
+
+#include "client/private.h"
+#include "common/clock.h"
+#include "common/json_out.h"
+#include "gateway/cluster/read_job.h"
+#include "gateway/handlers/event_stream.h"
+#include "gateway/handlers/key_read.h"
+#include "protocol/export/change_json.h"
+
+enum { SYNCED_MS = 5000 };
+
+/* An event id that replaces the cursor in the address after a reset. */
+#define NO_CURSOR "-"
+
+struct key_watch {
+    /* The position of its consumer has no cursor while the next step needs `step.resume`. */
+    struct event_stream stream;
+    struct watch_step step;
+    uint64_t sent_id;   /* no synced event may have a lower id */
+    uint64_t synced_ms; /* when the next synced event is due; 0: as soon as possible */
+    bool has_cursor;    /* the client would resume with one */
+    bool was_stale;     /* as in the last synced event */
+    bool retries;       /* the step that is needed could not be taken for the moment */
+};
+
+static struct key_watch *watch_of(const struct http_request *request)
+{
+    return (struct key_watch *)request->stream;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+/* A client that reconnects before the next synced event must not resume at its old cursor. */
+static void add_reset(struct http_request *request)
+{
+    struct key_watch *watch = watch_of(request);
+    bool is_in_address = params_has(&request->params, PARAM_CURSOR);
+    event_stream_add(&watch->stream, "event: reset\n");
+    if (watch->has_cursor)
+        event_stream_add(&watch->stream, is_in_address ? "id: " NO_CURSOR "\n" : "id: \n");
+    event_stream_add_data(&watch->stream, SPAN_TEXT("{\"reset\":true}"));
+    watch->has_cursor = false;
+    watch->synced_ms = 0;
+}
+
+static void add_change(struct http_request *request, struct span json)
+{
+    event_stream_add(request->stream, "event: change\n");
+    event_stream_add_data(request->stream, json);
+    gateway_count(&request->gateway->counters.events, 1);
+    watch_of(request)->synced_ms = 0;
+}
+
+static void add_synced(struct http_request *request, const struct ring_confirmation *confirmed)
+{
+    const struct ring_position *at = &confirmed->position;
+    struct key_watch *watch = watch_of(request);
+    struct json_out json = {.to = &watch->stream.out};
+    char cursor[CURSOR_TEXT_MAX];
+    ring_copy_cursor(cursor, at->cursor);
+    rights_hide_hash(request->rights, cursor);
+    event_stream_add(&watch->stream, "event: synced\n");
+    event_stream_add_id(request, cursor);
+    event_stream_add(&watch->stream, "data: ");
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "synced", at->id);
+    json_out_string(&json, "cursor", cursor);
+    if (confirmed->is_stale)
+        json_out_flag(&json, "stale", true);
+    json_out_end_line(&json, '}');
+    event_stream_add(&watch->stream, "\n");
+    watch->sent_id = at->id;
+    watch->synced_ms = clock_now_ms() + SYNCED_MS;
+    watch->has_cursor = true;
+    watch->was_stale = confirmed->is_stale;
+}
+
+/* ---- from the ring --------------------------------------------------------------------------- */
+
+static bool take_change(void *owner, const struct ring_item *item)
+{
+    struct key_watch *watch = watch_of(owner);
+    add_change(owner, item->json);
+    watch->sent_id = item->id;
+    return watch->stream.out.size < EVENT_STREAM_PAGE_BYTES;
+}
+
+/* Adds the changes that the ring has, and a synced event if one is due and a node has confirmed a
+ * position that fits. */
+static enum ring_state read_ring(struct http_request *request)
+{
+    struct key_watch *watch = watch_of(request);
+    struct ring *ring = &request->gateway->ring;
+    struct ring_confirmation confirmed;
+    enum ring_state state = ring_read(ring, &watch->stream.consumer, take_change, request);
+    uint64_t now_ms = clock_now_ms();
+    if ((state == RING_READ || state == RING_AT_END) && now_ms >= watch->synced_ms &&
+        ring_find_confirmed(ring, &watch->stream.consumer, watch->sent_id, now_ms, &confirmed))
+        add_synced(request, &confirmed);
+    return state;
+}
+
+/* ---- from the cluster ------------------------------------------------------------------------ */
+
+static void add_changes(struct http_request *request, const struct ca_page *page)
+{
+    SCOPED(bytes) json = {0};
+    struct change change;
+    for (uint32_t i = 0; i < ca_page_count(page); i++) {
+        const struct ca_row *row = ca_page_row(page, i);
+        cluster_access_change(row, &change);
+        bytes_clear(&json);
+        change_json_write(row->id, row->ts, &change, &json);
+        add_change(request, bytes_span(&json));
+    }
+}
+
+static void finish_step(struct http_request *request, uint64_t began_ms)
+{
+    struct key_watch *watch = watch_of(request);
+    struct ring_consumer *consumer = &watch->stream.consumer;
+    const struct watch_step *step = &watch->step;
+    consumer->position = (struct ring_position){0};
+    watch->stream.is_stuck = step->synced;
+    if (!step->synced) {
+        watch->synced_ms = 0;
+        return;
+    }
+    consumer->position.id = step->id;
+    ring_copy_cursor(consumer->position.cursor, step->cursor);
+    const struct ring_confirmation confirmed = {consumer->position, began_ms, step->stale};
+    ring_confirm(&request->gateway->ring, consumer, &confirmed);
+    if (clock_now_ms() >= watch->synced_ms || step->stale != watch->was_stale)
+        add_synced(request, &confirmed);
+}
+
+/* The step never blocks, so a quiet watch holds no thread. */
+static enum ca_code take_step(struct http_request *request, struct reader *reader,
+                              struct ca_error *error)
+{
+    struct key_watch *watch = watch_of(request);
+    struct ring_consumer *consumer = &watch->stream.consumer;
+    struct ca *ca = reader_handle(reader);
+    struct ca_page *page;
+    uint64_t began_ms = clock_now_ms();
+    ring_copy_cursor(watch->step.cursor, consumer->position.cursor);
+    if (ca == NULL || watch_step(ca, &watch->step, &page) != CA_OK) {
+        *error = ca != NULL ? *ca_last_error(ca) : (struct ca_error){.code = CA_NOMEM};
+        return error->code;
+    }
+    consumer->permissions = reader_permissions(reader);
+    if (watch->step.reset)
+        add_reset(request);
+    add_changes(request, page);
+    ca_page_close(page);
+    finish_step(request, began_ms);
+    return CA_OK;
+}
+
+static void continue_watch(struct http_request *request, struct reader *reader)
+{
+    struct ca_error error;
+    if (take_step(request, reader, &error) == CA_OK)
+        return;
+    watch_of(request)->retries = http_status_is_temporary(http_status_of(&error));
+    if (watch_of(request)->retries)
+        return;
+    event_stream_add_error(request, &error);
+    reader_reset(reader);
+}
+
+/* One reply serves all quiet watches, so only one of them asks at a time. Otherwise they would take
+ * all threads while the nodes do not reply. */
+static void confirm(struct http_request *request, struct reader *reader)
+{
+    bool *confirms = &request->gateway->confirms;
+    watch_of(request)->retries = __atomic_exchange_n(confirms, true, __ATOMIC_ACQUIRE);
+    if (watch_of(request)->retries)
+        return;
+    continue_watch(request, reader);
+    __atomic_store_n(confirms, false, __ATOMIC_RELEASE);
+}
+
+/* While the job waited for a thread, another watch may have got the confirmation. */
+static bool catch_up(struct http_request *request, struct reader *reader)
+{
+    struct key_watch *watch = watch_of(request);
+    enum ring_state state = read_ring(request);
+    if (state == RING_ENDED)
+        return true;
+    if (state == RING_BEHIND || watch->synced_ms == 0)
+        continue_watch(request, reader);
+    else if (clock_now_ms() >= watch->synced_ms)
+        confirm(request, reader);
+    return true;
+}
+
+/* ---- the stream ------------------------------------------------------------------------------ */
+
+/* Returns true if the request is suspended. */
+static bool advance(struct http_request *request, size_t max)
+{
+    struct key_watch *watch = watch_of(request);
+    struct event_stream *stream = &watch->stream;
+    struct ring *ring = &request->gateway->ring;
+    bool pauses = stream->is_stuck, retries = watch->retries;
+    stream->is_stuck = watch->retries = false;
+    if (retries && ring_sleep(ring, &stream->consumer, clock_now_ms() + RING_PAUSE_MS))
+        return true;
+    if (pauses && ring_pause(ring, &stream->consumer, clock_now_ms()))
+        return true;
+    /* Under constant load the ring always has more, so a synced event that is owed comes first. */
+    enum ring_state state = RING_BEHIND;
+    if (watch->synced_ms > 0 || ring_has_ended(ring, &stream->consumer))
+        state = read_ring(request);
+    stream->ended = state == RING_ENDED;
+    if (stream->ended || stream->out.size > 0)
+        return false;
+    if (clock_now_ms() >= stream->due_ms) {
+        event_stream_add(stream, ":\n\n");
+        return false;
+    }
+    if (state != RING_BEHIND && clock_now_ms() < watch->synced_ms)
+        return ring_wait(ring, &stream->consumer, watch->synced_ms);
+    read_job_submit(request, catch_up);
+    return true;
+}
+
+static bool begin(struct http_request *request, struct reader *reader)
+{
+    struct ca_error error;
+    request->stream->has_begun = take_step(request, reader, &error) == CA_OK;
+    if (!request->stream->has_begun)
+        event_stream_fail_start(request, reader, &error);
+    return true;
+}
+
+/* Returns false if the reply says what is wrong. The hash in the cursor of a token that may not
+ * read everything is ignored, because the reply would confirm a guess of it. */
+static bool read_start(struct http_request *request, struct ring_position *start)
+{
+    const char *last = http_request_header(request, "Last-Event-ID");
+    struct span text = request->params.text[PARAM_CURSOR];
+    struct cursor cursor;
+    if (last != NULL && *last != '\0')
+        text = SPAN_TEXT(last);
+    if (text.size == 0 || span_is(text, NO_CURSOR))
+        return true;
+    if (cursor_parse(text, &cursor) != ERR_NONE) {
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "cursor, Last-Event-ID: not a cursor; send the id of a synced event");
+        return false;
+    }
+    start->id = cursor.id;
+    cursor_print(&cursor, start->cursor);
+    rights_hide_hash(request->rights, start->cursor);
+    return true;
+}
+
+enum http_next key_watch_start(struct http_request *request)
+{
+    struct span prefix = request->params.text[PARAM_PREFIX];
+    struct ring_position start = {0};
+    if (!key_read_allow_all(request, prefix, "a watch") || !read_start(request, &start))
+        return HTTP_REPLY;
+    struct key_watch *watch = bytes_zeroed(1, sizeof *watch);
+    watch->step.prefix = (const char *)prefix.data;
+    watch->step.bytes = EVENT_STREAM_PAGE_BYTES;
+    watch->has_cursor = start.cursor[0] != '\0';
+    watch->stream.consumer.position = start;
+    watch->stream.consumer.by_key = true;
+    watch->stream.consumer.waiter.filter = (struct key_filter){prefix, true};
+    event_stream_open(request, &watch->stream, advance);
+    return event_stream_begin(request, begin);
+}
