@@ -297,6 +297,8 @@ static bool check_words(const struct args *args, uint32_t used)
     uint32_t count = args->word_count - used, at = 0;
     bool may_be_missing = false; /* from the first bracket on */
     for (; *wanted != '\0'; at++) {
+        if (string_starts_with(wanted, "-- "))
+            wanted += strlen("-- ");
         size_t size = strcspn(wanted, " ");
         may_be_missing = may_be_missing || *wanted == '[';
         if (at >= count && !may_be_missing)

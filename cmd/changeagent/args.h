@@ -40,7 +40,7 @@ struct args {
     const struct verb_row *verb, *action;      /* NULL: none was named */
     struct args_list endpoints, tags, headers; /* headers: "name=value" as given */
     struct args_list all_tags, no_tags;
-    struct args_list if_keys, if_tags; /* "key=id" as given */
+    struct args_list if_keys, if_tags, if_prefixes; /* "key=id" as given */
     struct args_list read_terms, write_terms, read_keys, write_keys;
     struct args_list limits; /* "name=value" as given */
     const char *output_name, *key, *ctype, *file, *cursor, *before, *pids, *data, *config, *write,
@@ -62,6 +62,8 @@ struct args {
     uint64_t retries, position;
     const char *consumer, *url, *tag, *secret, *on_failure;
     const char *import_state;
+    const char *at_point, *from_point, *to_point, *ttl, *authority;
+    bool once, no_wait;
     uint64_t check_timeout_ms;
     enum output output;
     const char

@@ -161,7 +161,7 @@ int args_exit_code(enum ca_code code)
 int args_fail(const struct ca_error *error)
 {
     print_stderr("%s: %s: %s", ca_code_name(error->code), error->name, error->detail);
-    if (error->code == CA_TRUNCATED && error->first_id > 0)
+    if (error->code == CA_TRUNCATED && error->first_id > 0 && error->earliest_id == 0)
         print_stderr("the first change kept is %llu", (unsigned long long)error->first_id);
     if (error->code == CA_TRUNCATED && error->checkpoint != NULL)
         print_stderr("changeagent follow --checkpoint starts from the state as of change %llu: %s",

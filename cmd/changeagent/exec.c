@@ -3,6 +3,7 @@
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
+#include "common/file.h"
 #include "common/program_path.h"
 
 #include <errno.h>
@@ -10,6 +11,7 @@
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
+#include <sys/mman.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -32,7 +34,7 @@ int exec_program(const char *name, const char *const argv[])
 }
 
 /* In the child. Returns an errno. */
-static int become_command(char *const words[], char **variables, int input)
+static int become_command(char *const words[], char **variables)
 {
     static const int defaults[] = {SIGTERM, SIGPIPE};
     sigset_t none;
@@ -41,13 +43,22 @@ static int become_command(char *const words[], char **variables, int input)
         (void)signal(defaults[i], SIG_DFL);
     if (sigprocmask(SIG_SETMASK, &none, NULL) != 0)
         return errno;
-    if (dup2(input, STDIN_FILENO) < 0 || fcntl(STDIN_FILENO, F_SETFD, 0) != 0)
-        return errno;
-    execvpe(words[0], words, variables);
+    execvpe(words[0], words, variables != NULL ? variables : environ);
     return errno;
 }
 
+static bool redirect_input(const void *input)
+{
+    return dup2(*(const int *)input, STDIN_FILENO) >= 0 && fcntl(STDIN_FILENO, F_SETFD, 0) == 0;
+}
+
 int exec_child(const char *const argv[], char **variables, int input, pid_t *pid)
+{
+    return exec_child_prepared(argv, variables, redirect_input, &input, pid);
+}
+
+int exec_child_prepared(const char *const argv[], char **variables,
+                        bool (*prepare)(const void *owner), const void *owner, pid_t *pid)
 {
     char *const *words;
     int failure[2], error = 0;
@@ -56,7 +67,7 @@ int exec_child(const char *const argv[], char **variables, int input, pid_t *pid
         return errno;
     *pid = fork();
     if (*pid == 0) {
-        error = become_command(words, variables, input);
+        error = prepare(owner) ? become_command(words, variables) : errno;
         _exit(write(failure[1], &error, sizeof error) < 0 ? 126 : 127);
     }
     if (*pid < 0)
@@ -66,4 +77,16 @@ int exec_child(const char *const argv[], char **variables, int input, pid_t *pid
         (void)waitpid(*pid, NULL, 0);
     close(failure[0]);
     return error;
+}
+
+int exec_memory_file(struct span content)
+{
+    int fd = memfd_create("change", MFD_CLOEXEC);
+    if (fd >= 0 && !file_write_all(fd, content)) {
+        close(fd);
+        return -1;
+    }
+    if (fd >= 0)
+        (void)lseek(fd, 0, SEEK_SET);
+    return fd;
 }

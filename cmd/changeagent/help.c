@@ -16,9 +16,13 @@ enum { FLAG_INDENT = 27, VERB_INDENT = 13, NARROWEST = 60 };
 static const struct {
     const char *verb, *title;
 } groups[] = {
-    {"put", "Write and read"},           {"status", "Nodes and members"},
-    {"checkpoint", "Copies of the log"}, {"cluster", "Settings of the cluster"},
-    {"client", "Who may connect"},       {"bench", "Others"},
+    {"put", "Write and read"},
+    {"watch", "Watch, history and locks"},
+    {"status", "Nodes and members"},
+    {"checkpoint", "Copies of the log"},
+    {"cluster", "Settings of the cluster"},
+    {"client", "Who may connect"},
+    {"bench", "Others"},
 };
 
 const char help_start[] =

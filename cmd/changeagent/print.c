@@ -10,6 +10,9 @@
 
 #include <inttypes.h>
 #include <math.h>
+#include <poll.h>
+#include <signal.h>
+#include <unistd.h>
 
 enum { TEXT_SHOWN_MAX = 60 };
 
@@ -33,15 +36,21 @@ static void write_headers(struct json_out *json, struct ca_bytes headers)
     json_out_end(json, '}');
 }
 
-/* The log keeps the first half of the writer's public key; it is printed as the first half of the
- * Z85 text. */
-static void write_writer(struct json_out *json, struct ca_bytes writer)
+void print_key_id(struct ca_bytes writer, char key_id[PRINT_KEY_ID_SIZE])
 {
     uint8_t key[KEY_SIZE] = {0};
     char text[KEY_TEXT_SIZE];
     memcpy(key, writer.data, writer.size < sizeof key ? writer.size : sizeof key);
     keys_print(key, text);
-    json_out_text(json, "writer", SPAN(text, (KEY_TEXT_SIZE - 1) / 2));
+    memcpy(key_id, text, PRINT_KEY_ID_SIZE - 1);
+    key_id[PRINT_KEY_ID_SIZE - 1] = '\0';
+}
+
+static void write_writer(struct json_out *json, struct ca_bytes writer)
+{
+    char key_id[PRINT_KEY_ID_SIZE];
+    print_key_id(writer, key_id);
+    json_out_string(json, "writer", key_id);
 }
 
 static void write_data(struct json_out *json, const struct ca_row *row)
@@ -86,7 +95,7 @@ static void write_row(struct json_out *json, const struct ca_row *row, const cha
 
 /* ---- changes as a table ---------------------------------------------------------------------- */
 
-static void print_time(uint64_t ts)
+void print_log_time(uint64_t ts)
 {
     char text[TIME_TEXT_SIZE];
     time_text(ts, text);
@@ -130,7 +139,7 @@ static void print_data(const struct ca_row *row)
 static void print_table_row(const struct ca_row *row)
 {
     printf("%10" PRIu64 "  ", row->id);
-    print_time(row->ts);
+    print_log_time(row->ts);
     printf("  %-6" PRIu64 "  ", row->type);
     if (row->has_key)
         print_beginning(row->key);
@@ -241,7 +250,7 @@ void print_head(const struct ca_head *head, enum output output)
     struct json_out json = {.indented = output == OUTPUT_JSON};
     if (output == OUTPUT_TABLE) {
         printf("id      %" PRIu64 "\ntime    ", head->id);
-        print_time(head->ts);
+        print_log_time(head->ts);
         printf("\ncursor  %s%s\n", head->cursor,
                head->stale ? "\nstale: this node has not heard from a leader lately" : "");
         return;
@@ -296,4 +305,15 @@ void print_numbers(const struct print_number *numbers, size_t count, enum output
 bool print_flush(void)
 {
     return fflush(stdout) == 0 && !ferror(stdout);
+}
+
+bool print_flush_and_wait(const struct ca *ca)
+{
+    struct pollfd either[] = {{.fd = ca_fd(ca), .events = POLLIN}, {.fd = STDOUT_FILENO}};
+    if (!print_flush())
+        return false;
+    (void)poll(either, 2, (int)ca_wait_ms(ca));
+    if (either[1].revents != 0)
+        (void)raise(SIGPIPE); /* as the next line would */
+    return either[1].revents == 0;
 }

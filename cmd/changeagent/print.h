@@ -19,6 +19,14 @@ void print_followed(const struct ca_row *row, const char *cursor, enum output ou
 void print_line(const struct ca_row *row, const char *cursor, struct bytes *line);
 void print_page(const struct ca_page *page, enum output output);
 
+/* Prints a log time as in a table. */
+void print_log_time(uint64_t ts);
+
+/* The log keeps the first half of a writer's public key. Its key id is the first half of the Z85
+ * text. */
+enum { PRINT_KEY_ID_SIZE = 21 };
+void print_key_id(struct ca_bytes writer, char key_id[PRINT_KEY_ID_SIZE]);
+
 void print_put(const struct ca_result *result, enum output output);
 void print_head(const struct ca_head *head, enum output output);
 void print_count(const struct ca_count *count, enum output output);
@@ -46,5 +54,8 @@ void print_numbers(const struct print_number *numbers, size_t count, enum output
 
 /* Flushes stdout. False: it cannot be written. */
 bool print_flush(void);
+
+/* Flushes stdout, and waits for work of the library. Returns false if stdout has no reader left. */
+bool print_flush_and_wait(const struct ca *ca);
 
 #endif

@@ -34,6 +34,19 @@ uint32_t print_text(FILE *file, struct span text, size_t max)
     return count;
 }
 
+void print_escaped(FILE *file, struct span text)
+{
+    while (text.size > 0) {
+        const uint8_t *at = text.data;
+        struct span shown = take_character(&text);
+        if (shown.data == at || *at == '\t')
+            fwrite(at, 1, (size_t)(text.data - at), file);
+        else
+            for (; at < text.data; at++)
+                fprintf(file, "\\x%02x", *at);
+    }
+}
+
 void print_cell(const char *text, uint32_t width)
 {
     uint32_t count = print_text(stdout, SPAN_TEXT(text), SIZE_MAX);

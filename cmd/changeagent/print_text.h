@@ -13,6 +13,9 @@
  * characters it wrote. */
 uint32_t print_text(FILE *file, struct span text, size_t max);
 
+/* Writes the whole text, with \xNN instead of a dot for each such byte. Tabs are kept. */
+void print_escaped(FILE *file, struct span text);
+
 /* Writes the whole text on stdout, with blanks behind it up to this many characters. */
 void print_cell(const char *text, uint32_t width);
 

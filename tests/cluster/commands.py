@@ -37,6 +37,7 @@ WORDS = {
 WORDS_WITH = {
     "put --if-absent": ["x", "--key", "k1"], "put --changes": [], "put --file": [], "put --lines": [],
     "put --outstanding": ["--lines"], "put --delete": ["x", "--key", "k"],
+    "put --ttl": ["x", "--key", "k"], "get --at": ["k1"],
     "get --key": [], "list --limit": [], "list --last": [], "scan --limit": [], "follow --count": [],
     "consumer set --position": ["c", "--for", "1h"], "load --file": [],
     "archive --for": ["NEW", "--hold", "h"], "holder set --from": ["h"], "rule set --keep": ["r"],
@@ -44,14 +45,14 @@ WORDS_WITH = {
 }
 VALUES = {"ID": "1", "MS": "20", "N": "3", "S": "2", "BYTES": "9", "0|1": "1", "TAG": "t", "KEY": "k2",
           "P": "k2", "NAME": "h", "TYPE": "text/plain", "K=V": "a=b", "KEY=ID": "k9=0", "TAG=ID": "t9=0",
-          "LEVEL": "all", "T": "2000-01-01", "TIME": "2h",
+          "LEVEL": "all", "T": "2000-01-01", "TIME": "2h", "ID|T": "1", "PREFIX=ID": "k9=0",
           "C": "CURSOR", "FORMAT": "binary", "Z85": KEY, "PATH": "DUMP", "DIR": "/", "FILE": "/"}
 VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --file": "NEW", "import --tag": "more",
              "bench --rate": "4", "bench --pids": "1", "bench --warm": "1"}
 # These need more than a node. Their own tests show what they do.
 ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "checkpoint", "authority",
-             "validator")
+             "validator", "watch", "history", "diff", "rollback", "lock")
 
 
 class Recorder:

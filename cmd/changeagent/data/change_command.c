@@ -4,7 +4,6 @@
 #include "cmd/changeagent/exec.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/clock.h"
-#include "common/file.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -13,7 +12,6 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <sys/mman.h>
 #include <sys/pidfd.h>
 #include <sys/signalfd.h>
 #include <sys/stat.h>
@@ -52,19 +50,6 @@ void change_command_wait(struct change_command *command, struct ca *ca)
 
 /* ---- the process ----------------------------------------------------------------------------- */
 
-/* A file in memory: a pipe could block before the command reads. -1: errno has the reason. */
-static int open_input(struct ca_bytes input)
-{
-    int fd = memfd_create("change", MFD_CLOEXEC);
-    if (fd >= 0 && !file_write_all(fd, SPAN(input.data, input.size))) {
-        close(fd);
-        return -1;
-    }
-    if (fd >= 0)
-        (void)lseek(fd, 0, SEEK_SET);
-    return fd;
-}
-
 /* Waits for the end of the process and returns its status, or -1 if that is not known. The second
  * signal is passed on to it. */
 static int wait_for_end(struct change_command *command, struct ca *ca, pid_t pid)
@@ -98,7 +83,7 @@ static bool run_once(struct change_command *command, struct ca *ca, const struct
                      char **variables, struct ca_bytes input)
 {
     pid_t pid;
-    int fd = open_input(input);
+    int fd = exec_memory_file(SPAN(input.data, input.size));
     int error = fd < 0 ? errno : exec_child(command->words, variables, fd, &pid);
     if (fd >= 0)
         close(fd);

@@ -8,11 +8,9 @@
 #include "common/clock.h"
 #include "common/json_out.h"
 
-#include <poll.h>
 #include <signal.h>
 #include <stdio.h>
 #include <string.h>
-#include <unistd.h>
 
 /* By SIGTERM or SIGINT: a consumer then sends its place, and ends. */
 static volatile sig_atomic_t is_stopped;
@@ -33,14 +31,6 @@ static void catch_signals(void)
     sigaddset(&both, SIGTERM);
     sigaddset(&both, SIGINT);
     sigprocmask(SIG_UNBLOCK, &both, NULL);
-}
-
-/* Waits for work of the library. False: nobody reads the output any more. */
-static bool wait_for_work(const struct ca *ca)
-{
-    struct pollfd either[] = {{.fd = ca_fd(ca), .events = POLLIN}, {.fd = STDOUT_FILENO}};
-    (void)poll(either, 2, (int)ca_wait_ms(ca));
-    return either[1].revents == 0;
 }
 
 /* With --checkpoint: a line before the state and one after the last change so far. */
@@ -65,12 +55,7 @@ static bool wait_for_changes(struct ca *ca, struct ca_follow *follow, enum outpu
         print_mark("live", ca_follow_id(follow), output);
         *is_announced = true;
     }
-    if (!print_flush())
-        return false;
-    if (wait_for_work(ca))
-        return true;
-    (void)raise(SIGPIPE); /* as the next change would */
-    return false;
+    return print_flush_and_wait(ca);
 }
 
 /* Flushes before each wait, so that a reader of a pipe sees every change at once. */
@@ -114,6 +99,7 @@ static int print_changes(struct ca *ca, struct ca_follow *follow, const struct a
 static int find_start(struct ca *ca, const struct args *args, struct ca_follow_options *options,
                       char cursor[256])
 {
+    const struct ca_key_filter filter = {.key = args->key, .prefix = args->prefix};
     struct ca_query query = {.limit = 1, .headers_only = true};
     char wrong[TIME_PARSE_WRONG_MAX];
     if (args->since_time == NULL)
@@ -123,7 +109,7 @@ static int find_start(struct ca *ca, const struct args *args, struct ca_follow_o
     for (bool found = false; !found;) {
         struct ca_page_info info;
         struct ca_page *page;
-        if (ca_list(ca, &query, &page) != CA_OK)
+        if (ca_list_keys(ca, &query, &filter, &page) != CA_OK)
             return follow_error_report(args, ca_last_error(ca));
         ca_page_info(page, &info);
         snprintf(cursor, 256, "%s", info.next);
@@ -164,6 +150,9 @@ static int check_flags(const struct args *args)
         return args_usage(args, "--checkpoint goes with --cursor, not with another place");
     if (args->from_checkpoint && args->word_count > 0)
         return args_usage(args, "--checkpoint prints a state; a command runs for changes");
+    if (args->from_checkpoint && (args->key != NULL || args->prefix != NULL))
+        return args_usage(args, "--checkpoint cannot select by key; `changeagent watch PREFIX` "
+                                "prints the state of a prefix and then its changes");
     if (args->for_time != NULL && args->consumer == NULL)
         return args_usage(args, "--for is for --consumer");
     return follow_command_check(args);
@@ -183,6 +172,7 @@ static int follow(struct ca *ca, const struct args *args)
         .no_count = args->no_tags.count,
         .consumer = args->consumer,
     };
+    const struct ca_key_filter filter = {.key = args->key, .prefix = args->prefix};
     struct ca_follow *follower;
     char cursor[256];
     uint64_t hold_s = 0;
@@ -193,8 +183,10 @@ static int follow(struct ca *ca, const struct args *args)
     int exit = has_stored_position(ca, args) ? EXIT_OK : find_start(ca, args, &options, cursor);
     if (exit != EXIT_OK)
         return exit;
-    if ((args->from_checkpoint ? ca_follow_state : ca_follow_open)(ca, &options, &follower) !=
-        CA_OK)
+    enum ca_code code = args->from_checkpoint
+                            ? ca_follow_state(ca, &options, &follower)
+                            : ca_follow_open_keys(ca, &options, &filter, &follower);
+    if (code != CA_OK)
         return args_fail(ca_last_error(ca));
     if (args->word_count > 0)
         return follow_command(ca, follower, args);

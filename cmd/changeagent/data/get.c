@@ -1,4 +1,5 @@
 /* get.c - the verb get: reads one change, by id or by key. */
+#include "cmd/changeagent/data/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
@@ -30,10 +31,13 @@ static void print_one(const struct args *args, const struct ca_row *row)
 static int get_one(const struct args *args, const char *key, uint64_t id)
 {
     struct ca_page *page;
+    struct ca_point at = {0};
     struct ca *ca;
-    if (args_open(args, NULL, &ca) != CA_OK)
+    if (!point_read(args, "--at", args->at_point, &at) || args_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
-    enum ca_code code = key != NULL ? ca_get_key(ca, key, &page) : ca_get(ca, id, &page);
+    enum ca_code code = key == NULL              ? ca_get(ca, id, &page)
+                        : args->at_point != NULL ? ca_get_key_at(ca, key, &at, &page)
+                                                 : ca_get_key(ca, key, &page);
     int exit = code == CA_OK ? EXIT_OK : args_fail(ca_last_error(ca));
     if (code == CA_OK && ca_page_count(page) == 1)
         print_one(args, ca_page_row(page, 0));
@@ -60,6 +64,8 @@ int verb_get(const struct args *args)
             return args_usage(args, "the id or key is empty");
         return get_one(args, word != NULL ? word : args->key, 0);
     }
+    if (args->at_point != NULL)
+        return args_usage(args, "--at needs a key; for a key of digits write --key %s", word);
     if (!parse_u64(SPAN_TEXT(word), &id) || id == 0)
         return args_usage(args, "%s is not the id of a change; for a key of digits write --key %s",
                           word, word);

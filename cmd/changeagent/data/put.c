@@ -128,7 +128,8 @@ static int put_together(struct ca *ca, const struct args *args, const struct tem
     int exit = read_name(args, &write, &name);
     if (exit != EXIT_OK)
         return exit;
-    if (ca_put_with(ca, name, &template->terms.options, changes, count, &result) != CA_OK) {
+    if (ca_put_keys(ca, name, &template->terms.options, &template->terms.key_options, changes,
+                    count, &result) != CA_OK) {
         exit = args_fail(&result.error);
         put_terms_explain(&template->terms, &result.error);
         write_name_explain(&result);

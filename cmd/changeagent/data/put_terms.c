@@ -3,28 +3,53 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
 #include "common/text.h"
+#include "common/time_parse.h"
 #include "protocol/log/tag.h"
+#include "protocol/log/ttl.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Reads NAME=ID; the name itself may contain '='. */
+/* Reads NAME=ID; the name itself may contain '='. Returns a copy of the name, which `terms` owns,
+ * or NULL if the text has another form. */
+static const char *split_condition(const char *given, struct put_terms *terms, uint64_t *id)
+{
+    const char *equals = strrchr(given, '=');
+    if (equals == NULL || equals == given || !parse_u64(SPAN_TEXT(equals + 1), id))
+        return NULL;
+    char *name = string_copy(given);
+    name[equals - given] = '\0';
+    terms->texts[terms->text_count++] = name;
+    return name;
+}
+
 static int read_condition(const struct args *args, const char *flag, const char *given,
                           struct put_terms *terms)
 {
     struct ca_expect *expect = &terms->expect[terms->options.expect_count];
     bool is_tag = strcmp(flag, "--if-tag") == 0;
-    const char *reason, *equals = strrchr(given, '=');
-    if (equals == NULL || equals == given || !parse_u64(SPAN_TEXT(equals + 1), &expect->id))
+    const char *reason, *name = split_condition(given, terms, &expect->id);
+    if (name == NULL)
         return args_usage(args, "%s %s: write %s=ID, with the id of its newest change, or 0", flag,
                           given, is_tag ? "TAG" : "KEY");
-    char *name = string_copy(given);
-    name[equals - given] = '\0';
-    terms->texts[terms->text_count++] = name;
     if (is_tag && !tag_check(SPAN_TEXT(name), &reason))
         return args_usage(args, "--if-tag %s: %s", name, reason);
     *(is_tag ? &expect->tag : &expect->key) = name;
     terms->options.expect_count++;
+    return EXIT_OK;
+}
+
+static int read_prefixes(const struct args *args, struct put_terms *terms)
+{
+    terms->key_options.expect = terms->prefixes;
+    for (uint32_t i = 0; i < args->if_prefixes.count; i++) {
+        struct ca_expect_prefix *expect = &terms->prefixes[terms->key_options.expect_count++];
+        expect->prefix = split_condition(args->if_prefixes.at[i], terms, &expect->id);
+        if (expect->prefix == NULL)
+            return args_usage(
+                args, "--if-prefix %s: write PREFIX=ID, with the id at which you read the keys",
+                args->if_prefixes.at[i]);
+    }
     return EXIT_OK;
 }
 
@@ -70,16 +95,31 @@ int put_terms_read_reply(const struct args *args, struct ca_put_options *options
     return read_ack(args, &options->ack);
 }
 
+int put_terms_read_ttl(const struct args *args, uint64_t *ttl_s)
+{
+    if (args->ttl == NULL || (duration_parse(args->ttl, ttl_s) && *ttl_s <= TTL_MAX_S))
+        return EXIT_OK;
+    return args_usage(args, "--ttl takes whole seconds from 1s to 3650d, such as 30s, not '%s'",
+                      args->ttl);
+}
+
 int put_terms_read(const struct args *args, struct put_terms *terms)
 {
     terms->options.expect = terms->expect;
     if (args->if_absent && (args->key == NULL || *args->key == '\0'))
         return args_usage(args, "--if-absent is about a key: give --key, too");
+    if (args->ttl != NULL && args->changes == NULL && (args->key == NULL || args->removes))
+        return args_usage(args,
+                          "--ttl needs a change that writes a key: give --key, and no --delete");
     if (args->if_absent)
         terms->expect[terms->options.expect_count++].key = args->key;
     int code = read_conditions(args, "--if-key", &args->if_keys, terms);
     if (code == EXIT_OK)
         code = read_conditions(args, "--if-tag", &args->if_tags, terms);
+    if (code == EXIT_OK)
+        code = read_prefixes(args, terms);
+    if (code == EXIT_OK)
+        code = put_terms_read_ttl(args, &terms->key_options.ttl_s);
     return code == EXIT_OK ? put_terms_read_reply(args, &terms->options) : code;
 }
 
@@ -92,9 +132,17 @@ void put_terms_close(struct put_terms *terms)
 
 void put_terms_explain(const struct put_terms *terms, const struct ca_error *error)
 {
+    uint32_t count = terms->options.expect_count;
     if (error->code != CA_CONFLICT || error->unmet == 0 ||
-        error->unmet > terms->options.expect_count)
+        error->unmet > count + terms->key_options.expect_count)
         return;
+    if (error->unmet > count) {
+        const struct ca_expect_prefix *prefix = &terms->prefixes[error->unmet - count - 1];
+        print_stderr("a key under %s has changed after change %llu, or the deletions since then "
+                     "are no longer known",
+                     prefix->prefix, (unsigned long long)prefix->id);
+        return;
+    }
     const struct ca_expect *expect = &terms->expect[error->unmet - 1];
     const char *kind = expect->key != NULL ? "key" : "tag";
     const char *name = expect->key != NULL ? expect->key : expect->tag;

@@ -1,21 +1,27 @@
-/* put_terms.h - on which terms the verb put writes: conditions, deadline, and what the reply waits
- * for. */
+/* put_terms.h - on which terms the verb put writes: conditions, TTL, deadline, and what the reply
+ * waits for. */
 #ifndef CMD_CHANGEAGENT_DATA_PUT_TERMS_H
 #define CMD_CHANGEAGENT_DATA_PUT_TERMS_H
 
 #include "cmd/changeagent/args.h"
 
-/* `options` is for the library, and points to the rest. Zeroed is closed. */
+/* Both options are for the library, and point to the rest. Zeroed is closed. */
 struct put_terms {
     struct ca_put_options options;
+    struct ca_key_options key_options;
+    struct ca_expect_prefix prefixes[ARGS_LIST_MAX];
     struct ca_expect expect[1 + 2 * ARGS_LIST_MAX];
-    char *texts[2 * ARGS_LIST_MAX]; /* copies of what the flags say, split at '=' */
+    char *texts[3 * ARGS_LIST_MAX]; /* copies of what the flags say, split at '=' */
     uint32_t text_count;
 };
 
 /* Reads --deadline and --ack. Returns EXIT_OK, or the exit code of an error that it has reported.
  */
 int put_terms_read_reply(const struct args *args, struct ca_put_options *options);
+
+/* Reads --ttl, if it is given. Returns EXIT_OK, or the exit code of an error that it has reported.
+ */
+int put_terms_read_ttl(const struct args *args, uint64_t *ttl_s);
 
 /* Reads all terms. Returns EXIT_OK, or the exit code of an error that it has reported. The caller
  * closes the terms in either case. */

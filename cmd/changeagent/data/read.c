@@ -1,4 +1,5 @@
 /* read.c - the verbs scan, list, count, head and status. */
+#include "cmd/changeagent/data/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/time_parse.h"
@@ -100,11 +101,12 @@ static void set_next_page(struct ca_query *query, const struct ca_page_info *inf
  * first match. */
 static enum ca_code list_pages(struct ca *ca, const struct args *args, struct ca_query query)
 {
+    const struct ca_key_filter filter = {.key = args->key, .prefix = args->prefix};
     char cursor[256];
     for (bool more = true; more;) {
         struct ca_page_info info;
         struct ca_page *page;
-        enum ca_code code = ca_list(ca, &query, &page);
+        enum ca_code code = ca_list_keys(ca, &query, &filter, &page);
         if (code != CA_OK)
             return code;
         ca_page_info(page, &info);
@@ -128,24 +130,28 @@ int verb_list(const struct args *args)
         return args_usage(args, "--all needs the output format table or ndjson");
     if (!query_of(args, &query) || args_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
+    if (args->latest && (args->has_until || args->until_time != NULL))
+        print_stderr("list: warning: --latest omits keys that were changed after the end of the "
+                     "range; for the state at that point, use `changeagent scan --at`");
     print_table_head(args->output);
     return finish(ca, list_pages(ca, args, query));
 }
 
 int verb_count(const struct args *args)
 {
+    const struct ca_key_filter filter = {.key = args->key, .prefix = args->prefix};
     struct ca_query query;
     struct ca_count count;
     struct ca *ca;
     if (!query_of(args, &query) || args_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
-    enum ca_code code = ca_count(ca, &query, &count);
+    enum ca_code code = ca_count_keys(ca, &query, &filter, &count);
     if (code == CA_OK)
         print_count(&count, args->output);
     return finish(ca, code);
 }
 
-static enum ca_code scan_pages(struct ca *ca, const struct args *args)
+static enum ca_code scan_pages(struct ca *ca, const struct args *args, struct ca_point *at)
 {
     struct ca_scan scan = {.after = args->after,
                            .prefix = args->prefix,
@@ -155,7 +161,8 @@ static enum ca_code scan_pages(struct ca *ca, const struct args *args)
     for (bool more = true; more;) {
         struct ca_page_info info;
         struct ca_page *page;
-        enum ca_code code = ca_scan(ca, &scan, &page);
+        enum ca_code code =
+            args->at_point != NULL ? ca_scan_at(ca, &scan, at, &page) : ca_scan(ca, &scan, &page);
         if (code != CA_OK)
             return code;
         ca_page_info(page, &info);
@@ -174,13 +181,14 @@ static enum ca_code scan_pages(struct ca *ca, const struct args *args)
 
 int verb_scan(const struct args *args)
 {
+    struct ca_point at = {0};
     struct ca *ca;
     if (args->all && args->output == OUTPUT_JSON)
         return args_usage(args, "--all needs the output format table or ndjson");
-    if (args_open(args, NULL, &ca) != CA_OK)
+    if (!point_read(args, "--at", args->at_point, &at) || args_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
     print_table_head(args->output);
-    return finish(ca, scan_pages(ca, args));
+    return finish(ca, scan_pages(ca, args, &at));
 }
 
 int verb_head(const struct args *args)

@@ -20,7 +20,7 @@ TEST(a_wrong_letter_still_names_the_verb)
 
 TEST(words_of_other_systems_name_the_verb)
 {
-    CHECK(is(suggest_verb("watch"), "follow") && is(suggest_verb("del"), "delete"));
+    CHECK(is(suggest_verb("tail"), "follow") && is(suggest_verb("del"), "delete"));
     CHECK(is(suggest_verb("snapshot"), "node backup"));
 }
 

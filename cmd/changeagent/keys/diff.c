@@ -1,0 +1,37 @@
+/* diff.c - the verb diff: shows how the keys under a prefix differ between two points. */
+#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/keys/print_difference.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/verbs.h"
+
+static enum ca_code print_all(struct differences *differences, const struct args *args)
+{
+    struct difference difference;
+    enum ca_code code = CA_OK;
+    if (args->to_point == NULL)
+        code = differences_find_head(differences->ca, &differences->to.point);
+    while (code == CA_OK && !ferror(stdout)) {
+        code = differences_next(differences, &difference);
+        if (code == CA_OK)
+            print_difference(stdout, &difference, args->output);
+    }
+    return code == CA_AGAIN ? CA_OK : code;
+}
+
+int verb_diff(const struct args *args)
+{
+    struct differences differences = {.prefix = args->words[0]};
+    struct args linearizable = *args;
+    linearizable.linearizable = args->to_point == NULL;
+    if (args->from_point == NULL)
+        return args_usage(args, "--from is missing: give a change id or a time, such as -1d");
+    if (!point_read(args, "--from", args->from_point, &differences.from.point) ||
+        !point_read(args, "--to", args->to_point, &differences.to.point) ||
+        args_open(&linearizable, NULL, &differences.ca) != CA_OK)
+        return EXIT_USAGE;
+    enum ca_code code = print_all(&differences, args);
+    int exit = code == CA_OK ? EXIT_OK : args_fail(ca_last_error(differences.ca));
+    differences_close(&differences);
+    ca_close(differences.ca);
+    return print_flush() ? exit : EXIT_SYSTEM;
+}

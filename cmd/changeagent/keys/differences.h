@@ -1,0 +1,47 @@
+/* differences.h - finds the keys under a prefix that differ between two points.
+ *
+ * Both states are read page by page in the order of the keys, so memory does not grow with the
+ * number of keys. How a difference is shown is in print_difference.h. */
+#ifndef CMD_CHANGEAGENT_KEYS_DIFFERENCES_H
+#define CMD_CHANGEAGENT_KEYS_DIFFERENCES_H
+
+#include "client/changeagent.h"
+#include "common/bytes.h"
+
+enum difference_part {
+    DIFFERENCE_DATA = 1,
+    DIFFERENCE_TYPE = 2,
+    DIFFERENCE_CTYPE = 4,
+    DIFFERENCE_TAGS = 8,
+    DIFFERENCE_HEADERS = 16,
+};
+
+struct difference {
+    struct span key;
+    const struct ca_row *from, *to; /* NULL: the key is absent at that point */
+    unsigned parts;                 /* that differ; only DIFFERENCE_DATA if one row is NULL */
+};
+
+struct differences_side {
+    struct ca_point point;
+    struct ca_page *page;
+    uint32_t next; /* row of the page */
+};
+
+/* Set `ca`, `prefix` and both points, and zero the rest. */
+struct differences {
+    struct ca *ca;
+    const char *prefix;
+    struct differences_side from, to;
+};
+
+/* Sets a point to the newest change that the cluster has acknowledged. The handle must be
+ * linearizable. */
+enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
+
+/* Returns the next difference, which is borrowed until the next call. Returns CA_AGAIN after the
+ * last one, or an error of ca_scan_at. */
+enum ca_code differences_next(struct differences *differences, struct difference *difference);
+void differences_close(struct differences *differences);
+
+#endif

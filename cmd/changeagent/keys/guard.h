@@ -1,0 +1,44 @@
+/* guard.h - runs a command in its own process group, which cannot outlive a deadline.
+ *
+ * A second process, the guard, holds the triggers of two tripwires (tripwire.h) that are directed
+ * at the group. At the first deadline it releases the one for SIGTERM. The one for SIGKILL is
+ * released when the guard dies, and the kernel kills the guard at the second deadline or when its
+ * parent dies. So the group is killed in time even if both processes are stopped or killed. */
+#ifndef CMD_CHANGEAGENT_KEYS_GUARD_H
+#define CMD_CHANGEAGENT_KEYS_GUARD_H
+
+#include "cmd/changeagent/keys/lease.h"
+
+#include <sys/types.h>
+
+/* Zeroed is closed. */
+struct guard {
+    pid_t pid;   /* of the guard; 0: it has exited */
+    pid_t group; /* the pid of the command */
+    int socket;  /* carries deadlines to the guard, which shuts it down before any signal */
+    int status;  /* of the command, as from waitpid */
+    bool has_exited, wants_terminal;
+};
+
+/* Starts the command with CHANGEAGENT_FENCE in its environment. The caller must block SIGTTOU, and
+ * must have no other children. Returns 0 or an errno, which is ETIME if the first deadline passed
+ * before the command could start. */
+int guard_open(struct guard *guard, const char *const *words, uint64_t fence,
+               struct lease_deadlines deadlines);
+
+/* Kills what is left of the group, and waits until it is gone. */
+void guard_close(struct guard *guard);
+
+/* Replaces the deadlines. This has no effect once the guard has fired. */
+void guard_set_deadlines(const struct guard *guard, struct lease_deadlines deadlines);
+
+/* Returns true if the guard has begun to stop the command. */
+bool guard_has_fired(const struct guard *guard);
+
+void guard_signal(const struct guard *guard, int signal_number);
+
+/* Call this after SIGCHLD. Returns false once the command has exited. If the guard has fired, the
+ * rest of the group must have exited too, so that it gets its time to handle SIGTERM. */
+bool guard_poll(struct guard *guard);
+
+#endif

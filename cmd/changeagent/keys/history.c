@@ -1,0 +1,139 @@
+/* history.c - the verb history: lists the changes of a key, newest first. */
+#include "cmd/changeagent/keys/writer_names.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/err.h"
+#include "common/json_out.h"
+
+#include <inttypes.h>
+
+#define TOKEN_HEADER   "http-client" /* set by the gateway, but any writer can set it too */
+#define MESSAGE_HEADER "changeagent-message"
+
+enum { PAGE_ROWS = 1000 };
+
+struct history {
+    const struct args *args;
+    struct ca *ca;
+    struct writer_names names;
+    uint64_t count; /* of changes printed */
+};
+
+/* What is shown about the origin of a change. Each part may be empty. */
+struct origin {
+    struct span writer, key_id, token, message;
+};
+
+static struct span find_header(struct ca_bytes headers, const char *wanted)
+{
+    struct ca_bytes name, value;
+    while (ca_header_next(&headers, &name, &value))
+        if (span_is(SPAN(name.data, name.size), wanted))
+            return SPAN(value.data, value.size);
+    return SPAN("", 0);
+}
+
+static void write_optional(struct json_out *json, const char *name, struct span text)
+{
+    if (text.size > 0)
+        json_out_text(json, name, text);
+    else
+        json_out_literal(json, name, "null");
+}
+
+static void print_json(const struct ca_row *row, const struct origin *origin)
+{
+    struct json_out json = {0};
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "id", row->id);
+    json_out_time(&json, "ts", "time", row->ts);
+    write_optional(&json, "writer", origin->writer);
+    write_optional(&json, "key_id", origin->key_id);
+    write_optional(&json, "token", origin->token);
+    json_out_number(&json, "size", row->data_size);
+    json_out_flag(&json, "delete", row->removes);
+    write_optional(&json, "message", origin->message);
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+static void print_table(const struct ca_row *row, const struct origin *origin)
+{
+    printf("%10" PRIu64 "  ", row->id);
+    print_log_time(row->ts);
+    if (row->removes)
+        printf("  %7s  ", "deleted");
+    else
+        printf("  %7" PRIu64 "  ", row->data_size);
+    print_escaped(stdout, origin->writer.size > 0 ? origin->writer : SPAN_TEXT("-"));
+    if (origin->token.size > 0) {
+        printf(" (claims token ");
+        print_escaped(stdout, origin->token);
+        printf(")");
+    }
+    printf("%s", origin->message.size > 0 ? "  " : "");
+    print_escaped(stdout, origin->message);
+    putchar('\n');
+}
+
+static void print_change(struct history *history, const struct ca_row *row)
+{
+    char key_id[PRINT_KEY_ID_SIZE];
+    struct origin origin = {.token = find_header(row->headers, TOKEN_HEADER),
+                            .message = find_header(row->headers, MESSAGE_HEADER)};
+    if (row->writer.size > 0) {
+        print_key_id(row->writer, key_id);
+        origin.key_id = SPAN_TEXT(key_id);
+        origin.writer = writer_names_find(&history->names, history->ca, origin.key_id);
+    }
+    bool is_table = history->args->output == OUTPUT_TABLE;
+    if (is_table && history->count == 0)
+        printf("%10s  %-27s  %7s  writer  message\n", "id", "time", "size");
+    (is_table ? print_table : print_json)(row, &origin);
+    history->count++;
+}
+
+static int print_pages(struct history *history)
+{
+    const struct args *args = history->args;
+    uint64_t limit = args->limit > 0 ? args->limit : UINT64_MAX;
+    struct ca_history query = {.key = args->words[0], .headers_only = true};
+    struct ca_page_info info = {0};
+    while (!info.at_end && history->count < limit && print_flush()) {
+        struct ca_page *page;
+        query.limit = (uint32_t)min_u64(limit - history->count, PAGE_ROWS);
+        if (ca_history(history->ca, &query, &page) != CA_OK)
+            return args_fail(ca_last_error(history->ca));
+        ca_page_info(page, &info);
+        for (uint32_t i = 0; i < ca_page_count(page) && history->count < limit; i++)
+            print_change(history, ca_page_row(page, i));
+        query.before = info.next_before;
+        ca_page_close(page);
+    }
+    if (!print_flush())
+        return EXIT_SYSTEM;
+    if (history->count == 0)
+        print_stderr("history: no change of the key %s was found", query.key);
+    if (history->count < limit && info.first_id > 1)
+        print_stderr("history: the log begins at change %" PRIu64
+                     "; older changes of the key may be missing",
+                     info.first_id);
+    return history->count > 0 ? EXIT_OK : EXIT_NOT_FOUND;
+}
+
+static void history_close(struct history *history)
+{
+    writer_names_close(&history->names);
+    ca_close(history->ca);
+}
+
+int verb_history(const struct args *args)
+{
+    SCOPED(history) history = {.args = args};
+    if (args->authority != NULL && !writer_names_read_authority(&history.names, args->authority))
+        return EXIT_USAGE;
+    if (args_open(args, NULL, &history.ca) != CA_OK)
+        return EXIT_USAGE;
+    return print_pages(&history);
+}

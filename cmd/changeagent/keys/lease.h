@@ -1,0 +1,50 @@
+/* lease.h - PURE: decides when a lock is written, and for how long its command may run.
+ *
+ * A key lives for at least its TTL or TTL_GUARANTEED_S, whichever is shorter, after it was written.
+ * The holder trusts the lock for 90 % of that time, counted from when it first sent the last write
+ * that was acknowledged. The other 10 % allow for clocks that run at different rates.
+ *
+ *     0 %      25 %      50 %                 80 %       95 %   100 % of the trusted time
+ *     sent     renewal   too late to start    SIGTERM    SIGKILL
+ *
+ * All times are those of clock_now_ms(). The deadlines are enforced in guard.h. */
+#ifndef CMD_CHANGEAGENT_KEYS_LEASE_H
+#define CMD_CHANGEAGENT_KEYS_LEASE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct lease {
+    uint64_t trusted_ms;
+    uint64_t id;       /* of the last acknowledged write, which the next expects; 0: not held */
+    uint64_t fence;    /* id of the write that acquired the lock */
+    uint64_t since_ms; /* when the write with `id` was first sent */
+    uint64_t sent_ms;  /* when the current write was first sent */
+    uint64_t retry_ms; /* nothing is sent before this time */
+    bool is_in_flight;
+    bool is_unknown; /* the current write may have been done, so it is repeated under its name */
+};
+
+struct lease_deadlines {
+    uint64_t term_ms, kill_ms;
+};
+
+struct lease lease_new(uint64_t ttl_s);
+
+/* Returns when to acquire or renew the lock, or UINT64_MAX while a write is in flight. */
+uint64_t lease_write_ms(const struct lease *lease);
+void lease_sent(struct lease *lease, uint64_t now_ms);
+
+/* The outcomes of a write: it was done as change `id`; the key belongs to another client or was
+ * deleted; it failed, and is tried again. */
+void lease_acknowledged(struct lease *lease, uint64_t id);
+void lease_ended(struct lease *lease);
+void lease_failed(struct lease *lease, bool is_unknown, uint64_t now_ms);
+
+/* Returns true if the lock is held, and enough time is left to renew it while a command runs. */
+bool lease_may_start(const struct lease *lease, uint64_t now_ms);
+
+/* Returns when the command must be stopped, unless the lock is renewed first. */
+struct lease_deadlines lease_deadlines(const struct lease *lease, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,296 @@
+/* lock.c - the verb lock: runs a command while it holds a key with a TTL.
+ *
+ * When to write and when to stop the command is decided in lease.h, and enforced in guard.h. */
+#include "cmd/changeagent/data/change_command.h"
+#include "cmd/changeagent/data/put_terms.h"
+#include "cmd/changeagent/keys/guard.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/clock.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <sys/signalfd.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum {
+    TTL_DEFAULT_S = 10,
+    PATIENCE_MAX_MS = 1500,
+    TICK_MS = 1000,
+    RECHECK_MS = 30000, /* a waiting client tries again even if it has seen no deletion */
+    EXIT_SIGNAL = 128,  /* plus the number of the signal, as in a shell */
+};
+
+struct lock {
+    const struct args *args;
+    const char *key;
+    char holder[300]; /* the data of the key: HOST:PID */
+    uint64_t ttl_s;
+    struct ca *ca;
+    struct lease lease;
+    struct ca_result result; /* of the last write */
+    bool removes;            /* the current write releases the lock */
+    int signal_fd;
+    int signal; /* received and not yet handled; 0: none */
+};
+
+/* ---- signals and waiting --------------------------------------------------------------------- */
+
+/* A signal that the parent ignores, as nohup does, stays ignored. Returns false with errno set. */
+static bool catch_signals(struct lock *lock)
+{
+    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
+    sigset_t signals;
+    sigemptyset(&signals);
+    for (size_t i = 0; i < COUNT_OF(numbers); i++) {
+        struct sigaction action;
+        if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+            sigaddset(&signals, numbers[i]);
+    }
+    (void)signal(SIGCHLD, SIG_DFL);
+    sigaddset(&signals, SIGCHLD);
+    lock->signal_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
+    return lock->signal_fd >= 0 && sigprocmask(SIG_BLOCK, &signals, NULL) == 0;
+}
+
+/* Ctrl-Z would stop the renewals but not the command, and a closed stderr must not kill it. */
+static void block_interruptions(void)
+{
+    sigset_t signals;
+    sigemptyset(&signals);
+    sigaddset(&signals, SIGTSTP);
+    sigaddset(&signals, SIGTTOU);
+    sigaddset(&signals, SIGPIPE);
+    (void)sigprocmask(SIG_BLOCK, &signals, NULL);
+}
+
+/* Returns after work of the library, after a signal, or at `until_ms`. */
+static void wait_until(struct lock *lock, uint64_t until_ms)
+{
+    struct signalfd_siginfo info;
+    uint64_t now_ms = clock_now_ms();
+    if (ca_poll(lock->ca, 0) == 0 && now_ms < until_ms) {
+        struct pollfd either[] = {{.fd = ca_fd(lock->ca), .events = POLLIN},
+                                  {.fd = lock->signal_fd, .events = POLLIN}};
+        uint64_t wait_ms = min_u64(until_ms - now_ms, min_u64(ca_wait_ms(lock->ca), TICK_MS));
+        (void)poll(either, COUNT_OF(either), (int)wait_ms);
+    }
+    while (read(lock->signal_fd, &info, sizeof info) == (ssize_t)sizeof info)
+        if (info.ssi_signo != SIGCHLD)
+            lock->signal = (int)info.ssi_signo;
+}
+
+/* Returns when the key was deleted after change `id`, or when it is time to try again anyway. */
+static void wait_for_deletion(struct lock *lock, uint64_t id)
+{
+    const struct ca_follow_options options = {.since = id};
+    const struct ca_key_filter filter = {.key = lock->key};
+    struct ca_follow *follow = NULL;
+    uint64_t start_ms = clock_now_ms(), end_ms = start_ms + RECHECK_MS;
+    enum ca_code code = ca_follow_open_keys(lock->ca, &options, &filter, &follow);
+    while (lock->signal == 0 && clock_now_ms() < end_ms) {
+        const struct ca_row *row = NULL;
+        if (code == CA_OK || code == CA_AGAIN)
+            code = ca_follow_next(follow, 0, &row);
+        if (code == CA_OK && row->removes)
+            break;
+        if (code != CA_OK && code != CA_AGAIN) /* the log may be trimmed, or closed to us */
+            end_ms = start_ms + TICK_MS;
+        if (code != CA_OK)
+            wait_until(lock, end_ms);
+    }
+    ca_follow_close(follow);
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+/* Acquires, renews or releases the lock. Every write expects our own last id, or no key. */
+static enum ca_code begin_write(struct lock *lock, bool removes)
+{
+    const struct ca_expect expect = {.key = lock->key, .id = lock->lease.id};
+    const struct ca_put_options options = {.expect = &expect, .expect_count = 1};
+    const struct ca_key_options key_options = {.ttl_s = removes ? 0 : lock->ttl_s};
+    const struct ca_change change = {.key = lock->key,
+                                     .removes = removes,
+                                     .tags = lock->args->tags.at,
+                                     .tag_count = lock->args->tags.count,
+                                     .data = {lock->holder, removes ? 0 : strlen(lock->holder)}};
+    const struct ca_write *name = lock->lease.is_unknown ? &lock->result.write : NULL;
+    lock->removes = removes;
+    lease_sent(&lock->lease, clock_now_ms());
+    enum ca_code code =
+        ca_put_begin_keys(lock->ca, name, &options, &key_options, &change, 1, NULL, NULL);
+    if (code == CA_OK)
+        return CA_AGAIN;
+    lock->result.error = *ca_last_error(lock->ca);
+    lease_failed(&lock->lease, name != NULL, clock_now_ms());
+    return code;
+}
+
+/* Returns the outcome of the write in flight, or CA_AGAIN. */
+static enum ca_code finish_write(struct lock *lock)
+{
+    struct ca_result result;
+    if (ca_next(lock->ca, &result) != CA_OK)
+        return CA_AGAIN;
+    enum ca_code code = result.error.code;
+    lock->result = result;
+    if (code == CA_CONFLICT || (code == CA_OK && lock->removes))
+        lease_ended(&lock->lease);
+    else if (code == CA_OK)
+        lease_acknowledged(&lock->lease, result.id);
+    else
+        lease_failed(&lock->lease, code == CA_OPEN, clock_now_ms());
+    return code;
+}
+
+/* Writes the key if that is due, and waits for one event. Returns the outcome of a write, or
+ * CA_AGAIN. */
+static enum ca_code keep_writing(struct lock *lock)
+{
+    if (clock_now_ms() >= lease_write_ms(&lock->lease))
+        return begin_write(lock, false);
+    wait_until(lock, lease_write_ms(&lock->lease));
+    return finish_write(lock);
+}
+
+static bool is_temporary(enum ca_code code)
+{
+    return code == CA_TIMEOUT || code == CA_NO_LEADER || code == CA_OPEN;
+}
+
+/* ---- the three phases ------------------------------------------------------------------------ */
+
+/* Returns EXIT_OK when the command may start, or the exit code. */
+static int acquire(struct lock *lock)
+{
+    const struct ca_error *error = &lock->result.error;
+    bool waits = !lock->args->no_wait;
+    while (lock->signal == 0 && !lease_may_start(&lock->lease, clock_now_ms())) {
+        enum ca_code code = keep_writing(lock);
+        if (code == CA_OK || code == CA_AGAIN || (code == CA_CONFLICT && error->current == 0))
+            continue;
+        if (code == CA_CONFLICT && !waits) {
+            print_stderr("lock: %s is held by another client; its newest change is %llu", lock->key,
+                         (unsigned long long)error->current);
+            return EXIT_CONFLICT;
+        }
+        if (code == CA_CONFLICT)
+            wait_for_deletion(lock, error->current);
+        else if (!waits || !is_temporary(code))
+            return args_fail(error);
+    }
+    return lock->signal == 0 ? EXIT_OK : EXIT_SIGNAL + lock->signal;
+}
+
+static int report_loss(const struct lock *lock)
+{
+    const struct ca_error *error = &lock->result.error;
+    print_stderr("lock: lost %s and stopped the command: %s", lock->key,
+                 lock->lease.id == 0 ? "the key has expired, or another client has changed it"
+                                     : "the lock was not renewed in time");
+    if (error->code != CA_OK && error->code != CA_CONFLICT)
+        print_stderr("lock: the last renewal failed: %s: %s", error->name, error->detail);
+    return EXIT_TIMEOUT;
+}
+
+/* Renews the lock until the command has exited. Returns the exit code. */
+static int hold(struct lock *lock, struct guard *guard)
+{
+    while (guard_poll(guard)) {
+        if (lock->lease.id == 0)
+            wait_until(lock, UINT64_MAX);
+        else if (keep_writing(lock) != CA_AGAIN)
+            guard_set_deadlines(guard, lease_deadlines(&lock->lease, clock_now_ms()));
+        if (lock->signal != 0)
+            guard_signal(guard, lock->signal);
+        lock->signal = 0;
+    }
+    if (guard_has_fired(guard) || lock->lease.id == 0)
+        return report_loss(lock);
+    return WIFEXITED(guard->status) ? WEXITSTATUS(guard->status)
+                                    : EXIT_SIGNAL + WTERMSIG(guard->status);
+}
+
+/* A write with an unknown outcome is finished first, because the deletion needs its id. A signal
+ * ends the attempt. */
+static void release(struct lock *lock)
+{
+    const struct lease *lease = &lock->lease;
+    uint64_t start_ms = clock_now_ms();
+    lock->signal = 0;
+    while (lock->signal == 0 && (lease->id > 0 || lease->is_in_flight || lease->is_unknown)) {
+        uint64_t now_ms = clock_now_ms();
+        uint64_t end_ms = start_ms + TICK_MS + (lease->id > 0 ? lease->trusted_ms : 0);
+        if (now_ms >= end_ms)
+            break;
+        if (!lease->is_in_flight && now_ms >= lease->retry_ms)
+            (void)begin_write(lock, lock->removes || !lease->is_unknown);
+        wait_until(lock, lease->is_in_flight ? end_ms : lease->retry_ms);
+        (void)finish_write(lock);
+    }
+    if (lease->id > 0)
+        print_stderr("lock: warning: could not release %s; it will expire", lock->key);
+}
+
+/* When this returns, no process of the command's group is left. */
+static int acquire_and_run(struct lock *lock)
+{
+    const char *const *command = lock->args->words + 1;
+    for (;;) {
+        SCOPED(guard) guard = {0};
+        int exit = acquire(lock);
+        if (exit != EXIT_OK)
+            return exit;
+        block_interruptions();
+        int error = guard_open(&guard, command, lock->lease.fence,
+                               lease_deadlines(&lock->lease, clock_now_ms()));
+        if (error == 0)
+            return hold(lock, &guard);
+        if (error != ETIME) {
+            print_stderr("lock: cannot run %s: %s", command[0], strerror(error));
+            return EXIT_SYSTEM;
+        }
+    }
+}
+
+/* ---- the verb -------------------------------------------------------------------------------- */
+
+static int read_arguments(const struct args *args, struct lock *lock)
+{
+    char host[256] = "";
+    if (args->plain_words != 1)
+        return args_usage(args, "write the key, then --, then the command");
+    if (*lock->key == '\0')
+        return args_usage(args, "the key is empty");
+    if (!change_command_exists(args->words[1]))
+        return args_usage(args, "%s: there is no such command, or it cannot be run",
+                          args->words[1]);
+    (void)gethostname(host, sizeof host - 1);
+    snprintf(lock->holder, sizeof lock->holder, "%s:%d", host, (int)getpid());
+    return put_terms_read_ttl(args, &lock->ttl_s);
+}
+
+int verb_lock(const struct args *args)
+{
+    struct lock lock = {.args = args, .key = args->words[0], .ttl_s = TTL_DEFAULT_S};
+    int exit = read_arguments(args, &lock);
+    if (exit != EXIT_OK)
+        return exit;
+    lock.lease = lease_new(lock.ttl_s);
+    /* A silent node must leave time to renew the lock at another one. */
+    const struct ca_options options = {
+        .patience_ms = (uint32_t)min_u64(lock.lease.trusted_ms / 4, PATIENCE_MAX_MS)};
+    if (!catch_signals(&lock)) {
+        print_stderr("lock: cannot receive signals: %s", strerror(errno));
+        return EXIT_SYSTEM;
+    }
+    if (args_open(args, &options, &lock.ca) != CA_OK)
+        return EXIT_USAGE;
+    exit = acquire_and_run(&lock);
+    release(&lock);
+    ca_close(lock.ca);
+    return exit;
+}

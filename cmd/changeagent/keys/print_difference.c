@@ -1,0 +1,111 @@
+#include "cmd/changeagent/keys/print_difference.h"
+
+#include "cmd/changeagent/keys/unified_diff.h"
+#include "cmd/changeagent/print_text.h"
+#include "common/err.h"
+#include "common/json_out.h"
+#include "common/text.h"
+#include "common/utf8.h"
+
+#include <inttypes.h>
+
+/* In the order of the bits of enum difference_part. */
+static const char *const part_names[] = {"data", "type", "ctype", "tags", "headers"};
+
+static struct span data_of(const struct ca_row *row)
+{
+    return row != NULL ? SPAN(row->data.data, row->data.size) : SPAN("", 0);
+}
+
+static bool is_text(struct span data)
+{
+    return data.size == 0 || (utf8_is_valid(data) && memchr(data.data, '\0', data.size) == NULL);
+}
+
+/* Returns false if only the sizes can be shown. */
+static bool find_hunks(const struct difference *difference, struct bytes *hunks)
+{
+    static bool has_warned;
+    struct span from = data_of(difference->from), to = data_of(difference->to);
+    if (span_equal(from, to))
+        return true;
+    if (!is_text(from) || !is_text(to))
+        return false;
+    if (unified_diff(from, to, hunks))
+        return true;
+    if (!has_warned)
+        print_stderr("warning: showing only sizes, because diff(1) is missing or has failed; it is "
+                     "in the package diffutils");
+    has_warned = true;
+    return false;
+}
+
+static void print_side(FILE *file, const char *mark, struct span key, const struct ca_row *row)
+{
+    fprintf(file, "%s ", mark);
+    print_escaped(file, key);
+    if (row != NULL)
+        fprintf(file, "\tchange %" PRIu64 "\n", row->id);
+    else
+        fprintf(file, "\tabsent\n");
+}
+
+static void print_table(FILE *file, const struct difference *difference, const struct bytes *hunks)
+{
+    print_side(file, "---", difference->key, difference->from);
+    print_side(file, "+++", difference->key, difference->to);
+    if (hunks == NULL)
+        fprintf(file, "Binary data differs: %zu bytes -> %zu bytes\n",
+                data_of(difference->from).size, data_of(difference->to).size);
+    for (struct span rest = hunks != NULL ? bytes_span(hunks) : SPAN("", 0); rest.size > 0;) {
+        print_escaped(file, span_take_line(&rest));
+        fputc('\n', file);
+    }
+    const char *separator = "Metadata differs: ";
+    for (unsigned bit = 1; bit < COUNT_OF(part_names); bit++)
+        if (difference->parts & (1U << bit)) {
+            fprintf(file, "%s%s", separator, part_names[bit]);
+            separator = ", ";
+        }
+    if (difference->parts > DIFFERENCE_DATA)
+        fputc('\n', file);
+}
+
+static void write_side(struct json_out *json, const char *name, const struct ca_row *row)
+{
+    if (row == NULL) {
+        json_out_literal(json, name, "null");
+        return;
+    }
+    json_out_begin(json, name, '{');
+    json_out_number(json, "id", row->id);
+    json_out_number(json, "size", row->data.size);
+    json_out_end(json, '}');
+}
+
+static void print_json(FILE *file, const struct difference *difference, const struct bytes *hunks)
+{
+    SCOPED(bytes) line = {0};
+    struct json_out json = {.to = &line};
+    json_out_begin(&json, NULL, '{');
+    json_out_text(&json, "key", difference->key);
+    write_side(&json, "from", difference->from);
+    write_side(&json, "to", difference->to);
+    json_out_begin(&json, "differs", '[');
+    for (unsigned bit = 0; bit < COUNT_OF(part_names); bit++)
+        if (difference->parts & (1U << bit))
+            json_out_string(&json, NULL, part_names[bit]);
+    json_out_end(&json, ']');
+    if (hunks != NULL)
+        json_out_text(&json, "diff", bytes_span(hunks));
+    json_out_end_line(&json, '}');
+    fwrite(line.data, 1, line.size, file);
+}
+
+void print_difference(FILE *file, const struct difference *difference, enum output output)
+{
+    SCOPED(bytes) hunks = {0};
+    bool has_hunks = find_hunks(difference, &hunks);
+    (output == OUTPUT_TABLE ? print_table : print_json)(file, difference,
+                                                        has_hunks ? &hunks : NULL);
+}

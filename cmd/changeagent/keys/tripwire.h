@@ -1,0 +1,25 @@
+/* tripwire.h - makes the kernel signal a process group when a descriptor is closed.
+ *
+ * No process has to run for this. It also works when the holder of the descriptor is killed, and
+ * it cannot hit another group that has reused the process id. */
+#ifndef CMD_CHANGEAGENT_KEYS_TRIPWIRE_H
+#define CMD_CHANGEAGENT_KEYS_TRIPWIRE_H
+
+#include <stdbool.h>
+
+/* Both descriptors are closed on exec. Zeroed is closed. */
+struct tripwire {
+    int trigger; /* closing the last copy sends the signal */
+    int sensor;  /* needed only for tripwire_arm */
+};
+
+/* Returns false with errno set. */
+bool tripwire_open(struct tripwire *wire);
+void tripwire_close_trigger(struct tripwire *wire);
+void tripwire_close(struct tripwire *wire);
+
+/* Directs the signal at the process group of the caller. Returns false with errno set, which is
+ * ETIME if the trigger is already closed. */
+bool tripwire_arm(const struct tripwire *wire, int signal_number);
+
+#endif

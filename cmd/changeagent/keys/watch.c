@@ -1,0 +1,76 @@
+/* watch.c - the verb watch: prints the current state of a prefix, and then every change. */
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/json_out.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+struct watch_output {
+    enum output format;
+    bool is_synced, is_stale; /* as of the last line */
+};
+
+static void print_json(const struct ca_watch_event *event)
+{
+    struct json_out json = {0};
+    json_out_begin(&json, NULL, '{');
+    if (event->kind == CA_WATCH_RESET) {
+        json_out_flag(&json, "reset", true);
+    } else {
+        json_out_number(&json, "synced", event->id);
+        json_out_string(&json, "cursor", event->cursor);
+        if (event->stale)
+            json_out_flag(&json, "stale", true);
+    }
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+/* A table leaves out the synced events that repeat while the prefix is quiet. */
+static void print_event(struct watch_output *output, const struct ca_watch_event *event)
+{
+    if (event->kind == CA_WATCH_CHANGE)
+        print_row(event->row, output->format);
+    else if (output->format != OUTPUT_TABLE)
+        print_json(event);
+    else if (event->kind == CA_WATCH_RESET)
+        printf("%10s  reset\n", "-");
+    else if (!output->is_synced || output->is_stale != event->stale)
+        printf("%10" PRIu64 "  synced%s, cursor %s\n", event->id, event->stale ? " (stale)" : "",
+               event->cursor);
+    output->is_synced = event->kind == CA_WATCH_SYNCED;
+    output->is_stale = event->stale;
+}
+
+static int print_events(struct ca *ca, const struct args *args)
+{
+    const struct ca_watch_options options = {.prefix = args->words[0], .cursor = args->cursor};
+    struct watch_output output = {.format =
+                                      args->output == OUTPUT_JSON ? OUTPUT_NDJSON : args->output};
+    struct ca_watch *watch;
+    if (ca_watch_open(ca, &options, &watch) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    print_table_head(output.format);
+    while (!(args->once && output.is_synced)) {
+        const struct ca_watch_event *event;
+        enum ca_code code = ca_watch_next(watch, 0, &event);
+        if (code == CA_OK)
+            print_event(&output, event);
+        else if (code != CA_AGAIN)
+            return args_fail(ca_last_error(ca));
+        else if (!print_flush_and_wait(ca))
+            return EXIT_SYSTEM;
+    }
+    return EXIT_OK;
+}
+
+int verb_watch(const struct args *args)
+{
+    struct ca *ca;
+    if (args_open(args, NULL, &ca) != CA_OK)
+        return EXIT_USAGE;
+    int exit = print_events(ca, args);
+    ca_close(ca);
+    return print_flush() ? exit : EXIT_SYSTEM;
+}

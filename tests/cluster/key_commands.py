@@ -1,0 +1,223 @@
+"""The commands for keys: watch, filters, history, reads of the past, diff, rollback and TTLs."""
+import base64
+import json
+import os
+import pty
+import select
+import subprocess
+
+from gateway_kit import trim
+from harness import check, tool, wait_for, wait_leader
+from trust import Node
+from upgrade import PREVIOUS, older_programs, start_with
+
+
+class Shell:
+    """The command line at one node."""
+
+    def __init__(self, sandbox, programs=None):
+        cluster = sandbox.cluster(1, start=False)
+        start_with(programs or tool.BIN, cluster.nodes)
+        self.sandbox, self.node = sandbox, wait_leader(cluster.nodes, 60)
+        self.argv = [os.path.join(tool.BIN, "changeagent"), "-e", self.node.places()["api"]]
+        self.err = ""
+
+    def run(self, *words, code=0, stdin="", **more):
+        """Returns stdout, and keeps stderr in `err`."""
+        done = subprocess.run(self.argv + [str(word) for word in words], input=stdin.encode(), capture_output=True,
+                              check=False, timeout=100, **more)
+        self.err = done.stderr.decode()
+        check(done.returncode == code, "%.200r: %d, not %d: %s" % (words, done.returncode, code, self.err))
+        return done.stdout.decode()
+
+    def rows(self, *words):
+        return [json.loads(line) for line in self.run(*words, "-o", "ndjson").splitlines()]
+
+    def ids(self, *words):
+        return [row["id"] for row in self.rows(*words)]
+
+    def put(self, key, data, *flags):
+        return int(self.run("put", "--key", key, *flags, stdin=data))
+
+    def write(self, *changes):
+        """Returns the id of the last change."""
+        lines = "".join(json.dumps(change) + "\n" for change in changes)
+        return int(self.run("put", "--changes", "-", stdin=lines)) + len(changes) - 1
+
+    def state(self, *flags):
+        return {row["key"]: {name: row[name] for name in row if name not in ("id", "ts", "time", "hash")}
+                for row in self.rows("scan", "--all", *flags)}
+
+    def fails(self, code, cause, *words):
+        self.run(*words, code=code)
+        check(cause in self.err, "%.200r does not name %r: %s" % (words, cause, self.err))
+
+    def ask_on_terminal(self, words, answer, meanwhile=lambda: None):
+        """Returns the exit code, and what was shown before the question."""
+        master, slave = pty.openpty()
+        process = self.sandbox.run(self.argv + words, stdin=slave, stdout=slave, stderr=slave)
+        shown = b""
+        while b"[y/N]" not in shown:
+            check(select.select([master], [], [], 60)[0], "no question: %r" % shown)
+            shown += os.read(master, 10000)
+        meanwhile()
+        os.write(master, answer)
+        code = process.wait(60)
+        os.close(master)
+        os.close(slave)
+        return code, shown.decode()
+
+
+def same(seen, wanted):
+    check(seen == wanted, "%r, not %r" % (seen, wanted))
+
+
+def test_key_commands_watch_and_filter(sandbox):
+    shell = Shell(sandbox)
+    shell.write({"key": "f/a", "data": "1", "tags": ["t"]}, {"key": "f/ab", "data": "2"}, {"key": "g", "data": "3"})
+    same(shell.ids("list", "--prefix", "f/"), [1, 2])
+    same(shell.ids("list", "--prefix", "f/", "--tag", "t"), [1])
+    same(shell.ids("follow", "--key", "g", "-n", 1, "--since-time", "-1d"), [3])
+    same(shell.rows("count", "--key", "f/a")[0]["count"], 1)
+    shell.fails(0, "scan --at", "list", "--latest", "--until", 2)
+
+    reset, *changes, synced = shell.rows("watch", "f/", "--once")
+    same((reset, [row["key"] for row in changes], synced["synced"]), ({"reset": True}, ["f/a", "f/ab"], 3))
+    check("synced, cursor" in shell.run("watch", "--once"), "the table has no cursor")
+    shell.run("delete", "f/ab")
+    trim(shell.node, 4)
+    *changes, synced = shell.rows("watch", "f/", "--once", "--cursor", synced["cursor"])
+    same([(row.get("key"), row.get("delete")) for row in changes], [("f/ab", True)])
+
+    path = os.path.join(sandbox.dir, "watched")
+    with open(path, "w") as out:
+        sandbox.run(shell.argv + ["watch", "f/", "--cursor", synced["cursor"], "-o", "ndjson"], stdout=out)
+
+    def events():
+        with open(path) as file:
+            return [json.loads(line) for line in file if line.endswith("\n")]
+    wait_for("the first synced", 60, events)
+    shell.put("f/up", "x", "--ttl", "1s")
+    wait_for("the key to expire", 60, lambda: any(row.get("delete") for row in events()))
+    same([row.get("headers") for row in events() if "id" in row][0], {"changeagent-ttl": "1"})
+
+
+def test_key_commands_read_the_past(sandbox):
+    shell = Shell(sandbox)
+    binary = base64.b64encode(b"\0\xff").decode()
+    first = shell.write({"key": "f/a", "data": "one\ntwo\n"}, {"key": "f/bin", "data_base64": binary},
+                        {"key": "f/gone", "data": "x"}, {"key": "f/meta", "data": "m"}, {"key": "f/same", "data": "s"})
+    shell.write({"key": "f/a", "data": "one\n\t\x1b[2J\x9b\r\n",
+                 "headers": {"changeagent-message": "why\x1b", "http-client": "ci"}},
+                {"key": "f/bin", "data": "text"}, {"key": "f/gone", "delete": True},
+                {"key": "f/meta", "data": "m", "tags": ["t"], "type": 3}, {"key": "f/same", "data": "s"},
+                {"key": "f/new\n", "data": "n\n"})
+    same(shell.run("get", "f/a", "--at", first, "--raw"), "one\ntwo\n")
+    same(shell.ids("scan", "--prefix", "f/", "--at", 1, "--limit", 2, "--all"), [1, 2, 3, 4, 5])
+    same(shell.ids("get", "f/gone", "--at", shell.rows("get", 1)[0]["time"]), [3])
+    shell.run("get", "f/a", "--at", 0, code=3)
+
+    same([(row["id"], row["size"], row["delete"], row["writer"]) for row in shell.rows("history", "f/gone")],
+         [(8, 0, True, None), (3, 1, False, None)])
+    same([row["message"] for row in shell.rows("history", "f/a", "--limit", 1)], ["why\x1b"])
+    check("- (claims token ci)  why\\x1b\n" in shell.run("history", "f/a"), "the table of a history")
+    shell.fails(3, "f/none", "history", "f/none")
+
+    same(shell.run("diff", "f/", "--from", first).split("\n"), [
+        "--- f/a\tchange 1", "+++ f/a\tchange 6", "@@ -1,2 +1,2 @@", " one", "-two", "+\t\\x1b[2J\\xc2\\x9b\\x0d",
+        "Metadata differs: headers",
+        "--- f/bin\tchange 2", "+++ f/bin\tchange 7", "Binary data differs: 2 bytes -> 4 bytes",
+        "--- f/gone\tchange 3", "+++ f/gone\tabsent", "@@ -1 +0,0 @@", "-x", "\\ No newline at end of file",
+        "--- f/meta\tchange 4", "+++ f/meta\tchange 9", "Metadata differs: type, tags",
+        "--- f/new\\x0a\tabsent", "+++ f/new\\x0a\tchange 11", "@@ -0,0 +1 @@", "+n", ""])
+    same(shell.rows("diff", "f/g", "--from", "-1d", "--to", first),
+         [{"key": "f/gone", "from": None, "to": {"id": 3, "size": 1}, "differs": ["data"],
+           "diff": "@@ -0,0 +1 @@\n+x\n\\ No newline at end of file\n"}])
+    check("8 bytes -> 13 bytes" in shell.run("diff", "f/a", "--from", first, env={"PATH": "/none"}) and
+          "diffutils" in shell.err, "without diff(1)")
+
+    trim(shell.node, 11)
+    for words in (["get", "f/a", "--at"], ["scan", "--at"], ["diff", "--from"], ["rollback", "f/", "--yes", "--to"]):
+        shell.fails(7, "earliest", *words, first)
+
+
+def test_key_commands_roll_back(sandbox):
+    shell = Shell(sandbox)
+    shell.write({"key": "f/a", "data": "old", "type": 2, "tags": ["t"], "ctype": "text/plain", "headers": {"h": "v"}},
+                {"key": "f/gone", "data": "x"}, {"key": "f/same", "data": "s"})
+    trim(shell.node, 3)  # the old values are older than the log
+    before, point = shell.state("--prefix", "f/"), shell.put("other", "1")
+    shell.write({"key": "f/a", "data": "new"}, {"key": "f/gone", "delete": True}, {"key": "other", "data": "2"},
+                {"key": "f/new", "data": "n", "tags": ["u"]})
+    head = shell.put("f/ttl", "up", "--ttl", "1h")
+    words = ["rollback", "f/", "--to", str(point)]
+    shell.fails(2, "--yes", *words)
+    check("+old" in shell.run(*words, "--dry-run") and "f/ttl" in shell.err, "--dry-run")
+    code, shown = shell.ask_on_terminal(words, b"\n")
+    check(code == 1 and "+old" in shown, "no confirmation: %d %r" % (code, shown))
+    same(shell.ask_on_terminal(words, b"y\n", lambda: shell.put("f/late", "l"))[0], 10)
+    same(shell.ids("head"), [head + 1])
+
+    same(shell.ask_on_terminal(words, b"y\n", lambda: shell.put("other", "3"))[0], 0)
+    after = shell.state("--prefix", "f/")
+    check(after.pop("f/ttl") and after == before, "%r, not %r" % (after, before))
+    same([(row["key"], row["tags"]) for row in shell.rows("list", "--since", head + 2)],
+         [("f/a", ["t"]), ("f/gone", []), ("f/late", []), ("f/new", ["u"])])
+    shell.fails(0, "nothing to restore", *words, "--yes")
+    shell.fails(0, "does not end in /", "rollback", "other", "--to", shell.rows("get", point)[0]["time"], "--yes")
+    same(shell.run("get", "other", "--raw"), "1")
+
+    shell.fails(10, "under f/", "put", "x", "--if-key", "none=0", "--if-prefix", "f/=%d" % point)
+    shell.run("put", "x", "--if-prefix", "f/=%d" % shell.ids("head")[0])
+    for start in (0, 600):
+        head = shell.write(*[{"key": "many/%d" % (start + i), "data_base64": "AA=="} for i in range(600)])
+    shell.fails(1, "1200 changes", "rollback", "many/", "--to", point, "--yes")
+    same(shell.ids("head"), [head])
+
+
+def test_key_commands_reject_bad_input(sandbox):
+    shell = Shell(sandbox)
+    for prefix, cause in (("p" * 1025, "1024"), ("\udcff/", "UTF-8")):
+        for words in (["watch", prefix], ["list", "--prefix", prefix], ["count", "--key", prefix], ["history", prefix],
+                      ["follow", "--prefix", prefix], ["diff", prefix, "--from", 0], ["get", prefix, "--at", 0],
+                      ["rollback", prefix, "--to", 0, "--yes"], ["put", "x", "--if-prefix", prefix + "=0"]):
+            shell.fails(2, cause, *words)
+    for ttl in ("0", "500ms", "3651d", "soon"):
+        shell.fails(2, "--ttl", "put", "x", "--key", "k", "--ttl", ttl)
+    for cause, *words in (("--key", "put", "x", "--ttl", "1s"), ("PREFIX=ID", "put", "x", "--if-prefix", "f/"),
+                          ("cursor", "watch", "--cursor", "nonsense"), ("--at", "scan", "--at", "then"),
+                          ("too large", "get", "k", "--at", "9" * 30), ("--key 7", "get", 7, "--at", 1),
+                          ("--from", "diff", "f/"), ("--to", "rollback", "f/"), ("empty", "rollback", "", "--to", 0),
+                          ("prefix", "list", "--key", "k", "--prefix", "p"),
+                          ("watch", "follow", "--checkpoint", "--prefix", "p"),
+                          ("issued", "history", "k", "--authority", sandbox.dir)):
+        shell.fails(2, cause, *words)
+    same(shell.ids("head"), [0])
+
+
+def test_key_commands_name_the_writer(sandbox):
+    node = Node(sandbox)
+    node.authority.client("billing", read=["*"], write=["*"])
+    node.run("billing", "put", "x", "--key", "k", "--tag", "t")
+    key_id = json.loads(node.run("billing", "get", "k", "-o", "json"))["writer"]
+
+    def writer(name, *flags):
+        return json.loads(node.run(name, "history", "k", "-o", "ndjson", *flags))["writer"]
+    same(writer("billing"), key_id)
+    os.remove(os.path.join(node.authority.dir, "authority.key"))
+    same(writer("billing", "--authority", node.authority.dir), "billing")
+    with open(os.path.join(node.authority.dir, "issued")) as file:
+        public_key = next(word for word in file.read().split() if word.startswith(key_id))
+    node.run("operator", "client", "set", "listed", "--public-key", public_key)
+    same(writer("operator"), "listed")
+
+
+def test_key_commands_ask_for_an_upgrade_of_an_older_cluster(sandbox):
+    shell = Shell(sandbox, older_programs(PREVIOUS))
+    shell.put("f/a", "1")
+    for words in (["watch", "--once"], ["list", "--prefix", "f/"], ["history", "f/a"], ["get", "f/a", "--at", 1],
+                  ["rollback", "f/", "--to", 0, "--yes"], ["put", "x", "--key", "k", "--ttl", "5s"],
+                  ["put", "x", "--if-prefix", "f/=1"]):
+        shell.fails(1, "upgrade", *words)
+    shell.fails(1, "upgrade", "lock", "k", "--", "true")
+    same(shell.ids("head"), [1])
