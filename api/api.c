@@ -308,6 +308,7 @@ static void api_close(void *owner)
     admin_members_close(api);
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);
+    recent_changes_close(&api->recent_changes);
     subscriptions_close(api);
     stream_limits_close(api);
     usage_table_close(&api->limits.usage);

@@ -14,6 +14,7 @@
 #include "api/pending_writes.h"
 #include "api/member_list.h"
 #include "api/quota.h"
+#include "api/recent_changes.h"
 #include "api/reply_filter.h"
 #include "api/usage.h"
 #include "api/write_queues.h"
@@ -163,6 +164,8 @@ struct api {
     struct limits limits;
     struct stream_limits stream_limits;
     struct pending_reads pending_reads;
+    struct recent_changes recent_changes;
+    uint64_t watched_until_ms; /* they are kept until then */
     struct admin admin;
     struct backup backup;
     struct read_barrier barrier;
@@ -505,6 +508,10 @@ static inline bool key_reads_has(enum message_type verb)
 request_handler key_reads_request;
 /* Fills the message for storage, which is valid until the next reply is made. */
 void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message);
+/* Answers a watch, or makes it wait, if that needs no query. Otherwise returns false. */
+bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending);
+/* To be called before the state of the node includes the effect. */
+void key_reads_on_effect(struct api *api, const struct effect *effect);
 link_handler key_reads_on_watch, key_reads_on_past;
 
 /* ---- checkpoint_replies.c -------------------------------------------------------------------- */

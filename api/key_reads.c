@@ -9,6 +9,9 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* A larger page goes through storage, where it counts toward the client's CPU time. */
+enum { MEMORY_PAGE_BYTES = 128 << 10 };
+
 void key_reads_request(struct api *api, const struct frontend_route *route,
                        const struct message *message)
 {
@@ -26,13 +29,19 @@ void key_reads_request(struct api *api, const struct frontend_route *route,
 /* ---- queries --------------------------------------------------------------------------------- */
 
 /* A long poll has moved `read.since` past the changes that did not match. */
+static struct watch_position position_of(const struct read_query *query)
+{
+    struct watch_position position = query->watch;
+    if (query->block_ms > 0)
+        position.id = query->read.since;
+    return position;
+}
+
 static void fill_watch(struct api *api, struct pending_read *pending,
                        struct message_read_watch *out)
 {
     const struct read_query *query = &pending->query;
-    struct watch_position position = query->watch;
-    if (query->block_ms > 0)
-        position.id = query->read.since;
+    struct watch_position position = position_of(query);
     bytes_clear(&api->texts.bytes);
     watch_position_encode(&position, &api->texts.bytes);
     *out = (struct message_read_watch){
@@ -120,6 +129,22 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
 }
 
+static void continue_watch(struct api *api, struct pending_read *pending,
+                           const struct message_watch_read *read,
+                           const struct watch_position *position, uint64_t cpu_us)
+{
+    struct message reply;
+    bool is_quiet = read->synced && !read->reset && read->count == 0;
+    if (is_quiet && pending->poll_until_ms > api->base.loop.now_ms &&
+        position->history == pending->query.watch.history) {
+        reads_wait_for_match(api, pending, position->id, position->id);
+        return;
+    }
+    answer_watch(api, read, position, &reply);
+    reply.watch_page.cpu_us = cpu_us;
+    finish(api, pending, &reply);
+}
+
 enum err key_reads_on_watch(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;
@@ -134,20 +159,51 @@ enum err key_reads_on_watch(void *owner, uint32_t neighbour, const struct messag
     enum err err = error_of(read->error);
     if (err == ERR_NONE)
         err = watch_position_decode(read->position, &position);
-    bool is_quiet = err == ERR_NONE && read->synced && !read->reset && read->count == 0;
-    if (is_quiet && pending->poll_until_ms > api->base.loop.now_ms &&
-        position.history == pending->query.watch.history) {
-        reads_wait_for_match(api, pending, position.id, position.id);
+    if (err == ERR_NONE) {
+        continue_watch(api, pending, read, &position, cpu_us);
         return ERR_NONE;
     }
-    if (err == ERR_NONE) {
-        answer_watch(api, read, &position, &reply);
-        reply.watch_page.cpu_us = cpu_us;
-    } else {
-        answer_failed(&api->state, err, NULL, &reply);
-    }
+    answer_failed(&api->state, err, NULL, &reply);
     finish(api, pending, &reply);
     return ERR_NONE;
+}
+
+static bool read_recent(struct api *api, const struct read_query *query, uint64_t since,
+                        struct bytes *rows, uint64_t *count)
+{
+    const struct recent_query recent = {.since = since,
+                                        .last_id = api->state.last_id,
+                                        .since_hash =
+                                            query->has_since_hash ? query->since_hash : NULL,
+                                        .key = {query->read.key, true},
+                                        .limit = query->read.limit,
+                                        .bytes = min_u64(query->read.bytes, MEMORY_PAGE_BYTES)};
+    if (since < recent.last_id)
+        return recent_changes_read(&api->recent_changes, &recent, rows, count);
+    return !query->has_since_hash || memcmp(query->since_hash, api->state.hash, HASH_SIZE) == 0;
+}
+
+bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending)
+{
+    const struct node_state *state = &api->state;
+    struct watch_position position = position_of(&pending->query);
+    struct message_watch_read read = {.synced = true, .hash = SPAN(state->hash, HASH_SIZE)};
+    SCOPED(bytes) rows = {0};
+    api->watched_until_ms = api->base.loop.now_ms + REQUEST_BLOCK_MAX_MS;
+    if (position.phase != WATCH_LOG || !state->storage_up || position.history != state->history ||
+        watch_position_needed_id(&position) > state->last_id || position.id + 1 < state->first_id ||
+        !read_recent(api, &pending->query, position.id, &rows, &read.count))
+        return false;
+    read.rows = bytes_span(&rows);
+    position.id = state->last_id;
+    continue_watch(api, pending, &read, &position, 0);
+    return true;
+}
+
+void key_reads_on_effect(struct api *api, const struct effect *effect)
+{
+    if (api->base.loop.now_ms < api->watched_until_ms)
+        recent_changes_add(&api->recent_changes, effect, api->state.hash);
 }
 
 static void answer_too_early(struct api *api, const struct message_past_read *read, char *detail,

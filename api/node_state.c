@@ -189,6 +189,7 @@ enum err node_state_on_feed(void *owner, uint32_t neighbour, const struct messag
         subscriptions_resume(api);
     set_position(&api->state, &message->feed);
     while (effect_next(&rest, &effect)) {
+        key_reads_on_effect(api, &effect);
         note_effect(&api->state, &effect);
         writes_on_effect(api, &effect);
         feed_publish(&api->feed, &effect);

@@ -106,6 +106,8 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
         pending->slices != NULL ? pending->sliced_until_ms : now_ms(api) + STORAGE_REPLY_MS;
     if (pending->born != 0 || pending->verb == MESSAGE_CONSUMERS)
         send_lookup(api, pending);
+    else if (pending->verb == MESSAGE_WATCH_KEYS && key_reads_answer_from_memory(api, pending))
+        return;
     else if (!drop_if_gone(api, pending) && cpu_limits_begin_query(api, pending))
         send_query(api, pending);
 }
