@@ -129,16 +129,11 @@ static struct refusal check_server(const struct requester *requester, const stru
     return is_for_members(message) ? ALLOWED : check_end(certificate, requester->now_ns, detail);
 }
 
-static bool allows_any(const struct terms *terms)
-{
-    return terms->all || terms->list.count > 0;
-}
-
 /* A body that is wrong is refused by its own rules, which name the field. */
 static bool may_set_place(const struct certificate *certificate, struct span body)
 {
     const char *reason;
-    return allows_any(&certificate->read) &&
+    return certificate_may_read(certificate) &&
            (table_check(&consumers_table, body, &reason) != ERR_NONE ||
             consumers_may_change(body, certificate->name));
 }
@@ -160,49 +155,91 @@ static bool client_may(const struct certificate *certificate, const struct messa
     case MESSAGE_RULES:
     case MESSAGE_CHECKPOINTS:
     case MESSAGE_CONSUMERS:
-        return allows_any(&certificate->read);
+        return certificate_may_read(certificate);
     case MESSAGE_HOLDERS:
-    case MESSAGE_WATCH_KEYS:
-    case MESSAGE_SCAN_AT:
-    case MESSAGE_KEY_HISTORY:
         return certificate->read.all;
     case MESSAGE_PUT:
         if (message->put.consumer)
             return may_set_place(certificate, message->put.body);
-        return allows_any(&certificate->write) && !is_change_of_tables(&message->put);
+        return certificate_may_write(certificate) && !is_change_of_tables(&message->put);
     case MESSAGE_OUTCOME:
-        return allows_any(&certificate->write);
+        return certificate_may_write(certificate);
     default:
         return false;
     }
 }
 
+enum { LIST_TEXT_SIZE = AUTH_DETAIL_MAX / 4 };
+
 /* Appends "coke/star, common" as far as whole terms fit, since half a character is no text. */
-static const char *print_terms(const struct terms *terms, char text[AUTH_DETAIL_MAX / 4])
+static const char *print_list(const struct texts *list, char *text, size_t size)
 {
     size_t used = 0;
     text[0] = '\0';
-    for (uint32_t i = 0; i < terms->list.count; i++) {
-        struct span term = terms->list.at[i];
-        if (used + term.size + 8 > AUTH_DETAIL_MAX / 4) {
-            snprintf(text + used, AUTH_DETAIL_MAX / 4 - used, " …");
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct span term = list->at[i];
+        if (used + term.size + 8 > size) {
+            snprintf(text + used, size - used, " …");
             break;
         }
-        used += (size_t)snprintf(text + used, AUTH_DETAIL_MAX / 4 - used, "%s%.*s",
-                                 i > 0 ? ", " : "", (int)term.size, (const char *)term.data);
+        used += (size_t)snprintf(text + used, size - used, "%s%.*s", i > 0 ? ", " : "",
+                                 (int)term.size, (const char *)term.data);
     }
-    return terms->list.count > 0 ? text : "nothing";
+    return list->count > 0 ? text : "nothing";
 }
 
+enum access { READ, WRITE };
+
+/* Names the tag, key or prefix that is not allowed, and what the client may read or write. */
 static struct refusal deny_text(const struct certificate *certificate, const char *what,
-                                struct span text, const char *verb, const struct terms *terms,
-                                char detail[AUTH_DETAIL_MAX])
+                                struct span text, enum access access, char detail[AUTH_DETAIL_MAX])
 {
-    char allowed[AUTH_DETAIL_MAX / 4];
-    bool fits = text.size <= 256;
-    return deny(detail, "%s '%.*s': '%.*s' may %s %s", what, fits ? (int)text.size : 0,
+    char terms_text[LIST_TEXT_SIZE], keys_text[LIST_TEXT_SIZE];
+    const struct terms *terms = access == READ ? &certificate->read : &certificate->write;
+    const struct texts *keys =
+        access == READ ? &certificate->read_keys.list : &certificate->write_keys.list;
+    bool has_keys = keys->count > 0, fits = text.size <= (has_keys ? 128 : 256);
+    return deny(detail, "%s '%.*s': '%.*s' may %s %s%s%s", what, fits ? (int)text.size : 0,
                 (const char *)text.data, (int)certificate->name.size,
-                (const char *)certificate->name.data, verb, print_terms(terms, allowed));
+                (const char *)certificate->name.data, access == READ ? "read" : "write",
+                print_list(&terms->list, terms_text, sizeof terms_text),
+                has_keys ? " by tag, and keys that begin with " : "",
+                has_keys ? print_list(keys, keys_text, sizeof keys_text) : "");
+}
+
+/* Sets `key` to the key or prefix of a request whose reply must be complete: a consumer would take
+ * a filtered one for the whole state. Returns false for other requests. */
+static bool needs_all_keys(const struct message *message, struct span *key)
+{
+    const struct message_scan_at *scan = &message->scan_at;
+    if (message->type == MESSAGE_WATCH_KEYS)
+        *key = message->watch_keys.prefix;
+    else if (message->type == MESSAGE_SCAN_AT)
+        *key = scan->key.size > 0 ? scan->key : scan->prefix;
+    else if (message->type == MESSAGE_KEY_HISTORY)
+        *key = message->key_history.key;
+    else
+        return false;
+    return true;
+}
+
+static struct refusal check_all_keys(const struct certificate *certificate, struct span key,
+                                     char detail[AUTH_DETAIL_MAX])
+{
+    char allowed[LIST_TEXT_SIZE];
+    if (certificate->read.all || key_prefixes_cover(&certificate->read_keys, key))
+        return ALLOWED;
+    return deny(detail,
+                "watch, history and reads of the past need a certificate with --read-keys for the "
+                "requested key or prefix, or with --read '*'; '%.*s' has --read-keys for %s",
+                (int)certificate->name.size, (const char *)certificate->name.data,
+                print_list(&certificate->read_keys.list, allowed, sizeof allowed));
+}
+
+static bool may_scan(const struct certificate *certificate, struct span prefix)
+{
+    return terms_cover_prefix(&certificate->read, prefix) ||
+           key_prefixes_cover(&certificate->read_keys, prefix);
 }
 
 static struct refusal check_certificate(const struct requester *requester,
@@ -214,10 +251,12 @@ static struct refusal check_certificate(const struct requester *requester,
     struct refusal refusal = check_end(certificate, requester->now_ns, detail);
     if (refusal.err != ERR_NONE || certificate->role == CERTIFICATE_OPERATOR)
         return refusal;
-    if (message->type == MESSAGE_SCAN && !certificate->read.all && allows_any(&certificate->read) &&
-        !terms_cover_prefix(&certificate->read, message->scan.prefix))
-        return deny_text(certificate, "prefix", message->scan.prefix, "read", &certificate->read,
-                         detail);
+    struct span key;
+    if (needs_all_keys(message, &key))
+        return check_all_keys(certificate, key, detail);
+    if (message->type == MESSAGE_SCAN && certificate_may_read(certificate) &&
+        !may_scan(certificate, message->scan.prefix))
+        return deny_text(certificate, "prefix", message->scan.prefix, READ, detail);
     if (message->type == MESSAGE_PUT && message->put.consumer && !client_may(certificate, message))
         return REFUSED(ERR_DENIED, table_explain(&consumers_table, ERR_DENIED));
     return client_may(certificate, message)
@@ -299,6 +338,22 @@ bool auth_may_follow(const struct node_state *state, const struct requester *req
 
 /* ---- tags and keys --------------------------------------------------------------------------- */
 
+struct span auth_key_of(const struct read_query *query)
+{
+    if (query->keys.exact)
+        return query->keys.after;
+    return query->keys.prefix.size > 0 ? query->keys.prefix : query->read.key;
+}
+
+static struct refusal deny_outside_keys(const struct certificate *certificate,
+                                        char detail[AUTH_DETAIL_MAX])
+{
+    char allowed[LIST_TEXT_SIZE];
+    return deny(detail, "'%.*s' may read only keys that begin with %s; name such a key or prefix",
+                (int)certificate->name.size, (const char *)certificate->name.data,
+                print_list(&certificate->read_keys.list, allowed, sizeof allowed));
+}
+
 /* A cursor is taken without its hash: the reply would say whether a guess of it is right. What is
  * read by id or key is judged when it was found. */
 struct refusal auth_narrow(const struct certificate *certificate, struct read_query *query,
@@ -309,14 +364,27 @@ struct refusal auth_narrow(const struct certificate *certificate, struct read_qu
     if (read->all)
         return ALLOWED;
     query->has_since_hash = false;
+    if (key_prefixes_cover(&certificate->read_keys, auth_key_of(query)))
+        return ALLOWED;
+    if (!terms_allow_any(read))
+        return deny_outside_keys(certificate, detail);
     if (query->by_key || query->read.exact)
         return ALLOWED;
     for (uint32_t i = 0; i < tags->count; i++)
         if (!terms_cover(read, tags->at[i]))
-            return deny_text(certificate, "tag", tags->at[i], "read", read, detail);
+            return deny_text(certificate, "tag", tags->at[i], READ, detail);
     if (tags->count == 0)
         *tags = read->list;
     return ALLOWED;
+}
+
+static bool covers_condition(const struct terms *terms, const struct key_prefixes *keys,
+                             const struct condition *condition)
+{
+    if (!condition->is_tag && key_prefixes_cover(keys, condition->name))
+        return true;
+    return condition->is_prefix ? terms_cover_prefix(terms, condition->name)
+                                : terms_cover(terms, condition->name);
 }
 
 /* The reply names the id that was found. */
@@ -329,15 +397,12 @@ static struct refusal check_conditions(const struct certificate *certificate, st
         return ALLOWED;
     conditions_begin(&walk, expect);
     while (conditions_next(&walk, &condition)) {
-        bool (*covers)(const struct terms *, struct span) =
-            condition.is_prefix ? terms_cover_prefix : terms_cover;
         const char *what = condition.is_prefix ? "expected prefix"
                            : condition.is_tag  ? "expected tag"
                                                : "expected key";
-        if (!covers(&certificate->write, condition.name) &&
-            !covers(&certificate->read, condition.name))
-            return deny_text(certificate, what, condition.name, "write", &certificate->write,
-                             detail);
+        if (!covers_condition(&certificate->write, &certificate->write_keys, &condition) &&
+            !covers_condition(&certificate->read, &certificate->read_keys, &condition))
+            return deny_text(certificate, what, condition.name, WRITE, detail);
     }
     return ALLOWED;
 }
@@ -347,11 +412,14 @@ static struct refusal check_change(const struct certificate *certificate,
                                    char detail[AUTH_DETAIL_MAX])
 {
     const struct terms *write = &certificate->write;
+    if (key_prefixes_let_write(&certificate->write_keys, write, change))
+        return ALLOWED;
     for (uint32_t i = 0; i < change->tags.count; i++)
         if (!terms_cover(write, change->tags.at[i]))
-            return deny_text(certificate, "tag", change->tags.at[i], "write", write, detail);
-    if (change->has_key && !terms_cover(write, change->key))
-        return deny_text(certificate, "key", change->key, "write", write, detail);
+            return deny_text(certificate, "tag", change->tags.at[i], WRITE, detail);
+    if (change->has_key && !terms_cover(write, change->key) &&
+        !key_prefixes_cover(&certificate->write_keys, change->key))
+        return deny_text(certificate, "key", change->key, WRITE, detail);
     bool is_tagged = change->tags.count > 0 || feature_level >= SETTINGS_LEVEL_INHERITANCE;
     if (is_tagged && terms_let_write(write, change))
         return ALLOWED;
@@ -361,7 +429,8 @@ static struct refusal check_change(const struct certificate *certificate,
                     "and cluster.feature_level is at least 3; add the tags of the key",
                     (int)certificate->name.size, (const char *)certificate->name.data);
     return deny(detail,
-                "a change without tags needs the right to write *, which '%.*s' does not have",
+                "a change without tags needs the right to write *, or --write-keys for its key, "
+                "which '%.*s' does not have",
                 (int)certificate->name.size, (const char *)certificate->name.data);
 }
 

@@ -5,7 +5,7 @@
  * operator everything. Any other key needs a certificate (protocol/log/certificate.h):
  *
  *   server     state of the node, members, settings; to add its own key to the members
- *   client     the same to read, and changes by its terms
+ *   client     the same to read, and changes by its terms and key prefixes
  *   operator   everything
  *
  * What is not named here needs an operator. Pure. What a reply may contain is in reply_filter.h. */
@@ -47,7 +47,12 @@ uint64_t auth_scope(const struct node_state *state, const struct certificate *li
 /* May it follow the live stream, which has all changes? */
 bool auth_may_follow(const struct node_state *state, const struct requester *requester);
 
-/* Restricts a query to what the client may read. A tag outside of it is refused. */
+/* The key or prefix that a query names, borrowed from it; empty if it names none. Permissions by
+ * key apply only if it lies within a granted prefix. */
+struct span auth_key_of(const struct read_query *query);
+
+/* Restricts a query to what the client may read. A tag outside of it is refused, unless permissions
+ * by key apply. */
 struct refusal auth_narrow(const struct certificate *certificate, struct read_query *query,
                            char detail[AUTH_DETAIL_MAX]);
 

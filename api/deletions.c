@@ -10,7 +10,6 @@
  * ones that concern a validator or have a key of that queue. The others pass them. */
 #include "api/inherited_body.h"
 #include "api/internal.h"
-#include "protocol/log/filter.h"
 
 #include <assert.h>
 
@@ -34,15 +33,6 @@ static void release_first(struct api *api, struct write_queue *queue)
 
 /* ---- the side queue -------------------------------------------------------------------------- */
 
-static bool is_selected(const struct validator *validator, const struct texts *tags)
-{
-    struct span term = validator_tag(validator);
-    for (uint32_t i = 0; i < tags->count; i++)
-        if (filter_term_matches(term, tags->at[i]))
-            return true;
-    return term.size == 0;
-}
-
 /* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
  * passed. */
 static bool concerns_validator(const struct api *api, const struct entry *entry)
@@ -55,7 +45,7 @@ static bool concerns_validator(const struct api *api, const struct entry *entry)
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change))
         for (uint64_t i = 0; i < validators->count; i++)
-            if (is_selected(&validators->at[i], &change.tags))
+            if (selector_matches(validator_tag(&validators->at[i]), &change))
                 return true;
     return false;
 }
@@ -152,8 +142,8 @@ static bool charge_tags(struct api *api, struct queued_write *queued, struct spa
     if (!queued->inherits || !write->counted || write->copies > 0 || queued->inherited.size > 0)
         return true;
     inherited_body_encode_heirs(body, mark, &queued->inherited);
-    const struct entry heirs = {.kind = ENTRY_DATA, .body = bytes_span(&queued->inherited)};
-    if (quota_admit(&api->quota, &heirs, queued->is_retry, api->base.loop.now_ms, &wait_ms))
+    if (quota_admit_inherited(&api->quota, bytes_span(&queued->inherited), queued->is_retry,
+                              api->base.loop.now_ms, &wait_ms))
         return true;
     bytes_close(&queued->inherited);
     writes_refuse_over_quota(api, write, wait_ms);

@@ -198,6 +198,8 @@ typedef void request_handler(struct api *api, const struct frontend_route *route
 
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
                 struct message *message);
+/* As reply_send, but the client's permissions for the key or prefix of the read apply. */
+void reply_to_read(struct api *api, const struct pending_read *pending, struct message *message);
 /* `detail` may be NULL: then the sentence of the error is sent. */
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum err err, const char *detail);
@@ -257,8 +259,9 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
 void requesters_ask_members(struct api *api);
 bool requesters_on_members(struct api *api, const struct message_members_are *are);
 
-/* Leaves out of a reply what the client may not know. */
-void requesters_filter(struct api *api, const struct frontend_route *route,
+/* Leaves out of a reply what the client may not know. `key` is the key or prefix of the
+ * request, or empty. */
+void requesters_filter(struct api *api, const struct frontend_route *route, struct span key,
                        struct message *message);
 
 /* ---- limits.c -------------------------------------------------------------------------------- */

@@ -104,7 +104,7 @@ static enum err error_of(struct span name)
 
 static void finish(struct api *api, struct pending_read *pending, struct message *reply)
 {
-    reply_send(api, &pending->route, pending->request, reply);
+    reply_to_read(api, pending, reply);
     pending_reads_remove(&api->pending_reads, pending);
 }
 

@@ -1,8 +1,6 @@
 /* quota.c - token buckets; see quota.h. */
 #include "api/quota.h"
 
-#include "protocol/log/filter.h"
-
 #include <stdio.h>
 
 enum { UNIT = 1000 }; /* levels are in thousandths: with a limit of 1 a second, +1 each ms */
@@ -34,22 +32,20 @@ static struct limit limit_at(struct quota *quota, uint64_t slot)
     return (struct limit){client->changes_s, client->bytes_s, bucket};
 }
 
-static bool applies_to(const struct rule *rule, const struct texts *tags)
+static bool is_counted(const struct rule *rule, bool tags_only)
 {
-    for (uint32_t i = 0; i < tags->count; i++)
-        if (filter_term_matches(rule_tag(rule), tags->at[i]))
-            return true;
-    return false;
+    return (rule->changes_s != 0 || rule->bytes_s != 0) &&
+           !(tags_only && selector_has_prefix(rule->tag));
 }
 
 /* A charge of zero for every rule with a limit, and for the client if it has one. */
-static uint32_t begin_charges(struct quota *quota, const struct entry *entry,
+static uint32_t begin_charges(struct quota *quota, const struct entry *entry, bool tags_only,
                               struct charge charges[CHARGES_MAX])
 {
     const struct client *client = clients_of_writer(&quota->clients, entry->writer);
     uint32_t count = 0;
     for (uint64_t slot = 0; slot < quota->rules.count; slot++)
-        if (quota->rules.at[slot].changes_s != 0 || quota->rules.at[slot].bytes_s != 0)
+        if (is_counted(&quota->rules.at[slot], tags_only))
             charges[count++] = (struct charge){.slot = slot};
     if (client != NULL && (client->changes_s != 0 || client->bytes_s != 0))
         charges[count++] =
@@ -60,19 +56,19 @@ static uint32_t begin_charges(struct quota *quota, const struct entry *entry,
 }
 
 /* A charge may stay zero: then its rule does not apply to the put. */
-static uint32_t list_charges(struct quota *quota, const struct entry *entry,
+static uint32_t list_charges(struct quota *quota, const struct entry *entry, bool tags_only,
                              struct charge charges[CHARGES_MAX])
 {
     struct change_walk walk;
     struct change change;
-    uint32_t count = begin_charges(quota, entry, charges);
+    uint32_t count = begin_charges(quota, entry, tags_only, charges);
     if (count == 0)
         return 0;
     change_walk_begin(&walk, entry->body);
     for (size_t before = walk.rest.size; change_walk_next(&walk, &change); before = walk.rest.size)
         for (uint32_t i = 0; i < count; i++) {
             uint64_t slot = charges[i].slot;
-            if (slot < RULES_MAX && !applies_to(&quota->rules.at[slot], &change.tags))
+            if (slot < RULES_MAX && !selector_matches(rule_tag(&quota->rules.at[slot]), &change))
                 continue;
             charges[i].changes++;
             charges[i].bytes += before - walk.rest.size;
@@ -126,9 +122,10 @@ static void explain(struct quota *quota, uint64_t slot, uint64_t rate, const cha
     struct span name = slot == GUEST ? quota->guest->name
                        : is_rule     ? rule_tag(&quota->rules.at[slot])
                                      : client_name(&quota->clients.at[slot - RULES_MAX]);
+    const char *rule = selector_is_prefix(name, &name) ? "the rule of prefix" : "the rule of tag";
     snprintf(quota->detail, sizeof quota->detail,
              "%s %.*s: this node accepts %llu %s a second; send again after retry_after_ms",
-             is_rule ? "the rule of tag" : "client", (int)name.size, (const char *)name.data,
+             is_rule ? rule : "client", (int)name.size, (const char *)name.data,
              (unsigned long long)rate, what);
 }
 
@@ -178,12 +175,12 @@ void quota_update(struct quota *quota, const struct rules *rules, const struct c
     }
 }
 
-bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uint64_t now_ms,
-                 uint64_t *wait_ms)
+static bool admit(struct quota *quota, const struct entry *entry, bool tags_only, bool again,
+                  uint64_t now_ms, uint64_t *wait_ms)
 {
     struct charge charges[CHARGES_MAX];
     bool bounded = quota->bounded || quota->guest != NULL;
-    uint32_t count = bounded ? list_charges(quota, entry, charges) : 0;
+    uint32_t count = bounded ? list_charges(quota, entry, tags_only, charges) : 0;
     for (uint32_t i = 0; i < count; i++)
         if (charges[i].changes > 0 && !allows(quota, &charges[i], again, now_ms, wait_ms))
             return false;
@@ -195,6 +192,18 @@ bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uin
     return true;
 }
 
+bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uint64_t now_ms,
+                 uint64_t *wait_ms)
+{
+    return admit(quota, entry, false, again, now_ms, wait_ms);
+}
+
+bool quota_admit_inherited(struct quota *quota, struct span body, bool again, uint64_t now_ms,
+                           uint64_t *wait_ms)
+{
+    return admit(quota, &(struct entry){.body = body}, true, again, now_ms, wait_ms);
+}
+
 static int64_t refunded(int64_t level, uint64_t rate, uint64_t amount)
 {
     int64_t full = (int64_t)rate * UNIT;
@@ -202,17 +211,27 @@ static int64_t refunded(int64_t level, uint64_t rate, uint64_t amount)
     return level < full ? level : full;
 }
 
-void quota_refund(struct quota *quota, const struct entry *entry)
+static void refund(struct quota *quota, const struct entry *entry, bool tags_only)
 {
     struct charge charges[CHARGES_MAX];
     bool bounded = quota->bounded || quota->guest != NULL;
-    uint32_t count = bounded ? list_charges(quota, entry, charges) : 0;
+    uint32_t count = bounded ? list_charges(quota, entry, tags_only, charges) : 0;
     for (uint32_t i = 0; i < count; i++) {
         const struct limit limit = limit_at(quota, charges[i].slot);
         limit.bucket->changes =
             refunded(limit.bucket->changes, limit.changes_s, charges[i].changes);
         limit.bucket->bytes = refunded(limit.bucket->bytes, limit.bytes_s, charges[i].bytes);
     }
+}
+
+void quota_refund(struct quota *quota, const struct entry *entry)
+{
+    refund(quota, entry, false);
+}
+
+void quota_refund_inherited(struct quota *quota, struct span body)
+{
+    refund(quota, &(struct entry){.body = body}, true);
 }
 
 bool quota_is_resend(struct quota *quota, uint64_t fingerprint)

@@ -1,6 +1,6 @@
-/* quota.h - how many changes and bytes a second this node accepts, by tag and by client.
+/* quota.h - how many changes and bytes a second this node accepts, by tag, key prefix and client.
  *
- * Each limit of a tag rule (protocol/tables/rules.h) and of a client with a key
+ * Each limit of a rule (protocol/tables/rules.h) and of a client with a key
  * (protocol/tables/clients.h) has a token bucket. It holds what may come in one second and fills
  * evenly. A put is accepted as a whole while anything is left, so that no put is too large for
  * ever; the next one waits until the excess is made up for. A refused client gets a time for its
@@ -60,6 +60,12 @@ bool quota_admit(struct quota *quota, const struct entry *entry, bool again, uin
 
 /* Takes back what was counted for a put that was not written after all. */
 void quota_refund(struct quota *quota, const struct entry *entry);
+
+/* The same for a body with the deletions of an accepted put that have inherited tags. Only the
+ * rules of tags count, because the put itself was counted for its keys and its client. */
+bool quota_admit_inherited(struct quota *quota, struct span body, bool again, uint64_t now_ms,
+                           uint64_t *wait_ms);
+void quota_refund_inherited(struct quota *quota, struct span body);
 
 /* An accepted put may be sent once more without being counted, because its reply may have been
  * lost. The fingerprint identifies txid and body. quota_is_resend returns true once for each call

@@ -287,7 +287,7 @@ static void reply_page(struct api *api, struct pending_read *pending,
     if (reply.type == MESSAGE_LIST_IS)
         echo_key(&pending->query.read, page->by_key, &reply.list_is.key, &reply.list_is.prefix);
     checkpoints_offer(api, &pending->query.read, &reply);
-    reply_send(api, &pending->route, pending->request, &reply);
+    reply_to_read(api, pending, &reply);
     pending_reads_remove(&api->pending_reads, pending);
 }
 
@@ -317,7 +317,7 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
     if (reply.type == MESSAGE_SCAN_IS)
         reply.scan_is.cpu_us = cpu_us;
-    reply_send(api, &pending->route, pending->request, &reply);
+    reply_to_read(api, pending, &reply);
     pending_reads_remove(&api->pending_reads, pending);
     return ERR_NONE;
 }
@@ -335,7 +335,7 @@ enum err reads_on_estimate(void *owner, uint32_t neighbour, const struct message
         echo_key(&pending->query.read, message->weighed.by_key, &reply.estimate_is.key,
                  &reply.estimate_is.prefix);
     checkpoints_offer(api, &pending->query.read, &reply);
-    reply_send(api, &pending->route, pending->request, &reply);
+    reply_to_read(api, pending, &reply);
     pending_reads_remove(&api->pending_reads, pending);
     return ERR_NONE;
 }

@@ -1,15 +1,26 @@
 /* reply.c - sends replies and errors to clients. */
 #include "api/internal.h"
 
-void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
-                struct message *message)
+static void send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
+                          struct span key, struct message *message)
 {
     message->request = request;
     if (!limits_check_reply(api, route, message))
         return;
     if (route->keyed)
-        requesters_filter(api, route, message);
+        requesters_filter(api, route, key, message);
     frontend_reply(&api->frontend, route, message);
+}
+
+void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
+                struct message *message)
+{
+    send_filtered(api, route, request, (struct span){0}, message);
+}
+
+void reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
+{
+    send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query), message);
 }
 
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,

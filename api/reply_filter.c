@@ -41,19 +41,30 @@ static void hide_hash(struct span *hash)
 
 /* ---- lists of maps --------------------------------------------------------------------------- */
 
-typedef bool may_see(const struct terms *read, struct span map);
+struct reader {
+    const struct certificate *client;
+    bool by_key;
+};
 
-static bool may_see_change(const struct terms *read, struct span map)
+typedef bool may_see(const struct reader *reader, struct span map);
+
+static bool may_see_change(const struct reader *reader, struct span map)
 {
     uint64_t id, ts;
     struct span hash;
     struct change change;
     return change_row_decode(map, &id, &ts, &hash, &change) == ERR_NONE &&
-           terms_let_read(read, &change.tags);
+           (terms_let_read(&reader->client->read, &change.tags) ||
+            (reader->by_key && key_prefixes_cover(&reader->client->read_keys, change.key)));
+}
+
+static bool may_see_all(const struct reader *reader, struct span map)
+{
+    return true;
 }
 
 /* Rules and checkpoints name what they are for. */
-static bool may_see_tag(const struct terms *read, struct span map)
+static bool may_see_tag(const struct reader *reader, struct span map)
 {
     struct wire_value head, name, value;
     struct span whole;
@@ -62,8 +73,11 @@ static bool may_see_tag(const struct terms *read, struct span map)
     for (uint64_t i = 0; i < head.number; i++) {
         if (!wire_next(&map, &name) || !wire_take(&map, &whole) || !wire_next(&whole, &value))
             return false;
-        if (span_is(name.bytes, "tag") || span_is(name.bytes, "scope"))
-            return terms_cover(read, value.bytes);
+        if (span_is(name.bytes, "prefix"))
+            return terms_cover_prefix(&reader->client->read, value.bytes) ||
+                   key_prefixes_cover(&reader->client->read_keys, value.bytes);
+        if ((span_is(name.bytes, "tag") || span_is(name.bytes, "scope")) && value.bytes.size > 0)
+            return terms_cover(&reader->client->read, value.bytes);
     }
     return false;
 }
@@ -93,7 +107,7 @@ static void append_hidden(struct bytes *out, struct span map)
     hide_hashes(out->data + at, map.size);
 }
 
-static void filter_list(struct reply_filter *filter, uint32_t slot, const struct terms *read,
+static void filter_list(struct reply_filter *filter, uint32_t slot, const struct reader *reader,
                         may_see *sees, struct span *list)
 {
     SCOPED(bytes) kept = {0};
@@ -104,7 +118,7 @@ static void filter_list(struct reply_filter *filter, uint32_t slot, const struct
     if (!wire_next(&rest, &head) || head.kind != WIRE_ARRAY)
         return;
     for (uint64_t i = 0; i < head.number && wire_take(&rest, &map); i++) {
-        if (!sees(read, map))
+        if (!sees(reader, map))
             continue;
         append_hidden(&kept, map);
         count++;
@@ -128,10 +142,11 @@ static void set_not_found(struct message *reply, uint64_t born)
     reply->failed.born = born;
 }
 
-static void filter_get(struct reply_filter *filter, const struct terms *read, struct message *reply)
+static void filter_get(struct reply_filter *filter, const struct reader *reader,
+                       struct message *reply)
 {
     struct bytes *out = &filter->lists[0];
-    if (!may_see_change(read, reply->get_is.change)) {
+    if (!may_see_change(reader, reply->get_is.change)) {
         set_not_found(reply, reply->get_is.born);
         return;
     }
@@ -140,7 +155,7 @@ static void filter_get(struct reply_filter *filter, const struct terms *read, st
     reply->get_is.change = bytes_span(out);
 }
 
-static void filter_failed(struct reply_filter *filter, const struct terms *read,
+static void filter_failed(struct reply_filter *filter, const struct reader *reader,
                           struct message *reply)
 {
     struct span *checkpoint = &reply->failed.checkpoint;
@@ -149,39 +164,81 @@ static void filter_failed(struct reply_filter *filter, const struct terms *read,
     if (checkpoint->size == 0)
         return;
     bytes_clear(&filter->lists[0]);
-    if (may_see_tag(read, *checkpoint))
+    if (may_see_tag(reader, *checkpoint))
         append_hidden(&filter->lists[0], *checkpoint);
     *checkpoint = bytes_span(&filter->lists[0]);
 }
 
-void reply_filter_apply(struct reply_filter *filter, const struct terms *read,
+/* Storage of an older release ignores the key, and has then counted the changes of all clients. */
+static void filter_estimate(const struct reader *reader, struct message_estimate_is *estimate)
+{
+    if (reader->by_key && estimate->key.size + estimate->prefix.size == 0)
+        *estimate = (struct message_estimate_is){.born = estimate->born};
+}
+
+/* Returns false if the reply is not one to a read of changes. */
+static bool filter_read(struct reply_filter *filter, const struct reader *reader,
+                        struct message *reply)
+{
+    switch (reply->type) {
+    case MESSAGE_GET_IS:
+        filter_get(filter, reader, reply);
+        return true;
+    case MESSAGE_LIST_IS:
+        filter_list(filter, 0, reader, may_see_change, &reply->list_is.changes);
+        hide_cursor(filter, 0, &reply->list_is.next);
+        hide_cursor(filter, 1, &reply->list_is.prev);
+        reply->list_is.cpu_us = 0;
+        return true;
+    case MESSAGE_SCAN_IS:
+        filter_list(filter, 0, reader, may_see_change, &reply->scan_is.changes);
+        reply->scan_is.cpu_us = 0;
+        return true;
+    case MESSAGE_ESTIMATE_IS:
+        filter_estimate(reader, &reply->estimate_is);
+        return true;
+    case MESSAGE_WATCH_PAGE:
+        filter_list(filter, 0, reader, may_see_all, &reply->watch_page.changes);
+        hide_cursor(filter, 0, &reply->watch_page.cursor);
+        reply->watch_page.cpu_us = 0;
+        return true;
+    case MESSAGE_SCAN_AT_IS:
+        filter_list(filter, 0, reader, may_see_all, &reply->scan_at_is.changes);
+        reply->scan_at_is.cpu_us = 0;
+        return true;
+    case MESSAGE_KEY_HISTORY_IS:
+        filter_list(filter, 0, reader, may_see_all, &reply->key_history_is.changes);
+        reply->key_history_is.cpu_us = 0;
+        return true;
+    default:
+        return false;
+    }
+}
+
+bool reply_filter_is_all_or_nothing(enum message_type type)
+{
+    return type == MESSAGE_WATCH_PAGE || type == MESSAGE_SCAN_AT_IS ||
+           type == MESSAGE_KEY_HISTORY_IS;
+}
+
+void reply_filter_apply(struct reply_filter *filter, const struct certificate *client, bool by_key,
                         struct message *reply)
 {
     static const char no_chain[HASH_DIGITS + 1] =
         "0000000000000000000000000000000000000000000000000000000000000000";
+    const struct reader *reader = &(struct reader){client, by_key};
+    if (filter_read(filter, reader, reply))
+        return;
     switch (reply->type) {
-    case MESSAGE_GET_IS:
-        filter_get(filter, read, reply);
-        break;
-    case MESSAGE_LIST_IS:
-        filter_list(filter, 0, read, may_see_change, &reply->list_is.changes);
-        hide_cursor(filter, 0, &reply->list_is.next);
-        hide_cursor(filter, 1, &reply->list_is.prev);
-        reply->list_is.cpu_us = 0;
-        break;
-    case MESSAGE_SCAN_IS:
-        filter_list(filter, 0, read, may_see_change, &reply->scan_is.changes);
-        reply->scan_is.cpu_us = 0;
-        break;
     case MESSAGE_RULES_ARE:
-        filter_list(filter, 0, read, may_see_tag, &reply->rules_are.rules);
+        filter_list(filter, 0, reader, may_see_tag, &reply->rules_are.rules);
         break;
     case MESSAGE_CHECKPOINTS_ARE:
-        filter_list(filter, 0, read, may_see_tag, &reply->checkpoints_are.checkpoints);
-        filter_list(filter, 1, read, may_see_tag, &reply->checkpoints_are.building);
+        filter_list(filter, 0, reader, may_see_tag, &reply->checkpoints_are.checkpoints);
+        filter_list(filter, 1, reader, may_see_tag, &reply->checkpoints_are.building);
         break;
     case MESSAGE_FAILED:
-        filter_failed(filter, read, reply);
+        filter_failed(filter, reader, reply);
         break;
     case MESSAGE_HEAD_IS:
         hide_hash(&reply->head_is.hash);

@@ -31,10 +31,14 @@ static struct refusal check_table_body(const struct node_state *state, const str
 {
     const char *detail = NULL;
     struct settings settings = state->settings;
+    struct table_request request = {0};
     if (settings.feature_level < def->feature_level)
         return REFUSED(ERR_UNSUPPORTED, def->unsupported);
     enum err err = def == &settings_table ? settings_merge(&settings, body, &detail)
-                                          : table_check(def, body, &detail);
+                                          : table_parse(def, body, &request, &detail);
+    if (err == ERR_NONE && settings.feature_level < request.feature_level)
+        return REFUSED(ERR_UNSUPPORTED, "prefix: needs cluster.feature_level 4, which is reached "
+                                        "when all servers are upgraded");
     return REFUSED(err, detail);
 }
 

@@ -175,18 +175,23 @@ static bool shows_changes(enum message_type type)
            type == MESSAGE_CHECKPOINTS_ARE;
 }
 
-void requesters_filter(struct api *api, const struct frontend_route *route, struct message *message)
+/* The client may have lost permissions while its request waited. */
+void requesters_filter(struct api *api, const struct frontend_route *route, struct span key,
+                       struct message *message)
 {
-    static const struct terms nothing;
+    static const struct certificate nothing;
     const struct certificate *limits = requesters_limits(api, route);
     bool is_known = limits != NULL || requesters_may_read(api, route);
+    if (is_known && (limits == NULL || limits->read.all))
+        return;
+    bool by_key = is_known && key_prefixes_cover(&limits->read_keys, key);
     uint64_t request = message->request;
-    if (!is_known && shows_changes(message->type)) { /* it lost its rights meanwhile */
+    if ((!is_known && shows_changes(message->type)) ||
+        (!by_key && reply_filter_is_all_or_nothing(message->type))) {
         answer_failed(&api->state, ERR_DENIED, NULL, message);
         message->request = request;
     }
-    if (!is_known || (limits != NULL && !limits->read.all))
-        reply_filter_apply(&api->reply_filter, limits != NULL ? &limits->read : &nothing, message);
+    reply_filter_apply(&api->reply_filter, is_known ? limits : &nothing, by_key, message);
 }
 
 /* ---- members --------------------------------------------------------------------------------- */

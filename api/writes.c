@@ -128,7 +128,7 @@ static void refund_write(struct api *api, const struct pending_write *write)
     if (write->counted && entry_decode(bytes_span(&write->record), &entry) == ERR_NONE)
         refund(api, &entry);
     if (write->queued != NULL && write->queued->inherited.size > 0)
-        quota_refund(&api->quota, &(struct entry){.body = bytes_span(&write->queued->inherited)});
+        quota_refund_inherited(&api->quota, bytes_span(&write->queued->inherited));
 }
 
 /* ---- requests -------------------------------------------------------------------------------- */

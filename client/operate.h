@@ -86,6 +86,7 @@ struct ca_rules {
     char spare[CA_SPARE];
 };
 
+/* Lists the rules of tags. */
 enum ca_code ca_rules(struct ca *ca, struct ca_rules *rules);
 
 /* Adds or changes the rule of a tag. A rule whose values are all 0 is removed. CA_REFUSED: E_LIMIT,
@@ -94,6 +95,28 @@ enum ca_code ca_rule_set(struct ca *ca, const struct ca_rule *rule, struct ca_re
 
 /* CA_NOT_FOUND: there is no rule for this tag. */
 enum ca_code ca_rule_remove(struct ca *ca, const char *tag, struct ca_result *result);
+
+/* The rates of the changes whose key begins with a prefix, whatever their tags. 0: no limit. These
+ * rules count towards CA_RULES_MAX, and need feature level 4. */
+struct ca_prefix_rule {
+    char prefix[72];    /* 1 to 63 bytes of plain text */
+    uint64_t changes_s; /* each node accepts this many changes per second */
+    uint64_t bytes_s;   /* and this many bytes */
+    char spare[CA_SPARE];
+};
+
+struct ca_prefix_rules {
+    struct ca_prefix_rule at[CA_RULES_MAX];
+    uint32_t count;
+    char spare[CA_SPARE];
+};
+
+/* As the three functions above. Setting a rule fails with E_UNSUPPORTED below feature level 4, and
+ * with E_BAD_REQUEST at a server of an earlier release. */
+enum ca_code ca_prefix_rules(struct ca *ca, struct ca_prefix_rules *rules);
+enum ca_code ca_prefix_rule_set(struct ca *ca, const struct ca_prefix_rule *rule,
+                                struct ca_result *result);
+enum ca_code ca_prefix_rule_remove(struct ca *ca, const char *prefix, struct ca_result *result);
 
 /* ---- validators ----------------------------------------------------------------------------- */
 
@@ -107,7 +130,7 @@ struct ca_validator {
     char secret[40]; /* name of its bearer token in the files of the nodes */
     uint64_t timeout_ms;
     uint64_t accepts_on_failure; /* 1: puts pass while it does not reply */
-    char spare[CA_SPARE];
+    char prefix[64];             /* instead of a tag: it is asked about keys that begin with this */
 };
 
 struct ca_validators {
@@ -128,6 +151,12 @@ struct ca_validator_change {
  * many, or a wrong time-out; E_BAD_REQUEST, another wrong value; E_DENIED, only operators may. */
 enum ca_code ca_validator_set(struct ca *ca, const struct ca_validator_change *change,
                               struct ca_result *result);
+
+/* The same, but the validator is asked about the changes whose key begins with `prefix`, which
+ * replaces its tag; change->tag must be NULL. An empty prefix stands for every change. Also fails
+ * as ca_prefix_rule_set does. */
+enum ca_code ca_validator_set_prefix(struct ca *ca, const struct ca_validator_change *change,
+                                     const char *prefix, struct ca_result *result);
 
 /* CA_NOT_FOUND: no validator has this name. */
 enum ca_code ca_validator_remove(struct ca *ca, const char *name, struct ca_result *result);

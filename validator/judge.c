@@ -3,7 +3,6 @@
 #include "common/utf8.h"
 #include "protocol/log/change.h"
 #include "protocol/log/entry.h"
-#include "validator/put_json.h"
 
 #include <stdio.h>
 
@@ -28,7 +27,7 @@ static uint64_t find_concerned(const struct judge *judge, struct span record)
     change_walk_begin(&walk, entry.body);
     while (change_walk_next(&walk, &change))
         for (uint32_t i = 0; i < judge->table.count; i++)
-            if (put_json_includes(&change, validator_tag(&judge->table.at[i])))
+            if (selector_matches(validator_tag(&judge->table.at[i]), &change))
                 concerned |= bit(i);
     return concerned;
 }

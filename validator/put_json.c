@@ -2,18 +2,10 @@
 
 #include "protocol/export/change_json.h"
 #include "protocol/log/entry.h"
-#include "protocol/log/filter.h"
+#include "protocol/tables/selector.h"
 
-bool put_json_includes(const struct change *change, struct span tag)
-{
-    for (uint32_t i = 0; i < change->tags.count; i++)
-        if (filter_term_matches(tag, change->tags.at[i]))
-            return true;
-    return tag.size == 0;
-}
-
-void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record, struct span tag,
-                    struct bytes *out)
+void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record,
+                    struct span selector, struct bytes *out)
 {
     struct entry entry;
     struct change_walk walk;
@@ -30,7 +22,7 @@ void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record, 
     json_out_begin(&json, "changes", '[');
     change_walk_begin(&walk, entry.body);
     while (change_walk_next(&walk, &change))
-        if (put_json_includes(&change, tag))
+        if (selector_matches(selector, &change))
             change_json_write(0, 0, &change, json_out_value(&json, NULL));
     json_out_end(&json, ']');
     json_out_end(&json, '}');

@@ -9,11 +9,8 @@
 #include "protocol/log/change.h"
 #include "protocol/message.h"
 
-/* True if a validator of this tag or path is asked about the change. */
-bool put_json_includes(const struct change *change, struct span tag);
-
-/* Appends the body. An empty `tag` stands for all changes. */
-void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record, struct span tag,
-                    struct bytes *out);
+/* Appends the body, with the changes that match `selector` (protocol/tables/selector.h). */
+void put_json_write(const uint8_t cluster[CLUSTER_ID_SIZE], struct span record,
+                    struct span selector, struct bytes *out);
 
 #endif

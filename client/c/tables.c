@@ -42,12 +42,24 @@ struct listing {
     uint32_t *count;
     uint64_t *first_id; /* optional */
     bool is_optional;   /* older servers reply without these rows */
+    bool omits_unnamed; /* rows whose first member is an empty string are of another kind */
 };
 
 /* `list` points to a zeroed struct with an array `at` and its `count`. */
 #define LISTING(table_def, list)                                                \
     .def = (table_def), .rows.at = (list)->at, .rows.size = sizeof *(list)->at, \
     .rows.max = COUNT_OF((list)->at), .count = &(list)->count
+
+static void remove_unnamed(const struct reply_rows *rows, uint32_t *count)
+{
+    char *at = rows->at;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < *count; i++)
+        if (at[i * rows->size] != '\0')
+            memmove(at + kept++ * rows->size, at + i * rows->size, rows->size);
+    memset(at + kept * rows->size, 0, (*count - kept) * rows->size);
+    *count = kept;
+}
 
 static enum err copy_listing(void *into, const struct message *reply)
 {
@@ -59,7 +71,10 @@ static enum err copy_listing(void *into, const struct message *reply)
         *listing->first_id = *(const uint64_t *)(fields + offsets->first_id);
     if (rows.size == 0 && listing->is_optional)
         return ERR_NONE;
-    return reply_rows_copy(&listing->rows, rows, listing->count);
+    TRY(reply_rows_copy(&listing->rows, rows, listing->count));
+    if (listing->omits_unnamed)
+        remove_unnamed(&listing->rows, listing->count);
+    return ERR_NONE;
 }
 
 static enum ca_code list_table(struct ca *ca, struct listing *listing)
@@ -160,7 +175,7 @@ enum ca_code ca_rules(struct ca *ca, struct ca_rules *rules)
 {
     *rules = (struct ca_rules){0};
     struct listing listing = {LISTING(&rules_table, rules), .rows.columns = rule_columns,
-                              .first_id = &rules->first_id};
+                              .first_id = &rules->first_id, .omits_unnamed = true};
     return list_table(ca, &listing);
 }
 
@@ -186,6 +201,43 @@ enum ca_code ca_rule_remove(struct ca *ca, const char *tag, struct ca_result *re
         .keep_s = CA_UNCHANGED, .changes_s = CA_UNCHANGED, .bytes_s = CA_UNCHANGED};
     span_to_string(rule.tag, sizeof rule.tag, client_text(tag));
     return put_rule(ca, &rule, result);
+}
+
+static const struct reply_column prefix_rule_columns[] = {
+    REPLY_COLUMN("prefix", WIRE_TEXT, ca_prefix_rule, prefix),
+    REPLY_COLUMN("changes_s", WIRE_U64, ca_prefix_rule, changes_s),
+    REPLY_COLUMN("bytes_s", WIRE_U64, ca_prefix_rule, bytes_s),
+    {0},
+};
+
+enum ca_code ca_prefix_rules(struct ca *ca, struct ca_prefix_rules *rules)
+{
+    *rules = (struct ca_prefix_rules){0};
+    struct listing listing = {LISTING(&rules_table, rules), .rows.columns = prefix_rule_columns,
+                              .omits_unnamed = true};
+    return list_table(ca, &listing);
+}
+
+static enum ca_code put_prefix_rule(struct ca *ca, const char *prefix, uint64_t changes_s,
+                                    uint64_t bytes_s, struct ca_result *result)
+{
+    SCOPED(bytes) body = {.soft = true};
+    rules_encode_prefix_body(client_text(prefix), changes_s, bytes_s, &body);
+    return put_table(ca, NULL, &rules_table, &body, result);
+}
+
+enum ca_code ca_prefix_rule_set(struct ca *ca, const struct ca_prefix_rule *rule,
+                                struct ca_result *result)
+{
+    if (rule->changes_s == CA_UNCHANGED && rule->bytes_s == CA_UNCHANGED)
+        return refuse(ca, ERR_BAD_REQUEST, "the rule sets nothing: give changes_s or bytes_s",
+                      result);
+    return put_prefix_rule(ca, rule->prefix, rule->changes_s, rule->bytes_s, result);
+}
+
+enum ca_code ca_prefix_rule_remove(struct ca *ca, const char *prefix, struct ca_result *result)
+{
+    return put_prefix_rule(ca, prefix, CA_UNCHANGED, CA_UNCHANGED, result);
 }
 
 /* ---- clients with a key ---------------------------------------------------------------------- */
@@ -274,6 +326,7 @@ static const struct reply_column validator_columns[] = {
     REPLY_COLUMN("secret", WIRE_TEXT, ca_validator, secret),
     REPLY_COLUMN("timeout_ms", WIRE_U64, ca_validator, timeout_ms),
     REPLY_COLUMN("on_failure", WIRE_U64, ca_validator, accepts_on_failure),
+    REPLY_COLUMN("prefix", WIRE_TEXT, ca_validator, prefix),
     {0},
 };
 
@@ -296,6 +349,12 @@ static enum ca_code put_validator(struct ca *ca, const struct validator_change *
 enum ca_code ca_validator_set(struct ca *ca, const struct ca_validator_change *change,
                               struct ca_result *result)
 {
+    return ca_validator_set_prefix(ca, change, NULL, result);
+}
+
+enum ca_code ca_validator_set_prefix(struct ca *ca, const struct ca_validator_change *change,
+                                     const char *prefix, struct ca_result *result)
+{
     const struct validator_change fields = {
         .name = client_text(change->name),
         .url = client_text(change->url),
@@ -303,8 +362,9 @@ enum ca_code ca_validator_set(struct ca *ca, const struct ca_validator_change *c
         .secret = client_text(change->secret),
         .timeout_ms = change->timeout_ms != 0 ? change->timeout_ms : VALIDATOR_UNCHANGED,
         .on_failure = change->accepts_on_failure,
+        .prefix = client_text(prefix),
     };
-    if (change->url == NULL && change->tag == NULL && change->secret == NULL &&
+    if (change->url == NULL && change->tag == NULL && prefix == NULL && change->secret == NULL &&
         change->timeout_ms == 0 && change->accepts_on_failure == CA_UNCHANGED)
         return refuse(ca, ERR_BAD_REQUEST, "the validator sets nothing: give a url, to begin with",
                       result);

@@ -34,6 +34,16 @@ bool certificate_role_parse(struct span text, enum certificate_role *role)
     return false;
 }
 
+bool certificate_may_read(const struct certificate *certificate)
+{
+    return terms_allow_any(&certificate->read) || certificate->read_keys.list.count > 0;
+}
+
+bool certificate_may_write(const struct certificate *certificate)
+{
+    return terms_allow_any(&certificate->write) || certificate->write_keys.list.count > 0;
+}
+
 bool certificate_name_is_valid(struct span name, enum certificate_role role)
 {
     static const char letters[] =
@@ -58,6 +68,18 @@ static bool read_terms(struct span *rest, const struct wire_value *array, struct
     return valid;
 }
 
+static bool read_prefixes(struct span *rest, const struct wire_value *array,
+                          struct key_prefixes *prefixes)
+{
+    struct wire_value prefix;
+    const char *reason;
+    bool valid = array->kind == WIRE_ARRAY;
+    for (uint64_t i = 0; valid && i < array->number; i++)
+        valid = wire_next(rest, &prefix) && prefix.kind == WIRE_TEXT &&
+                key_prefixes_add(prefixes, prefix.bytes, &reason);
+    return valid;
+}
+
 static bool read_rate(const struct wire_value *value, uint64_t *rate)
 {
     *rate = value->number;
@@ -72,12 +94,33 @@ static bool read_key(const struct wire_value *value, uint8_t key[KEY_SIZE])
     return true;
 }
 
-enum field { KEY, ROLE, NAME, UNTIL, READ, WRITE, CHANGES_S, BYTES_S, LIMITS, FIELD_COUNT };
+enum field {
+    KEY,
+    ROLE,
+    NAME,
+    UNTIL,
+    READ,
+    WRITE,
+    CHANGES_S,
+    BYTES_S,
+    LIMITS,
+    READ_KEYS,
+    WRITE_KEYS,
+    FIELD_COUNT
+};
 
 static const char *const fields[FIELD_COUNT] = {
-    [KEY] = "key",       [ROLE] = "role",   [NAME] = "name",           [UNTIL] = "until",
-    [READ] = "read",     [WRITE] = "write", [CHANGES_S] = "changes_s", [BYTES_S] = "bytes_s",
+    [KEY] = "key",
+    [ROLE] = "role",
+    [NAME] = "name",
+    [UNTIL] = "until",
+    [READ] = "read",
+    [WRITE] = "write",
+    [CHANGES_S] = "changes_s",
+    [BYTES_S] = "bytes_s",
     [LIMITS] = "limits",
+    [READ_KEYS] = "read_keys",
+    [WRITE_KEYS] = "write_keys",
 };
 
 static enum field find_field(const struct wire_value *name)
@@ -113,6 +156,10 @@ static bool read_value(enum field field, const struct wire_value *value, struct 
         return read_rate(value, &to->bytes_s);
     case LIMITS:
         return client_limits_decode(value, rest, &to->limits);
+    case READ_KEYS:
+        return read_prefixes(rest, value, &to->read_keys);
+    case WRITE_KEYS:
+        return read_prefixes(rest, value, &to->write_keys);
     default:
         return false;
     }
@@ -120,9 +167,9 @@ static bool read_value(enum field field, const struct wire_value *value, struct 
 
 static bool has_rights(const struct certificate *certificate)
 {
-    return certificate->read.all || certificate->read.list.count > 0 || certificate->write.all ||
-           certificate->write.list.count > 0 || certificate->changes_s > 0 ||
-           certificate->bytes_s > 0 || client_limits_count(&certificate->limits) > 0;
+    return certificate_may_read(certificate) || certificate_may_write(certificate) ||
+           certificate->changes_s > 0 || certificate->bytes_s > 0 ||
+           client_limits_count(&certificate->limits) > 0;
 }
 
 enum err certificate_read(struct span body, struct certificate *certificate, const char **reason)
@@ -200,6 +247,12 @@ static void pack_terms(struct bytes *out, const char *name, const struct terms *
         wire_pack_text(out, terms->list.at[i]);
 }
 
+static void pack_prefixes(struct bytes *out, const char *name, const struct key_prefixes *prefixes)
+{
+    if (prefixes->list.count > 0)
+        pack_terms(out, name, &(struct terms){.list = prefixes->list});
+}
+
 static void pack_rate(struct bytes *out, const char *name, uint64_t rate)
 {
     if (rate > 0)
@@ -210,8 +263,9 @@ static void pack(const struct certificate *from, struct bytes *out)
 {
     bool is_client = from->role == CERTIFICATE_CLIENT;
     bool has_limits = client_limits_count(&from->limits) > 0;
-    wire_pack_map(out,
-                  4 + 2 * is_client + (from->changes_s > 0) + (from->bytes_s > 0) + has_limits);
+    wire_pack_map(out, 4 + 2 * is_client + (from->changes_s > 0) + (from->bytes_s > 0) +
+                           has_limits + (from->read_keys.list.count > 0) +
+                           (from->write_keys.list.count > 0));
     pack_name(out, "key");
     wire_pack_bin(out, SPAN(from->key, KEY_SIZE));
     pack_name(out, "role");
@@ -229,6 +283,8 @@ static void pack(const struct certificate *from, struct bytes *out)
         pack_name(out, "limits");
         client_limits_encode(&from->limits, out);
     }
+    pack_prefixes(out, "read_keys", &from->read_keys);
+    pack_prefixes(out, "write_keys", &from->write_keys);
 }
 
 enum err certificate_sign(const struct certificate *certificate,
@@ -252,7 +308,9 @@ enum err certificate_sign(const struct certificate *certificate,
     size_t before = text->size;
     base64url_encode(bytes_span(&all), text);
     if (text->size - before > CERTIFICATE_TEXT_MAX)
-        return fail(ERR_LIMIT,
-                    "it would have more than 4096 characters: give fewer or shorter tags", reason);
+        return fail(
+            ERR_LIMIT,
+            "it would have more than 4096 characters: give fewer or shorter tags or prefixes",
+            reason);
     return ERR_NONE;
 }

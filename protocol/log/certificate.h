@@ -2,9 +2,10 @@
  * it may do, and until when.
  *
  * 64 bytes of Ed25519 signature, then a msgpack map {key, role, name, until, read, write,
- * changes_s, bytes_s, limits}; as text in base64url. Rights are terms (terms.h). `limits` is left
- * out unless one is set, because older servers reject it. There is no start time, so
- * that a slow clock refuses nobody. Whether it was revoked is known elsewhere. */
+ * changes_s, bytes_s, limits, read_keys, write_keys}; as text in base64url. Permissions are terms
+ * and key prefixes (terms.h). The last three fields are left out unless they are set, because older
+ * servers reject them. There is no start time, so that a slow clock refuses nobody. Whether it was
+ * revoked is known elsewhere. */
 #ifndef PROTOCOL_LOG_CERTIFICATE_H
 #define PROTOCOL_LOG_CERTIFICATE_H
 
@@ -32,6 +33,7 @@ struct certificate {
     struct terms read, write;
     uint64_t changes_s, bytes_s; /* rates on each node; 0: no limit */
     struct client_limits limits;
+    struct key_prefixes read_keys, write_keys;
 };
 
 /* Public keys of those whose signature counts. */
@@ -42,6 +44,10 @@ struct authorities {
 
 const char *certificate_role_name(enum certificate_role role);
 bool certificate_role_parse(struct span text, enum certificate_role *role);
+
+/* Return true if a client may read, or write, anything at all: by tag or by key. */
+bool certificate_may_read(const struct certificate *certificate);
+bool certificate_may_write(const struct certificate *certificate);
 
 /* 1 to 32 of a-z A-Z 0-9 . _ -, and for clients without a dot. */
 bool certificate_name_is_valid(struct span name, enum certificate_role role);

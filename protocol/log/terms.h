@@ -21,6 +21,11 @@ struct terms {
 /* Adds one term. False: it is not one, or they are too many; `*reason` gets a constant sentence. */
 bool terms_add(struct terms *terms, struct span term, const char **reason);
 
+static inline bool terms_allow_any(const struct terms *terms)
+{
+    return terms->all || terms->list.count > 0;
+}
+
 /* True if this tag, key, or term of a query lies within a term. */
 bool terms_cover(const struct terms *terms, struct span tag);
 

@@ -2,7 +2,7 @@
 
 _Static_assert(sizeof(struct rule) == RULE_TAG_MAX + 24, "rows have no padding");
 
-enum { TAG, KEEP_S, CHANGES_S, BYTES_S };
+enum { TAG, KEEP_S, CHANGES_S, BYTES_S, PREFIX };
 
 static enum err parse_tag(const struct wire_value *value, void *to)
 {
@@ -15,6 +15,20 @@ static enum err parse_tag(const struct wire_value *value, void *to)
     return table_parse_text(value, to, RULE_TAG_MAX);
 }
 
+static enum err check(const struct table_request *request, const char **detail)
+{
+    const struct rule *values = (const void *)request->values;
+    if (!table_given(request, PREFIX))
+        return ERR_NONE;
+    if (table_given(request, TAG) || values->tag[0] == '\0')
+        return table_reject(ERR_BAD_REQUEST, "tag, prefix: exactly one of them, and not empty",
+                            detail);
+    if (values->keep_s != 0)
+        return table_reject(ERR_BAD_REQUEST, "keep_s: a rule for a prefix can only limit rates",
+                            detail);
+    return ERR_NONE;
+}
+
 /* A rule whose numbers are all 0 is removed. */
 static enum err apply(void *table, const struct table_request *request,
                       const struct table_context *context)
@@ -22,7 +36,8 @@ static enum err apply(void *table, const struct table_request *request,
     const struct rule *known = table_find(&rules_table, table, request->values);
     struct rule rule = known != NULL ? *known : (struct rule){0};
     table_merge(&rules_table, request, &rule);
-    if (table_only_key_given(request) || (rule.keep_s | rule.changes_s | rule.bytes_s) == 0)
+    bool only_key_given = table_only_key_given(request) || request->given == 1u << PREFIX;
+    if (only_key_given || (rule.keep_s | rule.changes_s | rule.bytes_s) == 0)
         return table_remove(&rules_table, table, rule.tag);
     return table_store(&rules_table, table, &rule);
 }
@@ -44,10 +59,21 @@ void rules_encode_body(struct span tag, uint64_t keep_s, uint64_t changes_s, uin
     table_encode_body(&rules_table, values, COUNT_OF(values), out);
 }
 
+void rules_encode_prefix_body(struct span prefix, uint64_t changes_s, uint64_t bytes_s,
+                              struct bytes *out)
+{
+    const struct wire_value values[] = {
+        [CHANGES_S] = table_optional_number(changes_s),
+        [BYTES_S] = table_optional_number(bytes_s),
+        [PREFIX] = table_text(prefix),
+    };
+    table_encode_body(&rules_table, values, COUNT_OF(values), out);
+}
+
 static const struct column columns[] = {
     [TAG] = {COLUMN("tag", COLUMN_TEXT, struct rule, tag),
              "tag: 1 to 64 bytes without control characters; PATH/* for all tags below a path",
-             .parse = parse_tag},
+             .parse = parse_tag, .encode = selector_encode_tag},
     [KEEP_S] = {COLUMN("keep_s", COLUMN_U64, struct rule, keep_s),
                 "keep_s: seconds, at most 3153600000 (a hundred years); 0: as for other tags",
                 .max = RULE_KEEP_S_MAX},
@@ -55,6 +81,7 @@ static const struct column columns[] = {
                    "changes_s: changes a second, at most 2^40; 0: no limit", .max = RULE_RATE_MAX},
     [BYTES_S] = {COLUMN("bytes_s", COLUMN_U64, struct rule, bytes_s),
                  "bytes_s: bytes a second, at most 2^40; 0: no limit", .max = RULE_RATE_MAX},
+    [PREFIX] = {SELECTOR_PREFIX_COLUMN(struct rule, tag)},
     {0},
 };
 
@@ -73,6 +100,7 @@ const struct table_def rules_table = {
     .columns = columns,
     .body_max = RULES_BODY_MAX,
     .rule = "body: a msgpack map {tag, keep_s, changes_s, bytes_s} of a rule",
+    .check = check,
     .apply = apply,
     .errors = errors,
 };

@@ -72,22 +72,31 @@ static const struct column *find_column(const struct table_def *def, const struc
     return NULL;
 }
 
-static enum err parse_field(const struct table_def *def, struct span *rest,
+static enum err parse_field(const struct table_def *def, uint64_t feature_level, struct span *rest,
                             struct table_request *request, const char **detail)
 {
     struct wire_value name, value;
     const struct column *column = wire_next(rest, &name) ? find_column(def, &name) : NULL;
-    if (column == NULL || !wire_next(rest, &value))
+    if (column == NULL || column->feature_level > feature_level || !wire_next(rest, &value))
         return table_reject(ERR_BAD_REQUEST, def->rule, detail);
     assert(column - def->columns < TABLE_COLUMNS_MAX);
     assert(column->offset + column->size <= TABLE_REQUEST_MAX);
     request->given |= 1u << (column - def->columns);
+    request->feature_level = max_u64(request->feature_level, column->feature_level);
     enum err err = parse_value(column, &value, request->values + column->offset);
     return err == ERR_NONE ? ERR_NONE : table_reject(err, column->rule, detail);
 }
 
-static enum err parse_columns(const struct table_def *def, struct table_request *request,
-                              const char **detail)
+static bool is_key_given(const struct table_def *def, const struct table_request *request)
+{
+    for (unsigned i = 0; def->columns[i].name != NULL; i++)
+        if (table_given(request, i) && def->columns[i].offset == def->columns[0].offset)
+            return true;
+    return false;
+}
+
+static enum err parse_columns(const struct table_def *def, uint64_t feature_level,
+                              struct table_request *request, const char **detail)
 {
     struct span rest = request->body;
     struct wire_value map;
@@ -96,19 +105,25 @@ static enum err parse_columns(const struct table_def *def, struct table_request 
         return table_reject(ERR_BAD_REQUEST, def->rule, detail);
     request->field_count = map.number;
     for (uint64_t i = 0; i < map.number; i++)
-        TRY(parse_field(def, &rest, request, detail));
-    if (!table_given(request, 0))
+        TRY(parse_field(def, feature_level, &rest, request, detail));
+    if (!is_key_given(def, request))
         return table_reject(ERR_BAD_REQUEST, def->columns[0].rule, detail);
     return ERR_NONE;
+}
+
+static enum err parse(const struct table_def *def, uint64_t feature_level, struct span body,
+                      struct table_request *request, const char **detail)
+{
+    *request = (struct table_request){.body = body};
+    if (def->columns != NULL)
+        TRY(parse_columns(def, feature_level, request, detail));
+    return def->check != NULL ? def->check(request, detail) : ERR_NONE;
 }
 
 enum err table_parse(const struct table_def *def, struct span body, struct table_request *request,
                      const char **detail)
 {
-    *request = (struct table_request){.body = body};
-    if (def->columns != NULL)
-        TRY(parse_columns(def, request, detail));
-    return def->check != NULL ? def->check(request, detail) : ERR_NONE;
+    return parse(def, UINT64_MAX, body, request, detail);
 }
 
 enum err table_check(const struct table_def *def, struct span body, const char **detail)
@@ -122,7 +137,7 @@ enum err table_apply(const struct table_def *def, void *table, struct span body,
 {
     struct table_request request;
     const char *detail;
-    TRY(table_parse(def, body, &request, &detail));
+    TRY(parse(def, context->feature_level, body, &request, &detail));
     return def->apply(table, &request, context);
 }
 
@@ -267,14 +282,20 @@ static void encode_column(const struct column *column, const uint8_t *from, stru
         wire_pack_text(out, SPAN(from, strnlen((const char *)from, column->size)));
 }
 
+static bool is_listed(const struct column *column, const uint8_t *row)
+{
+    return column->use != COLUMN_REQUEST_ONLY &&
+           (column->is_listed == NULL || column->is_listed(row + column->offset));
+}
+
 void table_encode_row(const struct table_def *def, const void *row, struct bytes *out)
 {
     uint32_t count = 0;
     for (const struct column *column = def->columns; column->name != NULL; column++)
-        count += column->use != COLUMN_REQUEST_ONLY;
+        count += is_listed(column, row);
     wire_pack_map(out, count);
     for (const struct column *column = def->columns; column->name != NULL; column++)
-        if (column->use != COLUMN_REQUEST_ONLY)
+        if (is_listed(column, row))
             encode_column(column, (const uint8_t *)row + column->offset, out);
 }
 

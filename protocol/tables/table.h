@@ -44,6 +44,8 @@ struct column {
     const char *rule;    /* the error message for an invalid value */
     uint64_t max;        /* COLUMN_U64: a larger value is ERR_LIMIT; 0: no limit */
     enum column_use use;
+    uint64_t feature_level;              /* below this level, the column is unknown */
+    bool (*is_listed)(const void *from); /* optional; false leaves it out of a listed row */
     /* Optional replacements for the parser and the encoder of the type. */
     enum err (*parse)(const struct wire_value *value, void *to);
     void (*encode)(const void *from, struct bytes *out);
@@ -58,7 +60,8 @@ struct column {
 struct table_request {
     struct span body; /* borrowed */
     uint64_t field_count;
-    uint32_t given;                                /* bit n is set if the body contains column n */
+    uint64_t feature_level; /* the lowest level at which all given columns exist */
+    uint32_t given;         /* bit n is set if the body contains column n */
     _Alignas(8) uint8_t values[TABLE_REQUEST_MAX]; /* the request struct; zero where not given */
 };
 
@@ -91,7 +94,8 @@ struct table_def {
     struct table_listing listing;                      /* see TABLE_LISTING */
 
     /* The key comes first, and a column without a name ends the array. Bodies and listings have
-     * the columns in this order. NULL: check and apply parse request->body themselves. */
+     * the columns in this order. Columns that share a member are alternatives. NULL: check and
+     * apply parse request->body themselves. */
     const struct column *columns;
     size_t body_max;
     const char *rule;  /* the error message for a malformed body */
@@ -124,8 +128,8 @@ extern const char table_name_rule[], table_needs_level_2[];
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
-/* Checks a body without a table. Returns ERR_BAD_REQUEST or ERR_LIMIT if it is invalid, and then
- * sets `detail` to a constant message. */
+/* Checks a body without a table, at the highest feature level. Returns ERR_BAD_REQUEST or ERR_LIMIT
+ * if it is invalid, and then sets `detail` to a constant message. */
 MUST_USE enum err table_check(const struct table_def *def, struct span body, const char **detail);
 
 /* The same, and returns the parsed body in `request`. */

@@ -15,7 +15,7 @@ static const char secret_rule[] = "secret: a name of 1 to 32 of a-z, A-Z, 0-9, '
                                   "not the secret itself; empty for none";
 static const char timeout_rule[] = "timeout_ms: 50 to 3000";
 
-enum { NAME, URL, TAG, SECRET, TIMEOUT_MS, ON_FAILURE };
+enum { NAME, URL, TAG, SECRET, TIMEOUT_MS, ON_FAILURE, PREFIX };
 
 /* Only what can stand in a request line. The host is looked up when it is called. */
 static bool is_url(struct span text)
@@ -61,6 +61,8 @@ static enum err check(const struct table_request *request, const char **detail)
     const struct validator *values = (const void *)request->values;
     if (table_given(request, TIMEOUT_MS) && values->timeout_ms < VALIDATOR_TIMEOUT_MS_MIN)
         return table_reject(ERR_LIMIT, timeout_rule, detail);
+    if (table_given(request, TAG) && table_given(request, PREFIX))
+        return table_reject(ERR_BAD_REQUEST, "tag, prefix: only one of them", detail);
     return ERR_NONE;
 }
 
@@ -85,6 +87,7 @@ void validators_encode_body(const struct validator_change *change, struct bytes 
         [SECRET] = table_optional_text(change->secret),
         [TIMEOUT_MS] = table_optional_number(change->timeout_ms),
         [ON_FAILURE] = table_optional_number(change->on_failure),
+        [PREFIX] = table_optional_text(change->prefix),
     };
     table_encode_body(&validators_table, values, COUNT_OF(values), out);
 }
@@ -92,7 +95,8 @@ void validators_encode_body(const struct validator_change *change, struct bytes 
 static const struct column columns[] = {
     [NAME] = {COLUMN("name", COLUMN_NAME, struct validator, name), table_name_rule},
     [URL] = {COLUMN("url", COLUMN_TEXT, struct validator, url), url_rule, .parse = parse_url},
-    [TAG] = {COLUMN("tag", COLUMN_TEXT, struct validator, tag), tag_rule, .parse = parse_tag},
+    [TAG] = {COLUMN("tag", COLUMN_TEXT, struct validator, tag), tag_rule, .parse = parse_tag,
+             .encode = selector_encode_tag},
     [SECRET] = {COLUMN("secret", COLUMN_TEXT, struct validator, secret), secret_rule,
                 .parse = parse_secret},
     [TIMEOUT_MS] = {COLUMN("timeout_ms", COLUMN_U64, struct validator, timeout_ms), timeout_rule,
@@ -100,6 +104,7 @@ static const struct column columns[] = {
     [ON_FAILURE] = {COLUMN("on_failure", COLUMN_U64, struct validator, on_failure),
                     "on_failure: 0 refuses the put, 1 accepts it",
                     .max = VALIDATOR_FAILURE_ACCEPTS},
+    [PREFIX] = {SELECTOR_PREFIX_COLUMN(struct validator, tag)},
     {0},
 };
 

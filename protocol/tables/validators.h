@@ -4,17 +4,17 @@
  * When they are asked is decided in consensus/raft/checks.h, how in validator/. The body of an
  * entry that changes the table, and of the request for it, is a msgpack map {name, url, tag,
  * secret, timeout_ms, on_failure}. Fields that are missing stay as they are; a name alone removes
- * the validator. */
+ * the validator. From feature level 4 on, `prefix` can take the place of `tag`. */
 #ifndef PROTOCOL_TABLES_VALIDATORS_H
 #define PROTOCOL_TABLES_VALIDATORS_H
 
-#include "protocol/tables/table.h"
+#include "protocol/tables/selector.h"
 
 enum {
     VALIDATORS_MAX = 64,
     VALIDATOR_NAME_MAX = 32,
     VALIDATOR_URL_MAX = 255,
-    VALIDATOR_TAG_MAX = 64,
+    VALIDATOR_TAG_MAX = SELECTOR_SIZE,
     VALIDATOR_TIMEOUT_MS_MIN = 50,
     VALIDATOR_TIMEOUT_MS_MAX = 3000,
     VALIDATOR_TIMEOUT_MS_DEFAULT = 1000,
@@ -27,7 +27,7 @@ enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* on_failure */
 struct validator {
     char name[VALIDATOR_NAME_MAX];
     char url[VALIDATOR_URL_MAX + 1];
-    char tag[VALIDATOR_TAG_MAX];     /* a tag, or PATH/ and a star; empty: every change */
+    char tag[VALIDATOR_TAG_MAX];     /* a selector (selector.h) */
     char secret[VALIDATOR_NAME_MAX]; /* name of the bearer token in the nodes' files; empty: none */
     uint64_t timeout_ms, on_failure;
 };
@@ -55,6 +55,7 @@ static inline struct span validator_tag(const struct validator *validator)
 struct validator_change {
     struct span name, url, tag, secret;
     uint64_t timeout_ms, on_failure;
+    struct span prefix;
 };
 void validators_encode_body(const struct validator_change *change, struct bytes *out);
 

@@ -53,6 +53,43 @@ static bool set_terms(const struct args *args, const struct args_list *list, str
     return true;
 }
 
+static bool set_prefixes(const struct args *args, const struct args_list *list,
+                         struct key_prefixes *prefixes)
+{
+    const char *reason;
+    if (list->count > 0)
+        *prefixes = (struct key_prefixes){0};
+    for (uint32_t i = 0; i < list->count; i++) {
+        if (key_prefixes_add(prefixes, SPAN_TEXT(list->at[i]), &reason))
+            continue;
+        args_usage(args, "'%s': %s", list->at[i], reason);
+        return false;
+    }
+    return true;
+}
+
+static bool has_key_flags(const struct args *args)
+{
+    return args->read_keys.count + args->write_keys.count > 0;
+}
+
+static void warn_about_prefixes(const struct args_list *list)
+{
+    for (uint32_t i = 0; i < list->count; i++)
+        if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
+            print_stderr("warning: the prefix '%s' does not end in /, so it also covers keys such "
+                         "as '%s-other'",
+                         list->at[i], list->at[i]);
+}
+
+static void explain_key_flags(const struct args *args)
+{
+    warn_about_prefixes(&args->read_keys);
+    warn_about_prefixes(&args->write_keys);
+    print_stderr("note: --read-keys and --write-keys need upgraded nodes; a node of an earlier "
+                 "release rejects the whole certificate");
+}
+
 static bool set_limits(const struct args *args, struct client_limits *limits)
 {
     const char *reason;
@@ -69,18 +106,22 @@ static bool set_limits(const struct args *args, struct client_limits *limits)
  * it keeps its terms only if none are given. */
 static bool set_rights(const struct args *args, bool revoked, struct certificate *certificate)
 {
-    if (revoked && args->read_terms.count + args->write_terms.count > 0)
+    if (revoked && (args->read_terms.count + args->write_terms.count > 0 || has_key_flags(args))) {
         certificate->read = certificate->write = (struct terms){0};
+        certificate->read_keys = certificate->write_keys = (struct key_prefixes){0};
+    }
     if (!set_terms(args, &args->read_terms, &certificate->read) ||
         !set_terms(args, &args->write_terms, &certificate->write) ||
+        !set_prefixes(args, &args->read_keys, &certificate->read_keys) ||
+        !set_prefixes(args, &args->write_keys, &certificate->write_keys) ||
         !set_limits(args, &certificate->limits))
         return false;
     certificate->changes_s = args->has_changes_s ? args->changes_s : certificate->changes_s;
     certificate->bytes_s = args->has_bytes_s ? args->bytes_s : certificate->bytes_s;
-    bool has_any = certificate->read.all || certificate->read.list.count > 0 ||
-                   certificate->write.all || certificate->write.list.count > 0;
+    bool has_any = certificate_may_read(certificate) || certificate_may_write(certificate);
     if (!has_any)
-        args_usage(args, "give --read TAG and --write TAG: what the client may do");
+        args_usage(args, "give --read TAG and --write TAG, or --read-keys PREFIX and --write-keys "
+                         "PREFIX: what the client may do");
     return has_any;
 }
 
@@ -268,6 +309,8 @@ static int sign_names(const struct signing *signing)
         return args_usage(args, "--public-key is for one name");
     if (args->limits.count > 0 && role != CERTIFICATE_CLIENT)
         return args_usage(args, "--limit is for clients; servers and operators have no limits");
+    if (has_key_flags(args) && role != CERTIFICATE_CLIENT)
+        return args_usage(args, "--read-keys and --write-keys are for clients");
     for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++) {
         struct span name = SPAN_TEXT(args->words[i]);
         struct issued former;
@@ -293,6 +336,8 @@ static int run_sign(const struct args *args)
         signing.also = args->also != NULL ? &also : NULL;
         code = args->all ? sign_all(&signing) : sign_names(&signing);
     }
+    if (code == EXIT_OK && has_key_flags(args))
+        explain_key_flags(args);
     authority_close(&authority);
     authority_close(&also);
     return code;

@@ -25,6 +25,12 @@ static void print_terms(const char *name, const struct terms *terms)
     puts(terms->all ? "everything" : terms->list.count == 0 ? "nothing" : "");
 }
 
+static void print_prefixes(const char *name, const struct key_prefixes *prefixes)
+{
+    if (prefixes->list.count > 0)
+        print_terms(name, &(struct terms){.list = prefixes->list});
+}
+
 static void print_rate(const char *name, uint64_t rate)
 {
     print_cell(name, 12);
@@ -56,6 +62,8 @@ static void print_table(const struct credentials *from, const struct certificate
         return;
     print_terms("may read", &certificate->read);
     print_terms("may write", &certificate->write);
+    print_prefixes("read keys", &certificate->read_keys);
+    print_prefixes("write keys", &certificate->write_keys);
     print_rate("changes/s", certificate->changes_s);
     print_rate("bytes/s", certificate->bytes_s);
     print_limits(&certificate->limits);
@@ -69,6 +77,13 @@ static void add_terms(struct json_out *json, const char *name, const struct term
     for (uint32_t i = 0; !terms->all && i < terms->list.count; i++)
         json_out_text(json, NULL, terms->list.at[i]);
     json_out_end(json, ']');
+}
+
+static void add_prefixes(struct json_out *json, const char *name,
+                         const struct key_prefixes *prefixes)
+{
+    if (prefixes->list.count > 0)
+        add_terms(json, name, &(struct terms){.list = prefixes->list});
 }
 
 static void add_limits(struct json_out *json, const struct client_limits *limits)
@@ -94,6 +109,8 @@ static void print_json(const struct credentials *from, const struct certificate 
     if (certificate->role == CERTIFICATE_CLIENT) {
         add_terms(&json, "read", &certificate->read);
         add_terms(&json, "write", &certificate->write);
+        add_prefixes(&json, "read_keys", &certificate->read_keys);
+        add_prefixes(&json, "write_keys", &certificate->write_keys);
         json_out_number(&json, "changes_s", certificate->changes_s);
         json_out_number(&json, "bytes_s", certificate->bytes_s);
         add_limits(&json, &certificate->limits);

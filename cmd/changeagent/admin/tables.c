@@ -9,6 +9,8 @@
 #include "common/json_out.h"
 #include "common/time_text.h"
 #include "protocol/log/tag.h"
+#include "protocol/log/terms.h"
+#include "protocol/tables/selector.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -139,42 +141,94 @@ int verb_holder(const struct args *args)
     return subcommands_run(&subcommands, args);
 }
 
+/* ---- key prefixes of rules and validators ---------------------------------------------------- */
+
+/* Returns false after it has reported an invalid --prefix. */
+static bool check_prefix(const struct args *args)
+{
+    const char *reason = "the prefix of a rule or validator has at most 63 bytes";
+    struct span prefix = SPAN_TEXT(args->prefix);
+    if (prefix.size <= SELECTOR_PREFIX_MAX && key_prefix_check(prefix, &reason))
+        return true;
+    args_usage(args, "--prefix '%s': %s", args->prefix, reason);
+    return false;
+}
+
+/* A server of an earlier release takes a body with a prefix for a malformed one. */
+static int fail_with_prefix(struct ca *ca)
+{
+    const struct ca_error *error = ca_last_error(ca);
+    int code = args_fail(error);
+    if (strcmp(error->name, "E_BAD_REQUEST") == 0 && strncmp(error->detail, "body:", 5) == 0)
+        print_stderr("--prefix needs cluster.feature_level 4; upgrade all servers");
+    return code;
+}
+
+static void print_selector(const char *tag, const char *prefix, int width)
+{
+    char text[80];
+    snprintf(text, sizeof text, "prefix %s", prefix);
+    print_cell(prefix[0] != '\0' ? text : tag[0] != '\0' ? tag : "-", width);
+}
+
 /* ---- rules ----------------------------------------------------------------------------------- */
 
-static void print_rule(const struct ca_rule *rule)
+struct all_rules {
+    struct ca_rules of_tags;
+    struct ca_prefix_rules of_prefixes;
+};
+
+/* The rules of prefixes follow those of tags. Sets `prefix` to "" for the rule of a tag. */
+static struct ca_rule rule_at(const struct all_rules *rules, uint32_t row, const char **prefix)
+{
+    *prefix = "";
+    if (row < rules->of_tags.count)
+        return rules->of_tags.at[row];
+    const struct ca_prefix_rule *rule = &rules->of_prefixes.at[row - rules->of_tags.count];
+    *prefix = rule->prefix;
+    return (struct ca_rule){.changes_s = rule->changes_s, .bytes_s = rule->bytes_s};
+}
+
+static void print_rule(const struct all_rules *rules, uint32_t row)
 {
     char keep[24], changes[24], bytes[24];
-    print_cell(rule->tag, 32);
-    printf("  %12s  %12s  %14s\n", number_or_dash(rule->keep_s, keep),
-           number_or_dash(rule->changes_s, changes), number_or_dash(rule->bytes_s, bytes));
+    const char *prefix;
+    const struct ca_rule rule = rule_at(rules, row, &prefix);
+    print_selector(rule.tag, prefix, 32);
+    printf("  %12s  %12s  %14s\n", number_or_dash(rule.keep_s, keep),
+           number_or_dash(rule.changes_s, changes), number_or_dash(rule.bytes_s, bytes));
 }
 
 static void write_rule(struct json_out *json, const void *list, uint32_t row)
 {
-    const struct ca_rule *rule = &((const struct ca_rules *)list)->at[row];
+    const char *prefix;
+    const struct ca_rule rule = rule_at(list, row, &prefix);
     json_out_begin(json, NULL, '{');
-    json_out_text(json, "tag", SPAN_TEXT(rule->tag));
-    json_out_number(json, "keep_s", rule->keep_s);
-    json_out_number(json, "changes_s", rule->changes_s);
-    json_out_number(json, "bytes_s", rule->bytes_s);
+    json_out_text(json, "tag", SPAN_TEXT(rule.tag));
+    json_out_number(json, "keep_s", rule.keep_s);
+    json_out_number(json, "changes_s", rule.changes_s);
+    json_out_number(json, "bytes_s", rule.bytes_s);
+    if (prefix[0] != '\0')
+        json_out_text(json, "prefix", SPAN_TEXT(prefix));
     json_out_end(json, '}');
 }
 
-static void print_rules(const struct ca_rules *rules, enum output output)
+static void print_rules(const struct all_rules *rules, enum output output)
 {
+    uint32_t count = rules->of_tags.count + rules->of_prefixes.count;
     if (output != OUTPUT_TABLE) {
-        write_rows(rules, rules->count, write_rule, output, "rules", &rules->first_id, NULL);
+        write_rows(rules, count, write_rule, output, "rules", &rules->of_tags.first_id, NULL);
         return;
     }
     printf("%-32s  %12s  %12s  %14s\n", "tag", "keep, s", "changes/s", "bytes/s");
-    for (uint32_t i = 0; i < rules->count; i++)
-        print_rule(&rules->at[i]);
+    for (uint32_t i = 0; i < count; i++)
+        print_rule(rules, i);
 }
 
 static int list_rules(struct ca *ca, const struct args *args)
 {
-    struct ca_rules rules;
-    if (ca_rules(ca, &rules) != CA_OK)
+    struct all_rules rules;
+    if (ca_rules(ca, &rules.of_tags) != CA_OK || ca_prefix_rules(ca, &rules.of_prefixes) != CA_OK)
         return args_fail(ca_last_error(ca));
     print_rules(&rules, args->output);
     return EXIT_OK;
@@ -187,11 +241,27 @@ static bool read_keep(const char *text, uint64_t *keep_s)
     return text == NULL || strcmp(text, "0") == 0 || duration_parse(text, keep_s);
 }
 
+static int set_prefix_rule(struct ca *ca, const struct args *args)
+{
+    struct ca_prefix_rule rule = {.changes_s = args->has_changes_s ? args->changes_s : CA_UNCHANGED,
+                                  .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED};
+    if (args->keep != NULL)
+        return args_usage(args, "--keep needs a tag; a rule for a prefix can only limit rates");
+    if (!args->has_changes_s && !args->has_bytes_s)
+        return args_usage(args, "nothing is set: give a rate");
+    if (!check_prefix(args))
+        return EXIT_USAGE;
+    memcpy(rule.prefix, args->prefix, strlen(args->prefix));
+    if (ca_prefix_rule_set(ca, &rule, NULL) != CA_OK)
+        return fail_with_prefix(ca);
+    return list_rules(ca, args);
+}
+
 static int set_rule(struct ca *ca, const struct args *args)
 {
     const char *tag = args->words[1], *reason;
-    if (tag == NULL)
-        return args_usage(args, "TAG is missing");
+    if (args->prefix != NULL)
+        return set_prefix_rule(ca, args);
     struct ca_rule rule = {.changes_s = args->has_changes_s ? args->changes_s : CA_UNCHANGED,
                            .bytes_s = args->has_bytes_s ? args->bytes_s : CA_UNCHANGED};
     if (!read_keep(args->keep, &rule.keep_s))
@@ -212,9 +282,9 @@ static int set_rule(struct ca *ca, const struct args *args)
 
 static int remove_rule(struct ca *ca, const struct args *args)
 {
-    if (args->words[1] == NULL)
-        return args_usage(args, "TAG is missing");
-    if (ca_rule_remove(ca, args->words[1], NULL) != CA_OK)
+    if (args->prefix != NULL && ca_prefix_rule_remove(ca, args->prefix, NULL) != CA_OK)
+        return fail_with_prefix(ca);
+    if (args->prefix == NULL && ca_rule_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
     return list_rules(ca, args);
 }
@@ -222,6 +292,9 @@ static int remove_rule(struct ca *ca, const struct args *args)
 int verb_rule(const struct args *args)
 {
     static const struct subcommands subcommands = {list_rules, set_rule, remove_rule};
+    bool names_rule = strcmp(args->action->name, "list") != 0;
+    if (names_rule && (args->words[1] != NULL) == (args->prefix != NULL))
+        return args_usage(args, "give either TAG or --prefix PREFIX");
     return subcommands_run(&subcommands, args);
 }
 
@@ -353,7 +426,7 @@ static void print_validator(const struct ca_validator *validator, const struct c
     static const char *const names[] = {"asked", "rejected", "failed"};
     print_cell(validator->name, 20);
     printf("  ");
-    print_cell(validator->tag[0] != '\0' ? validator->tag : "-", 20);
+    print_selector(validator->tag, validator->prefix, 20);
     printf("  %-10s  %-5s", validator->accepts_on_failure ? "accept" : "refuse",
            validator_state(leader, validator));
     for (size_t i = 0; i < COUNT_OF(names); i++)
@@ -373,6 +446,8 @@ static void write_validator(struct json_out *json, const void *list, uint32_t ro
     json_out_text(json, "secret", SPAN_TEXT(validator->secret));
     json_out_number(json, "timeout_ms", validator->timeout_ms);
     json_out_number(json, "on_failure", validator->accepts_on_failure);
+    if (validator->prefix[0] != '\0')
+        json_out_text(json, "prefix", SPAN_TEXT(validator->prefix));
     json_out_end(json, '}');
 }
 
@@ -420,8 +495,12 @@ static int set_validator(struct ca *ca, const struct args *args)
         return args_usage(args, "--on-failure takes accept or refuse, not '%s'", args->on_failure);
     if (args->on_failure != NULL)
         change.accepts_on_failure = args->on_failure[0] == 'a';
-    if (ca_validator_set(ca, &change, NULL) != CA_OK)
-        return args_fail(ca_last_error(ca));
+    if (args->tag != NULL && args->prefix != NULL)
+        return args_usage(args, "give either --tag or --prefix; to check both, set two validators");
+    if (args->prefix != NULL && args->prefix[0] != '\0' && !check_prefix(args))
+        return EXIT_USAGE;
+    if (ca_validator_set_prefix(ca, &change, args->prefix, NULL) != CA_OK)
+        return args->prefix != NULL ? fail_with_prefix(ca) : args_fail(ca_last_error(ca));
     return list_validators(ca, args);
 }
 

@@ -61,6 +61,11 @@ static const struct row rows[] = {
     {{.type = MESSAGE_SCAN}, OPERATOR | ALL},
     {{.type = MESSAGE_SCAN, .scan.prefix = {(const uint8_t *)"coke/", 5}}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_SCAN, .scan.prefix = {(const uint8_t *)"cok", 3}}, OPERATOR | ALL},
+    {{.type = MESSAGE_WATCH_KEYS, .watch_keys.prefix = {(const uint8_t *)"coke/", 5}},
+     OPERATOR | ALL},
+    {{.type = MESSAGE_SCAN_AT, .scan_at.key = {(const uint8_t *)"coke/a", 6}}, OPERATOR | ALL},
+    {{.type = MESSAGE_KEY_HISTORY, .key_history.key = {(const uint8_t *)"coke/a", 6}},
+     OPERATOR | ALL},
     {{.type = MESSAGE_RULES}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_CHECKPOINTS}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_HOLDERS}, OPERATOR | ALL},
@@ -308,7 +313,7 @@ TEST(rows_of_others_are_left_out_and_hashes_are_zeros)
     add_row(&list, 2, "coke/a");
     add_row(&list, 3, "cokes");
     reply.scan_is.changes = bytes_span(&list);
-    reply_filter_apply(&filter, &reader.read, &reply);
+    reply_filter_apply(&filter, &reader, false, &reply);
     struct span rest = reply.scan_is.changes;
     CHECK(wire_next(&rest, &head) && head.number == 1 && wire_take(&rest, &map));
     CHECK(rest.size == 0 && change_row_decode(map, &id, &ts, &hash, &change) == ERR_NONE);
@@ -323,11 +328,11 @@ TEST(a_change_of_others_looks_like_one_that_does_not_exist)
     struct message hidden = {.type = MESSAGE_GET_IS, .request = 9}, absent = {0};
     add_row(&row, 1, "pepsi/a");
     hidden.get_is.change = bytes_span(&row);
-    reply_filter_apply(&filter, &reader.read, &hidden);
+    reply_filter_apply(&filter, &reader, false, &hidden);
     absent.type = MESSAGE_FAILED;
     absent.failed.error = SPAN_TEXT("E_NOT_FOUND");
     absent.failed.detail = SPAN_TEXT("the key has no change, or was deleted");
-    reply_filter_apply(&filter, &reader.read, &absent);
+    reply_filter_apply(&filter, &reader, false, &absent);
     CHECK(hidden.type == MESSAGE_FAILED && hidden.request == 9);
     CHECK(span_equal(hidden.failed.error, absent.failed.error));
     CHECK(span_equal(hidden.failed.detail, absent.failed.detail));

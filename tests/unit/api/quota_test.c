@@ -326,7 +326,30 @@ TEST(what_a_certificate_did_not_write_is_given_back)
     CHECK(admit_again(&quota, 10, "a", 5001));
 }
 
-TEST_MAIN(T(a_certificate_has_rates_of_its_own), T(what_a_certificate_did_not_write_is_given_back),
+TEST(a_prefix_counts_a_deletion_once_although_it_inherits_tags)
+{
+    struct quota quota = {0};
+    struct rules rules = {0};
+    SCOPED(bytes) rule = {0}, deletion = {0};
+    rules_encode_prefix_body(SPAN_TEXT("a/"), 2, RULE_UNCHANGED, &rule);
+    CHECK(table_apply(&rules_table, &rules, bytes_span(&rule),
+                      &(struct table_context){.feature_level = 4}) == ERR_NONE);
+    quota_update(&quota, &rules, &nobody, 1);
+    change_body_begin(&deletion, 1);
+    change_body_add(&deletion,
+                    &(struct change){.has_key = true, .key = SPAN_TEXT("a/b"), .removes = true});
+    const struct entry put = {.body = bytes_span(&deletion)};
+    for (int i = 0; i < 2; i++) {
+        CHECK(quota_admit(&quota, &put, false, 1, &wait_ms));
+        CHECK(quota_admit_inherited(&quota, put.body, false, 1, &wait_ms));
+    }
+    quota_refund_inherited(&quota, put.body);
+    CHECK(!quota_admit(&quota, &put, false, 1, &wait_ms));
+    CHECK(strstr(quota.detail, "the rule of prefix a/:") != NULL && admit(&quota, 1, "a/", 1));
+}
+
+TEST_MAIN(T(a_prefix_counts_a_deletion_once_although_it_inherits_tags),
+          T(a_certificate_has_rates_of_its_own), T(what_a_certificate_did_not_write_is_given_back),
           T(without_a_bound_everything_comes_in), T(so_many_changes_come_in_a_second_and_no_more),
           T(bytes_are_counted_as_they_were_sent),
           T(a_put_that_is_larger_than_a_second_comes_in_whole), T(who_waits_has_a_turn_of_its_own),

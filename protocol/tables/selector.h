@@ -1,0 +1,39 @@
+/* selector.h - PURE: which changes a rule or a validator applies to.
+ *
+ * A selector is a tag, PATH/ and a star, or a key prefix; an empty one selects every change. It is
+ * stored as text, padded with zeros. A key prefix is marked by a leading control character, which
+ * no tag in a table can contain, so rows have the same layout at every feature level. Requests and
+ * listings have the separate fields `tag` and `prefix`. */
+#ifndef PROTOCOL_TABLES_SELECTOR_H
+#define PROTOCOL_TABLES_SELECTOR_H
+
+#include "protocol/log/change.h"
+#include "protocol/tables/table.h"
+
+enum { SELECTOR_SIZE = 64, SELECTOR_PREFIX_MAX = SELECTOR_SIZE - 1 };
+
+/* Returns true if the selector is a key prefix, and then sets `prefix`, which is borrowed from it.
+ */
+bool selector_is_prefix(struct span selector, struct span *prefix);
+
+bool selector_matches(struct span selector, const struct change *change);
+
+/* ---- the columns `tag` and `prefix`, which share one member of SELECTOR_SIZE bytes ----------- */
+
+/* An empty prefix gives the empty selector. Returns ERR_LIMIT above SELECTOR_PREFIX_MAX, and
+ * ERR_BAD_REQUEST for one that key_prefix_check rejects. */
+MUST_USE enum err selector_parse_prefix(const struct wire_value *value, void *to);
+
+/* The tag of a selector that is a key prefix is empty. */
+void selector_encode_tag(const void *from, struct bytes *out);
+void selector_encode_prefix(const void *from, struct bytes *out);
+bool selector_has_prefix(const void *from);
+
+#define SELECTOR_PREFIX_COLUMN(row, member)                                                      \
+    COLUMN("prefix", COLUMN_TEXT, row, member),                                                  \
+        .rule =                                                                                  \
+            "prefix: at most 63 bytes of UTF-8 without control characters, and no * at the end", \
+        .feature_level = CHANGE_LEVEL_KEYS, .parse = selector_parse_prefix,                      \
+        .encode = selector_encode_prefix, .is_listed = selector_has_prefix
+
+#endif
