@@ -4,10 +4,26 @@
 
 static enum err find_outcome(void *owner, uint64_t index, struct outcome *out)
 {
-    const struct outcome *row = pending_outcomes_find(owner, index);
+    struct apply_thread *thread = owner;
+    const struct outcome *row = pending_outcomes_find(&thread->pending, index);
     if (row == NULL)
         return ERR_CORRUPT;
     *out = *row;
+    return ERR_NONE;
+}
+
+static enum err load_key(void *owner, struct span key, struct key_version *version,
+                         struct texts *tags)
+{
+    const struct apply_thread *thread = owner;
+    key_store_load(&thread->keys, key, version, tags);
+    return ERR_NONE;
+}
+
+static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+{
+    const struct apply_thread *thread = owner;
+    key_store_walk(&thread->keys, prefix, visit, visitor);
     return ERR_NONE;
 }
 
@@ -18,12 +34,13 @@ static void open_apply(struct world *world, uint32_t at, struct apply_thread *th
     for (size_t i = 0; i < sizeof key; i += 8)
         save_u64(key + i, world->seed * 31 + at * 7 + world->now + i);
     apply_open(&thread->apply, key);
+    key_store_open(world, &thread->keys);
     if (world->outcomes_max > 0)
         thread->apply.outcomes.max = (uint32_t)world->outcomes_max;
 }
 
-/* Everything of the state in one number. */
-static uint64_t digest(const struct apply *apply)
+/* Everything of the state, and what the last entry was answered, in one number. */
+static uint64_t digest(const struct apply *apply, const struct effect *effect)
 {
     const struct apply_mark *at = &apply->at;
     uint8_t bytes[7 * 8 + HASH_SIZE];
@@ -38,7 +55,10 @@ static uint64_t digest(const struct apply *apply)
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         tables = hash_crc32c((uint32_t)tables, apply_tables_save(&apply->tables, table));
     save_u64(bytes + 48 + HASH_SIZE, tables);
-    return (uint64_t)hash_crc32c(7, SPAN(bytes, sizeof bytes)) << 32 |
+    const uint64_t more[] = {at->forgotten_id, at->ttl_from_id,  at->is_expiry_paused,
+                             effect->err,      effect->first_id, effect->change_count};
+    uint32_t start = hash_crc32c(7, SPAN(more, sizeof more));
+    return (uint64_t)hash_crc32c(start, SPAN(bytes, sizeof bytes)) << 32 |
            hash_crc32c(1, SPAN(bytes, 40));
 }
 
@@ -54,7 +74,7 @@ static void remember(struct apply_thread *thread, uint64_t index, struct span ef
 void apply_advance(struct world *world, uint32_t at, uint64_t index, bool tell)
 {
     struct apply_thread *thread = &world->nodes[at].store.apply_thread;
-    const struct apply_source source = {find_outcome, &thread->pending, NULL, NULL};
+    const struct apply_source source = {find_outcome, thread, load_key, walk_keys};
     struct entry entry;
     struct effect effect = {0};
     struct span record = disk_record(&world->nodes[at].disk, index);
@@ -67,12 +87,14 @@ void apply_advance(struct world *world, uint32_t at, uint64_t index, bool tell)
         world_violated(world, "node %u cannot apply index %llu", at, (unsigned long long)index);
         return;
     }
-    check_state(world, at, index, digest(&thread->apply));
+    remember(thread, index, bytes_span(&thread->effects), &effect);
+    check_state(world, at, index, digest(&thread->apply, &effect));
+    key_checks_on_applied(world, at, &entry, &effect);
+    key_store_on_applied(world, at, &effect);
     if (entry.kind == ENTRY_CUT)
         checkpoints_check_cut(world, at, &entry, first_id);
     if (thread->effects.size == 0)
         return;
-    remember(thread, index, bytes_span(&thread->effects), &effect);
     history_applied(world, at, index, &effect);
     if (tell)
         api_effect(world, at, &effect);
@@ -88,6 +110,8 @@ void apply_thread_open(struct world *world, uint32_t at)
         store->apply_thread = node->kept;
         store->applied = node->disk.applied;
         node->kept = (struct apply_thread){0};
+        applied_times_add(&store->applied_times, clock_now(world, at),
+                          store->apply_thread.apply.at.last_id);
         return;
     }
     open_apply(world, at, &store->apply_thread);
@@ -115,12 +139,10 @@ void apply_thread_close(struct apply_thread *thread)
     *thread = (struct apply_thread){0};
 }
 
-bool apply_outcome(const struct world *world, uint32_t at, const uint8_t txid[16],
-                   struct effect *effect)
+bool apply_outcome(struct world *world, uint32_t at, const uint8_t txid[16], struct effect *effect)
 {
-    const struct store_model *store = &world->nodes[at].store;
-    struct pending_outcomes pending = store->apply_thread.pending;
-    const struct apply_source source = {find_outcome, &pending, NULL, NULL};
+    struct store_model *store = &world->nodes[at].store;
+    const struct apply_source source = {find_outcome, &store->apply_thread, NULL, NULL};
     struct outcome outcome;
     if (!store->up ||
         apply_find_outcome(&store->apply_thread.apply, txid, 0, &source, &outcome) != ERR_NONE)

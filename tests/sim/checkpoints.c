@@ -38,19 +38,6 @@ static void make_end(struct world *world, const struct checkpoint_scope *known, 
     record->hold_s = world_chance(world, 10);
 }
 
-static void propose(struct world *world, uint32_t at, enum entry_kind kind, struct span body)
-{
-    SCOPED(bytes) records = {0};
-    struct entry entry = {
-        .kind = kind, .born = world->nodes[at].store.apply_thread.apply.at.ts, .body = body};
-    save_u64(entry.txid, world_chance(world, 0));
-    save_u64(entry.txid + 8, ~++world->nodes[at].proposed); /* no serial of a client */
-    entry_encode(&entry, &records);
-    struct message message = {.type = MESSAGE_PROPOSE};
-    message.propose.records = bytes_span(&records);
-    node_step(world, at, (struct raft_input){.kind = INPUT_PROPOSE, .message = &message});
-}
-
 /* A consumer sends its place, which may be older than its last one. */
 static void make_place(struct world *world, const struct apply_mark *at, struct span history,
                        struct bytes *body)
@@ -97,7 +84,8 @@ void checkpoints_step(struct world *world, uint32_t at)
         make_place(world, &apply->at, SPAN_TEXT(history), &body);
     else
         make_record(world, apply, SPAN_TEXT(history), &body);
-    propose(world, at, is_place ? ENTRY_CONSUMER : ENTRY_CHECKPOINT, bytes_span(&body));
+    enum entry_kind kind = is_place ? ENTRY_CONSUMER : ENTRY_CHECKPOINT;
+    node_propose_entry(world, at, (struct entry){.kind = kind, .body = bytes_span(&body)});
 }
 
 static bool is_passed(uint64_t needed, uint64_t before, uint64_t after)
@@ -123,8 +111,9 @@ void checkpoints_check_cut(struct world *world, uint32_t at, const struct entry 
     const struct consumers *consumers = &apply->tables.consumers;
     uint64_t after = apply->at.first_id;
     bool passes = false;
-    if (entry->body.size > RETENTION_CUT_SIZE)
-        return; /* made by the limit in bytes */
+    struct retention_cut cut;
+    if (retention_decode(entry->body, &cut) == ERR_NONE && cut.by_bytes)
+        return;
     for (uint64_t slot = 0; slot < checkpoints->count; slot++)
         passes = passes || passes_checkpoint(&checkpoints->at[slot], entry->ts, before, after);
     for (uint64_t slot = 0; slot < consumers->count; slot++) {

@@ -19,6 +19,7 @@ void clock_set_rate(struct world *world, uint32_t at, uint64_t per_mille)
     clock->base = clock_now(world, at);
     clock->from = world->now;
     clock->per_mille = per_mille;
+    world->clock_fastest = max_u64(world->clock_fastest, per_mille);
 }
 
 uint64_t clock_wall(const struct world *world, uint32_t at)

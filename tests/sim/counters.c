@@ -51,6 +51,7 @@ void tally_add_world(struct tally *tally, const struct world *world)
     tally->steps += world->steps;
     tally->violations += world->violations > 0;
     add(tally->faults, world->faults, FAULT_COUNT);
+    add(tally->keys, world->keys.events, KEY_EVENT_COUNT);
     add(tally->sent, world->sent, MESSAGE_TYPE_MAX);
     add(tally->cells[0], world->cells[0], sizeof tally->cells / sizeof tally->cells[0][0]);
 }
@@ -62,6 +63,7 @@ void tally_add(struct tally *tally, const struct tally *other)
     tally->steps += other->steps;
     tally->violations += other->violations;
     add(tally->faults, other->faults, FAULT_COUNT);
+    add(tally->keys, other->keys, KEY_EVENT_COUNT);
     add(tally->sent, other->sent, MESSAGE_TYPE_MAX);
     add(tally->cells[0], other->cells[0], sizeof tally->cells / sizeof tally->cells[0][0]);
 }
@@ -138,6 +140,9 @@ uint32_t tally_missing(const struct tally *tally)
     for (int kind = 0; kind < FAULT_COUNT; kind++)
         if (tally->faults[kind] == 0)
             missing += miss("fault", fault_name((enum fault_kind)kind), NULL);
+    for (int event = 0; event < KEY_EVENT_COUNT; event++)
+        if (tally->keys[event] == 0)
+            missing += miss("key event", key_event_name((enum key_event)event), NULL);
     return missing + (tally->seeds < SEEDS_FOR_CELLS ? 0 : missing_rules(tally));
 }
 
@@ -147,6 +152,10 @@ void tally_print(const struct tally *tally)
     for (int kind = 0; kind < FAULT_COUNT; kind++)
         printf(" %s=%llu", fault_name((enum fault_kind)kind),
                (unsigned long long)tally->faults[kind]);
+    printf("\nsim: keys");
+    for (int event = 0; event < KEY_EVENT_COUNT; event++)
+        printf(" %s=%llu", key_event_name((enum key_event)event),
+               (unsigned long long)tally->keys[event]);
     printf("\nsim: messages");
     for (unsigned type = 0; type < MESSAGE_TYPE_MAX; type++)
         if (tally->sent[type] > 0)

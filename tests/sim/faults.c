@@ -291,6 +291,20 @@ static void draw_state_thread(struct world *world)
     world->busy_ms = 1 + world_chance(world, 4000);
 }
 
+/* Every other run has keys, and half of those begin with nodes of an older release. */
+static void draw_keys(struct world *world, const struct plan *plan)
+{
+    if (world_chance(world, 2) == 0)
+        return;
+    world->key_percent = 1 + (uint32_t)world_chance(world, 3);
+    world->key_race_percent = some(world, 50);
+    if (world_chance(world, 2) == 0)
+        return;
+    world->older_level = 2 + world_chance(world, SETTINGS_LEVEL_KEYS - 2);
+    world->older_nodes = 1 + world_chance(world, (1u << world->count) - 1);
+    world->upgrade_ms = world_chance(world, plan->faulty_ms);
+}
+
 void faults_draw(struct world *world, struct plan *plan, uint64_t seed)
 {
     *world = (struct world){.seed = seed, .chance = seed * 77 + 1};
@@ -309,6 +323,7 @@ void faults_draw(struct world *world, struct plan *plan, uint64_t seed)
     draw_churn(world, plan);
     draw_cuts(world);
     draw_state_thread(world);
+    draw_keys(world, plan);
 }
 
 void faults_print(const struct world *world, const struct plan *plan)
@@ -332,6 +347,9 @@ void faults_print(const struct world *world, const struct plan *plan)
            world->cut_percent, (unsigned long long)world->catchup_entries,
            (unsigned long long)world->catchup_rate, (unsigned long long)world->busy_one_in,
            (unsigned long long)world->busy_ms);
+    printf(" keys=%u%% races=%u%% older=%llx:%llu:%llu", world->key_percent,
+           world->key_race_percent, (unsigned long long)world->older_nodes,
+           (unsigned long long)world->older_level, (unsigned long long)world->upgrade_ms);
     for (int kind = 0; kind < FAULT_COUNT; kind++)
         printf(" %s=%u", faults[kind].name, plan->per[kind]);
     printf("\n");
@@ -351,7 +369,7 @@ void faults_freeze(struct world *world)
 {
     topology_reconnect(world);
     world->loss = world->dup = world->garble = world->rot = 0;
-    world->slow_one_in = world->busy_one_in = 0;
+    world->slow_one_in = world->busy_one_in = world->key_race_percent = 0;
     for (uint32_t i = 0; i < world->count; i++) {
         struct node *node = &world->nodes[i];
         node->store.stalled_until = node->store.state_busy_until = 0;

@@ -53,6 +53,20 @@ static void garble(struct world *world, struct span frame, struct message *messa
         message->peer.to_incarnation ^= 1;
 }
 
+/* Every node runs the same code. An older one is a node that neither reports nor hears of a higher
+ * feature level, so the cluster stays at its level until the upgrade. */
+static void limit_feature_level(const struct world *world, const struct event *event,
+                                struct message *message)
+{
+    uint64_t ends = 1u << event->from | 1u << event->node;
+    if (world->now >= world->upgrade_ms || (world->older_nodes & ends) == 0)
+        return;
+    if (message->type == MESSAGE_MET)
+        message->met.feature_level = world->older_level;
+    if (message->type == MESSAGE_APPENDED)
+        message->appended.feature_level = world->older_level;
+}
+
 void network_deliver(struct world *world, const struct event *event)
 {
     struct node *node = &world->nodes[event->node];
@@ -67,6 +81,7 @@ void network_deliver(struct world *world, const struct event *event)
     if (slot < 0)
         return;
     world->delivered++;
+    limit_feature_level(world, event, &message);
     if (message.type == MESSAGE_APPENDED)
         node->heard[event->from] = world->now;
     node_step(world, event->node,

@@ -372,3 +372,18 @@ void node_propose(struct world *world, uint32_t at, uint32_t count, uint32_t siz
     bytes_close(&records);
     bytes_free(body);
 }
+
+void node_propose_entry(struct world *world, uint32_t at, struct entry entry)
+{
+    SCOPED(bytes) records = {0};
+    struct node *node = &world->nodes[at];
+    if (!hears(world, at))
+        return;
+    entry.born = node->store.apply_thread.apply.at.ts;
+    save_u64(entry.txid, world_chance(world, 0));
+    save_u64(entry.txid + 8, ~++node->proposed); /* no serial of a client */
+    entry_encode(&entry, &records);
+    struct message message = {.type = MESSAGE_PROPOSE};
+    message.propose.records = bytes_span(&records);
+    node_step(world, at, (struct raft_input){.kind = INPUT_PROPOSE, .message = &message});
+}

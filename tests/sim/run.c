@@ -21,6 +21,8 @@ static void faulty_phase(struct world *world, struct plan *plan)
             validation_step(world, (uint32_t)world_chance(world, world->count));
         if (world_chance(world, 20) == 0)
             reads_request(world, (uint32_t)world_chance(world, world->count));
+        if (world->key_percent > 0 && world_chance(world, 100) < world->key_percent)
+            key_puts_step(world, (uint32_t)world_chance(world, world->count));
         world_run(world, STEP_MS);
     }
 }
@@ -118,6 +120,18 @@ static void quiet_reads(struct world *world)
         world_violated(world, "liveness: no read index in a quiet cluster");
 }
 
+/* Every key with a TTL expires. A put ends the pause that an import has left. */
+static void quiet_keys(struct world *world)
+{
+    for (int i = 0; i < 100 && world->violations == 0 && key_checks_has_ttl(world); i++) {
+        if (world->keys.is_paused)
+            key_puts_write(world, (uint32_t)world_chance(world, world->count), 0, 0);
+        world_run(world, 200);
+    }
+    if (world->violations == 0 && key_checks_has_ttl(world))
+        world_violated(world, "liveness: a key does not expire");
+}
+
 /* Liveness: somebody leads, and what is proposed is committed. */
 static void quiet_phase(struct world *world, const struct plan *plan)
 {
@@ -130,6 +144,7 @@ static void quiet_phase(struct world *world, const struct plan *plan)
         return;
     quiet_reads(world);
     quiet_clients(world);
+    quiet_keys(world);
     for (int i = 0; i < 200 && world->violations == 0 && !check_alike(world); i++)
         world_run(world, 1000);
     if (world->violations == 0)

@@ -1,12 +1,14 @@
 /* scenarios.c - three nodes without faults but the one that the scenario is about. */
 #include "tests/sim/scenarios.h"
 
+#include "protocol/log/conditions.h"
+#include "protocol/log/ttl.h"
 #include "tests/sim/world.h"
 
 #include <stdio.h>
 
 /* `pace`: of all timers of the core; 1 is the default. */
-static void open_three(struct world *world, uint64_t seed, uint64_t pace)
+static void open_three(struct world *world, uint64_t seed, uint64_t pace, bool has_keys)
 {
     *world = (struct world){.seed = seed,
                             .count = 3,
@@ -14,6 +16,8 @@ static void open_three(struct world *world, uint64_t seed, uint64_t pace)
                             .delay_max = 5,
                             .disk_min = 1,
                             .disk_max = 10,
+                            .key_percent = has_keys ? 100 : 0,
+                            .key_ballast = CONDITIONS_PREFIX_KEYS_MAX - 2,
                             .tail_bytes = 1 << 20,
                             .tail_loaded = 100,
                             .heartbeat_ms = 100 * pace,
@@ -144,23 +148,76 @@ static bool checkpoints_come_each_second(struct world *world, uint64_t *took_ms)
     return apply->tables.checkpoints.count > 0 && kept < apply->at.last_id / 5;
 }
 
+/* Writes a key with a TTL, and runs until the first node has applied it. */
+static void write_key(struct world *world, uint64_t ttl_s)
+{
+    world_run(world, 200 + world_chance(world, 40000)); /* the feature level rises */
+    key_puts_write(world, (uint32_t)world_leader(world), 0, ttl_s);
+    for (int i = 0; i < 1000 && !key_checks_has_ttl(world); i++)
+        world_run(world, 1);
+}
+
+/* Returns true if the key expires within a second after `due_ms`. */
+static bool expires_after(struct world *world, uint64_t due_ms, uint64_t *took_ms)
+{
+    uint64_t begin = world->keys.applied_ms[0];
+    while (key_checks_has_ttl(world) && world->violations == 0 && world->now < begin + 2 * due_ms)
+        world_run(world, 50);
+    *took_ms = world->now - begin;
+    return world->keys.events[KEY_EXPIRED] == 1 && *took_ms >= due_ms && *took_ms <= due_ms + 1000;
+}
+
+static bool key_expires_in_time(struct world *world, uint64_t *took_ms)
+{
+    uint64_t ttl_s = 1 + world_chance(world, 2 * TTL_GUARANTEED_S);
+    write_key(world, ttl_s);
+    return expires_after(world, ttl_s * 1000 - 50, took_ms); /* its log time precedes the commit */
+}
+
+static bool key_outlives_a_jump(struct world *world, uint64_t *took_ms)
+{
+    write_key(world, 3600);
+    set_clocks(world, 86400000000000);
+    return expires_after(world, TTL_GUARANTEED_S * 1000, took_ms);
+}
+
+/* The prefix b/ has room for two more keys, so it matters which deletions are forgotten. */
+static bool prefix_is_at_its_limit(struct world *world, uint64_t *took_ms)
+{
+    uint64_t begin = world->now;
+    world->cut_percent = 100;
+    for (uint32_t i = 0; i < 200 && world->violations == 0; i++) {
+        key_puts_step(world, (uint32_t)world_chance(world, world->count));
+        for (uint32_t put = 0; put < 5; put++) /* they let the trims pass the deletions */
+            clients_put_within(world, (uint32_t)world_leader(world), 5000);
+        world_run(world, 500);
+    }
+    *took_ms = world->now - begin;
+    return world->keys.over_limit > 0 && world->keys.forgotten_id > 0;
+}
+
 static const struct scenario {
     const char *name;
     bool (*play)(struct world *world, uint64_t *took_ms);
     uint64_t pace, starts_max;
+    bool has_keys;
 } scenarios[] = {
-    {"two of three up after the founding", two_start, 1, UINT64_MAX},
-    {"another leader where the disk hangs", disk_hangs, 1, UINT64_MAX},
-    {"nobody writes for 30 days", nobody_writes, 600, 1},
-    {"log time goes on where the clocks are set back", clocks_are_set_back, 1, 200},
-    {"the log is cut beside checkpoints of each second", checkpoints_come_each_second, 1, 10},
+    {"two of three up after the founding", two_start, 1, UINT64_MAX, false},
+    {"another leader where the disk hangs", disk_hangs, 1, UINT64_MAX, false},
+    {"nobody writes for 30 days", nobody_writes, 600, 1, false},
+    {"log time goes on where the clocks are set back", clocks_are_set_back, 1, 200, false},
+    {"the log is cut beside checkpoints of each second", checkpoints_come_each_second, 1, 10,
+     false},
+    {"a key expires within a second of its time", key_expires_in_time, 1, 10, true},
+    {"a key lives for 30 s when all clocks jump ahead", key_outlives_a_jump, 1, 3, true},
+    {"nodes count the keys of a large prefix alike", prefix_is_at_its_limit, 1, 1, true},
 };
 
 static bool play(const struct scenario *scenario, uint64_t seed, uint64_t *slowest_ms)
 {
     static struct world world;
     uint64_t took_ms = 0;
-    open_three(&world, seed, scenario->pace);
+    open_three(&world, seed, scenario->pace, scenario->has_keys);
     bool fine = world_run_to_leader(&world, 10 * world.election_max_ms) &&
                 scenario->play(&world, &took_ms) && world.violations == 0;
     if (took_ms > *slowest_ms)

@@ -44,13 +44,23 @@ static void answer_cut(struct world *world, uint32_t at, const struct message_ma
     const struct apply_mark *mark = &apply->at;
     struct message answer = {.type = MESSAGE_CUT_AT};
     struct bytes body = {0};
+    SCOPED(expiry_batch) expiries = {0};
     struct retention_cut cut = {.keep_index = keep_from(world, at, ask),
                                 .settings_index = mark->settings_index};
     memcpy(cut.hash, mark->cut_hash, HASH_SIZE);
     choose_first(world, apply, ask, &cut);
-    if (cut.keep_index > mark->keep_index && world_chance(world, 100) < world->cut_percent)
+    bool trims = cut.keep_index > mark->keep_index && world_chance(world, 100) < world->cut_percent;
+    if (!trims) {
+        cut.first_id = mark->first_id;
+        cut.keep_index = mark->keep_index;
+        cut.by_bytes = false;
+    }
+    cut.forgotten_id = key_store_forgettable(world, at);
+    if (trims || cut.forgotten_id != 0)
         retention_encode(&cut, &body);
     answer.cut_at.body = bytes_span(&body);
+    answer.cut_at.again_ms = key_store_expire(world, at, ask, &expiries);
+    answer.cut_at.expiries = bytes_span(&expiries.bodies);
     storage_answer(world, at, &answer);
     bytes_close(&body);
 }

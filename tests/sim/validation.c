@@ -69,7 +69,7 @@ static void announce(struct world *world, uint32_t at)
 
 void validation_start(struct world *world, uint32_t at)
 {
-    if (world->client_count > 0) /* a script draws nothing */
+    if (world->client_count > 0 || world->key_percent > 0) /* a script draws nothing */
         events_call(world, 1 + world_chance(world, DOWN_MS), at, announce);
 }
 
@@ -84,7 +84,7 @@ static void lose(struct world *world, uint32_t at)
 
 void validation_step(struct world *world, uint32_t at)
 {
-    SCOPED(bytes) body = {0}, records = {0};
+    SCOPED(bytes) body = {0};
     const struct node *node = &world->nodes[at];
     const struct apply *apply = &node->store.apply_thread.apply;
     if (!node->up || node_paused(world, at) || !apply->limits.conditional)
@@ -103,19 +103,15 @@ void validation_step(struct world *world, uint32_t at)
         change.timeout_ms = VALIDATOR_TIMEOUT_MS_MIN + world_chance(world, KINDS);
     }
     validators_encode_body(&change, &body);
-    struct entry entry = {.kind = ENTRY_VALIDATOR, .born = apply->at.ts, .body = bytes_span(&body)};
-    save_u64(entry.txid, world_chance(world, 0));
-    save_u64(entry.txid + 8, ~++world->nodes[at].proposed); /* no serial of a client */
-    entry_encode(&entry, &records);
-    struct message message = {.type = MESSAGE_PROPOSE};
-    message.propose.records = bytes_span(&records);
-    node_step(world, at, (struct raft_input){.kind = INPUT_PROPOSE, .message = &message});
+    node_propose_entry(world, at,
+                       (struct entry){.kind = ENTRY_VALIDATOR, .body = bytes_span(&body)});
 }
 
 void validation_check(struct world *world, uint32_t at, const struct entry *entry)
 {
     const struct apply *apply = &world->nodes[at].store.apply_thread.apply;
-    if (entry->kind == ENTRY_DATA && is_refused(&apply->tables.validators, entry->txid))
+    bool is_put = entry->kind == ENTRY_DATA && (entry->flags & ENTRY_EXPIRY) == 0;
+    if (is_put && is_refused(&apply->tables.validators, entry->txid))
         world_violated(world, "the put at index %llu would have been refused by a validator",
                        (unsigned long long)entry->index);
 }

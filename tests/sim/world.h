@@ -10,6 +10,7 @@
 #include "consensus/raft/raft.h"
 #include "consensus/raft/core.h"
 #include "storage/apply/apply.h"
+#include "tests/sim/keys.h"
 
 enum {
     WORLD_NODES_MAX = 7,
@@ -40,6 +41,7 @@ struct apply_thread {
     struct apply apply;
     struct pending_outcomes pending; /* all outcomes */
     struct bytes effects;
+    struct key_store keys;
 };
 
 /* A snapshot of another one that comes in. */
@@ -62,6 +64,7 @@ struct store_model {
     uint64_t lends, lends_from_ms, lent_ms; /* the snapshot for others: its number */
     struct taking takes;
     struct apply_thread apply_thread;
+    struct applied_times applied_times;
 };
 
 /* Its api process. */
@@ -183,6 +186,11 @@ struct world {
     uint64_t catchup_entries, catchup_rate; /* as in raft.h */
     uint32_t client_count, propose_percent; /* of the idle ones, each step */
     uint64_t patience_ms, body_max, outcomes_max;
+    uint32_t key_percent;      /* of the steps that put keys; 0: there are no keys (keys.h) */
+    uint32_t key_race_percent; /* of the expiries, which a write of the key overtakes */
+    uint32_t key_ballast;      /* old keys that every state.db has under the prefix b/ */
+    /* Until upgrade_ms, the nodes with a bit in older_nodes report only this feature level. */
+    uint64_t older_level, older_nodes, upgrade_ms;
     bool verbose;
     void (*trace)(struct world *world, const char *line);
 
@@ -209,6 +217,8 @@ struct world {
     struct write *writes;
     uint64_t write_count, write_capacity, acked_id;
     uint64_t red_id, red_index; /* newest change tagged red, of all entries up to this one */
+    struct key_model keys;
+    uint64_t clock_fastest;             /* the highest rate that a clock was set to, per 1000 */
     struct shot shots[WORLD_SHOTS_MAX]; /* by number */
     uint64_t shot_count, installs;
     uint32_t *leaders; /* node + 1, by term */
@@ -298,6 +308,9 @@ void node_hint_all(struct world *world);
 /* Proposes `count` records of `size` bytes of body at a node. */
 void node_propose(struct world *world, uint32_t node, uint32_t count, uint32_t size);
 
+/* Gives the entry a new identity, for which no client waits, and proposes it at a node. */
+void node_propose_entry(struct world *world, uint32_t node, struct entry entry);
+
 /* lines.c */
 void lines_open(const char *path); /* from now on steps are written there (tests/trace) */
 void lines_step(struct world *world, uint32_t node, const struct raft_input *in);
@@ -336,7 +349,7 @@ void apply_thread_open(struct world *world, uint32_t node);
 void apply_advance(struct world *world, uint32_t node, uint64_t index, bool tell);
 void apply_thread_close(struct apply_thread *thread);
 void apply_crash(struct world *world, uint32_t node); /* keeps it, or what it was some time ago */
-bool apply_outcome(const struct world *world, uint32_t node, const uint8_t txid[16],
+bool apply_outcome(struct world *world, uint32_t node, const uint8_t txid[16],
                    struct effect *effect);
 
 /* api.c */
