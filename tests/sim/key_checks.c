@@ -185,7 +185,7 @@ static void take_write(struct world *world, const struct entry *entry, const str
         return;
     if (entry->kind == ENTRY_IMPORT)
         model->is_paused = has_level;
-    sim_keys_update(model->keys, effect, has_level ? effect->first_id : 0);
+    sim_keys_update(model->keys, effect, has_level);
     for (uint32_t i = 0; i < SIM_KEYS; i++)
         if (model->keys[i].version.id >= effect->first_id)
             model->applied_ms[i] = world->now;

@@ -42,8 +42,7 @@ void key_store_open(struct world *world, struct key_store *store)
     store->remove_one_in = paces[world_chance(world, COUNT_OF(paces))];
 }
 
-void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect,
-                     uint64_t ttl_from_id)
+void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect, bool with_ttl)
 {
     struct change_walk walk;
     struct change change;
@@ -54,7 +53,7 @@ void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect,
         struct sim_key *key = &keys[sim_key_number(change.key)];
         *key = (struct sim_key){.version = {id, change.removes},
                                 .tags = sim_key_tag_bits(&change.tags)};
-        if (ttl_from_id != 0 && id >= ttl_from_id)
+        if (with_ttl)
             key->expiry = expiry_of(&change, id, effect->ts);
     }
 }
@@ -87,7 +86,7 @@ void key_store_on_applied(struct world *world, uint32_t at, const struct effect 
     struct key_store *store = &storage->apply_thread.keys;
     if (world->key_percent == 0)
         return;
-    sim_keys_update(store->applied, effect, apply->at.ttl_from_id);
+    sim_keys_update(store->applied, effect, true);
     applied_times_add(&storage->applied_times, clock_now(world, at), apply->at.last_id);
     if (world_chance(world, store->flush_one_in) == 0)
         flush(store, &apply->at);
@@ -123,12 +122,14 @@ uint64_t key_store_expire(struct world *world, uint32_t at, const struct message
                                          .now_ms = clock_now(world, at),
                                          .leading_ms = request->leading_ms,
                                          .applied = &storage->applied_times};
+    const struct apply_mark *mark = &storage->apply_thread.apply.at;
     uint64_t again_ms = UINT64_MAX;
-    if (request->leading_ms == 0 || storage->apply_thread.apply.at.is_expiry_paused)
+    if (mark->settings.feature_level < SETTINGS_LEVEL_KEYS || request->leading_ms == 0 ||
+        mark->is_expiry_paused)
         return 0;
     for (uint32_t i = 0; i < SIM_KEYS; i++) {
         const struct sim_key *key = &storage->apply_thread.keys.applied[i];
-        if (key->expiry.ttl_s == 0)
+        if (key->expiry.ttl_s == 0 || key->version.id < mark->ttl_from_id)
             continue;
         uint64_t left_ns = key->expiry.due_ts - min_u64(key->expiry.due_ts, clocks.log_ts);
         again_ms = min_u64(again_ms, max_u64(left_ns / 1000000, EXPIRY_STEP_MS));

@@ -16,7 +16,7 @@ enum { SIM_KEYS = 12, SIM_KEY_TAGS = 2 };
 struct sim_key {
     struct key_version version;
     uint32_t tags;        /* one bit for each tag */
-    struct expiry expiry; /* its ttl_s is 0 if the key has no TTL that counts */
+    struct expiry expiry; /* its ttl_s is 0 if the key has no TTL */
 };
 
 /* The keys on one node. */
@@ -76,9 +76,8 @@ void key_puts_write(struct world *world, uint32_t node, uint32_t number, uint64_
 
 void key_store_open(struct world *world, struct key_store *store);
 
-/* Writes the changes of an effect into `keys`. A TTL counts from the change `ttl_from_id` on. */
-void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect,
-                     uint64_t ttl_from_id);
+/* Writes the changes of an effect into `keys`. Their TTLs are dropped unless `with_ttl`. */
+void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect, bool with_ttl);
 
 /* The `key` and `walk` of struct apply_source. */
 void key_store_load(const struct key_store *store, struct span key, struct key_version *version,

@@ -152,6 +152,8 @@ static bool checkpoints_come_each_second(struct world *world, uint64_t *took_ms)
 static void write_key(struct world *world, uint64_t ttl_s)
 {
     world_run(world, 200 + world_chance(world, 40000)); /* the feature level rises */
+    clients_put_within(world, (uint32_t)world_leader(world), 5000);
+    world_run(world, EXPIRY_STEP_MS * 4 / 5); /* the key comes late in the step of that put */
     key_puts_write(world, (uint32_t)world_leader(world), 0, ttl_s);
     for (int i = 0; i < 1000 && !key_checks_has_ttl(world); i++)
         world_run(world, 1);
