@@ -19,9 +19,22 @@ enum { PARSED_AT_ONCE = 64 << 10, IDEMPOTENCY_KEY_MAX = 128, CONDITION_TRIES_MAX
 /* ---- the result -------------------------------------------------------------------------------
  */
 
+/* An older node only says that the body has a field that it does not know. A POST has no fields
+ * that it could mean other than these two. */
+static void explain_unsupported(const struct http_request *request, struct ca_error *error)
+{
+    const struct params *params = &request->params;
+    bool needs_level = params_has(params, PARAM_TTL) || params_has(params, PARAM_IF_PREFIX) ||
+                       request->route->name == ROUTE_changes_write;
+    if (needs_level && strcmp(error->name, err_name(ERR_UNSUPPORTED)) == 0)
+        snprintf(error->detail, sizeof error->detail,
+                 "a TTL and if-prefix need cluster.feature_level 4; upgrade all servers");
+}
+
 static void write_result(struct http_request *request, struct ca_result *result)
 {
     if (result->error.code != CA_OK) {
+        explain_unsupported(request, &result->error);
         http_request_fail(request, &result->error, true);
         return;
     }

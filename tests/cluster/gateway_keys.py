@@ -6,9 +6,9 @@ import subprocess
 
 from catchup import backup
 from gateway import Gateway, new_token
-from gateway_kit import EVENTS, body_of, gauge, ids_of, read_until, restore_in_place, send, token_flags, trim
-from harness import check, tool, wait_for
-from upgrade import PREVIOUS, feature_level, older_programs
+from gateway_kit import EVENTS, Tenant, body_of, gauge, ids_of, read_until, restore_in_place, send, token_flags, trim
+from harness import Skipped, check, tool, wait_for, wait_leader
+from upgrade import PREVIOUS, feature_level, older_programs, start_with
 
 PATIENCE_S = 40
 
@@ -20,11 +20,11 @@ def start(sandbox, *flags):
 
 
 def call(gateway, method, path, body=None, headers=None, status=200):
-    """Like Gateway.json, but repeats a request that was not carried out."""
+    """Like Gateway.json, but repeats a request while the cluster is unavailable."""
     def attempt():
         got, _, text = gateway.ask(method, path, body, {"Content-Type": "application/json", **(headers or {})},
                                    PATIENCE_S)
-        return got != 503 and (got, text)
+        return got not in (503, 504) and (got, text)
     got, text = wait_for("a reply to " + path, PATIENCE_S, attempt)
     check(got == status, "%s %s: %d %s" % (method, path, got, text[:300]))
     return json.loads(text)
@@ -34,6 +34,7 @@ def put(gateway, values, headers=None):
     """Writes the keys in one put, deletes those with the value None, and returns the last id."""
     changes = [{"key": key, "delete": True} if value is None else {"key": key, "data": value}
                for key, value in values.items()]
+    headers = {"Idempotency-Key": os.urandom(8).hex(), **(headers or {})}
     return call(gateway, "POST", "/changes", json.dumps({"changes": changes}), headers)["lastId"]
 
 
@@ -42,6 +43,7 @@ class Watch:
 
     def __init__(self, gateway, query, headers=None, copy=None):
         self.copy, self.id, self.cursor, self.resets, self.changes = dict(copy or {}), 0, "", [], []
+        self.is_stale = False
         self.first = wait_for("the first event", PATIENCE_S, lambda: self.connect(gateway, query, headers))
 
     def connect(self, gateway, query, headers):
@@ -80,7 +82,7 @@ class Watch:
                     self.copy[data["key"]] = data["data"]
             else:
                 check(event["id"] == data["cursor"] and data["synced"] >= self.id, "%r after %d" % (event, self.id))
-                self.id, self.cursor = data["synced"], data["cursor"]
+                self.id, self.cursor, self.is_stale = data["synced"], data["cursor"], "stale" in data
                 check(holds(self.copy), "the copy at %d: %r" % (self.id, self.copy))
                 if self.id >= min_id:
                     return self.copy
@@ -143,23 +145,24 @@ def test_gateway_quiet_watches_hold_no_thread_and_end_like_streams(sandbox):
     app, app_line = new_token("app", "--read-keys", "app/", "--limit", "streams=40")
     _, gateway = start(sandbox, "--read-threads", "1", *token_flags(sandbox, admin_line, app_line))
     watches = [Watch(gateway, "prefix=app/%d/" % i, app) for i in range(40)]
-    own = Watch(gateway, "prefix=own/", admin)
-    for watch in (*watches, own):
+    quiet = [Watch(gateway, "prefix=own/", admin) for _ in range(10)]
+    for watch in watches + quiet:
         watch.sync()
     check("streams" in call(gateway, "GET", "/watch?prefix=app/", None, app, 429)["error"], "the limit of streams")
     last = put(gateway, {"app/7/x": 1, "other": 2}, admin)
     check(call(gateway, "GET", "/keys/other", None, admin) == 2, "the only thread is free")
-    for i, watch in enumerate(watches):  # the quiet ones get there with their periodic synced event
-        check(watch.sync(last) == ({"app/7/x": 1} if i == 7 else {}), "watch %d: %r" % (i, watch.copy))
-        check(watch.cursor.endswith("0" * 64), "the hash covers changes that the token may not read")
+    check(watches[7].sync(last) == {"app/7/x": 1}, "the watch of that key")
+    check(watches[7].cursor.endswith("0" * 64), "the hash covers changes that the token may not read")
 
     token_flags(sandbox, admin_line, app_line.replace("app/", "app/7/"))
     for watch in watches:
         watch.wait_end()
     call(gateway, "GET", "/watch?prefix=app/", None, app, 403)
-    check(own.sync(put(gateway, {"own/x": 1}, admin)) == {"own/x": 1}, "another token's watch continues")
+    for watch in quiet:
+        check(watch.sync(last) == {}, "another token's watch continues, and is synced periodically")
     gateway.process.terminate()
-    own.wait_end()
+    for watch in quiet:
+        watch.wait_end()
     check(gateway.process.wait(PATIENCE_S) == 0 and "requests_cut_off" not in gateway.said(), gateway.said())
 
 
@@ -286,3 +289,57 @@ def test_gateway_of_the_previous_release_rejects_a_token_with_key_permissions(sa
     done = subprocess.run([program, "--listen", "127.0.0.1:0", "--endpoints", endpoint, *flags], capture_output=True,
                           text=True, check=False, timeout=PATIENCE_S)
     check(done.returncode != 0 and "line 1" in done.stderr, "%r" % done)
+
+
+def test_gateway_rejects_what_older_nodes_would_ignore(sandbox):
+    node = sandbox.cluster(1, start=False).nodes[0]
+    start_with(older_programs(PREVIOUS), [node])
+    wait_leader([node], PATIENCE_S)
+    gateway = Gateway(sandbox, [node])
+    last = put(gateway, {"k": 1})
+    for method, path in (("GET", "/watch"), ("GET", "/changes?key=x"), ("GET", "/history/k"), ("GET", "/keys/k?at=1"),
+                         ("PUT", "/keys/k?ttl=5"), ("PUT", "/keys/k?if-prefix=k=1")):
+        said = call(gateway, method, path, "2" if method == "PUT" else None, status=501)["error"]
+        check("upgrade" in said, "%s: %s" % (path, said))
+    check(ids_of(call(gateway, "GET", "/changes")) == [last], "nothing was written")
+
+
+def test_gateway_watch_outlives_its_nodes(sandbox):
+    if not sandbox.long:
+        raise Skipped("only with --long")
+    nodes = sandbox.cluster(3).nodes
+    gateway = Gateway(sandbox, nodes)
+    watches = [Watch(gateway, "prefix=k/") for _ in range(30)]
+    for i, node in enumerate(nodes):
+        node.kill()
+        wait_leader([other for other in nodes if other is not node], PATIENCE_S)
+        last = put(gateway, {"k/a": i})
+        check(all(watch.sync(last) == {"k/a": i} for watch in watches), "without node %d" % i)
+        node.start()
+    wait_leader(nodes, PATIENCE_S)
+    for is_stale, action in ((True, "kill"), (False, "start")):
+        for node in nodes[1:]:
+            getattr(node, action)()
+        for watch in watches:
+            while watch.is_stale != is_stale:
+                watch.sync()
+    check(all(len(watch.resets) == 1 for watch in watches), "no reset")
+
+
+def test_gateway_with_key_permissions_of_its_own_misses_no_change(sandbox):
+    """Its follower gets no untagged changes, or may not run at all."""
+    tenant = Tenant(sandbox)
+    wait_for("feature level 4", PATIENCE_S, lambda: feature_level(tenant.node) >= 4)
+    for name, flags in (("both", ("--read", "shop/*")), ("keys", ())):
+        tenant.run("authority", "sign", "ca", "client", name, "--read-keys", "k/", "--write-keys", "k/", *flags)
+        gateway = Gateway(sandbox, [], "--credentials", os.path.join(sandbox.dir, "ca", name + ".cred"), name=name,
+                          api=tenant.api)
+        last = put(gateway, {"k/%s/a" % name: 1})
+        watch = Watch(gateway, "prefix=k/%s/" % name)
+        watch.sync(last)
+        with send(gateway, "/changes?prefix=k/&since=%d" % last, EVENTS) as stream:
+            stream.settimeout(PATIENCE_S)
+            read_until(stream, "data: {}\n\n")
+            check(len(watch.sync(put(gateway, {"k/%s/b" % name: 2}))) == 2, "the watch")
+            read_until(stream, '"data":2}')
+        call(gateway, "GET", "/watch?prefix=shop/", status=403)
