@@ -8,7 +8,7 @@ import subprocess
 
 from gateway_kit import trim
 from harness import check, tool, wait_for, wait_leader
-from trust import Node
+from trust import Node, run
 from upgrade import PREVIOUS, older_programs, start_with
 
 
@@ -195,14 +195,18 @@ def test_key_commands_reject_bad_input(sandbox):
     same(shell.ids("head"), [0])
 
 
-def test_key_commands_name_the_writer(sandbox):
+def test_key_commands_need_only_permissions_by_key_and_name_the_writer(sandbox):
     node = Node(sandbox)
-    node.authority.client("billing", read=["*"], write=["*"])
-    node.run("billing", "put", "x", "--key", "k", "--tag", "t")
-    key_id = json.loads(node.run("billing", "get", "k", "-o", "json"))["writer"]
+    run("authority", "sign", node.authority.dir, "client", "billing", "--read-keys", "b/", "--write-keys", "b/")
+    for words in ("put x --key b/k", "put y --key b/k", "put z --key b/new", "rollback b/ --to 1 --yes",
+                  "diff b/ --from 1", "watch b/ --once", "follow --key b/k -n 1 --since-time -1d",
+                  "lock b/job --ttl 1h -- true"):
+        node.run("billing", *words.split())
+    node.run("billing", "get", "b/job", code=3)
+    key_id = json.loads(node.run("billing", "get", "b/k", "-o", "json"))["writer"]
 
     def writer(name, *flags):
-        return json.loads(node.run(name, "history", "k", "-o", "ndjson", *flags))["writer"]
+        return json.loads(node.run(name, "history", "b/k", "--limit", "1", "-o", "ndjson", *flags))["writer"]
     same(writer("billing"), key_id)
     os.remove(os.path.join(node.authority.dir, "authority.key"))
     same(writer("billing", "--authority", node.authority.dir), "billing")
