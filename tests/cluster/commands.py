@@ -38,6 +38,7 @@ WORDS_WITH = {
     "put --if-absent": ["x", "--key", "k1"], "put --changes": [], "put --file": [], "put --lines": [],
     "put --outstanding": ["--lines"], "put --delete": ["x", "--key", "k"],
     "put --ttl": ["x", "--key", "k"], "get --at": ["k1"],
+    "rule set --prefix": ["--changes-per-second", "1000"], "rule remove --prefix": [],
     "get --key": [], "list --limit": [], "list --last": [], "scan --limit": [], "follow --count": [],
     "consumer set --position": ["c", "--for", "1h"], "load --file": [],
     "archive --for": ["NEW", "--hold", "h"], "holder set --from": ["h"], "rule set --keep": ["r"],

@@ -85,7 +85,7 @@ TEST(as_many_arguments_are_taken_as_the_table_says)
     CHECK(ACCEPTS("member", "remove", "n2", "and", "remove", "n3"));
     CHECK(!ACCEPTS("member", "remove") && !ACCEPTS("member", "add", "tcp://10.0.0.4:7602"));
     CHECK(ACCEPTS("head") && !ACCEPTS("head", "n1"));
-    CHECK(ACCEPTS("rule", "set", "a") && !ACCEPTS("rule", "set"));
+    CHECK(ACCEPTS("holder", "set", "a") && !ACCEPTS("holder", "set"));
     CHECK(ACCEPTS("cluster", "config", "set", "a=1", "b=2") && !ACCEPTS("cluster", "config"));
     CHECK(ACCEPTS("member", "--help") && !ACCEPTS("member") && !ACCEPTS("member", "take"));
     CHECK(!ACCEPTS("lst") && !ACCEPTS("-v") && ACCEPTS("-h"));
