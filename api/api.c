@@ -60,9 +60,9 @@ static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_MEMBERS] = admin_members_request,
     [MESSAGE_BACKUP] = backup_request,
     [MESSAGE_SCAN] = reads_scan,
-    [MESSAGE_WATCH_KEYS] = key_reads_request,
-    [MESSAGE_SCAN_AT] = key_reads_request,
-    [MESSAGE_KEY_HISTORY] = key_reads_request,
+    [MESSAGE_WATCH_KEYS] = reads_keys,
+    [MESSAGE_SCAN_AT] = reads_keys,
+    [MESSAGE_KEY_HISTORY] = reads_keys,
     [MESSAGE_ESTIMATE] = reads_estimate,
     [MESSAGE_OUTCOME] = outcomes_request,
     [MESSAGE_CHECKPOINTS] = checkpoints_request,
@@ -182,7 +182,7 @@ static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(KEYS_ARE, reads_on_keys),
     ON(TAG_HEADS_ARE, subscriptions_on_tag_heads),
     ON(SNAPSHOT_PART, backup_on_part),
-    ON(WATCH_READ, key_reads_on_watch),
+    ON(WATCH_READ, reads_on_watch),
     ON(PAST_READ, key_reads_on_past),
     ON(WEIGHED, reads_on_estimate)};
 

@@ -478,23 +478,15 @@ bool read_barrier_is_done(const struct api *api, const struct pending_read *pend
 
 request_handler reads_get, reads_list, reads_scan, reads_estimate, reads_head;
 request_handler reads_settings;
+request_handler reads_keys; /* the requests of key_reads.c */
 /* Begins a read that is allowed: sends the query to storage as soon as enough is applied here. */
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query);
-/* The same after a check of the request: replies with its refusal, or with that of the client's
- * certificate. */
-void reads_begin_if_allowed(struct api *api, const struct frontend_route *route,
-                            const struct message *message, struct refusal refusal,
-                            struct read_query *query);
-/* Makes a long poll wait: storage, which had applied `last_id`, found nothing up to `scanned_to`.
- */
-void reads_wait_for_match(struct api *api, struct pending_read *pending, uint64_t scanned_to,
-                          uint64_t last_id);
 /* Sends the query to storage when it is its turn, or fails the read if storage is not there. */
 void reads_query_storage(struct api *api, struct pending_read *pending);
 void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
-link_handler reads_on_keys, reads_on_estimate;
+link_handler reads_on_keys, reads_on_estimate, reads_on_watch;
 void reads_on_effect(struct api *api, const struct effect *effect);
 void reads_on_storage_lost(struct api *api);
 void reads_check_keys(struct api *api); /* refuses those of clients that lost their rights */
@@ -508,14 +500,17 @@ static inline bool key_reads_has(enum message_type verb)
     return verb == MESSAGE_WATCH_KEYS || verb == MESSAGE_SCAN_AT || verb == MESSAGE_KEY_HISTORY;
 }
 
-request_handler key_reads_request;
 /* Fills the message for storage, which is valid until the next reply is made. */
 void key_reads_fill_query(struct api *api, struct pending_read *pending, struct message *message);
-/* Answers a watch, or makes it wait, if that needs no query. Otherwise returns false. */
-bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending);
+/* Returns false if the watch needs a query. Otherwise it is answered, or *is_quiet is set: it is to
+ * wait for a change after the newest one. */
+bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending, bool *is_quiet);
+/* Answers a watch, or returns it if it is to wait for a change after *id. */
+struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
+                                        uint64_t *id);
 /* To be called before the state of the node includes the effect. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
-link_handler key_reads_on_watch, key_reads_on_past;
+link_handler key_reads_on_past;
 
 /* ---- checkpoint_replies.c -------------------------------------------------------------------- */
 

@@ -3,7 +3,6 @@
  * They wait like any other read (reads.c). A watch whose prefix is quiet is a long poll. */
 #include "api/internal.h"
 
-#include "api/key_requests.h"
 #include "common/time_text.h"
 
 #include <inttypes.h>
@@ -11,20 +10,6 @@
 
 /* A larger page goes through storage, where it counts toward the client's CPU time. */
 enum { MEMORY_PAGE_BYTES = 128 << 10 };
-
-void key_reads_request(struct api *api, const struct frontend_route *route,
-                       const struct message *message)
-{
-    struct read_query query;
-    struct refusal refusal;
-    if (message->type == MESSAGE_WATCH_KEYS)
-        refusal = key_requests_watch(&api->state, &message->watch_keys, &query);
-    else if (message->type == MESSAGE_SCAN_AT)
-        refusal = key_requests_scan_at(&api->state, &message->scan_at, &query);
-    else
-        refusal = key_requests_history(&api->state, &message->key_history, &query);
-    reads_begin_if_allowed(api, route, message, refusal, &query);
-}
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
@@ -129,43 +114,42 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
 }
 
-static void continue_watch(struct api *api, struct pending_read *pending,
+/* Returns false, without a reply, if the watch is to wait for a change. */
+static bool reply_to_watch(struct api *api, struct pending_read *pending,
                            const struct message_watch_read *read,
                            const struct watch_position *position, uint64_t cpu_us)
 {
     struct message reply;
     bool is_quiet = read->synced && !read->reset && read->count == 0;
     if (is_quiet && pending->poll_until_ms > api->base.loop.now_ms &&
-        position->history == pending->query.watch.history) {
-        reads_wait_for_match(api, pending, position->id, position->id);
-        return;
-    }
+        position->history == pending->query.watch.history)
+        return false;
     answer_watch(api, read, position, &reply);
     reply.watch_page.cpu_us = cpu_us;
     finish(api, pending, &reply);
+    return true;
 }
 
-enum err key_reads_on_watch(void *owner, uint32_t neighbour, const struct message *message)
+struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
+                                        uint64_t *id)
 {
-    struct api *api = owner;
-    const struct message_watch_read *read = &message->watch_read;
     struct pending_read *pending = find_query(api, read->ticket, true);
     struct watch_position position;
     struct message reply;
     if (pending == NULL)
-        return ERR_NONE;
+        return NULL;
     uint64_t cpu_us =
         cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
     enum err err = error_of(read->error);
     if (err == ERR_NONE)
         err = watch_position_decode(read->position, &position);
-    if (err == ERR_NONE) {
-        continue_watch(api, pending, read, &position, cpu_us);
-        return ERR_NONE;
+    if (err != ERR_NONE) {
+        answer_failed(&api->state, err, NULL, &reply);
+        finish(api, pending, &reply);
+        return NULL;
     }
-    answer_failed(&api->state, err, NULL, &reply);
-    finish(api, pending, &reply);
-    return ERR_NONE;
+    *id = position.id;
+    return reply_to_watch(api, pending, read, &position, cpu_us) ? NULL : pending;
 }
 
 static bool read_recent(struct api *api, const struct read_query *query, uint64_t since,
@@ -183,7 +167,7 @@ static bool read_recent(struct api *api, const struct read_query *query, uint64_
     return !query->has_since_hash || memcmp(query->since_hash, api->state.hash, HASH_SIZE) == 0;
 }
 
-bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending)
+bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending, bool *is_quiet)
 {
     const struct node_state *state = &api->state;
     struct watch_position position = position_of(&pending->query);
@@ -196,7 +180,7 @@ bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending)
         return false;
     read.rows = bytes_span(&rows);
     position.id = state->last_id;
-    continue_watch(api, pending, &read, &position, 0);
+    *is_quiet = !reply_to_watch(api, pending, &read, &position, 0);
     return true;
 }
 

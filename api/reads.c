@@ -4,6 +4,8 @@
  * first match. What the api knows itself is sent at once. */
 #include "api/internal.h"
 
+#include "api/key_requests.h"
+
 enum { STORAGE_REPLY_MS = 10000, SLICES_MS = 1000 };
 
 static uint64_t now_ms(const struct api *api)
@@ -99,6 +101,27 @@ static bool drop_if_gone(struct api *api, struct pending_read *pending)
     return is_gone;
 }
 
+static void begin_waiting(struct api *api, struct pending_read *pending)
+{
+    api->counters.polls++;
+    pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_MATCH);
+    pending->deadline_ms = pending->poll_until_ms;
+}
+
+/* Returns false if the read needs storage. */
+static bool continue_in_memory(struct api *api, struct pending_read *pending)
+{
+    bool is_quiet;
+    if (pending->verb != MESSAGE_WATCH_KEYS ||
+        !key_reads_answer_from_memory(api, pending, &is_quiet))
+        return false;
+    if (is_quiet) {
+        pending_reads_advance(pending, api->state.last_id);
+        begin_waiting(api, pending);
+    }
+    return true;
+}
+
 void reads_query_storage(struct api *api, struct pending_read *pending)
 {
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
@@ -106,9 +129,8 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
         pending->slices != NULL ? pending->sliced_until_ms : now_ms(api) + STORAGE_REPLY_MS;
     if (pending->born != 0 || pending->verb == MESSAGE_CONSUMERS)
         send_lookup(api, pending);
-    else if (pending->verb == MESSAGE_WATCH_KEYS && key_reads_answer_from_memory(api, pending))
-        return;
-    else if (!drop_if_gone(api, pending) && cpu_limits_begin_query(api, pending))
+    else if (!continue_in_memory(api, pending) && !drop_if_gone(api, pending) &&
+             cpu_limits_begin_query(api, pending))
         send_query(api, pending);
 }
 
@@ -139,9 +161,9 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
     pending->deadline_ms = now_ms(api) + PENDING_READS_BARRIER_MS;
 }
 
-void reads_begin_if_allowed(struct api *api, const struct frontend_route *route,
-                            const struct message *message, struct refusal refusal,
-                            struct read_query *query)
+static void begin_if_allowed(struct api *api, const struct frontend_route *route,
+                             const struct message *message, struct refusal refusal,
+                             struct read_query *query)
 {
     const struct certificate *limits = requesters_limits(api, route);
     if (refusal.err == ERR_NONE && limits != NULL)
@@ -156,21 +178,21 @@ void reads_get(struct api *api, const struct frontend_route *route, const struct
 {
     struct read_query query;
     struct refusal refusal = request_get(&api->state, &message->get, &query);
-    reads_begin_if_allowed(api, route, message, refusal, &query);
+    begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_list(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct read_query query;
     struct refusal refusal = request_list(&api->state, &message->list, &query);
-    reads_begin_if_allowed(api, route, message, refusal, &query);
+    begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_scan(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct read_query query;
     struct refusal refusal = request_scan(&api->state, &message->scan, &query);
-    reads_begin_if_allowed(api, route, message, refusal, &query);
+    begin_if_allowed(api, route, message, refusal, &query);
 }
 
 void reads_estimate(struct api *api, const struct frontend_route *route,
@@ -178,7 +200,20 @@ void reads_estimate(struct api *api, const struct frontend_route *route,
 {
     struct read_query query;
     struct refusal refusal = request_estimate(&api->state, &message->estimate, &query);
-    reads_begin_if_allowed(api, route, message, refusal, &query);
+    begin_if_allowed(api, route, message, refusal, &query);
+}
+
+void reads_keys(struct api *api, const struct frontend_route *route, const struct message *message)
+{
+    struct read_query query;
+    struct refusal refusal;
+    if (message->type == MESSAGE_WATCH_KEYS)
+        refusal = key_requests_watch(&api->state, &message->watch_keys, &query);
+    else if (message->type == MESSAGE_SCAN_AT)
+        refusal = key_requests_scan_at(&api->state, &message->scan_at, &query);
+    else
+        refusal = key_requests_history(&api->state, &message->key_history, &query);
+    begin_if_allowed(api, route, message, refusal, &query);
 }
 
 static void reply_head(struct api *api, const struct frontend_route *route, uint64_t request)
@@ -234,21 +269,27 @@ static bool starts_polling(const struct api *api, const struct pending_read *pen
 }
 
 /* A match may have been applied since storage read the page: then it is asked again. */
-void reads_wait_for_match(struct api *api, struct pending_read *pending, uint64_t scanned_to,
-                          uint64_t last_id)
+static void wait_for_match(struct api *api, struct pending_read *pending, uint64_t scanned_to,
+                           uint64_t last_id)
 {
-    api->counters.polls++;
     bool has_seen_all = api->pending_reads.seen_id == api->state.last_id;
     bool is_outdated =
         last_id < api->state.last_id && (!has_seen_all || pending->matched_id > last_id);
     pending_reads_advance(pending, scanned_to);
     pending_reads_end_slices(&api->pending_reads, pending);
-    if (is_outdated) {
+    if (is_outdated)
         reads_query_storage(api, pending);
-        return;
-    }
-    pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_MATCH);
-    pending->deadline_ms = pending->poll_until_ms;
+    else
+        begin_waiting(api, pending);
+}
+
+enum err reads_on_watch(void *owner, uint32_t neighbour, const struct message *message)
+{
+    uint64_t id;
+    struct pending_read *quiet = key_reads_on_watch(owner, &message->watch_read, &id);
+    if (quiet != NULL)
+        wait_for_match(owner, quiet, id, id);
+    return ERR_NONE;
 }
 
 /* Returns the page that this reply of storage completes, or NULL if another slice is needed. */
@@ -298,7 +339,7 @@ void reads_on_page(struct api *api, struct pending_read *pending, const struct m
     if (page == NULL)
         reads_query_storage(api, pending);
     else if (starts_polling(api, pending, page))
-        reads_wait_for_match(api, pending, page->scanned_to, page->last_id);
+        wait_for_match(api, pending, page->scanned_to, page->last_id);
     else
         reply_page(api, pending, page);
 }
