@@ -523,8 +523,10 @@ struct ca_watch_event {
 };
 
 /* Opens a watch, which delivers the current state of a prefix and then every change to it. If the
- * log was trimmed past its cursor, it delivers only the keys that differ. `options` may be NULL,
- * and its strings are copied. Returns CA_USAGE for an invalid prefix or cursor, or CA_NOMEM. */
+ * log was trimmed past its cursor, it delivers only the keys that differ. Unlike a read, it does
+ * not wait for this handle's writes: to see one, wait for a synced event with at least its id.
+ * `options` may be NULL, and its strings are copied. Returns CA_USAGE for an invalid prefix or
+ * cursor, or CA_NOMEM. */
 enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options,
                            struct ca_watch **watch);
 
