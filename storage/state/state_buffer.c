@@ -119,7 +119,8 @@ void state_buffer_add_change(struct state_buffer *buffer, const struct effect_ch
     struct collection_entry *entry = collection_add(&buffer->collection, change, changes->id,
                                                     changes->ts, changes->link.hash, ref);
     struct expiry expiry = expiry_of(change, changes->id, changes->ts);
-    entry->ttl_s = changes->id >= buffer->at.ttl_from_id ? expiry.ttl_s : 0;
+    bool counts = buffer->at.ttl_from_id != 0 && changes->id >= buffer->at.ttl_from_id;
+    entry->ttl_s = counts ? expiry.ttl_s : 0;
     entry->ts = change->removes ? changes->effect->ts : expiry.due_ts;
     buffer->rows++;
 }

@@ -1,10 +1,12 @@
 """The steps of a watch, at the level of the protocol."""
 import os
+import shutil
 import sqlite3
 
 import msgpack
 import zmq
 from catchup import backup
+from faults import Filler
 from harness import check, context, status, wait_for, wait_leader
 from keys_kit import Model, Watcher, request, set_settings, trim, try_put, wait_level
 from restoring import restored
@@ -117,3 +119,24 @@ def test_a_node_without_a_leader_serves_a_stale_watch(sandbox):
     node.start()
     for each in watcher, Watcher(""):
         check(each.sync(node) == {"a": b"1"} and each.stale and each.resets == 1, "%r" % vars(each))
+
+
+def test_a_node_that_cannot_store_serves_a_stale_watch(sandbox):
+    sandbox.only_long("a node without a leader")
+    cluster = sandbox.cluster(3, {"storage": {"disk_low_mib": 64, "ballast_mib": 16}}, start=False)
+    node, model, watcher = cluster.nodes[2], Model(), Watcher("a")
+    identity = shutil.move(os.path.join(node.data, "identity"), sandbox.dir)
+    sandbox.mount_tmpfs(node.data, "200m")
+    os.chmod(node.data, 0o700)
+    shutil.move(identity, node.data)
+    cluster.up()
+    watcher.sync(node, model.put(cluster.nodes[0], [("a", b"1")]))
+    filler = Filler(node.data)
+
+    def is_stale():
+        filler.fill()
+        model.put(cluster.nodes[0], [("a", bytes(500000))])
+        return watcher.sync(node) and watcher.stale
+    wait_for("a stale watch", 60, is_stale, every=0.5)
+    filler.free()
+    check(watcher.sync(node, len(model.changes)) == model.state(), "the copy differs")
