@@ -66,6 +66,7 @@ enum err removal_service_reply(struct removal_service *service, uint32_t neighbo
         note_error(plan_expiries(service, request, &batch, &reply.cut_at.again_ms),
                    "expiry_not_decided", &first);
     }
+    reply.cut_at.term = request->term;
     reply.cut_at.body = bytes_span(&body);
     reply.cut_at.expiries = bytes_span(&batch.bodies);
     link_notify(service->link, neighbour, &reply);

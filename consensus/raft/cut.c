@@ -55,6 +55,7 @@ void cut_tick(struct raft *raft)
     message->may_cut.log_ts = confirmed_log_time(raft, message->may_cut.ts);
     message->may_cut.last_index = raft->log.last;
     message->may_cut.leading_ms = persist_disk_is_low(raft) ? 0 : raft->now_ms - raft->elected_ms;
+    message->may_cut.term = raft->term;
     measure_progress(raft, &message->may_cut);
 }
 
@@ -94,5 +95,6 @@ void cut_on_cut(struct raft *raft, const struct raft_input *in)
         append(raft, &(struct entry){.kind = ENTRY_CUT, .body = reply->body});
         raft->counters.cuts++;
     }
-    append_expiries(raft, reply->expiries);
+    if (reply->term == raft->term) /* after an election, holders get time to renew */
+        append_expiries(raft, reply->expiries);
 }

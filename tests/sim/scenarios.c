@@ -183,6 +183,20 @@ static bool key_outlives_a_jump(struct world *world, uint64_t *took_ms)
     return expires_after(world, TTL_GUARANTEED_S * 1000, took_ms);
 }
 
+/* Storage finds the key due, but answers only when the node has lost and regained leadership. */
+static bool key_outlives_a_late_answer(struct world *world, uint64_t *took_ms)
+{
+    write_key(world, 3);
+    uint32_t leader = (uint32_t)world_leader(world), other = (leader + 1) % world->count;
+    world_run(world, 2900);
+    world->nodes[leader].store.state_busy_until = world->now + 2500;
+    world_run(world, 1200);
+    node_transfer(world, leader, (int)other);
+    world_run(world, 500);
+    node_transfer(world, other, (int)leader);
+    return expires_after(world, 2900 + 1200 + 500 + 3000, took_ms);
+}
+
 /* The prefix b/ has room for two more keys, so it matters which deletions are forgotten. */
 static bool prefix_is_at_its_limit(struct world *world, uint64_t *took_ms)
 {
@@ -212,6 +226,8 @@ static const struct scenario {
      false},
     {"a key expires within a second of its time", key_expires_in_time, 1, 10, true},
     {"a key lives for 30 s when all clocks jump ahead", key_outlives_a_jump, 1, 3, true},
+    {"a late answer of storage expires no key in a new term", key_outlives_a_late_answer, 1, 3,
+     true},
     {"nodes count the keys of a large prefix alike", prefix_is_at_its_limit, 1, 1, true},
 };
 

@@ -58,6 +58,7 @@ static void answer_cut(struct world *world, uint32_t at, const struct message_ma
     cut.forgotten_id = key_store_forgettable(world, at);
     if (trims || cut.forgotten_id != 0)
         retention_encode(&cut, &body);
+    answer.cut_at.term = ask->term;
     answer.cut_at.body = bytes_span(&body);
     answer.cut_at.again_ms = key_store_expire(world, at, ask, &expiries);
     answer.cut_at.expiries = bytes_span(&expiries.bodies);
