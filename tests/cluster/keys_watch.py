@@ -8,7 +8,7 @@ import zmq
 from catchup import backup
 from faults import Filler
 from harness import check, context, status, wait_for, wait_leader
-from keys_kit import Model, Watcher, request, set_settings, trim, try_put, wait_level
+from keys_kit import Model, Watcher, expect, request, set_settings, trim, try_put, wait_level
 from restoring import restored
 
 
@@ -130,6 +130,7 @@ def test_a_node_that_cannot_store_serves_a_stale_watch(sandbox):
     os.chmod(node.data, 0o700)
     shutil.move(identity, node.data)
     cluster.up()
+    expect(node, "node", action="drain")
     watcher.sync(node, model.put(cluster.nodes[0], [("a", b"1")]))
     filler = Filler(node.data)
 
