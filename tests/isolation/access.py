@@ -114,14 +114,14 @@ class TenantGateway:
 
     @staticmethod
     def read(sent, end):
-        """Reads the whole reply, or a stream up to the event that contains `end`."""
+        """Reads the whole reply, or a stream up to the event that matches `end`."""
         line, _, received = sent
         pattern = re.compile(rb"text/event-stream.*?%s.*?\n\n" % end.encode(), re.S)
         while not (found := pattern.search(received)) and (more := line.recv(1 << 16)):
             received += more
         return received[:found.end() if found else None].decode()
 
-    def receive(self, sent, end="event: live"):
+    def receive(self, sent, end="event: (live|synced)"):
         with sent[0]:
             head, _, body = self.read(sent, end).partition("\r\n\r\n")
         if not head:
@@ -158,4 +158,4 @@ class Token(TenantGateway):
 
     @staticmethod
     def is_allowed(play, route, field):
-        return play.routes[route].right in ("NONE", "TERMS")
+        return play.routes[route].right in ("NONE", "TERMS", "KEYS")

@@ -6,6 +6,7 @@ from harness import check
 
 HELD_EQUAL = {"Ids", "Trims", "The cluster"}  # rows of the manual that the test keeps equal, and therefore compares
 ABSENT = "<absent>"
+EARLIEST_TIME = re.compile(r"(?<=\(time )[\dT:.-]+Z")  # in the error for a point that is too early
 
 
 def masked_fields():
@@ -20,9 +21,12 @@ MASKED = masked_fields()
 
 
 def without_identity(value, world):
+    if isinstance(value, bytes):  # `resume` of a watch
+        history = bytes.fromhex(world.hello["history"])[::-1]
+        return value.replace(bytes.fromhex(world.hello["cluster"]), b"<cluster>").replace(history, b"<history>")
     for text, placeholder in world.identity.items() if isinstance(value, str) else ():
         value = value.replace(text, placeholder)
-    return value
+    return EARLIEST_TIME.sub("<time>", value) if isinstance(value, str) else value
 
 
 def is_masked(path, *pair):

@@ -24,6 +24,9 @@ def client_requests():
     return {name: re.findall(r"^\s+[A-Z0-9]+\(%s,\s*(\w+)," % name, body, re.M) for name, body in found}
 
 
+HAS_KEYS = "watch_keys" in client_requests()  # earlier releases have no watches, TTLs or permissions by key
+
+
 def routes():
     text = read("gateway/**/routes.def").replace("\\\n", " ")
     names = dict(re.findall(r'^PARAM\((\w+),\s*"([^"]+)"', text, re.M))

@@ -7,6 +7,7 @@ import struct
 
 import checkpoint_records
 import names
+from definitions import HAS_KEYS
 from harness import check, tool
 from validators import Validator
 from zmq.utils import z85
@@ -50,6 +51,8 @@ class Neighbor:
         if chance.random() < 0.2:
             inherits = chance.random() < 0.5 and self.world.level >= 3
             return {"key": key, "delete": True, **({} if inherits else {"tags": tags})}
+        if HAS_KEYS and "/" in key and chance.random() < 0.2:
+            return {"key": key, "data": secret(chance), "headers": {"changeagent-ttl": str(chance.randint(9999, 99999))}}
         optional = {"key": key, "type": chance.randrange(9), "headers": {secret(chance)[:20]: secret(chance)},
                     "ctype": "text/" + secret(chance)[:20]}
         return {"tags": tags, "data": secret(chance),
@@ -63,6 +66,10 @@ class Neighbor:
             headers = {"Idempotency-Key": self.new_write_name(), **self.world.credentials.headers[client]}
             self.world.gateways["operator"].json("POST", "/changes", json.dumps({"changes": changes}), headers)
         self.world.read_new_rows()
+
+    def write_expiring(self):
+        change = {"key": self.chance.choice(self.names), "tags": self.chance.sample(self.names, 2)}
+        self.world.write("north", [dict(change, headers={"changeagent-ttl": "1"})])
 
     def fail_writes(self):
         """Leaves outcomes without changes: an unmet condition, an abort and a rejection."""
@@ -78,14 +85,18 @@ class Neighbor:
     def term(self):
         return self.chance.choice(self.names + names.B_TERMS)
 
+    def selector(self):
+        by_prefix = HAS_KEYS and self.chance.random() < 0.3
+        return {"prefix": self.chance.choice(names.B_PATHS)} if by_prefix else {"tag": self.term()}
+
     def change_tables(self):
         """Changes the tables in ways that do not stop a trim."""
         world, chance = self.world, self.chance
         label = chance.choice(names.B_LABELS)
         place = {"name": label, "position": world.last_id - chance.randrange(2), "history": world.hello["history"]}
         world.put(label.partition(".")[0], place, consumer=True)
-        world.put("operator", {"tag": self.term(), "changes_s": chance.randint(10 ** 4, 10 ** 5)}, rule=True)
-        world.put("operator", {"name": label, "tag": self.term(), "on_failure": 1, "timeout_ms": 50,
+        world.put("operator", {**self.selector(), "changes_s": chance.randint(10 ** 4, 10 ** 5)}, rule=True)
+        world.put("operator", {"name": label, **self.selector(), "on_failure": 1, "timeout_ms": 50,
                                "url": "http://127.0.0.1:%d/%s" % (self.closed_port, secret(chance)[:20])},
                   validator=True)
         world.put("operator", {"name": label, "key": z85.encode(chance.randbytes(32)).decode()}, client=True)

@@ -106,22 +106,58 @@ class Play:
 
     def wait_for_change(self, pair, is_stream):
         """A long poll or stream of A is open while B writes. It ends with a change for A."""
+        by_key = self.chance.choice([{}, {"prefix": "flags/"}, {"key": "flags/2"}]) if definitions.HAS_KEYS else {}
         since, tags = self.worlds[0].last_id, self.chance.choice([[], ["south/a"], ["south/*"], ["common", "south/a"]])
         if isinstance(pair[0], Certificate):
-            request = {"verb": "list", "since": since, "tags": tags, "block_ms": PATIENCE_S * 1000}
+            request = {"verb": "list", "since": since, "tags": tags, "block_ms": PATIENCE_S * 1000, **by_key}
         else:
             query = "".join("&tag=" + tag for tag in tags) + ("" if is_stream else "&block=%d" % PATIENCE_S)
+            query += "".join("&%s=%s" % parameter for parameter in by_key.items())
             request = {"method": "GET", "path": "/changes?since=%d%s" % (since, query), "body": "",
                        "headers": EVENTS if is_stream else {}}
         sent = [access.send(request) for access in pair]
         for access, one in zip(pair, sent) if is_stream else ():
             access.read(one, "event: live")
         self.neighbors_write()
-        self.operator_writes({"tags": ["south/a"], "data": "awaited"})
+        self.operator_writes({"tags": ["south/a"], "key": "flags/2", "data": "awaited"})
         replies = [access.receive(one, "awaited") for access, one in zip(pair, sent)]
         where = "%s, %s" % (pair[0].name, "open stream" if is_stream else "long poll")
         self.judge(where, request, replies)
         check(all("awaited" in repr(reply) for reply in replies), "%s: the change is missing in %r" % (where, replies))
+
+    def open_watch(self, access, world):
+        cursor = world.cursor(world.last_id)
+        if isinstance(access, Certificate):
+            return access.send({"verb": "watch_keys", "prefix": "flags/", "cursor": cursor, "block_ms": 60000})
+        sent = access.send({"method": "GET", "path": "/watch?prefix=flags/&cursor=" + cursor, "body": "",
+                            "headers": {}})
+        access.read(sent, "event: synced")
+        return sent
+
+    def watch_while_neighbors_expire(self):
+        """A's watches are open while a key of B is written and expires. They end with a change for A."""
+        sent = [list(map(self.open_watch, pair, self.worlds)) for pair in self.accesses]
+        for neighbor in self.neighbors:
+            neighbor.write_expiring()
+        self.wait_for_expiry()
+        self.operator_writes({"key": "flags/0", "tags": ["east"], "data": "awaited"})
+        for pair, watches in zip(self.accesses, sent):
+            replies = [access.receive(one, "awaited.*?event: synced") for access, one in zip(pair, watches)]
+            for events in (reply["/watch"] for reply in replies if "/watch" in reply):
+                events[:] = [event for event in events[:-2] if event.get("event") not in ("synced", None)] + events[-2:]
+            self.judge("%s, open watch" % pair[0].name, "a watch of flags/", replies)
+            check(all("awaited" in repr(reply) for reply in replies), "a watch lacks the change: %r" % replies)
+
+    def wait_for_expiry(self):
+        """Waits for two changes: one with a TTL, and its deletion."""
+        for world in self.worlds:
+            world.wait_for_id(world.last_id + 2)
+        self.follow_log()
+
+    def expire_key_of_a(self):
+        for world in self.worlds:
+            world.write("south", [{"key": "flags/1", "data": "expires", "headers": {"changeagent-ttl": "1"}}])
+        self.wait_for_expiry()
 
     def play_round(self, *steps):
         """`steps` are what B does besides writing."""
@@ -143,14 +179,24 @@ class Play:
         in_one_cluster = sorted(set(self.neighbors[0].names) ^ set(self.neighbors[1].names))
         for name in self.chance.sample(in_one_cluster, min(REPEATS, len(in_one_cluster))):
             for pair, target, make, field in self.cases():
-                if field in Probe.FIELDS or (target, field) == ("key_read", None):
+                if field in Probe.FIELDS or (target, field) in (("key_read", None), ("key_history", None)):
                     self.exchange(pair, target, make, field, functools.partial(Probe, name=name))
+
+    def probe_trimmed_tags(self):
+        """With a prefix of its own, A may name any tag. E_TRUNCATED must not tell it whether B has used the tag."""
+        certificate, token = self.accesses[:2]
+        for name in sorted(set(self.neighbors[0].names) ^ set(self.neighbors[1].names)):
+            request = {"verb": "list", "prefix": "flags/", self.chance.choice(["tags", "all_tags"]): [name]}
+            self.exchange(certificate, "list", lambda *_: request, None)
+            request = {"method": "GET", "path": "/changes?prefix=flags/&tag=" + name, "body": "", "headers": {}}
+            self.exchange(token, "changes_read", lambda *_: request, None)
 
     def share_with_a(self):
         self.operator_writes({"tags": ["common"], "key": "shared", "data": "for all"})
         self.operator_writes({"tags": ["south/b", "east"], "data": "for both"})
         for world in self.worlds:
             world.put("operator", {"tag": "south/*", "changes_s": 10 ** 6}, rule=True)
+            world.put("operator", {"prefix": "flags/", "changes_s": 10 ** 6}, rule=True)
             list_checkpoint(world, "south/*", "maker")
 
     def ask_cached_routes(self):
@@ -210,8 +256,13 @@ class Play:
             world.fill_segment()  # so that the trim also deletes the index
         first_id = self.worlds[0].last_id + 1
         self.share_with_a()
+        if definitions.HAS_KEYS:
+            self.watch_while_neighbors_expire()
+            self.expire_key_of_a()
         self.play_round(Neighbor.change_tables, Neighbor.hold_log)
         self.trim(first_id)
+        if definitions.HAS_KEYS:
+            self.probe_trimmed_tags()
         self.play_round(Neighbor.hold_log, Neighbor.keep_tag)
         self.ask_cached_routes()
         self.check_coverage()

@@ -7,12 +7,15 @@ import names
 from neighbor import txid_of
 
 ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome", "checkpoints", "consumers",
-           "settings", "rules", "scan", "estimate", "batch"}
+           "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
 TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
 DENIED_FIELDS = {"members.ops", *("put." + flag for flag in TABLES)}
 REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
-            "batch": ["requests"], "node": ["action"], "hello": ["certificate"]}
+            "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],
+            "key_history": ["key"]}
+EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has exactly one of these fields
+REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"]}
 DENIED_ROUTES = {"hooks"}  # to a gateway with A's certificate; for tokens, routes.def says so
 
 
@@ -52,7 +55,11 @@ class Draw:
         return self.mostly(names.A_KEYS, names.B_NAMES, share)
 
     def prefix(self):
-        return self.mostly(names.A_PREFIXES, names.B_PATHS + names.B_NAMES + ["", "s"])
+        return self.mostly(names.A_PREFIXES, names.B_PATHS + names.B_NAMES + ["", "s", "flags"])
+
+    def resume(self):
+        """The position inside a scan of A's keys, which a request can combine with any prefix."""
+        return self.world.operator("watch_keys", prefix=self.one(*names.A_READ_KEYS), limit=1).get("resume", b"")
 
     def consumer(self):
         return self.mostly(names.A_CONSUMERS, names.B_LABELS + names.B_CLIENTS, 0.6)
@@ -65,6 +72,8 @@ class Draw:
     def change(self):
         if self.chance.random() < 0.2:
             return {"key": self.key(0.8), "delete": True, **self.one({}, {"tags": self.tags()})}
+        if self.chance.random() < 0.15:
+            return {"key": self.key(0.9), "data": "untagged", **self.one({}, {"headers": {"changeagent-ttl": "9999"}})}
         return {"tags": self.tags(), "data": "a" * self.one(1, 30, 300),
                 **self.one({}, {"key": self.key(0.9)}, {"key": self.key(0.9), "headers": {"h": "v"}, "type": 2})}
 
@@ -72,7 +81,8 @@ class Draw:
         return [self.change() for _ in range(self.one(1, 1, 3))]
 
     def condition(self):
-        name = self.one({"key": self.key()}, {"tag": self.mostly(names.A_TAGS + ["common"], names.B_NAMES, 0.5)})
+        name = self.one({"key": self.key()}, {"prefix": self.prefix()},
+                        {"tag": self.mostly(names.A_TAGS + ["common"], names.B_NAMES, 0.5)})
         return dict(name, id=self.one(0, self.id()))
 
     def body(self, fields):
@@ -103,9 +113,9 @@ class Draw:
 
     def request(self, verb, wanted=None):
         chosen = self.choose(self.play.requests[verb], wanted, lambda name: verb + "." + name in DENIED_FIELDS)
-        if verb == "get":
-            source = wanted if wanted in ("id", "key") else self.one("id", "key")
-            chosen = [name for name in chosen if name not in ("id", "key")] + [source]
+        if verb in EITHER:
+            source = wanted if wanted in EITHER[verb] else self.one(*EITHER[verb])
+            chosen = [name for name in chosen if name not in EITHER[verb]] + [source]
         self.chosen = chosen = list(dict.fromkeys(REQUIRED.get(verb, []) + chosen))
         fields = {name: find(FIELDS, verb, name)(self) for name in chosen}
         if "max_lag_ms" in fields:
@@ -114,7 +124,9 @@ class Draw:
 
     def http(self, route, wanted=None):
         """`wanted` is a parameter or a header."""
-        chosen = self.choose(route.parameters, wanted) + (["prefix"] if "prefix" in route.parameters else [])
+        chosen = self.choose(route.parameters, wanted) + REQUIRED_PARAMETERS.get(route.name, [])
+        if "history" in chosen:
+            chosen.append("at")
         if route.method == "PUT":
             chosen.append("tag")
         query = {name: find(PARAMETERS, route.name, name)(self) for name in dict.fromkeys(chosen)}
@@ -125,7 +137,7 @@ class Draw:
         body = "" if route.method == "GET" else BODIES[route.name](self)
         if body:
             headers["Content-Type"] = "application/json"
-        may_be_head = route.method == "GET" and route.right != "ALL" and "Accept" not in headers
+        may_be_head = route.method == "GET" and route.right != "ALL" and route.name != "watch" and "Accept" not in headers
         is_head = may_be_head and self.chance.random() < 0.1
         return {"method": "HEAD" if is_head else route.method, "headers": headers, "body": body,
                 "path": path + ("?" + urllib.parse.urlencode(query, True, "/*") if query else "")}
@@ -139,7 +151,7 @@ class Draw:
 
 class Probe(Draw):
     """Draws a request with nothing but the wanted field, and with one of B's names in it."""
-    FIELDS = {"tags", "all_tags", "no_tags", "key", "after", "tag", "all-tag", "no-tag"}
+    FIELDS = {"tags", "all_tags", "no_tags", "key", "prefix", "after", "tag", "all-tag", "no-tag"}
 
     def __init__(self, *arguments, name):
         super().__init__(*arguments)
@@ -152,6 +164,9 @@ class Probe(Draw):
         return [self.name]
 
     def key(self, share=None):
+        return self.name
+
+    def prefix(self):
         return self.name
 
 
@@ -167,13 +182,17 @@ def among_keys(draw):
     return draw.key()
 
 
+def among_prefixes(draw):
+    return draw.prefix()
+
+
 def each(fields, function):
     return dict.fromkeys(fields.split(), function)
 
 
 FIELDS = {
-    **each("since until min_id", Draw.id),
-    **each("since_time until_time at_time", Draw.time),
+    **each("since until min_id scan_at.id key_history.before", Draw.id),
+    **each("since_time until_time at_time scan_at.time", Draw.time),
     **each("cursor before", Draw.cursor),
     **each("all_tags no_tags", lambda draw: draw.terms(0.4)),
     **each("list.now last reverse headers_only latest exact abort unordered settle put.consumer", among(True)),
@@ -184,7 +203,7 @@ FIELDS = {
     "block_ms": among(20),
     "consistency": among("local", "linearizable"),
     "max_lag_ms": among(1, 60000),
-    "scan.limit_us": among(250000, 10 ** 9),  # with less, the length of a page depends on the load
+    "limit_us": among(250000, 10 ** 9),  # with less, the length of a page depends on the load
     "list.limit_us": among(0),  # with more it is sliced, and how far a full page looks ahead depends on the load
     "born": lambda draw: draw.world.born,
     "hello.certificate": lambda draw: draw.world.clients["south"].fields["certificate"],
@@ -194,9 +213,9 @@ FIELDS = {
     "put.ack": among("sent", "leader", "quorum", "all"),
     "outcome.txid": lambda draw: txid_of(draw.write_name(0.1)),
     "get.id": lambda draw: draw.id() + 1,
-    "get.key": among_keys,
-    "scan.prefix": Draw.prefix,
-    "scan.after": among_keys,
+    **each("key after", among_keys),
+    "prefix": among_prefixes,
+    "watch_keys.resume": Draw.resume,
     "consumers.name": Draw.consumer,
     "members.ops": among(["cancel"]),
     "members.wait_ms": among(1),
@@ -219,13 +238,18 @@ PARAMETERS = {
     "tag": lambda draw: draw.terms(),
     "limit": among(1, 2, 5, 1000),
     "block": among(1),  # play.py has long polls that are woken
-    "prefix": Draw.prefix,
-    "after": among_keys,
+    "prefix": among_prefixes,
+    **each("key after", among_keys),
+    "key_history.before": Draw.id,
+    "at": lambda draw: draw.one(draw.id(), draw.http_time()),
+    "history": lambda draw: draw.world.hello["history"],
+    "ttl": among(9999, "1d"),  # play.py has keys that expire
+    "if-prefix": lambda draw: "%s=%d" % (draw.prefix(), draw.id()),
     "node": lambda draw: draw.one("n1", draw.world.hello["node"]),
 }
 
 PATHS = {  # what stands for the final *
-    "key_read": among_keys,
+    **each("key_read key_history", among_keys),
     **each("key_write key_delete", lambda draw: draw.key(0.8)),
     "member": lambda draw: draw.world.hello["node"],
 }
@@ -246,6 +270,7 @@ HEADERS = {
 ROUTE_HEADERS = {
     "changes_write": ["Idempotency-Key"],
     "changes_read": ["Accept", "Last-Event-ID"],
+    "watch": ["Last-Event-ID"],
     **each("change_data key_read", ["If-Match", "If-None-Match"]),
     **each("key_write key_delete", ["If-Match", "If-None-Match", "Idempotency-Key"]),
 }

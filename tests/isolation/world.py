@@ -5,12 +5,12 @@ import time
 import msgpack
 import names
 import zmq
-from definitions import CHECKOUT
+from definitions import CHECKOUT, HAS_KEYS
 from gateway import Gateway, new_token
 from gateway_kit import token_flags, write
 from harness import check, status, tool, wait_for
 from retention import configure
-from trust import Authority, Client
+from trust import Authority, Client, run
 from upgrade import feature_level
 
 SEGMENT_MIB = 64
@@ -23,11 +23,13 @@ class Credentials:
 
     def __init__(self, sandbox):
         self.authority, self.headers, lines = Authority(sandbox, "n1"), {}, []
-        clients = {"south": (names.A_READ, names.A_WRITE), **dict.fromkeys(names.B_CLIENTS, (names.B_TERMS,) * 2)}
-        for name, (reads, writes) in clients.items():
-            self.authority.client(name, reads, writes, LIMITS)
-            flags = [word for flag, terms in (("--read", reads), ("--write", writes), ("--limit", LIMITS))
+        clients = {"south": (names.A_READ, names.A_WRITE, names.A_READ_KEYS, names.A_WRITE_KEYS),
+                   **dict.fromkeys(names.B_CLIENTS, (names.B_TERMS, names.B_TERMS, names.B_PATHS, names.B_PATHS))}
+        permissions = ["--read", "--write"] + (["--read-keys", "--write-keys"] if HAS_KEYS else [])
+        for name, granted in clients.items():
+            flags = [word for flag, terms in (*zip(permissions, granted), ("--limit", LIMITS))
                      for term in terms for word in (flag, term)]
+            run("authority", "sign", self.authority.dir, "client", name, *flags)
             self.headers[name], line = new_token(name, *flags)
             lines.append(line)
         self.token_flags = token_flags(sandbox, *lines)
@@ -93,6 +95,9 @@ class World:
             page = self.operator("list", since=self.last_id, headers_only=True)
             check(page["verb"] == "list_is", "the operator cannot read: %r" % page)
             self.rows += page["changes"]
+
+    def wait_for_id(self, last_id):
+        wait_for("change %d" % last_id, 30, lambda: self.operator("head").get("id", 0) >= last_id, every=0.02)
 
     def cursor(self, position, digest=bytes(32)):
         return "ca1.%s.%s.%d.%s" % (self.hello["cluster"], self.hello["history"], position, digest.hex())
