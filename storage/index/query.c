@@ -50,12 +50,14 @@ static enum err find_time(struct query *query, uint64_t ts, struct message_page 
 }
 
 /* Sets *none if no trimmed change after `since` matches. The index of a trimmed change gives the
- * exact answer for as long as it exists; the state knows the rest by tag. */
+ * exact answer for as long as it exists; the state knows the rest by tag. A query by key does not
+ * use the state: a tenant may name any tag together with its own keys, and would learn whether
+ * others have used that tag. */
 static enum err no_trimmed_match(struct query *query, uint64_t since, bool *none)
 {
     const struct query_callbacks *callbacks = query->callbacks;
     uint64_t at = since, last = query->segments->first_id - 1, found;
-    if (callbacks->prove_unmatched != NULL)
+    if (callbacks->prove_unmatched != NULL && !key_filter_is_set(query->scan.key))
         TRY(callbacks->prove_unmatched(callbacks->owner, &query->scan.filter, since, &at));
     *none = at >= last;
     if (*none || segment_set_find_id(query->segments, at + 1) == NULL)
