@@ -16,6 +16,8 @@ from values import Draw, Probe
 from world import Credentials, World
 
 REPEATS = 2  # requests for each field in a round
+# To keep a seed short, these requests, routes and parameters are sent only once in a round.
+NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "at", "history"}
 TRIES_MAX = 200  # for a field that has not been part of a successful request yet
 PAGE_S = 0.25  # a node ends a page after this time
 CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")
@@ -166,7 +168,8 @@ class Play:
             for neighbor in self.neighbors:
                 for step in steps:
                     step(neighbor)
-        cases = [case for case in self.cases() if not self.is_cached(*case[:2])] * REPEATS
+        cases = [case for case in self.cases() if not self.is_cached(*case[:2])]
+        cases += [case for case in cases if not {case[1], case[3]} & NOT_REPEATED] * (REPEATS - 1)
         self.chance.shuffle(cases)
         for case in cases:
             if self.chance.random() < 0.03:
