@@ -199,11 +199,14 @@ static struct refusal deny_text(const struct certificate *certificate, const cha
     const struct texts *keys =
         access == READ ? &certificate->read_keys.list : &certificate->write_keys.list;
     bool has_keys = keys->count > 0, fits = text.size <= (has_keys ? 128 : 256);
+    bool only_keys = has_keys && terms->list.count == 0;
+    const char *before_keys =
+        only_keys ? "only keys that begin with " : " by tag, and keys that begin with ";
     return deny(detail, "%s '%.*s': '%.*s' may %s %s%s%s", what, fits ? (int)text.size : 0,
                 (const char *)text.data, (int)certificate->name.size,
                 (const char *)certificate->name.data, access == READ ? "read" : "write",
-                print_list(&terms->list, terms_text, sizeof terms_text),
-                has_keys ? " by tag, and keys that begin with " : "",
+                only_keys ? "" : print_list(&terms->list, terms_text, sizeof terms_text),
+                has_keys ? before_keys : "",
                 has_keys ? print_list(keys, keys_text, sizeof keys_text) : "");
 }
 
