@@ -402,8 +402,8 @@ static void compare_body_encoders(void)
         numbers[i] = one_in(3) ? TABLE_UNCHANGED : edge_number();
     const struct clients_target client = {texts[0], texts[1], numbers[0], numbers[1], numbers[2]};
     const struct consumer_place place = {texts[0], texts[1], numbers[0], numbers[1], one_in(2)};
-    const struct validator_change change = {texts[0], texts[1],   texts[2],
-                                            texts[3], numbers[0], numbers[1]};
+    const struct validator_change change = {texts[0],   texts[1],   texts[2],     texts[3],
+                                            numbers[0], numbers[1], .prefix = {0}};
     const struct revocation revocation = {{(uint8_t)draw(256)}, numbers[0]};
 #define BOTH(function, ...)                  \
     old_##function(__VA_ARGS__, &old_bytes); \

@@ -287,6 +287,13 @@ TEST(a_rule_is_checked_before_the_log)
     put.body = bytes_span(&body);
     CHECK(request_put(&state, &put, &entry).err == ERR_NONE);
     CHECK(entry.kind == ENTRY_RULE && entry.change_count == 0);
+    bytes_clear(&body);
+    rules_encode_prefix_body(SPAN_TEXT("c/"), 60, RULE_UNCHANGED, &body);
+    put.body = bytes_span(&body);
+    state.settings.feature_level = CHANGE_LEVEL_KEYS - 1;
+    CHECK(request_put(&state, &put, &entry).err == ERR_UNSUPPORTED);
+    state.settings.feature_level = CHANGE_LEVEL_KEYS;
+    CHECK(request_put(&state, &put, &entry).err == ERR_NONE);
     put.holder = true;
     CHECK(request_put(&state, &put, &entry).err == ERR_BAD_REQUEST);
 }
