@@ -187,9 +187,6 @@ class Calls:
         """One page of a list, or of the request that `verb` names. Also returns the fields for next_page(), in which
         the point of a read in the past is an id."""
         verb = fields.get("verb", "list")
-        if fields.get("time") or (verb == "key_history" and not fields.get("before")):
-            head = yield from self.head()  # these requests have no `min_id`, so this waits for what the client has seen
-            fields = {**fields, "before": head.id + 1} if verb == "key_history" else fields
         ask = self._read(verb, fields)
         ask.patience_ms = self.engine.patience_ms + (fields.get("block_ms") or 0)
         page = yield ask
