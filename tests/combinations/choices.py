@@ -5,14 +5,17 @@ import random
 from collections import namedtuple
 
 import events
+import key_events
 import programs
+import watchers
 import write_events
 import writers
+from model import KEY_PREFIX
 from validator import Behavior
 
 # starts: the words of STARTS that it knows. is_costly: it starts a process for each change.
 Consumer = namedtuple("Consumer", "command starts prints_positions is_costly", defaults=(True, False))
-Filter = namedtuple("Filter", "options matches")
+Filter = namedtuple("Filter", "options matches is_by_key", defaults=(False,))
 Credentials = namedtuple("Credentials", "client sign may_read")
 Scenario = namedtuple("Scenario", "seed choices steps")  # steps: (event, whether the consumer then catches up)
 
@@ -38,7 +41,7 @@ START_WORDS = {
     "cursor": lambda play: {"cursor": play.random.choice(play.cursors)},
     "now": lambda play: {"now": True},
     "oldest": lambda play: {"oldest": True},
-    "name": lambda play: {"consumer": "shop.reader"},
+    "name": lambda play: {"consumer": "%s.reader" % (play.credentials.client or "shop")},
     "checkpoint": lambda play: {"checkpoint": True},
 }
 STARTS = ["id", "cursor", "now", "oldest", "name", "checkpoint", "name+id", "name+cursor", "name+now", "name+oldest",
@@ -52,12 +55,28 @@ FILTERS = {
     "a tag": Filter({"tags": ["shop/a"]}, lambda change: "shop/a" in change.tags),
     "several tags": Filter({"tags": ["shop/a", "shop/b"]}, lambda change: bool({"shop/a", "shop/b"} & {*change.tags})),
     "a path": Filter({"tags": ["shop/c/*"]}, lambda change: is_below(change, "shop/c/")),
+    "a key": Filter({"key": "k0/1"}, lambda change: change.key == "k0/1", is_by_key=True),
+    "a prefix": Filter({"prefix": KEY_PREFIX}, lambda change: change.key.startswith(KEY_PREFIX), is_by_key=True),
+    "a prefix and a tag": Filter({"prefix": "k", "tags": ["shop/b"]},
+                                 lambda change: change.key.startswith("k") and "shop/b" in change.tags, is_by_key=True),
 }
 
 CREDENTIALS = {
     "none": Credentials(None, None, lambda change: True),
     "operator": Credentials("admin", ["operator", "admin"], lambda change: True),
     "tenant": Credentials("shop", ["client", "shop", "--read", "shop/*"], lambda change: is_below(change, "shop/")),
+    "by key": Credentials("reader", ["client", "reader", "--read-keys", KEY_PREFIX],
+                          lambda change: change.key.startswith(KEY_PREFIX)),
+}
+
+WATCHERS = {
+    "none": None,
+    "Python, pages of 1": functools.partial(watchers.Stepped, page_size=1),
+    "Python, pages of 4": functools.partial(watchers.Stepped, page_size=4),
+    "asyncio": functools.partial(watchers.Process, command=programs.asyncio_watcher),
+    "command line": functools.partial(watchers.Process, command=programs.command_line_watcher),
+    "C": functools.partial(watchers.Process, command=programs.c_watcher),
+    "Node": functools.partial(watchers.Process, command=programs.node_watcher),
 }
 
 WRITERS = {
@@ -116,15 +135,20 @@ EVENTS = {
     "node killed in flight": write_events.node_killed_in_flight,
     "gateway killed in flight": write_events.gateway_killed_in_flight,
     "validator killed in flight": write_events.validator_killed_in_flight,
+    "expiry": key_events.expiry,
+    "forgotten deletions": key_events.forgotten_deletions,
+    "lagging node": key_events.lagging_node,
 }
 
 # A scenario has one choice of each of these, and several different events. A choice is (dimension, name).
 DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "credentials": CREDENTIALS, "writer": WRITERS,
-              "validator": VALIDATORS, "log": LOGS, "nodes": NODES}
+              "validator": VALIDATORS, "log": LOGS, "nodes": NODES, "watcher": WATCHERS}
 # All others have the weight 1. Choices that need more processes are drawn less often.
 WEIGHTS = {("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
-           ("event", "trim"): 2, ("event", "killed consumer"): 2}
+           ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 3,
+           ("watcher", "asyncio"): 0.7, ("watcher", "Node"): 0.7,
+           **{("start", name): 1.6 for name in STARTS if "checkpoint" in name}}
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
 CONFLICTS = [
@@ -132,6 +156,12 @@ CONFLICTS = [
      lambda consumer, start: "checkpoint" in start and "checkpoint" not in CONSUMERS[consumer].starts),
     ("the gateway has no named consumers", "consumer", "start",
      lambda consumer, start: "name" in start and "name" not in CONSUMERS[consumer].starts),
+    ("checkpoints have no filter by key", "filter", "start",
+     lambda name, start: FILTERS[name].is_by_key and "checkpoint" in start),
+    ("permissions by key need a filter within the granted prefix", "credentials", "filter",
+     lambda credentials, name: credentials == "by key" and name not in ("a key", "a prefix")),
+    ("permissions by key do not cover checkpoints", "credentials", "start",
+     lambda credentials, start: credentials == "by key" and "checkpoint" in start),
     ("without credentials there is no certificate", "credentials", "event",
      lambda credentials, event: credentials == "none" and event in ("renewed certificate", "new key")),
     ("only a write with a name can be sent again", "writer", "event",
@@ -147,7 +177,17 @@ CONFLICTS = [
 
 def is_missing(product, choice):
     """Whether an older checkout lacks this choice."""
-    return choice[0] == "start" and "oldest" in choice[1] and "--oldest" not in product.follow_help
+    dimension, name = choice
+    if dimension == "start":
+        return "oldest" in name and "--oldest" not in product.follow_help
+    needs_keys = (dimension == "watcher" and name != "none" or dimension == "filter" and FILTERS[name].is_by_key or
+                  choice in (("credentials", "by key"), ("event", "expiry"), ("event", "forgotten deletions")))
+    return needs_keys and not product.has_keys
+
+
+def is_playable(product, scenario):
+    chosen = [*scenario.choices.items(), *(("event", event) for event, _ in scenario.steps)]
+    return not any(is_missing(product, choice) for choice in chosen)
 
 
 def conflict(one, other):

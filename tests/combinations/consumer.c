@@ -1,5 +1,6 @@
 /* consumer.c - the consumer for the C library. It takes the flags of `changeagent follow`, and
- * README.md describes its output. Keys, tags and data of the test need no escaping in JSON. */
+ * README.md describes its output. With --watch PREFIX it is a watcher. Keys, tags and data of the
+ * test need no escaping in JSON. WITHOUT_KEYS is defined for an older checkout. */
 #include "client/changeagent.h"
 #include "client/checkpoint.h"
 
@@ -14,7 +15,7 @@ enum { IDLE_MS = 250, LIST_MAX = 8 };
 struct arguments {
     const char *endpoints[LIST_MAX], *tags[LIST_MAX];
     size_t endpoint_count;
-    const char *credentials;
+    const char *credentials, *key, *prefix, *watch;
     bool checkpoint;
     struct ca_follow_options follow;
 };
@@ -42,6 +43,12 @@ static void parse_value(struct arguments *arguments, const char *flag, char *val
         follow->cursor = value;
     else if (strcmp(flag, "--consumer") == 0)
         follow->consumer = value;
+    else if (strcmp(flag, "--key") == 0)
+        arguments->key = value;
+    else if (strcmp(flag, "--prefix") == 0)
+        arguments->prefix = value;
+    else if (strcmp(flag, "--watch") == 0)
+        arguments->watch = value;
     else
         abort();
 }
@@ -106,10 +113,54 @@ static enum ca_code print_all(struct ca_follow *follow)
     return CA_OK;
 }
 
+#ifndef WITHOUT_KEYS
+static enum ca_code print_events(struct ca_watch *watch)
+{
+    while (!is_stopped) {
+        const struct ca_watch_event *event;
+        enum ca_code code = ca_watch_next(watch, IDLE_MS, &event);
+        if (code == CA_AGAIN)
+            continue;
+        if (code != CA_OK)
+            return code;
+        if (event->kind == CA_WATCH_RESET)
+            printf("{\"reset\":true}\n");
+        else if (event->kind == CA_WATCH_CHANGE)
+            print_change(event->row, "");
+        else
+            printf("{\"synced\":%" PRIu64 ",\"cursor\":\"%s\"}\n", event->id, event->cursor);
+        if (fflush(stdout) != 0)
+            abort();
+    }
+    return CA_OK;
+}
+#endif
+
+static enum ca_code run(struct ca *ca, const struct arguments *given)
+{
+    struct ca_follow *follow;
+    enum ca_code code;
+#ifndef WITHOUT_KEYS
+    if (given->watch != NULL) {
+        const struct ca_watch_options options = {.prefix = given->watch,
+                                                 .cursor = given->follow.cursor};
+        struct ca_watch *watch;
+        code = ca_watch_open(ca, &options, &watch);
+        return code == CA_OK ? print_events(watch) : code;
+    }
+    if (given->key != NULL || given->prefix != NULL) {
+        const struct ca_key_filter filter = {.key = given->key, .prefix = given->prefix};
+        code = ca_follow_open_keys(ca, &given->follow, &filter, &follow);
+        return code == CA_OK ? print_all(follow) : code;
+    }
+#endif
+    code = (given->checkpoint ? ca_follow_state : ca_follow_open)(ca, &given->follow, &follow);
+    return code == CA_OK ? print_all(follow) : code;
+}
+
 int main(int count, char **words)
 {
     struct arguments given = {0};
-    struct ca_follow *follow;
     struct ca *ca;
     if (count < 2 || signal(SIGTERM, on_signal) == SIG_ERR)
         return 2;
@@ -120,9 +171,7 @@ int main(int count, char **words)
                                                   given.credentials, NULL, &ca);
     if (code != CA_OK)
         return 2;
-    code = (given.checkpoint ? ca_follow_state : ca_follow_open)(ca, &given.follow, &follow);
-    if (code == CA_OK)
-        code = print_all(follow);
+    code = run(ca, &given);
     if (code != CA_OK)
         fprintf(stderr, "%s: %s\n", ca_last_error(ca)->name, ca_last_error(ca)->detail);
     ca_close(ca);

@@ -2,18 +2,32 @@
 import signal
 import time
 
-from model import Draft
+from model import ACCOUNTS, LEASES, TOTAL, Draft, balances
 from oracle import Fault
 
 LARGE = 32 << 10  # two such changes fill a pipe
+ACCOUNT_COUNT = 10
 
 
 # ---- writing ----
 
 
+def transfer(play):
+    """One put that distributes the balances of some accounts among others, and deletes those that become empty."""
+    held, random = balances(play.world.log.state()), play.random
+    keys = [ACCOUNTS + str(number) for number in random.sample(range(ACCOUNT_COUNT), 3 if held else ACCOUNT_COUNT)]
+    amount = sum(held.get(key, 0) for key in keys) if held else TOTAL
+    limits = [0, *sorted(random.choice((0, *random.choices(range(amount + 1), k=3))) for _ in keys[1:]), amount]
+    play.put_keys([Draft(key, (), "%d:%s" % (end - begin, play.new_data()) if end > begin else "", end == begin)
+                   for key, begin, end in zip(keys, limits, limits[1:])])
+
+
 def writes(play):
     for _ in range(play.random.randint(1, 4)):
         play.write(play.random.randint(1, 4))
+    for _ in range(2 if play.watching else 0):
+        transfer(play)
+        play.watching.advance()
     if play.world.validator and play.world.validator.rejects and play.random.random() < 0.3:
         play.writing.send(play.new_write(is_invalid=True))
 
@@ -28,7 +42,7 @@ def burst(play):
 
 def delete(play, with_tags):
     play.write(2, matching=True, keyed=True)
-    state = play.world.log.state()
+    state = play.world.log.state(lambda change: not change.key.startswith((ACCOUNTS, LEASES)))
     keys = play.random.sample(sorted(state), min(len(state), play.random.randint(1, 4)))
     play.put([Draft(key, state[key].tags if with_tags else None, "", True) for key in keys])
 
@@ -52,6 +66,12 @@ def quiet(play):
 # ---- the log ----
 
 
+def trim_to(play, first_id):
+    play.note("the log is trimmed and starts at %d" % first_id)
+    play.world.trim(first_id)
+    play.oracle.trimmed()
+
+
 def trim_log(play):
     """Trims up to the newest checkpoint, to the start of a put, or everything."""
     log = play.world.log
@@ -60,10 +80,7 @@ def trim_log(play):
     usable = [first_id for first_id in possible if log.checkpoints and first_id <= log.checkpoints[-1].id + 1]
     draw = play.random.random()
     if possible:
-        first_id = usable[-1] if usable and draw < 0.7 else play.random.choice(possible[-3:])
-        play.note("the log is trimmed and starts at %d" % first_id)
-        play.world.trim(first_id)
-        play.oracle.trimmed()
+        trim_to(play, usable[-1] if usable and draw < 0.7 else play.random.choice(possible[-3:]))
 
 
 def trim(play):

@@ -2,10 +2,26 @@
 import os
 from collections import namedtuple
 
+KEY_PREFIX = "k0/"  # certificates grant it by key, and every watcher watches at least this
+ACCOUNTS, TOTAL = KEY_PREFIX + "account/", 1000  # the balances of these keys always have this sum
+LEASES = KEY_PREFIX + "lease/"  # only these keys get a TTL
+
 # A deletion whose `tags` are None is sent without tags.
-Draft = namedtuple("Draft", "key tags data delete")
-Change = namedtuple("Change", "id key tags data delete")
+Draft = namedtuple("Draft", "key tags data delete ttl_s", defaults=(0,))
 Checkpoint = namedtuple("Checkpoint", "scope id trims")  # trims: how many trims came before it
+
+
+class Change(namedtuple("Change", "id key tags data delete")):
+    @classmethod
+    def of_line(cls, line):
+        """From a line that a consumer or a watcher has printed."""
+        return cls(line["id"], line.get("key") or "", tuple(sorted(line.get("tags", ()))), line.get("data") or "",
+                   bool(line.get("delete")))
+
+
+def balances(state):
+    """The data of an account is its balance, a colon, and something unique."""
+    return {key: int(change.data.split(":")[0]) for key, change in state.items() if key.startswith(ACCOUNTS)}
 
 
 class Name:
@@ -57,6 +73,8 @@ class Log:
         self.put_starts = []  # a trim never divides a put
         self.trims = []  # the first id after each trim
         self.checkpoints = []
+        self.times, self.ttls = {}, {}  # by id: the log time of each change, and its TTL in seconds
+        self.forgotten_id = 0  # deletions up to this id count as absent
         self.parent, self.fork_id = None, 0  # after a restore: the replaced log, and the last id that both have
 
     @property
@@ -71,8 +89,16 @@ class Log:
         """Adds one put. A deletion without tags gets the tags of the newest change of its key."""
         self.put_starts.append(self.head + 1)
         for draft in drafts:
-            tags = self.newest_of(draft.key, self.head).tags if draft.tags is None else draft.tags
+            tags = self.inherited_tags(draft.key) if draft.tags is None else draft.tags
             self.changes.append(Change(self.head + 1, draft.key, tuple(sorted(tags)), draft.data, draft.delete))
+            self.ttls[self.head] = draft.ttl_s
+
+    def inherited_tags(self, key):
+        newest = self.newest_of(key, self.head)
+        return () if newest.delete and newest.id <= self.forgotten_id else newest.tags
+
+    def end_of_put(self, id):
+        return next((start for start in self.put_starts if start > id), self.head + 1) - 1
 
     def newest(self, matches, until):
         """The last matching change with id <= until; if there is none, an empty one with id 0."""
@@ -96,5 +122,6 @@ class Log:
         log = Log(history)
         log.changes, log.trims = self.changes[:fork_id], list(self.trims)
         log.put_starts = [start for start in self.put_starts if start <= fork_id]
+        log.times, log.ttls, log.forgotten_id = dict(self.times), dict(self.ttls), self.forgotten_id
         log.parent, log.fork_id = self, fork_id
         return log

@@ -27,10 +27,11 @@ class Oracle:
     The consumer's position is between `low` and `high`. They differ only until its first output after a start: a named
     consumer may repeat what followed its stored position, and `now` and `oldest` depend on the moment of the start."""
 
-    def __init__(self, log, matches, scopes):
+    def __init__(self, log, matches, scopes, is_by_key):
         self.log = self.newest_log = log  # they differ while the consumer has not noticed a restore
         self.matches = matches
         self.scopes = scopes  # of the checkpoints that it can load; None if it does not use checkpoints
+        self.is_by_key = is_by_key  # a node does not know the keys of trimmed changes
         self.low = self.high = 0
         self.done = 0  # the application has every matching change up to here
         self.last_id = 0  # of the last change that it received
@@ -128,6 +129,8 @@ class Oracle:
             raise Fault("unjustified %s" % name, "at position %d: %s" % (self.low, text))
         log = self.newest_log
         position = 0 if self.scopes is not None and self.is_replaced() else self.low
+        if self.is_by_key and position + 1 < max(log.first_id, self.log.first_id):
+            return
         missed = log.first_match(self.matches, position, log.first_id - 1)
         if not missed and not self.log.first_match(self.matches, position, self.log.first_id - 1):
             raise Fault("stopped although nothing was missed", "at position %d; the log starts at %d: %s" % (

@@ -1,12 +1,16 @@
 """Plays the scenario of one seed."""
+import itertools
 import random
 
 import choices
+import key_reads
 from model import Draft
 from oracle import Oracle
 from reader import CannotContinue, Reader
 from validator import INVALID, Validator
+from watching import Watching
 from world import World
+from writers import Library
 from writing import Writing
 
 KEYS_PER_TAG_SET = 3
@@ -23,7 +27,8 @@ class Play:
         self.start_words = chosen["start"].split("+")
         tags = self.filter.options.get("tags", [])
         self.scope = tags[0] if len(tags) == 1 else "*"  # of the checkpoint that the consumer looks for first
-        self.world = self.oracle = self.reader = self.writing = None
+        self.world = self.oracle = self.reader = self.writing = self.watching = self.key_writer = None
+        self.targets = {}  # a cache of draw_target()
         self.cursors = []  # from before the start
         self.serial = 0  # makes the data of each change unique
         self.notes, self.occurred = [], list(chosen.items())
@@ -43,24 +48,35 @@ class Play:
 
     # ---- writing ----
 
-    def draw_tags(self, matching):
+    def list_targets(self):
+        """Each key and tags that a change can have, with a weight. A key usually has the tags of its group. It always
+        does if checkpoints are loaded, because their scopes treat a change of tags differently."""
+        groups, targets = list(enumerate(choices.TAG_SETS)), {}
+        for tags in choices.TAG_SETS:
+            targets[Draft("", tags, "", False)] = KEYS_PER_TAG_SET / 4
+            for (group, usual), number in itertools.product(groups, range(KEYS_PER_TAG_SET)):
+                if usual == tags or "checkpoint" not in self.start_words:
+                    targets[Draft("k%d/%d" % (group, number), tags, "", False)] = 0.8 if usual == tags else 0.025
+        return targets
+
+    def draw_target(self, matching, keyed=False):
         """Returns None if nothing can be written that does not match."""
-        possible = [tags for tags in choices.TAG_SETS if self.matches(Draft("", tags, "", False)) == matching]
-        return self.random.choice(possible) if possible else None
+        if (matching, keyed) not in self.targets:
+            found = {draft: weight for draft, weight in self.list_targets().items()
+                     if self.matches(draft) == matching and (draft.key or not keyed)}
+            self.targets[matching, keyed] = list(found), list(itertools.accumulate(found.values()))
+        drafts, sums = self.targets[matching, keyed]
+        return self.random.choices(drafts, cum_weights=sums)[0] if drafts else None
+
+    def new_data(self, size=0):
+        self.serial += 1
+        return ("v%d" % self.serial).ljust(size or LOG_VALUE_BYTES * (self.serial % 4 == 0), "x")
 
     def draft(self, matching, keyed, size):
         if matching is None:
-            matching = self.random.random() < 0.5 or self.draw_tags(False) is None
-        tags = self.draw_tags(matching)
-        if tags is None:
-            return None
-        # A key keeps its tags if checkpoints are loaded, because their scopes treat a change of tags differently.
-        keeps_tags = "checkpoint" in self.start_words or self.random.random() < 0.8
-        group = choices.TAG_SETS.index(tags if keeps_tags else self.random.choice(choices.TAG_SETS))
-        key = "k%d/%d" % (group, self.random.randrange(KEYS_PER_TAG_SET)) if keyed or self.random.random() < 0.8 else ""
-        self.serial += 1
-        size = size or LOG_VALUE_BYTES * (self.serial % 4 == 0)
-        return Draft(key, tags, ("v%d" % self.serial).ljust(size, "x"), False)
+            matching = self.random.random() < 0.5 or self.draw_target(False) is None
+        target = self.draw_target(matching, keyed)
+        return target and target._replace(data=self.new_data(size))
 
     def write(self, count, matching=None, keyed=False, size=0):
         """Writes one put of changes that match, that do not match, or by default of both kinds."""
@@ -72,6 +88,10 @@ class Play:
         self.writing.put(drafts)
         if self.reader is None:
             self.cursors.append(self.world.head_cursor())
+
+    def put_keys(self, drafts):
+        self.key_writer = self.key_writer or Library(self.world)
+        self.writing.through(self.key_writer).put(drafts)
 
     def new_write(self, is_invalid=False, name=None, condition=None, key=None):
         """A write that the writer can send as one request. A validator rejects it if one change is invalid."""
@@ -101,9 +121,25 @@ class Play:
             self.oracle.assume(position)
         self.reader.launch()
 
+    def play_event(self, event, catches_up):
+        self.notes.append("%s, after change %d" % (event, self.world.log.head))
+        if self.watching:
+            self.watching.disturb()
+        choices.EVENTS[event](self)
+        self.occurred.append(("event", event))
+        if self.watching and self.random.random() < 0.5:
+            self.watching.catch_up()
+        if self.watching:
+            key_reads.check(self)
+        self.reader.drain()
+        if catches_up:
+            self.reader.catch_up()
+
     def finish(self):
         self.notes.append("end")
         self.write(1, matching=True)
+        if self.watching:
+            self.watching.catch_up()
         self.reader.catch_up()
         if self.reader.uses_checkpoints:
             self.oracle.check_final_state()
@@ -113,22 +149,19 @@ class Play:
     def run(self, product, sandbox, patience_s):
         chosen = self.scenario.choices
         self.world = World(product, sandbox, choices.NODES[chosen["nodes"]], self.credentials.client, patience_s)
-        self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes())
+        self.oracle = Oracle(self.world.log, self.matches, self.loadable_scopes(), self.filter.is_by_key)
         self.writing = Writing(self.world, choices.WRITERS[chosen["writer"]](self.world), self.note)
         if choices.VALIDATORS[chosen["validator"]]:
             self.set_validator(choices.VALIDATORS[chosen["validator"]])
+        if choices.WATCHERS[chosen["watcher"]]:
+            self.watching = Watching(self, choices.WATCHERS[chosen["watcher"]])
         self.cursors.append(self.world.head_cursor())
         choices.LOGS[chosen["log"]](self)
         self.notes.append("start, with the log from %d to %d" % (self.world.log.first_id, self.world.log.head))
         try:
             self.start_consumer()
             for event, catches_up in self.scenario.steps:
-                self.notes.append("%s, after change %d" % (event, self.world.log.head))
-                choices.EVENTS[event](self)
-                self.occurred.append(("event", event))
-                self.reader.drain()
-                if catches_up:
-                    self.reader.catch_up()
+                self.play_event(event, catches_up)
             self.finish()
         except CannotContinue:
             self.note("it may not load any checkpoint, so the scenario ends")

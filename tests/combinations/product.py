@@ -1,14 +1,19 @@
 """The built checkout that is tested, and what all seeds of a run share: the C consumer and the certificates."""
 import glob
+import importlib
+import logging
 import os
 import shutil
 import subprocess
+import sys
 
 from harness import ROOT, check, tool
+from model import KEY_PREFIX
 
 HERE = os.path.dirname(os.path.realpath(__file__))
 PYTHON = "/usr/bin/python3"
 LIBRARIES = "-lczmq -lzmq -lmsgpackc -lsodium -lsqlite3 -lcurl -ljansson -lm".split()
+KEY_CLIENT = "keys"
 
 
 def run(*argv, **more):
@@ -30,6 +35,14 @@ class Product:
         self.environment.update(PYTHONPATH=os.path.join(self.root, "client", "python"), TMPDIR=directory,
                                 PYTHONPYCACHEPREFIX=os.path.join(directory, "bytecode"))
         self.follow_help = run(self.command, "follow", "--help")
+        self.has_keys = os.path.exists(os.path.join(self.root, "storage", "read_watch.c"))  # watch, history and TTLs
+        sys.path.insert(0, self.environment["PYTHONPATH"])
+        logging.getLogger("changeagent").addHandler(logging.NullHandler())
+
+    @property
+    def library(self):
+        """The Python library of this checkout."""
+        return importlib.import_module("changeagent")
 
     def program(self, name):
         return os.path.join(tool.BIN, name)
@@ -40,6 +53,11 @@ class Product:
         run(PYTHON, "-c", "import asyncio, changeagent, json", env=self.environment)
         run(self.command, "authority", "new", self.authority)
         run(self.command, "authority", "sign", self.authority, "server", "n1", "n2", "n3")
+        if self.has_keys:
+            importlib.import_module("changeagent")  # once, before the seeds are forked
+            run(self.command, "authority", "sign", self.authority, "client", KEY_CLIENT, "--read-keys", KEY_PREFIX,
+                "--write-keys", KEY_PREFIX, "--write", "shop/*")
+            shutil.copy(os.path.join(self.authority, KEY_CLIENT + ".cred"), self.certificate(KEY_CLIENT, 0, 0))
         for name, words in clients.items():
             for key in (0, 1):
                 for renewal in (0, 1):
@@ -55,5 +73,6 @@ class Product:
                    for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
         objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
         run("gcc", "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
+            *([] if self.has_keys else ["-DWITHOUT_KEYS"]),
             "-I", self.root, os.path.join(HERE, "consumer.c"), *objects, "-Wl,--as-needed", *LIBRARIES,
             "-o", self.c_consumer)

@@ -1,7 +1,8 @@
 """How each kind of consumer is started.
 
-A consumer function gets the world and the options (since, cursor, now, oldest, consumer, checkpoint, tags), and returns
-a command. README.md describes what that command must print."""
+A consumer function gets the world and the options (since, cursor, now, oldest, consumer, checkpoint, tags, key,
+prefix), and returns a command. A watcher function gets the world, the access, the prefix and the cursor. README.md
+describes what the commands must print."""
 import json
 import os
 import urllib.parse
@@ -9,9 +10,10 @@ import urllib.parse
 from product import HERE, PYTHON
 
 
-def flags(world, options):
-    """The options as `changeagent follow` takes them. The C consumer takes the same."""
-    words = ["--endpoints", ",".join(world.endpoints)] + (["--credentials", world.credentials] if world.client else [])
+def flags(access, options):
+    """The options as `changeagent follow` takes them. The C consumer takes the same. `access` can be the world."""
+    words = ["--endpoints", ",".join(access.endpoints)]
+    words += ["--credentials", access.credentials] if access.credentials else []
     for name, value in options.items():
         if name == "tags":
             words += [word for tag in value for word in ("--tag", tag)]
@@ -20,8 +22,8 @@ def flags(world, options):
     return words
 
 
-def as_json(world, options):
-    return json.dumps({"endpoints": world.endpoints, "credentials": world.credentials, "follow": options})
+def as_json(access, options, call="follow"):
+    return json.dumps({"endpoints": access.endpoints, "credentials": access.credentials, call: options})
 
 
 def command_line(world, options):
@@ -54,3 +56,26 @@ def gateway_events(world, options):
     query += [(name, "true" if value is True else value) for name, value in options.items()
               if name not in ("tags", "now")]
     return [PYTHON, "-S", os.path.join(HERE, "consumer_events.py"), str(world.gateway()), urllib.parse.urlencode(query)]
+
+
+# ---- watchers ----
+
+
+def command_line_watcher(world, access, prefix, cursor):
+    options = {"cursor": cursor} if cursor else {}
+    return [world.product.command, "watch", prefix, "-o", "ndjson", *flags(access, options)]
+
+
+def c_watcher(world, access, prefix, cursor):
+    return [world.product.c_consumer, *flags(access, {"watch": prefix} | ({"cursor": cursor} if cursor else {}))]
+
+
+def asyncio_watcher(world, access, prefix, cursor):
+    options = {"prefix": prefix, "cursor": cursor, "page_size": 3}
+    return [PYTHON, os.path.join(HERE, "watcher.py"), as_json(access, options, "watch")]
+
+
+def node_watcher(world, access, prefix, cursor):
+    library = os.path.join(world.product.root, "build", "node", "index.js")
+    options = {"prefix": prefix, "cursor": cursor}
+    return ["node", os.path.join(HERE, "watcher.mjs"), library, as_json(access, options, "watch")]

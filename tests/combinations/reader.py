@@ -139,8 +139,7 @@ class Reader:
             self.remember()
         elif "id" in line:
             is_row = bool(oracle.missing_rows)
-            oracle.on_change(Change(line["id"], line.get("key") or "", tuple(sorted(line.get("tags", ()))),
-                                    line.get("data") or "", bool(line.get("delete"))), cursor)
+            oracle.on_change(Change.of_line(line), cursor)
             self.received += [] if is_row else [line["id"]]
         else:
             oracle.on_position(line["live"] if "live" in line else parse_cursor(cursor)[1], cursor)

@@ -4,13 +4,17 @@ import re
 import shutil
 import subprocess
 import time
+from collections import namedtuple
 
 import msgpack
 from zmq.utils import z85
 
 from harness import ask, check, leader_of, status, tool, wait_for
 from model import Change, Checkpoint, Log
-from product import run
+from product import KEY_CLIENT, run
+
+Access = namedtuple("Access", "endpoints credentials")
+DELETED_S = 30 * 86400  # the default of retention.deleted_s
 
 
 class World:
@@ -28,7 +32,8 @@ class World:
         for node in self.nodes:
             node.launch()
         self.wait_ready()
-        self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] > 1)
+        level = 4 if product.has_keys else 2
+        self.wait("the feature level", lambda: self.ask("settings")["settings"]["cluster.feature_level"] >= level)
         hello = self.ask("hello")
         self.log, self.born = Log(hello["history"]), hello["born"]
 
@@ -69,6 +74,7 @@ class World:
         while not page.get("at_end"):
             page = self.ask("list", since=self.log.head + len(rows), limit=10000, consistency="linearizable")
             rows += page.get("changes", [])
+        self.log.times.update((row["id"], row["ts"]) for row in rows)
         changes = [Change(row["id"], row.get("key", ""), tuple(sorted(row.get("tags", ()))),
                           row.get("data", b"").decode(), row.get("delete", False)) for row in rows]
         return changes, {row["id"] for row in rows if row.get("unchecked")}
@@ -130,6 +136,15 @@ class World:
         self.wait_all("a trim to %d" % first_id, lambda state: state.get("first_id") == first_id)
         self.put({setting: 0}, settings=True)
         self.log.trims.append(first_id)
+
+    def forget_deletions(self):
+        """Returns when all trimmed deletions are forgotten. A watch from before the last one then gets a reset."""
+        last = self.log.newest(lambda change: change.delete, self.log.first_id - 1)
+        cursor = ".".join([*self.head_cursor().split(".")[:3], str(last.id - 1), "0" * 64])
+        self.put({"retention.deleted_s": 1}, settings=True)
+        self.wait("forgotten deletions", lambda: self.ask("watch_keys", prefix=last.key, cursor=cursor).get("reset"))
+        self.put({"retention.deleted_s": DELETED_S}, settings=True)
+        self.log.forgotten_id = last.id
 
     def checkpoint(self, scopes):
         """The checkpoints hold the log for only a second, so that a later trim can pass them."""
@@ -197,6 +212,13 @@ class World:
         return self.gateway_port
 
     # ---- certificates ----
+
+    def key_access(self, first_node=None):
+        """For the watcher, and for reads and writes by key. If the consumer has a certificate, they have one too, which
+        grants only model.KEY_PREFIX."""
+        first = self.cluster.nodes.index(first_node or self.nodes[0])
+        return Access(self.endpoints[first:] + self.endpoints[:first],
+                      self.product.certificate(KEY_CLIENT, 0, 0) if self.client else None)
 
     def install_certificate(self):
         self.credentials = self.path("consumer.cred")

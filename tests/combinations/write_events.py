@@ -119,7 +119,7 @@ def settle(play, attempts):
 
 def quota(play):
     """The first put uses more than a second's worth."""
-    tags = play.draw_tags(matching=True) or ("shop/a",)
+    tags = play.draw_target(matching=True).tags or ("shop/a",)
     play.world.put({"tag": tags[0], "changes_s": 10}, rule=True)
     play.put([play.draft(True, False, 0)._replace(key="", tags=tags) for _ in range(16)])
     lanes = [[some_write(play)] for _ in range(3)]

@@ -2,6 +2,7 @@
 the log and the validator's verdicts. It extends the model or raises Fault, and does no input or output."""
 from collections import namedtuple
 
+from model import LEASES, Draft
 from oracle import Fault, brief
 
 DONE, NOT_DONE, UNKNOWN = "done", "not done", "unknown"
@@ -22,6 +23,11 @@ def is_content_of(write, rows):
     return len(rows) >= len(write.drafts) and all(
         (row.key, row.data, row.delete) == (draft.key, draft.data, draft.delete) and
         (draft.tags is None or row.tags == tuple(sorted(draft.tags))) for draft, row in zip(write.drafts, rows))
+
+
+def is_expiry(row):
+    """No writer deletes these keys."""
+    return row.delete and row.key.startswith(LEASES)
 
 
 def may_miss_a_copy(attempt):
@@ -49,8 +55,12 @@ class WriteOracle:
             if attempt.answer.outcome == DONE:
                 done[attempt.answer.ids[0]] = attempt.write
         for row in rows:
-            self.check_validated(row, row.id in unchecked, validator)
+            self.check_validated(row, row.id in unchecked, None if is_expiry(row) else validator)
         while rows:
+            if is_expiry(rows[0]):
+                self.append_expiry(rows[0])
+                rows = rows[1:]
+                continue
             write = self.find_write(rows, done)
             self.append(write)
             rows = rows[len(write.drafts):]
@@ -95,6 +105,15 @@ class WriteOracle:
             raise Fault("name took effect twice", describe(self.last[write]))
         self.ids[write] = (self.log.head + 1, self.log.head + len(write.drafts))
         self.log.append(write.drafts)
+
+    def append_expiry(self, row):
+        log, lease = self.log, self.log.newest_of(row.key, self.log.head)
+        ttl_s = log.ttls.get(lease.id)
+        if not ttl_s or log.times[row.id] < log.times[lease.id] + ttl_s * 10 ** 9:
+            raise Fault("unjustified expiry", "%s follows %s, whose TTL is %s" % (brief(row), brief(lease), ttl_s))
+        log.append([Draft(row.key, None, "", True)])
+        if row != log.changes[-1]:
+            raise Fault("wrong expiry", "%s follows %s" % (brief(row), brief(lease)))
 
     # ---- each answer ----
 

@@ -100,6 +100,28 @@ class Protocol(Writer):
         return [answer_of(replies.get(number + 1)) for number in range(len(writes))]
 
 
+# ---- the Python library ----
+
+
+class Library(Writer):
+    """Writes the accounts and the keys with a TTL. With credentials, it is allowed to by `--write-keys`."""
+
+    def __init__(self, world):
+        super().__init__(world, is_named=False)
+        self.library, access = world.product.library, world.key_access()
+        self.client = self.library.Client(*access.endpoints, credentials=access.credentials, timeout=120)
+
+    def send(self, write, is_patient):
+        changes = [self.library.Change(draft.data, draft.key, draft.tags, delete=draft.delete, ttl=draft.ttl_s or None)
+                   for draft in write.drafts]
+        try:
+            result = self.client.put_many(changes)
+        except self.library.Error as error:
+            outcome = UNKNOWN if isinstance(error, self.library.OutcomeOpen) else NOT_DONE
+            return Answer(outcome, None, error.name, error.detail)
+        return Answer(DONE, (result.id, result.last_id))
+
+
 # ---- the command line ----
 
 

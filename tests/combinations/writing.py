@@ -1,6 +1,7 @@
 """The application around the writer: sends writes, and passes the answers and the log to the writers' oracle."""
 import collections
 import concurrent.futures
+import copy
 
 from model import Name, Write
 from oracle import Fault
@@ -59,6 +60,12 @@ class Writing:
             attempts = [attempt for future in futures for attempt in future.result()]
         self.judge(attempts)
         return attempts
+
+    def through(self, writer):
+        """The same application with another writer, until the next restore."""
+        other = copy.copy(self)
+        other.writer, other.written = writer, []
+        return other
 
     def abort(self, write):
         self.judge([Attempt(write, self.writer.abort(write), frozenset())])
