@@ -60,6 +60,7 @@ static enum err select_at_point(void *owner, struct span key, struct state_key *
     if (row->id <= query->point)
         return ERR_NONE;
     begin_search(query, key);
+    query->scan.needs_lists = true; /* reading the changes instead might never finish in time */
     query_timer_start(&query->timer, clock_now_us, QUERY_TIME_US);
     TRY(filter_scan_previous(&query->scan, query->point + 1, 0, &id));
     if (query->scan.stopped)
@@ -107,9 +108,22 @@ static enum err find_point_by_time(struct past_query *query, uint64_t ts, uint64
     return trimmed_ts != 0 && trimmed_ts <= ts ? ERR_NONE : ERR_TRUNCATED;
 }
 
-static enum err find_point(struct past_query *query)
+/* An entry of a load has many puts, which can be told apart only by their times. */
+static enum err extend_to_end_of_put(struct past_query *query)
 {
     struct change_time time;
+    uint64_t later;
+    TRY(change_reader_time(&query->reader, query->point, &time));
+    if (query->reader.record.kind == ENTRY_IMPORT)
+        TRY(change_reader_find_time(&query->reader, time.ts + 1, &later));
+    else
+        later = query->point + query->reader.walk.left + 1;
+    query->point = later - 1;
+    return ERR_NONE;
+}
+
+static enum err find_point(struct past_query *query)
+{
     query->point = query->request->id;
     if (query->request->time > 0)
         TRY(find_point_by_time(query, query->request->time, &query->point));
@@ -117,9 +131,7 @@ static enum err find_point(struct past_query *query)
         return ERR_AHEAD;
     if (query->point < query->segments->first_id)
         return query->point + 1 == query->segments->first_id ? ERR_NONE : ERR_TRUNCATED;
-    TRY(change_reader_time(&query->reader, query->point, &time));
-    query->point += query->reader.walk.left; /* the rest of its put */
-    return ERR_NONE;
+    return extend_to_end_of_put(query);
 }
 
 /* If the time of the earliest point is not known, that of the next change is a time that works. */

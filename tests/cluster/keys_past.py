@@ -85,6 +85,15 @@ def test_the_past_is_exact_across_trims_restarts_and_a_snapshot(sandbox):
     check("past_values_lost" not in log_of(node), "values were given up")
 
 
+def test_a_loaded_log_has_the_same_past(sandbox):
+    source, target = [wait_level(wait_leader(sandbox.cluster(1).nodes)) for _ in range(2)]
+    model, rng, path = Model(), random.Random(3), os.path.join(sandbox.dir, "dump")
+    write_some(source, model, rng, 30)
+    check(run_tool(source, "dump", "--file", path)[0] == 0 and run_tool(target, "load", path)[0] == 0, "the load failed")
+    write_some(target, model, rng, 3)
+    check_past(target, model, rng)
+
+
 def test_random_histories_agree_with_the_model(sandbox):
     """With the short segments of `make rig-build` it passes through many of them."""
     sandbox.only_long("the past across trims")
@@ -128,6 +137,22 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     purge(node, model)
     write_some(node, model, rng, 20)
     check_past(node, model, rng)
+
+
+def test_a_search_that_was_too_slow_succeeds_once_the_keys_are_indexed(sandbox):
+    sandbox.only_long("key sections for the segments of the previous release")
+    cluster, model = sandbox.cluster(1, start=False), Model()
+    node = cluster.nodes[0]
+    start_with(older_programs(PREVIOUS), [node])
+    wait_leader([node])
+    for _ in range(500):
+        model.put(node, [("k%d" % number, b"") for number in range(1000)])
+    model.put(node, [("late", b"")])
+    model.fill_segment(node)
+    wait_for("a sealed file", 60, lambda: sealed_files(node))
+    node.stop()
+    cluster.up()
+    check(scan_at(node, key="late", id=0) == (0, {}), "the key existed")
 
 
 def test_a_log_that_was_trimmed_before_the_upgrade_names_its_earliest_point(sandbox):
