@@ -61,6 +61,13 @@ MUST_USE enum err index_file_read_times(struct store *store, uint64_t changes, s
 /* Reads the whole file and checks each row (in index_reader.c). Errors as index_summary_read. */
 MUST_USE enum err index_file_load(const char *segment_path, struct segment_index *index);
 
+/* Returns true if the file that both were read from has a key section that is corrupt. */
+static inline bool index_file_has_corrupt_keys(const struct index_summary *summary,
+                                               const struct segment_index *index)
+{
+    return summary->keys.is_corrupt || (summary->keys.exists && index->lacks_keys);
+}
+
 /* Removes the .index file durably, because it is damaged or its segment is removed. ERR_IO. */
 MUST_USE enum err index_file_remove(const char *segment_path);
 

@@ -312,6 +312,18 @@ static enum err load_tag(struct index_reader *reader, uint64_t rank, struct segm
     return ERR_NONE;
 }
 
+/* Corrupt keys are left out, because they can be read from the segment again. */
+static enum err load_keys(struct index_reader *reader, struct segment_index *index)
+{
+    index->lacks_keys = reader->keys.store == NULL;
+    enum err err = index->lacks_keys ? ERR_NONE : key_section_load(&reader->keys, &index->keys);
+    if (err != ERR_CORRUPT)
+        return err;
+    segment_keys_close(&index->keys);
+    index->lacks_keys = true;
+    return ERR_NONE;
+}
+
 enum err index_reader_load(struct index_reader *reader, struct segment_index *index)
 {
     struct bytes runs = {0};
@@ -334,9 +346,7 @@ enum err index_reader_load(struct index_reader *reader, struct segment_index *in
     for (uint64_t rank = 0; err == ERR_NONE && rank < reader->tag_count; rank++)
         err = load_tag(reader, rank, index);
     TRY(err);
-    index->lacks_keys = reader->keys.store == NULL;
-    if (!index->lacks_keys)
-        TRY(key_section_load(&reader->keys, &index->keys));
+    TRY(load_keys(reader, index));
     uint64_t hashes = index->next_id - index->first_id + 1;
     bool is_intact = index->hashes.size == hashes * HASH_SIZE &&
                      (index->run_count > 0) == (index->next_id > index->first_id);

@@ -213,7 +213,11 @@ enum err key_summary_read(struct store *store, struct key_summary *summary)
     TRY(store_prepare(store, "SELECT blocks, bloom, crc FROM key_summary", &read));
     enum err err = read_row(store, read, &summary->block_count, &summary->bloom);
     sqlite3_finalize(read);
-    return err;
+    if (err != ERR_CORRUPT)
+        return err;
+    key_summary_close(summary);
+    summary->is_corrupt = true;
+    return ERR_NONE;
 }
 
 bool key_summary_may_match(const struct key_summary *summary, struct key_filter filter)

@@ -18,13 +18,14 @@
 /* What stays in memory. */
 struct key_summary {
     bool exists;
+    bool is_corrupt; /* then it does not exist either, and is built again from the segment */
     uint64_t block_count;
     struct bytes bloom; /* of the keys, and of their first few prefixes that end with a slash */
 };
 
 void key_summary_close(struct key_summary *summary);
 
-/* Returns ERR_CORRUPT or ERR_IO. A missing section is not an error. */
+/* Returns ERR_CORRUPT or ERR_IO. A missing or corrupt section is not an error. */
 MUST_USE enum err key_summary_read(struct store *store, struct key_summary *summary);
 
 /* Returns false if no key of the segment can match. */

@@ -49,7 +49,7 @@ struct segment_index {
     uint32_t list_capacity;
     struct bytes recent; /* the newest struct segment_index_use, oldest first; not in the file */
     struct segment_keys keys;
-    bool lacks_keys; /* it was loaded from a file without them */
+    bool lacks_keys; /* it was loaded from a file without them, or with corrupt ones */
 };
 
 /* `previous_hash` is the change hash at first_id - 1. */

@@ -65,6 +65,9 @@ static enum err handle_damage(enum scrub_damage damage, struct segment_set *segm
     case SCRUB_TIMES_DAMAGED:
         log_error("index_times_damaged", kv_text("path", handle->path));
         return rewrite_index(handle);
+    case SCRUB_KEYS_DAMAGED:
+        log_error("index_keys_damaged", kv_text("path", handle->path));
+        return rewrite_index(handle);
     case SCRUB_LOG_DAMAGED:
         log_error("log_damaged", kv_text("path", handle->path), kv_u64("first", handle->first));
         return ERR_IO;

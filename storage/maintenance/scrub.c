@@ -63,6 +63,7 @@ static enum err check_index(const struct segment_handle *handle, enum scrub_dama
     enum err err = index_file_load(handle->path, &index);
     if (err == ERR_NONE)
         err = index_summary_read(handle->path, &summary);
+    bool has_corrupt_keys = index_file_has_corrupt_keys(&summary, &index);
     segment_index_close(&index);
     if (err == ERR_CORRUPT || err == ERR_NOT_FOUND)
         *damage = SCRUB_INDEX_DAMAGED;
@@ -70,6 +71,8 @@ static enum err check_index(const struct segment_handle *handle, enum scrub_dama
         return err;
     else if (summary.times_damaged)
         *damage = SCRUB_TIMES_DAMAGED;
+    else if (has_corrupt_keys)
+        *damage = SCRUB_KEYS_DAMAGED;
     return ERR_NONE;
 }
 

@@ -21,6 +21,7 @@ enum scrub_damage {
     SCRUB_SEGMENT_DAMAGED, /* a sealed segment */
     SCRUB_INDEX_DAMAGED,   /* the .index of a sealed segment */
     SCRUB_TIMES_DAMAGED,   /* only the times in an .index, which works without them */
+    SCRUB_KEYS_DAMAGED,    /* only its key section, which is built again (key_reindex.h) */
     SCRUB_LOG_DAMAGED,     /* an unsealed segment */
     SCRUB_STATE_DAMAGED,   /* state.db */
 };

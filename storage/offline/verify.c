@@ -237,6 +237,8 @@ static void check_index(struct verify *verify, const char *file, const struct se
         verify_report_damage(verify, name, err, "it cannot be read: %s", err_name(err));
     else if (summary.times_damaged)
         verify_report_damage(verify, name, ERR_CORRUPT, "the times in it are damaged");
+    else if (index_file_has_corrupt_keys(&summary, &index))
+        verify_report_damage(verify, name, ERR_CORRUPT, "the keys in it are corrupt");
     else if (summary.first_index != segment->first || summary.last_index != segment->last)
         verify_report_damage(verify, name, ERR_CORRUPT, "it belongs to other log entries");
     else if (verify->exact && verify->has_index && !agrees_with_log(verify, &index))

@@ -1,6 +1,7 @@
 """Filters by key, reads at an earlier point and histories, against a model."""
 import os
 import random
+import sqlite3
 
 from damage import sealed_files
 from harness import check, log_of, run_tool, wait_for, wait_leader
@@ -137,6 +138,29 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     purge(node, model)
     write_some(node, model, rng, 20)
     check_past(node, model, rng)
+
+
+def test_a_corrupt_key_section_is_rebuilt_from_its_segment(sandbox):
+    """Without the rest of its index, a node with a trimmed log would need a snapshot."""
+    sandbox.only_long("key sections for the segments of the previous release")
+    cluster, model, rng = sandbox.cluster(1), Model(), random.Random(4)
+    node = wait_level(wait_leader(cluster.nodes))
+    write_some(node, model, rng, 20)
+    model.fill_segment(node)
+    model.put(node, [("", b"in the second segment")])
+    path = wait_for("a sealed file", 60, lambda: sealed_files(node))[0] + ".index"
+    for count, table in enumerate(["keys", "key_summary"], 1):
+        node.stop()
+        index = sqlite3.connect(path, isolation_level=None)
+        index.execute("UPDATE %s SET crc = crc + 1" % table)
+        index.close()
+        check(verify(node.data) != 0, "verify does not find it in %s" % table)
+        cluster.up()
+        request(node, "list", prefix="a", limit=1)  # the error starts a scrub
+        wait_for("the key section", 60, lambda: log_of(node).count("event=keys_indexed") == count or
+                 "event=index_d" in log_of(node))
+        check("event=index_d" not in log_of(node), "the whole index was dropped for %s" % table)
+        check_filters(node, model)
 
 
 def test_a_search_that_was_too_slow_succeeds_once_the_keys_are_indexed(sandbox):
