@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "storage/maintenance/retention_plan.h"
-#include "storage/state/deletions.h"
+#include "storage/state/deleted_keys.h"
 #include "storage/state/expiries.h"
 
 /* Adds forgotten_id to the trim in `body`, or to one that removes nothing. */
@@ -15,8 +15,8 @@ static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, st
                                 .settings_index = at->settings_index};
     uint64_t forgotten_id;
     memcpy(cut.hash, at->cut_hash, HASH_SIZE);
-    TRY(deletions_find_forgettable(&state_writer_readable(writer)->tables, at, now_ts,
-                                   &forgotten_id));
+    TRY(deleted_keys_find_forgettable(&state_writer_readable(writer)->tables, at, now_ts,
+                                      &forgotten_id));
     if (forgotten_id == 0)
         return ERR_NONE;
     if (body->size > 0)

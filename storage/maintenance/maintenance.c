@@ -2,7 +2,7 @@
 
 #include "common/log.h"
 #include "storage/file/disk_space.h"
-#include "storage/state/deletions.h"
+#include "storage/state/deleted_keys.h"
 #include "storage/state/state_damage.h"
 
 enum { REPAIR_STEPS = 4 };
@@ -105,7 +105,7 @@ static enum err remove_deletions(struct maintenance *maintenance, struct state_w
     bool done = false;
     enum err err = ERR_NOSPACE;
     if (disk_space_is_free(path, DISK_SPACE_MARGIN_BYTES))
-        err = deletions_remove(&writer->state.tables, writer->written_at.forgotten_id, &done);
+        err = deleted_keys_remove(&writer->state.tables, writer->written_at.forgotten_id, &done);
     if (err == ERR_NOSPACE)
         maintenance->remove_not_before_ms = now_ms + STATE_WRITER_FULL_MS;
     else if (done)

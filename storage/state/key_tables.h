@@ -5,7 +5,7 @@
  *
  * table       id                      ts         content   used by
  * expiries    of a change with a TTL  its end    the TTL   expiries.h
- * deletions   of a deletion           arrival              deletions.h
+ * deletions   of a deletion           arrival              deleted_keys.h
  * replaced    of the next change                 a row     past_values.h
  * purged      of the change                      its row   past_values.h; found by key
  * notes       enum key_note                      numbers */

@@ -1,4 +1,4 @@
-#include "storage/state/deletions.h"
+#include "storage/state/deleted_keys.h"
 
 #include "common/worker.h"
 #include "storage/file/columns.h"
@@ -67,8 +67,8 @@ static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bo
 /* ---- public, in header order ----------------------------------------------------------------- */
 
 /* The time of arrival rises with the ids, so this is a binary search. */
-enum err deletions_find_forgettable(struct key_tables *tables, const struct apply_mark *at,
-                                    uint64_t now_ts, uint64_t *id)
+enum err deleted_keys_find_forgettable(struct key_tables *tables, const struct apply_mark *at,
+                                       uint64_t now_ts, uint64_t *id)
 {
     uint64_t age_ns = at->settings.deleted_s * TABLE_NS_PER_S;
     struct key_row row;
@@ -90,7 +90,7 @@ enum err deletions_find_forgettable(struct key_tables *tables, const struct appl
     return ERR_NONE;
 }
 
-enum err deletions_remove(struct key_tables *tables, uint64_t forgotten_id, bool *done)
+enum err deleted_keys_remove(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     TRY(store_begin(tables->store));
     return key_tables_finish(tables, remove_some(tables, forgotten_id, done));
