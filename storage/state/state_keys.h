@@ -2,7 +2,7 @@
  *
  * The row is kept as clients get it (change.h), because the log may be cut below it; only a large
  * value stays in the log until then (value_ref.h). A deleted key keeps its row, marked as removed,
- * until the deletion is forgotten (deletions.h): otherwise an older change of the key would look
+ * until the deletion is forgotten (deleted_keys.h): otherwise an older change of the key would look
  * like the newest one. Every row has a checksum (S6). Changes that are not written yet are in
  * collection.h. */
 #ifndef STORAGE_STATE_STATE_KEYS_H
