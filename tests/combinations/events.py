@@ -12,12 +12,17 @@ ACCOUNT_COUNT = 10
 # ---- writing ----
 
 
-def transfer(play):
+def transfer(play, closes_one=False):
     """One put that distributes the balances of some accounts among others, and deletes those that become empty."""
     held, random = balances(play.world.log.state()), play.random
     keys = [ACCOUNTS + str(number) for number in random.sample(range(ACCOUNT_COUNT), 3 if held else ACCOUNT_COUNT)]
+    if closes_one:
+        closed = random.choice(sorted(held))
+        keys = [closed] + [key for key in keys if key != closed]
     amount = sum(held.get(key, 0) for key in keys) if held else TOTAL
     limits = [0, *sorted(random.choice((0, *random.choices(range(amount + 1), k=3))) for _ in keys[1:]), amount]
+    if closes_one:
+        limits[1] = 0
     play.put_keys([Draft(key, (), "%d:%s" % (end - begin, play.new_data()) if end > begin else "", end == begin)
                    for key, begin, end in zip(keys, limits, limits[1:])])
 
@@ -84,6 +89,12 @@ def trim_log(play):
 
 
 def trim(play):
+    """A watcher is often away meanwhile, and misses the deletion of an account."""
+    if play.watching and play.random.random() < 0.6:
+        transfer(play)
+        play.watching.catch_up()
+        play.watching.kill()
+        transfer(play, closes_one=True)
     writes(play)
     trim_log(play)
 

@@ -110,7 +110,7 @@ class Synced(NamedTuple):
 
     id: int
     cursor: str      # store it with the copy; watch(prefix, cursor) continues from here
-    stale: bool      # the node has no leader, so the cluster may have newer changes
+    stale: bool      # the node has no leader or has fallen behind it, so the cluster may have newer changes
 
 
 WatchEvent = Union[Reset, Change, Synced]
