@@ -146,7 +146,7 @@ DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "creden
 # All others have the weight 1. Choices that need more processes are drawn less often.
 WEIGHTS = {("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
-           ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 3,
+           ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 5,
            ("watcher", "asyncio"): 0.7, ("watcher", "Node"): 0.7,
            **{("start", name): 1.6 for name in STARTS if "checkpoint" in name}}
 

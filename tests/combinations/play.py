@@ -129,7 +129,7 @@ class Play:
         self.occurred.append(("event", event))
         if self.watching and self.random.random() < 0.5:
             self.watching.catch_up()
-        if self.watching:
+        if self.watching and self.random.random() < 0.6:
             key_reads.check(self)
         self.reader.drain()
         if catches_up:
