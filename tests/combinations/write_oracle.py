@@ -140,7 +140,8 @@ class WriteOracle:
         if any(reason in answer.detail for reason in reasons):
             return
         rivals = [other.write for other in attempts if other is not attempt and write.name is other.write.name]
-        rivals = (rivals if write.name else []) + ([write] if answer.is_late else [])
+        may_have_retried = answer.is_late or UNKNOWN in attempt.excuses  # a lost connection causes a retry too
+        rivals = (rivals if write.name else []) + ([write] if may_have_retried else [])
         if "another attempt" not in answer.detail or not any(validator.reasons_for(one.drafts) for one in rivals):
             raise Fault("rejected without the reason", "the validator said %s; %s" % (reasons, describe(attempt)))
 
