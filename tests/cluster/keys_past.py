@@ -90,7 +90,8 @@ def test_a_loaded_log_has_the_same_past(sandbox):
     source, target = [wait_level(wait_leader(sandbox.cluster(1).nodes)) for _ in range(2)]
     model, rng, path = Model(), random.Random(3), os.path.join(sandbox.dir, "dump")
     write_some(source, model, rng, 30)
-    check(run_tool(source, "dump", "--file", path)[0] == 0 and run_tool(target, "load", path)[0] == 0, "the load failed")
+    check(run_tool(source, "dump", "--file", path)[0] == 0, "the dump failed")
+    check(run_tool(target, "load", path)[0] == 0, "the load failed")
     write_some(target, model, rng, 3)
     check_past(target, model, rng)
 
@@ -131,7 +132,7 @@ def test_segments_of_the_previous_release_get_a_key_section(sandbox):
     node.stop()
     cluster.up()
     wait_level(node)
-    check_filters(node, model)
+    check(list_ids(node, prefix="a/") == model.ids(lambda key: key.startswith("a/")), "list before the section exists")
     wait_for("the key section", 60, lambda: "event=keys_indexed" in log_of(node))
     check_filters(node, model)
     check_past(node, model, rng)
@@ -180,6 +181,7 @@ def test_a_search_that_was_too_slow_succeeds_once_the_keys_are_indexed(sandbox):
 
 
 def test_a_log_that_was_trimmed_before_the_upgrade_names_its_earliest_point(sandbox):
+    sandbox.only_long("the upgrade of segments that are not trimmed")
     cluster, model = sandbox.cluster(1, start=False), Model()
     node = cluster.nodes[0]
     start_with(older_programs(PREVIOUS), [node])

@@ -78,7 +78,7 @@ def test_the_commands_of_the_readme_work_after_deletions_and_a_trim(sandbox):
     Lamps(node, "config").burst(100)
     trim_past(node, 1)
     for line in lines:
-        done = shell(sandbox, node, line)
+        done = shell(sandbox, node, line.replace(" watch ", " watch --once "))
         is_from_the_start = " list " in line or " follow " in line
         check(done.returncode == (7 if is_from_the_start else 0), "%s: %r" % (line, done))
         if is_from_the_start:  # the error says where to start

@@ -11,6 +11,7 @@ import subprocess
 from checkpointing import state_in
 from gateway_kit import trim, write
 from harness import ROOT, Skipped, ask, ask_until, check, tool, wait_for
+from keys_kit import wait_level
 from network import ip
 
 CLONE_NEWNET = 0x40000000
@@ -87,6 +88,16 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     shown = site.run(site.take("client list"))
     check(key[:20] in shown, "the revoked key %s is not shown: %s" % (key, shown))
     site.run(sign)
+
+    for _ in range(2):
+        site.run(site.take("sign ca client web"))
+    web = "changeagent --credentials ca/web.cred "
+    wait_level(site)
+    site.run(web + "put up --key services/web/3")
+    check("synced" in site.run(web + "watch flags/ --once -o ndjson"), "it cannot watch its prefix")
+    check("--read-keys" in site.run(web + "watch coke/ --once", code=1), "the error does not name the flag")
+    site.run(site.take("validator set flags"))
+    site.run(site.take("rule set --prefix"))
 
     trim(site, write(site, {"key": "coke/a", "tags": ["coke/a"], "data": "kept"}))
     site.run(site.take("authority new ca2"))

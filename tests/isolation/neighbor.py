@@ -52,7 +52,8 @@ class Neighbor:
             inherits = chance.random() < 0.5 and self.world.level >= 3
             return {"key": key, "delete": True, **({} if inherits else {"tags": tags})}
         if HAS_KEYS and "/" in key and chance.random() < 0.2:
-            return {"key": key, "data": secret(chance), "headers": {"changeagent-ttl": str(chance.randint(9999, 99999))}}
+            return {"key": key, "data": secret(chance),
+                    "headers": {"changeagent-ttl": str(chance.randint(9999, 99999))}}
         optional = {"key": key, "type": chance.randrange(9), "headers": {secret(chance)[:20]: secret(chance)},
                     "ctype": "text/" + secret(chance)[:20]}
         return {"tags": tags, "data": secret(chance),

@@ -137,7 +137,8 @@ class Draw:
         body = "" if route.method == "GET" else BODIES[route.name](self)
         if body:
             headers["Content-Type"] = "application/json"
-        may_be_head = route.method == "GET" and route.right != "ALL" and route.name != "watch" and "Accept" not in headers
+        may_be_head = route.method == "GET" and route.right != "ALL" and route.name != "watch"
+        may_be_head = may_be_head and "Accept" not in headers
         is_head = may_be_head and self.chance.random() < 0.1
         return {"method": "HEAD" if is_head else route.method, "headers": headers, "body": body,
                 "path": path + ("?" + urllib.parse.urlencode(query, True, "/*") if query else "")}
