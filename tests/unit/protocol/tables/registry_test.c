@@ -44,7 +44,11 @@ TEST(the_columns_start_with_the_key_and_cover_the_row_without_padding)
             CHECK(column->rule != NULL || column->use == COLUMN_READ_ONLY);
             CHECK(column->type != COLUMN_U64 || column->size == sizeof(uint64_t));
             CHECK(column->type != COLUMN_FLAG || !is_in_row);
-            row_size += is_in_row ? column->size : 0;
+            const struct column *first = def->columns; /* alternatives share a member */
+            while (first->offset != column->offset)
+                first++;
+            CHECK(first->size == column->size);
+            row_size += is_in_row && first == column ? column->size : 0;
         }
         CHECK(row_size == def->row_size);
     }
