@@ -196,6 +196,24 @@ static enum err read_block(struct key_cursor *cursor, uint64_t block)
     return cursor->block == block ? read_record(cursor) : ERR_CORRUPT;
 }
 
+/* `step` numbers the steps of a binary search like the nodes of a heap. */
+static enum err is_block_below(struct key_cursor *cursor, uint64_t block, uint64_t step,
+                               struct span key, bool *is_below)
+{
+    struct key_probe *probe = step < KEY_SECTION_PROBES ? &cursor->section->probes[step] : NULL;
+    struct span first = probe != NULL ? SPAN(probe->bytes, probe->size) : (struct span){0};
+    if (span_starts_with(key, first)) { /* it is not known, or the rest of it decides */
+        TRY(read_block(cursor, block));
+        first = cursor->key;
+    }
+    *is_below = span_compare(first, key) < 0;
+    if (probe != NULL && probe->size == 0) {
+        probe->size = (uint8_t)min_u64(first.size, sizeof probe->bytes);
+        memcpy(probe->bytes, first.data, probe->size);
+    }
+    return ERR_NONE;
+}
+
 /* ---- public, in header order ----------------------------------------------------------------- */
 
 void key_summary_close(struct key_summary *summary)
@@ -265,10 +283,12 @@ void key_cursor_close(struct key_cursor *cursor)
 enum err key_cursor_seek(struct key_cursor *cursor, struct span key)
 {
     uint64_t low = 0, high = cursor->section->block_count;
-    while (high - low > 1) { /* the record is in block `low`, or begins the next one */
+    for (uint64_t step = 1; high - low > 1;) { /* it is in block `low`, or begins the next one */
         uint64_t middle = low + (high - low) / 2;
-        TRY(read_block(cursor, middle));
-        if (span_compare(cursor->key, key) < 0)
+        bool is_below;
+        TRY(is_block_below(cursor, middle, step, key, &is_below));
+        step = 2 * step + is_below;
+        if (is_below)
             low = middle;
         else
             high = middle;

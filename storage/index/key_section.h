@@ -37,11 +37,20 @@ MUST_USE enum err key_section_write(struct store *store, const struct segment_ke
 
 /* ---- reading; the errors are ERR_CORRUPT and ERR_IO ------------------------------------------ */
 
+enum { KEY_SECTION_PROBES = 256 };
+
+/* The beginning of the first key of a block. */
+struct key_probe {
+    uint8_t size; /* 0: the block was not read yet */
+    uint8_t bytes[31];
+};
+
 /* To open it, zero it and set the first three fields. */
 struct key_section {
     struct store *store; /* borrowed; NULL: the file has no section */
     uint64_t block_count, change_count;
     sqlite3_stmt *read;
+    struct key_probe probes[KEY_SECTION_PROBES]; /* the first steps of every binary search */
 };
 
 void key_section_close(struct key_section *section);

@@ -8,6 +8,13 @@
 
 enum { NONE = UINT32_MAX, YIELD_COMPARISONS = 1 << 14 };
 
+/* A search for a prefix skips the groups in which no key has its first byte and its paths. */
+enum { GROUP_OFFSETS = 256, GROUP_BITS = 512, PATH_BYTES_MAX = 64 };
+
+struct path_filter {
+    uint64_t words[GROUP_BITS / 64];
+};
+
 struct key_use {
     uint32_t number, previous;
 };
@@ -29,6 +36,42 @@ static void extend(struct bytes *array, size_t size)
         return;
     memset(bytes_reserve(array, size - array->size), 0xff, size - array->size);
     array->size = size;
+}
+
+static struct path_filter paths_of(struct span key)
+{
+    struct path_filter filter = {0};
+    uint32_t hash = 0;
+    for (size_t i = 0; i < key.size && i < PATH_BYTES_MAX; i++) {
+        hash = (hash + key.data[i]) * 2654435761u;
+        uint32_t bit = (hash >> 16) % GROUP_BITS;
+        if (i == 0 || key.data[i] == '/')
+            filter.words[bit / 64] |= UINT64_C(1) << bit % 64;
+    }
+    return filter;
+}
+
+/* The bits are stored inverted, because extend() fills with ones. */
+static struct path_filter *missing_paths(const struct segment_keys *keys, uint32_t offset)
+{
+    return (struct path_filter *)(void *)keys->paths.data + offset / GROUP_OFFSETS;
+}
+
+static void add_paths(struct segment_keys *keys, struct span key, uint32_t offset)
+{
+    const struct path_filter added = paths_of(key);
+    extend(&keys->paths, ((size_t)offset / GROUP_OFFSETS + 1) * sizeof added);
+    for (size_t i = 0; i < COUNT_OF(added.words); i++)
+        missing_paths(keys, offset)->words[i] &= ~added.words[i];
+}
+
+static bool lacks_paths(const struct segment_keys *keys, uint32_t offset,
+                        const struct path_filter *wanted)
+{
+    uint64_t missing = 0;
+    for (size_t i = 0; i < COUNT_OF(wanted->words); i++)
+        missing |= missing_paths(keys, offset)->words[i] & wanted->words[i];
+    return missing != 0;
 }
 
 /* ---- sorting --------------------------------------------------------------------------------- */
@@ -80,6 +123,7 @@ void segment_keys_close(struct segment_keys *keys)
     string_table_close(&keys->names);
     bytes_close(&keys->newest);
     bytes_close(&keys->uses);
+    bytes_close(&keys->paths);
 }
 
 void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offset)
@@ -93,6 +137,7 @@ void segment_keys_add(struct segment_keys *keys, struct span key, uint32_t offse
     extend(&keys->uses, ((size_t)offset + 1) * sizeof(struct key_use));
     uses_of(keys)[offset] = (struct key_use){number, newest_of(keys)[number]};
     newest_of(keys)[number] = offset;
+    add_paths(keys, key, offset);
 }
 
 void segment_keys_offsets(const struct segment_keys *keys, uint32_t number, uint32_t from,
@@ -120,10 +165,14 @@ void segment_keys_find(const struct segment_keys *keys, struct key_filter filter
         return;
     }
     const struct key_use *uses = uses_of(keys);
-    for (uint32_t at = from; at < keys->uses.size / sizeof *uses; at++)
-        if (uses[at].number != NONE &&
-            key_filter_matches(filter, string_table_text(&keys->names, uses[at].number)))
+    const struct path_filter wanted = paths_of(filter.text);
+    for (uint32_t at = from; at < keys->uses.size / sizeof *uses; at++) {
+        if (at % GROUP_OFFSETS == 0 && lacks_paths(keys, at, &wanted))
+            at += GROUP_OFFSETS - 1;
+        else if (uses[at].number != NONE &&
+                 key_filter_matches(filter, string_table_text(&keys->names, uses[at].number)))
             bytes_append(offsets, &at, sizeof at);
+    }
 }
 
 uint32_t *segment_keys_sort(const struct segment_keys *keys)
