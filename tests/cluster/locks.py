@@ -1,5 +1,6 @@
 """`changeagent lock`: commands never overlap, whatever happens to their holders and to the cluster."""
 import collections
+import json
 import os
 import pty
 import select
@@ -7,6 +8,7 @@ import signal
 import subprocess
 
 from harness import check, leader_of, run_tool, tool, wait_for, wait_leader
+from trust import COMMAND, Node, run
 
 # The work is done by a grandchild that ignores SIGTERM. It appends its fence to `log` until it is told to finish.
 JOB = """trap '' TERM
@@ -112,6 +114,21 @@ def test_lock_runs_a_command_and_releases_the_key(sandbox):
     turn = next_turn(sandbox)
     holder.kill()
     wait_gone(turn.group)
+
+
+def test_lock_is_acquired_by_a_client_that_cannot_see_its_release(sandbox):
+    node = Node(sandbox)
+    run("authority", "sign", node.authority.dir, "client", "web", "--read", "config", "--write-keys", "jobs/")
+    node.run("operator", "put", "held", "--key", "jobs/a", "--ttl", "1h")
+
+    def failed_puts():
+        return json.loads(node.run("operator", "status", "-o", "json"))["processes"]["api"]["puts_refused"]
+    before = failed_puts()
+    waiter = sandbox.run([COMMAND, "lock", "jobs/a", "--ttl", "1h", "-e", node.api,
+                          "--credentials", node.authority.file("web"), "--", "true"])
+    wait_for("the first attempt", 60, lambda: failed_puts() > before)
+    node.run("operator", "delete", "jobs/a")
+    check(waiter.wait(25) == 0, "the lock was not acquired")  # a client that sees the key tries again after 30 s
 
 
 def test_lock_gives_its_command_the_terminal(sandbox):

@@ -82,13 +82,15 @@ static void wait_until(struct lock *lock, uint64_t until_ms)
             lock->signal = (int)info.ssi_signo;
 }
 
-/* Returns when the key was deleted after change `id`, or when it is time to try again anyway. */
+/* Returns when the key was deleted after change `id`, or when it is time to try again anyway. A
+ * client that may read only some tags may not see the deletion, so it waits long only once it has
+ * seen a change of the holder. */
 static void wait_for_deletion(struct lock *lock, uint64_t id)
 {
-    const struct ca_follow_options options = {.since = id};
+    const struct ca_follow_options options = {.since = id - 1};
     const struct ca_key_filter filter = {.key = lock->key};
     struct ca_follow *follow = NULL;
-    uint64_t start_ms = clock_now_ms(), end_ms = start_ms + RECHECK_MS;
+    uint64_t start_ms = clock_now_ms(), end_ms = start_ms + TICK_MS;
     enum ca_code code = ca_follow_open_keys(lock->ca, &options, &filter, &follow);
     while (lock->signal == 0 && clock_now_ms() < end_ms) {
         const struct ca_row *row = NULL;
@@ -96,8 +98,8 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
             code = ca_follow_next(follow, 0, &row);
         if (code == CA_OK && row->removes)
             break;
-        if (code != CA_OK && code != CA_AGAIN) /* the log may be trimmed, or closed to us */
-            end_ms = start_ms + TICK_MS;
+        if (code != CA_AGAIN) /* after an error, the log may be trimmed, or closed to us */
+            end_ms = start_ms + (code == CA_OK ? RECHECK_MS : TICK_MS);
         if (code != CA_OK)
             wait_until(lock, end_ms);
     }
