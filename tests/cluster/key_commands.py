@@ -198,8 +198,12 @@ def test_key_commands_reject_bad_input(sandbox):
 def test_key_commands_need_only_permissions_by_key_and_name_the_writer(sandbox):
     node = Node(sandbox)
     run("authority", "sign", node.authority.dir, "client", "billing", "--read-keys", "b/", "--write-keys", "b/")
-    for words in ("put x --key b/k", "put y --key b/k", "put z --key b/new", "rollback b/ --to 1 --yes",
-                  "diff b/ --from 1", "watch b/ --once", "follow --key b/k -n 1 --since-time -1d",
+    node.run("operator", "put", "x", "--key", "b/theirs", "--tag", "other")
+    node.run("billing", "rollback", "b/", "--to", "0", "--yes")
+    deletion = json.loads(node.run("operator", "get", "2", "-o", "json"))
+    same((deletion["delete"], deletion["tags"]), (True, ["other"]))
+    for words in ("put x --key b/k", "put y --key b/k", "put z --key b/new", "rollback b/ --to 3 --yes",
+                  "diff b/ --from 3", "watch b/ --once", "follow --key b/k -n 1 --since-time -1d",
                   "lock b/job --ttl 1h -- true"):
         node.run("billing", *words.split())
     node.run("billing", "get", "b/job", code=3)

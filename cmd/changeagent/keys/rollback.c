@@ -41,14 +41,14 @@ static bool fits(const struct rollback *rollback)
     return rollback->count <= CHANGES_MAX && rollback->size <= change_limits_default.body_bytes_max;
 }
 
+/* A deletion inherits the tags of its key. Naming them would need permission to write them. */
 static void add_change(struct rollback *rollback, const struct difference *difference)
 {
-    const struct ca_row *row = difference->to != NULL ? difference->to : difference->from;
-    struct change change = {
-        .has_key = true, .key = difference->key, .removes = difference->to == NULL};
-    for (uint32_t i = 0; i < row->tag_count; i++)
-        change.tags.at[change.tags.count++] = span_of(row->tags[i]);
-    if (!change.removes) {
+    const struct ca_row *row = difference->to;
+    struct change change = {.has_key = true, .key = difference->key, .removes = row == NULL};
+    if (row != NULL) {
+        for (uint32_t i = 0; i < row->tag_count; i++)
+            change.tags.at[change.tags.count++] = span_of(row->tags[i]);
         change.type = row->type;
         change.ctype = span_of(row->ctype);
         change.headers = span_of(row->headers);
