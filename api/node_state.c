@@ -28,6 +28,8 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     struct node_state *state = &api->state;
     const struct message_leader_is *is = &message->leader_is;
     bool leader_changed = is->epoch != state->epoch || !state->consensus_up;
+    if (leader_changed)
+        writes_flush(api); /* with the epoch that they were proposed in */
     /* Before the new commit index is known: up to the old one, all may be applied by now. */
     node_state_update(api);
     state->consensus_up = true;

@@ -37,6 +37,7 @@ static void send_proposals(struct api *api)
 {
     struct message message = {.type = MESSAGE_PROPOSE};
     message.propose.records = bytes_span(&api->proposals);
+    message.propose.epoch = api->state.epoch;
     enum err err = link_send(&api->consensus, 0, &message);
     if (err != ERR_NONE) /* they are proposed again when consensus is back */
         log_warn("propose_failed", kv_err(err));

@@ -219,6 +219,7 @@ struct raft {
     bool nack_pending;
     uint64_t nack_index, nack_term;
     struct bytes forward, forward_sent;
+    uint64_t forward_epoch; /* in which `forward` was filled */
 
     /* leader */
     uint64_t round;      /* number of the last APPEND */

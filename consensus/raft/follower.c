@@ -274,6 +274,7 @@ void follower_on_propose(struct raft *raft, const struct raft_input *in)
             sent = true;
         }
         bytes_append_span(&raft->forward, record);
+        raft->forward_epoch = raft->epoch;
     }
     raft->dirty = true;
 }
@@ -321,6 +322,14 @@ static void send_appended(struct raft *raft, bool ok)
         reply->hint_term = raft->nack_term;
     }
     reply->commit_index = raft->commit;
+}
+
+void follower_after_step(struct raft *raft)
+{
+    if (raft->forward.size == 0 || raft->forward_epoch == raft->epoch)
+        return;
+    core_refuse(raft, RAFT_SELF, NULL, bytes_span(&raft->forward), ERR_NO_LEADER);
+    bytes_clear(&raft->forward);
 }
 
 static void flush_forward(struct raft *raft)

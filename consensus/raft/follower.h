@@ -24,4 +24,7 @@ void follower_accept_leader(struct raft *raft, const struct raft_input *in);
  * silent. */
 void follower_check_cluster(struct raft *raft, const struct peer_head *head);
 
+/* Refuses the proposals that were to be forwarded in an epoch that has ended. */
+void follower_after_step(struct raft *raft);
+
 #endif

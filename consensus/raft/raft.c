@@ -253,9 +253,16 @@ static enum raft_column column_of(struct raft *raft, const struct raft_input *in
     return column;
 }
 
+/* The api repeats all its proposals in order when it learns of the new epoch. */
+static bool is_of_earlier_epoch(const struct raft *raft, const struct message_propose *propose)
+{
+    return propose->epoch != 0 && propose->epoch != raft->epoch;
+}
+
 /* After each step: what had to wait for the ballot is sent as soon as the ballot is durable. */
 static void finish(struct raft *raft)
 {
+    follower_after_step(raft);
     transfer_after_step(raft);
     read_index_after_step(raft);
     put_checks_after_step(raft);
@@ -382,7 +389,9 @@ void raft_step(struct raft *raft, const struct raft_input *in, struct raft_outpu
     bytes_clear(&raft->txids);
     bytes_clear(&raft->scopes);
     enum raft_column column = column_of(raft, in);
-    if (column != ON_COUNT)
+    if (column == ON_PROPOSE && is_of_earlier_epoch(raft, &in->message->propose))
+        follower_refuse_propose(raft, in);
+    else if (column != ON_COUNT)
         rules[raft->role][column](raft, in);
     if (raft->failed)
         return;

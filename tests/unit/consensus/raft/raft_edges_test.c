@@ -177,7 +177,7 @@ TEST(what_is_forwarded_in_one_step_is_bounded)
     CHECK(kit_out(&kit, MESSAGE_REFUSED, 0)->refused.txids.size == 4 * TXID_SIZE);
     kit_flush(&kit);
     CHECK(kit_out(&kit, MESSAGE_FORWARD, 0) != NULL);
-    struct message propose = {.type = MESSAGE_PROPOSE, .propose = {SPAN_TEXT("no record")}};
+    struct message propose = {.type = MESSAGE_PROPOSE, .propose.records = SPAN_TEXT("no record")};
     kit_tell(&kit, INPUT_PROPOSE, &propose);
     kit_flush(&kit);
     CHECK(kit_out(&kit, MESSAGE_FORWARD, 0) == NULL);

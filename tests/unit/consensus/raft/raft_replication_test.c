@@ -316,6 +316,29 @@ TEST(a_follower_forwards_once_a_turn)
     kit_close(&kit);
 }
 
+/* They would overtake the earlier proposals that the old leader has lost. */
+TEST(proposals_for_an_earlier_leader_do_not_reach_the_next_one)
+{
+    struct kit kit;
+    SCOPED(bytes) records = {0};
+    kit_open(&kit);
+    struct message append = kit_append(&kit, SLOT_3, 1, (struct span){0});
+    kit_peer(&kit, SLOT_3, &append);
+    entry_encode(&(struct entry){.kind = ENTRY_DATA}, &records);
+    struct message late = {.type = MESSAGE_PROPOSE,
+                           .propose = {bytes_span(&records), kit.raft->epoch}};
+    kit_tell(&kit, INPUT_PROPOSE, &late); /* it waits for the end of the turn */
+    append = kit_append(&kit, SLOT_2, 2, (struct span){0});
+    kit_peer(&kit, SLOT_2, &append);
+    CHECK(kit_out(&kit, MESSAGE_REFUSED, 0) != NULL);
+    kit_tell(&kit, INPUT_PROPOSE, &late);
+    const struct message *refused = kit_out(&kit, MESSAGE_REFUSED, 0);
+    CHECK(refused && span_is(refused->refused.error, "E_NO_LEADER"));
+    kit_flush(&kit);
+    CHECK(kit_out(&kit, MESSAGE_FORWARD, 0) == NULL);
+    kit_close(&kit);
+}
+
 TEST(a_forward_to_one_that_does_not_lead_comes_back)
 {
     struct kit kit;
@@ -528,6 +551,7 @@ TEST_MAIN(T(an_idle_leader_sends_half_as_many_heartbeats),
           T(a_leader_that_hears_no_quorum_steps_down), T(a_leader_whose_disk_hangs_steps_down),
           T(a_low_disk_refuses_writes_and_a_full_one_the_lead), T(only_puts_may_be_proposed),
           T(what_waits_is_bounded), T(a_follower_forwards_once_a_turn),
+          T(proposals_for_an_earlier_leader_do_not_reach_the_next_one),
           T(a_forward_to_one_that_does_not_lead_comes_back),
           T(small_batches_wait_for_the_one_on_its_way), T(old_entries_are_fetched_for_a_slow_peer),
           T(a_page_that_ends_before_what_is_wanted_is_enough))

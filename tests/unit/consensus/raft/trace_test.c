@@ -96,7 +96,7 @@ TEST(words_of_others_do_not_break_a_line)
     kit_open(&kit);
     kit_flush(&kit);
     core_warn(kit.raft, "a \"quote\", a \\, a \n and more: \x01 é");
-    struct message propose = {.type = MESSAGE_PROPOSE, .propose = {SPAN_TEXT("no record")}};
+    struct message propose = {.type = MESSAGE_PROPOSE, .propose.records = SPAN_TEXT("no record")};
     json_t *line =
         line_of(&kit, &trace, (struct raft_input){.kind = INPUT_PROPOSE, .message = &propose});
     const json_t *outs = json_object_get(line, "out");
