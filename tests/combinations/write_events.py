@@ -56,7 +56,7 @@ def conditions(play):
     for _ in range(4):
         write = play.new_write(play.random.random() < 0.15, condition=draw_condition(play, key), key=key)
         if play.random.random() < 0.25:
-            write.drafts = [Draft(key, write.drafts[0].tags, "", True)]
+            write.drafts = [Draft(key, write.drafts[0].tags or None, "", True)]  # without tags it inherits
         play.writing.send(write)
         if write.name and play.random.random() < 0.3:
             play.writing.send(write)
