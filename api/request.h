@@ -47,7 +47,7 @@ struct read_query {
     uint64_t wait_for_id; /* must be applied here first; 0: nothing */
     uint64_t block_ms;    /* long poll: how long to wait for the first match */
     bool linearizable;    /* all that was acknowledged before must be applied here first */
-    uint64_t max_lag_ms;  /* but for the last so many ms of it; 0: really all */
+    uint64_t max_lag_ms;  /* except what is at most this old; 0: no exception */
     bool by_key;          /* it reads the collection; for get and scan `keys` is the query */
     bool counts_only;     /* the changes of `read` are only counted */
     bool exact;           /* counts_only: and each is read for its size */

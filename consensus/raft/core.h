@@ -225,7 +225,7 @@ struct raft {
     uint64_t round;      /* number of the last APPEND */
     uint64_t term_first; /* index of the first entry of the own term */
     bool clock_suspected;
-    bool disk_transfer_tried;       /* because the own disk is full */
+    bool disk_transfer_tried;       /* because the local disk is full */
     uint64_t cut_due_ms, cut_index; /* index of the last cut or expiry in this term */
     uint64_t elected_ms;
     uint64_t feature_level;             /* applied here; 0: storage has not reported it */

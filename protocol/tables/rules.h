@@ -38,7 +38,7 @@ struct rules {
 
 extern const struct table_def rules_table;
 
-/* Lends the selector without its padding. */
+/* Returns the selector without its padding. It is borrowed from the rule. */
 struct span rule_tag(const struct rule *rule);
 
 /* Appends a body. Numbers that are RULE_UNCHANGED are left out. */

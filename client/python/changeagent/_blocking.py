@@ -308,7 +308,7 @@ class Follower(_Events[Change]):
 
     @property
     def cursor(self) -> str:
-        """The position after the last change. It also moves over changes that do not match: store it now and then.
+        """The position after the last change. It also passes changes that do not match, so store it regularly.
         Empty: it is not known yet."""
         self._session.check_process()
         with self._session.loop.lock:

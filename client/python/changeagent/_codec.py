@@ -184,7 +184,7 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
         return ONE_CHANGE + encode_change(changes[0])
     encoded = [encode_change(change) for change in changes]
     has_ttl = any(change.headers and TTL_HEADER in change.headers for change in changes)
-    parts = [bytes((0x81 + bool(expect) + deadline + has_ttl,))]  # a map of so many fields
+    parts = [bytes((0x81 + bool(expect) + deadline + has_ttl,))]  # the map header with the number of fields
     if deadline:
         parts += [pack("deadline"), pack(2 ** 64 - 1)]
     if expect:
