@@ -41,6 +41,12 @@ static bool is_limited(const struct api *api, const struct usage *usage)
     return usage->limits.at[LIMIT_CPU_PERCENT] < CPU_UNLIMITED_PERCENT && is_contended(api, usage);
 }
 
+bool cpu_limits_is_competing(struct api *api, const struct frontend_route *route)
+{
+    const struct usage *usage = limits_usage(api, route);
+    return usage != NULL && is_limited(api, usage);
+}
+
 static bool has_costly_queries(const struct api *api, const struct usage *usage)
 {
     return cpu_stalls_wait_ms(&usage->queries.stalls, now_ms(api)) > 0;

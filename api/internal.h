@@ -198,8 +198,9 @@ typedef void request_handler(struct api *api, const struct frontend_route *route
 
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
                 struct message *message);
-/* As reply_send, but the client's permissions for the key or prefix of the read apply. */
-void reply_to_read(struct api *api, const struct pending_read *pending, struct message *message);
+/* As reply_send, but the client's permissions for the key or prefix of the read apply. Returns
+ * false if the reply was lost, or is an error. */
+bool reply_to_read(struct api *api, const struct pending_read *pending, struct message *message);
 /* `detail` may be NULL: then the sentence of the error is sent. */
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum err err, const char *detail);
@@ -344,6 +345,9 @@ bool stream_limits_on_subscription(struct api *api, const struct frontend_subscr
 /* ---- cpu_limits.c ---------------------------------------------------------------------------- */
 
 request_handler cpu_limits_note_request;
+
+/* Returns true if the client has a share of the CPU time, and another client is active. */
+bool cpu_limits_is_competing(struct api *api, const struct frontend_route *route);
 
 /* Returns false, and sends the error, if the put is large and the client has used up its time for
  * rejected ones. If the put is rejected later in its checks, pass `*began_us` on. */

@@ -11,6 +11,8 @@
 /* A larger page goes through storage, where it counts toward the client's CPU time. */
 enum { MEMORY_PAGE_BYTES = 128 << 10 };
 
+enum { PAGE_OVERHEAD_BYTES = 256 }; /* about the size of a reply without changes */
+
 /* ---- queries --------------------------------------------------------------------------------- */
 
 /* A long poll has moved `read.since` past the changes that did not match. */
@@ -115,19 +117,38 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->cursor = SPAN(api->texts.a, cursor_print(&cursor, api->texts.a));
 }
 
-/* Returns false, without a reply, if the watch is to wait for a change. */
+/* The size of a page bounds what a client that does not read is sent. A client that competes for
+ * CPU time must ask for each page, because that is how it is charged. */
+static bool may_push(struct api *api, const struct pending_read *pending,
+                     const struct message_watch_page *page)
+{
+    return pending->query.push && page->synced && !page->reset && !page->stale &&
+           pending->pushed_bytes < pending->query.read.bytes &&
+           !cpu_limits_is_competing(api, &pending->route);
+}
+
+/* Returns false if the watch is to wait for a change after `position`: either nothing has changed,
+ * or the reply has announced another one. */
 static bool reply_to_watch(struct api *api, struct pending_read *pending,
                            const struct message_watch_read *read,
                            const struct watch_position *position, uint64_t cpu_us)
 {
     struct message reply;
+    struct message_watch_page *page = &reply.watch_page;
     bool is_quiet = read->synced && !read->reset && read->count == 0;
-    if (is_quiet && pending->poll_until_ms > api->base.loop.now_ms &&
-        position->history == pending->query.watch.history)
+    bool may_wait = pending->poll_until_ms > api->base.loop.now_ms &&
+                    position->history == pending->query.watch.history;
+    if (is_quiet && may_wait)
         return false;
     answer_watch(api, read, position, &reply);
-    reply.watch_page.cpu_us = cpu_us;
-    finish(api, pending, &reply);
+    page->cpu_us = cpu_us;
+    page->since = pending->pushed_id;
+    pending->pushed_id = page->id;
+    pending->pushed_bytes += PAGE_OVERHEAD_BYTES + read->rows.size;
+    page->more = may_wait && may_push(api, pending, page);
+    if (reply_to_read(api, pending, &reply) && page->more)
+        return false;
+    pending_reads_remove(&api->pending_reads, pending);
     return true;
 }
 

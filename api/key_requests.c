@@ -49,7 +49,7 @@ static struct refusal read_position(const struct message_watch_keys *watch, stru
 struct refusal key_requests_watch(const struct node_state *state,
                                   const struct message_watch_keys *watch, struct read_query *out)
 {
-    *out = (struct read_query){.limit_us = watch->limit_us};
+    *out = (struct read_query){.limit_us = watch->limit_us, .push = watch->push};
     struct refusal refusal = set_page(watch->limit, REQUEST_LIMIT_MAX, watch->bytes, out);
     if (watch->block_ms > REQUEST_BLOCK_MAX_MS)
         return REFUSED(ERR_LIMIT, "block_ms: at most 60000");

@@ -62,6 +62,7 @@ struct pending_read {
     struct poll_term *terms;                           /* of a long poll */
     uint32_t term_count;
     uint64_t matched_id; /* of a change that may match, and came while storage was asked */
+    uint64_t pushed_id, pushed_bytes; /* of a watch: its last reply, and all of them together */
 };
 
 struct pending_reads {

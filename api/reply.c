@@ -1,15 +1,15 @@
 /* reply.c - sends replies and errors to clients. */
 #include "api/internal.h"
 
-static void send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
+static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
                           struct span key, struct message *message)
 {
     message->request = request;
     if (!limits_check_reply(api, route, message))
-        return;
+        return false;
     if (route->keyed)
         requesters_filter(api, route, key, message);
-    frontend_reply(&api->frontend, route, message);
+    return frontend_reply(&api->frontend, route, message) && message->type != MESSAGE_FAILED;
 }
 
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
@@ -18,9 +18,10 @@ void reply_send(struct api *api, const struct frontend_route *route, uint64_t re
     send_filtered(api, route, request, (struct span){0}, message);
 }
 
-void reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
+bool reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
 {
-    send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query), message);
+    return send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query),
+                         message);
 }
 
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,

@@ -55,6 +55,7 @@ struct read_query {
     uint64_t limit_us;             /* the time limit that the client has asked for; 0: none */
     bool from_head;                /* read.since is the newest change when the read begins */
     struct watch_position watch;   /* of watch_keys */
+    bool push;                     /* watch_keys: the poll may continue after a reply */
 };
 
 struct refusal request_list(const struct node_state *state, const struct message_list *list,

@@ -29,6 +29,11 @@ struct client_request;
 typedef void client_request_done(struct ca *ca, struct client_request *request,
                                  const struct message *reply);
 
+/* Receives a reply of a watch that announces another one. If it returns false, the request ends
+ * with that reply. */
+typedef bool client_request_push(struct ca *ca, struct client_request *request,
+                                 const struct message_watch_page *reply);
+
 struct client_request {
     struct client_request *next;
     uint64_t number;
@@ -52,6 +57,7 @@ struct client_request {
     const char *unsupported;  /* a constant that replaces the detail of E_UNSUPPORTED, or NULL */
     uint64_t older_nodes;     /* a bit for each endpoint that is too old for the request */
     bool was_supported;       /* a node has served such a request, so wait for unreachable ones */
+    client_request_push *push; /* NULL unless the request allows several replies */
     client_request_done *done;
     void *owner; /* for `done` */
     struct ca_result result;

@@ -314,6 +314,18 @@ static void note_progress(struct ca *ca, const struct message *reply)
     }
 }
 
+/* Returns true if the request continues. Once a node has pushed a page, replies to earlier sends
+ * are behind the position of the watch. */
+static bool accept_push(struct ca *ca, struct client_request *request, uint32_t send,
+                        const struct message *reply)
+{
+    if (request->push == NULL || !reply->watch_page.more || send != request->attempt.count ||
+        !request->push(ca, request, &reply->watch_page))
+        return false;
+    request->attempt.former = send - 1;
+    return true;
+}
+
 static void on_message(struct ca *ca, uint32_t slot, struct span body)
 {
     struct message reply;
@@ -339,7 +351,7 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         older_nodes_on_reply(ca, request, slot, send);
     } else if (reply.type == MESSAGE_FAILED) {
         on_failed(ca, request, send, &reply.failed);
-    } else if (reply.type == request->message.type + 1) {
+    } else if (reply.type == request->message.type + 1 && !accept_push(ca, request, send, &reply)) {
         attempt_on_reply(&request->attempt);
         requests_finish(ca, request, &reply);
     }

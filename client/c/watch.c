@@ -22,25 +22,41 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
         watch->error = *error;
 }
 
+/* Returns false if the page is not used. If one before it was lost, the next request repeats both.
+ */
+static bool accept_page(struct ca *ca, struct client_request *request,
+                        const struct message_watch_page *reply)
+{
+    struct ca_watch *watch = request->owner;
+    struct watch_step *step = &watch->step;
+    struct ca_page *page;
+    if (watch->error.code != CA_OK || (reply->since != 0 && reply->since != step->id))
+        return false;
+    enum err err = bytes_reserve(&watch->received, sizeof(struct ca_page *)) == NULL
+                       ? ERR_NOMEM
+                       : watch_step_accept(ca, request, reply, step, &page);
+    if (err != ERR_NONE) {
+        client_set_error(&watch->error, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
+        return false;
+    }
+    bytes_append(&watch->received, &page, sizeof(struct ca_page *));
+    request->message.watch_keys.cursor = SPAN_TEXT(step->cursor); /* for a retry */
+    watch->was_denied = false;
+    if (step->synced)
+        step->block_ms = BLOCK_MS;
+    if (step->stale && ca_page_count(page) == 0)
+        watch->pause_ms = clock_now_ms() + PAUSE_MS;
+    return true;
+}
+
 static void on_reply(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct ca_watch *watch = request->owner;
     watch->request = NULL;
-    if (reply == NULL) {
+    if (reply == NULL)
         on_failure(watch, &request->result.error);
-        return;
-    }
-    struct watch_step *step = &watch->step;
-    enum err err = watch_step_accept(ca, request, &reply->watch_page, step, &watch->received);
-    if (err != ERR_NONE) {
-        client_set_error(&watch->error, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
-        return;
-    }
-    watch->was_denied = false;
-    if (step->synced)
-        step->block_ms = BLOCK_MS;
-    if (step->stale && ca_page_count(watch->received) == 0)
-        watch->pause_ms = clock_now_ms() + PAUSE_MS;
+    else
+        accept_page(ca, request, &reply->watch_page);
 }
 
 static void start_request(struct ca_watch *watch)
@@ -51,6 +67,8 @@ static void start_request(struct ca_watch *watch)
         return;
     }
     watch->request = request;
+    request->message.watch_keys.push = true;
+    request->push = accept_page;
     requests_start(watch->ca, request, on_reply, watch);
     /* The handle's timeout may be shorter than a long poll. */
     request->attempt.deadline_ms += request->message.watch_keys.block_ms;
@@ -74,22 +92,34 @@ static struct ca_watch_event take_event(struct watch_events *events)
                                    .stale = events->stale};
 }
 
-/* If more pages follow, the node reads the next one while the caller works on this one. */
+/* Returns the oldest page that was received, or NULL. */
+static struct ca_page *take_page(struct bytes *received)
+{
+    struct ca_page *page = NULL;
+    if (received->size == 0)
+        return NULL;
+    memcpy(&page, received->data, sizeof(struct ca_page *));
+    received->size -= sizeof(struct ca_page *);
+    memmove(received->data, received->data + sizeof(struct ca_page *), received->size);
+    return page;
+}
+
+/* Pages that were pushed while the caller was busy form one group, with one synced event. If more
+ * pages follow, the node reads the next one while the caller works on this one. */
 static void turn_page(struct ca_watch *watch)
 {
     const struct watch_step *step = &watch->step;
     struct watch_events *events = &watch->events;
     ca_page_close(events->page);
-    events->page = NULL;
-    if (watch->received == NULL)
+    *events = (struct watch_events){.page = take_page(&watch->received)};
+    if (events->page == NULL || watch->received.size > 0)
         return;
-    *events = (struct watch_events){.page = watch->received,
+    *events = (struct watch_events){.page = events->page,
                                     .reset = step->reset,
                                     .synced = step->synced,
                                     .stale = step->stale,
                                     .id = step->id};
     span_to_string(events->cursor, sizeof events->cursor, SPAN_TEXT(step->cursor));
-    watch->received = NULL;
     if (!step->synced && watch_needs_request(watch, clock_now_ms())) {
         start_request(watch);
         client_poll(watch->ca, 0);
@@ -104,7 +134,7 @@ static enum ca_code wait_for_event(struct ca_watch *watch, uint32_t wait_ms)
         turn_page(watch);
         if (watch_has_event(&watch->events))
             return CA_OK;
-        if (watch->received != NULL)
+        if (watch->received.size > 0)
             continue;
         if (watch->error.code != CA_OK) {
             watch->has_reported_error = true;
@@ -138,6 +168,7 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
     span_to_string(watch->prefix, sizeof watch->prefix, client_text(prefix));
     span_to_string(watch->step.cursor, sizeof watch->step.cursor, client_text(cursor));
     watch->step.prefix = watch->prefix;
+    watch->received.soft = true;
     watch->ca = ca;
     watch->next = ca->watches;
     ca->watches = watch;
@@ -167,7 +198,9 @@ void ca_watch_close(struct ca_watch *watch)
     *link = watch->next;
     if (watch->request != NULL)
         requests_cancel(watch->ca, watch->request);
-    ca_page_close(watch->received);
+    while (watch->received.size > 0)
+        ca_page_close(take_page(&watch->received));
+    bytes_close(&watch->received);
     ca_page_close(watch->events.page);
     free(watch);
 }

@@ -19,7 +19,8 @@ struct ca_watch {
     char prefix[CHANGE_KEY_MAX + 1];
     struct watch_step step;
     struct client_request *request;
-    struct ca_page *received; /* the page of `step`, until `events` takes it */
+    /* Pointers to the pages that `events` has yet to take. The last one is that of `step`. */
+    struct bytes received;
     struct watch_events events;
     struct ca_watch_event event; /* borrowed by the caller */
     uint64_t pause_ms;           /* no request is sent before this time */
@@ -30,7 +31,7 @@ struct ca_watch {
 
 static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)
 {
-    return watch->request == NULL && watch->received == NULL && watch->error.code == CA_OK &&
+    return watch->request == NULL && watch->received.size == 0 && watch->error.code == CA_OK &&
            now_ms >= watch->pause_ms;
 }
 
@@ -43,7 +44,7 @@ static inline bool watch_has_event(const struct watch_events *events)
 /* Returns true if ca_watch_next has something to return or a request to send. */
 static inline bool watch_is_due(const struct ca_watch *watch, uint64_t now_ms)
 {
-    return watch_has_event(&watch->events) || watch->received != NULL ||
+    return watch_has_event(&watch->events) || watch->received.size > 0 ||
            watch_needs_request(watch, now_ms) ||
            (watch->error.code != CA_OK && !watch->has_reported_error);
 }

@@ -297,13 +297,13 @@ static bool is_over_limit(const struct message *reply)
                                              span_is(reply->failed.error, err_name(ERR_VALIDATOR)));
 }
 
-void frontend_reply(struct frontend *frontend, const struct frontend_route *route,
+bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
                     const struct message *message)
 {
     struct conn *conn = conn_of(frontend, route);
     if (conn == NULL || conn_check_writable(conn) != ERR_NONE) {
         frontend->lost++;
-        return;
+        return false;
     }
     if (conn->group != NULL && is_over_limit(message))
         conn->group->turns.rejected_slices = CONN_GROUP_REJECTED_SLICES;
@@ -313,6 +313,7 @@ void frontend_reply(struct frontend *frontend, const struct frontend_route *rout
     assert(err == ERR_NONE); /* its memory is not soft */
     conn_flush_later(conn);
     frontend->answered++;
+    return true;
 }
 
 /* ---- the stream ------------------------------------------------------------------------------ */

@@ -103,8 +103,8 @@ void frontend_attach(struct frontend *frontend, const struct frontend_route *rou
 /* Returns NULL if nothing is attached, or if the connection has ended. */
 void *frontend_attachment(const struct frontend *frontend, const struct frontend_route *route);
 
-/* The reply is lost if the client has disconnected or does not read (Z3). */
-void frontend_reply(struct frontend *frontend, const struct frontend_route *route,
+/* Returns false if the reply is lost, because the client has disconnected or does not read (Z3). */
+bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
                     const struct message *message);
 
 /* To all subscribers of the topic. */

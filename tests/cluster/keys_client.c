@@ -353,6 +353,23 @@ static void single_steps(uint64_t id)
     REQUIRE(resets == 1 && changes == KEYS && step.id == id && step.resume_size == 0);
 }
 
+/* The pages arrive while the handle is busy with puts. A poll that ends meanwhile adds a group. */
+static void pushed_pages_form_one_group(struct copy *copy)
+{
+    const struct ca_watch_event *event;
+    struct ca_head head;
+    uint64_t id = 0;
+    uint32_t groups = 0;
+    REQUIRE(ca_watch_next(copy->watch, 0, &event) != CA_REFUSED); /* starts the poll */
+    copy->changes = 0;
+    for (int i = 0; i < 10; i++)
+        id = put("k/7", "x").id;
+    REQUIRE(ca_head(ca, &head) == CA_OK);
+    for (; !copy_has(copy, id); groups += copy->is_synced)
+        copy_take_event(copy);
+    REQUIRE(copy->changes == 10 && copy->ids[7] == id && groups <= 2);
+}
+
 static void watches(void)
 {
     struct copy copies[2] = {0}, *copy = &copies[0];
@@ -366,6 +383,7 @@ static void watches(void)
     id = put("k/7", "x").id;
     sync_in_event_loop(copies, 2, id);
     REQUIRE(copies[0].ids[7] == id && copies[1].ids[7] == id);
+    pushed_pages_form_one_group(copy);
 
     ca_watch_close(copy->watch);
     copy->watch = NULL;

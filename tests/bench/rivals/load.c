@@ -245,6 +245,7 @@ static void write_on_schedule(int epoll, uint64_t until_us, struct span payload)
         for (; due_us <= clock_now_us() && load.idle_count > 0; due_us += 1000000 / load.keys) {
             uint32_t slot = load.idle[--load.idle_count];
             load.started_us[slot] = due_us;
+            delivery_start_write(&load.delivery, due_us);
             load.protocol->write(writer, slot, next_value(payload));
         }
         send_now(writer);
@@ -339,11 +340,13 @@ static void open_all(const char *place, int epoll)
 static void report(double seconds, double cpu)
 {
     printf("{\"acked_per_s\":%.1f,\"p50_us\":%llu,\"p99_us\":%llu,\"max_us\":%llu,\"acked\":%llu,"
-           "\"errors\":%llu,\"seconds\":%.3f,\"outstanding\":%u,\"client_cores\":%.2f}\n",
+           "\"errors\":%llu,\"seconds\":%.3f,\"outstanding\":%u,\"client_cores\":%.2f,"
+           "\"from_start_p99_us\":%llu}\n",
            (double)load.acked / seconds, (unsigned long long)histogram_quantile(&load.times, 0.5),
            (unsigned long long)histogram_quantile(&load.times, 0.99),
            (unsigned long long)load.times.max, (unsigned long long)load.acked,
-           (unsigned long long)load.errors, seconds, load.outstanding, cpu / seconds);
+           (unsigned long long)load.errors, seconds, load.outstanding, cpu / seconds,
+           (unsigned long long)histogram_quantile(&load.delivery.from_start, 0.99));
 }
 
 int main(int argc, char **argv)

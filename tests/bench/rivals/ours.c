@@ -52,12 +52,15 @@ static void on_watch_page(struct conn *conn, const struct message *reply)
     }
     if (page->synced)
         load_watched(conn, page->id + 1); /* like a revision, it begins at 1 */
+    if (page->more)
+        return;
     send_message(ours, &(struct message){.type = MESSAGE_WATCH_KEYS,
                                          .request = reply->request,
                                          .watch_keys = {.prefix = SPAN_TEXT("k"),
                                                         .cursor = page->cursor,
                                                         .resume = page->resume,
-                                                        .block_ms = 5000}});
+                                                        .block_ms = 5000,
+                                                        .push = true}});
 }
 
 static void on_reply(struct conn *conn, struct span frame)
