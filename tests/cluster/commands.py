@@ -53,7 +53,7 @@ VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --fil
 # These need more than a node. Their own tests show what they do.
 ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "checkpoint", "authority",
-             "validator", "watch", "history", "diff", "rollback", "lock")
+             "validator", "watch", "history", "diff", "rollback", "lock", "sync", "publish", "rollout")
 
 
 class Recorder:

@@ -17,7 +17,7 @@ static bool has_same_tags(const struct ca_row *one, const struct ca_row *other)
     return true;
 }
 
-static unsigned compare(const struct ca_row *from, const struct ca_row *to)
+unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
 {
     if (from == NULL || to == NULL)
         return DIFFERENCE_DATA;
@@ -28,9 +28,8 @@ static unsigned compare(const struct ca_row *from, const struct ca_row *to)
            (span_equal(span_of(from->headers), span_of(to->headers)) ? 0U : DIFFERENCE_HEADERS);
 }
 
-/* Finds the next row of a side without consuming it; NULL after the last one. */
-static enum ca_code peek(const struct differences *differences, struct differences_side *side,
-                         const struct ca_row **row)
+enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
+                              const struct ca_row **row)
 {
     while (side->page == NULL || side->next == ca_page_count(side->page)) {
         struct ca_page_info info = {0};
@@ -67,13 +66,13 @@ enum ca_code differences_next(struct differences *differences, struct difference
 {
     for (;;) {
         const struct ca_row *from, *to;
-        enum ca_code code = peek(differences, &differences->from, &from);
+        enum ca_code code = differences_peek(differences, &differences->from, &from);
         if (code != CA_OK)
             return code;
         /* Both points must be in one history. */
         memcpy(differences->to.point.history, differences->from.point.history,
                sizeof differences->to.point.history);
-        code = peek(differences, &differences->to, &to);
+        code = differences_peek(differences, &differences->to, &to);
         if (code != CA_OK)
             return code;
         if (from == NULL && to == NULL)
@@ -86,7 +85,7 @@ enum ca_code differences_next(struct differences *differences, struct difference
         *difference = (struct difference){.key = span_of(order <= 0 ? from->key : to->key),
                                           .from = order <= 0 ? from : NULL,
                                           .to = order >= 0 ? to : NULL};
-        difference->parts = compare(difference->from, difference->to);
+        difference->parts = differences_compare(difference->from, difference->to);
         if (difference->parts != 0)
             return CA_OK;
     }

@@ -16,6 +16,7 @@ enum difference_part {
     DIFFERENCE_HEADERS = 16,
 };
 
+/* A row with the id 0 stands for a local file. */
 struct difference {
     struct span key;
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
@@ -34,6 +35,14 @@ struct differences {
     const char *prefix;
     struct differences_side from, to;
 };
+
+/* Returns the parts in which two rows differ. One of them may be NULL. */
+unsigned differences_compare(const struct ca_row *from, const struct ca_row *to);
+
+/* Finds the next row of one side, or NULL after the last one. The row is borrowed until the caller
+ * has incremented `side->next` and calls again. Returns an error of ca_scan_at. */
+enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
+                              const struct ca_row **row);
 
 /* Sets a point to the newest change that the cluster has acknowledged. The handle must be
  * linearizable. */

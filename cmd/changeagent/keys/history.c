@@ -1,4 +1,5 @@
 /* history.c - the verb history: lists the changes of a key, newest first. */
+#include "cmd/changeagent/keys/row_header.h"
 #include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
@@ -8,8 +9,7 @@
 
 #include <inttypes.h>
 
-#define TOKEN_HEADER   "http-client" /* set by the gateway, but any writer can set it too */
-#define MESSAGE_HEADER "changeagent-message"
+#define TOKEN_HEADER "http-client" /* set by the gateway, but any writer can set it too */
 
 enum { PAGE_ROWS = 1000 };
 
@@ -24,15 +24,6 @@ struct history {
 struct origin {
     struct span writer, key_id, token, message;
 };
-
-static struct span find_header(struct ca_bytes headers, const char *wanted)
-{
-    struct ca_bytes name, value;
-    while (ca_header_next(&headers, &name, &value))
-        if (span_is(SPAN(name.data, name.size), wanted))
-            return SPAN(value.data, value.size);
-    return SPAN("", 0);
-}
 
 static void write_optional(struct json_out *json, const char *name, struct span text)
 {
@@ -80,8 +71,8 @@ static void print_table(const struct ca_row *row, const struct origin *origin)
 static void print_change(struct history *history, const struct ca_row *row)
 {
     char key_id[PRINT_KEY_ID_SIZE];
-    struct origin origin = {.token = find_header(row->headers, TOKEN_HEADER),
-                            .message = find_header(row->headers, MESSAGE_HEADER)};
+    struct origin origin = {.token = row_header(row, TOKEN_HEADER),
+                            .message = row_header(row, MESSAGE_HEADER)};
     if (row->writer.size > 0) {
         print_key_id(row->writer, key_id);
         origin.key_id = SPAN_TEXT(key_id);

@@ -44,7 +44,9 @@ static void print_side(FILE *file, const char *mark, struct span key, const stru
 {
     fprintf(file, "%s ", mark);
     print_escaped(file, key);
-    if (row != NULL)
+    if (row != NULL && row->id == 0)
+        fprintf(file, "\tfile\n");
+    else if (row != NULL)
         fprintf(file, "\tchange %" PRIu64 "\n", row->id);
     else
         fprintf(file, "\tabsent\n");
@@ -78,7 +80,8 @@ static void write_side(struct json_out *json, const char *name, const struct ca_
         return;
     }
     json_out_begin(json, name, '{');
-    json_out_number(json, "id", row->id);
+    if (row->id > 0)
+        json_out_number(json, "id", row->id);
     json_out_number(json, "size", row->data.size);
     json_out_end(json, '}');
 }

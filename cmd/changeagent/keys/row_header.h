@@ -1,0 +1,15 @@
+/* row_header.h - finds a header of a change, and names the headers that commands interpret. */
+#ifndef CMD_CHANGEAGENT_KEYS_ROW_HEADER_H
+#define CMD_CHANGEAGENT_KEYS_ROW_HEADER_H
+
+#include "client/changeagent.h"
+#include "common/bytes.h"
+
+#define MESSAGE_HEADER  "changeagent-message"
+#define MODE_HEADER     "mode"
+#define MODE_EXECUTABLE "0755"
+
+/* Returns the value, which is borrowed from the row, or an empty span. */
+struct span row_header(const struct ca_row *row, const char *name);
+
+#endif
