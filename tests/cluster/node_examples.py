@@ -1,9 +1,12 @@
 """The examples of docs/node.md with deletions, bursts and a trimmed log. Only their addresses are replaced."""
+import json
 import os
 import re
 import subprocess
+import time
+import urllib.request
 
-from harness import ROOT, check, put_map, read_json, status, wait_for
+from harness import ROOT, check, put_map, read_json, status, tool, wait_for
 from node_programs import plain_node
 from upgrade import feature_level
 
@@ -14,13 +17,14 @@ class Examples:
     def __init__(self, sandbox):
         self.sandbox, self.node = sandbox, plain_node(sandbox)
         self.api, self.lamps = self.node.places()["api"], {}
+        self.port = tool.free_ports(1)[0]
         os.mkdir(os.path.join(sandbox.dir, "node_modules"))
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
         with open(os.path.join(ROOT, "docs", "node.md"), encoding="utf-8") as file:
             texts = re.findall(r"^```js\n(.*?)^```$", file.read(), re.M | re.S)
-        for name, text in zip(("read", "watch", "follow", "outcome"), texts, strict=True):
+        for name, text in zip(("read", "flags", "watch", "follow", "outcome"), texts, strict=True):
             with open(os.path.join(sandbox.dir, name + ".mjs"), "w", encoding="utf-8") as file:
-                file.write(re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text))
+                file.write(re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))
 
     def start(self, name):
         return self.sandbox.run(["node", name + ".mjs"], cwd=self.sandbox.dir, stdout=subprocess.PIPE, text=True)
@@ -55,6 +59,17 @@ class Examples:
             check(follower.poll() is None, "the follower exited with %s" % follower.returncode)
             return os.path.exists(path) and read_json(path).get("lamps") == self.lamps
         wait_for("the lamps in lamps.json", 20, is_copied, every=0.1)
+
+    def ask_flag(self, service, name):
+        def ask():
+            check(service.poll() is None, "the flag service exited with %s" % service.returncode)
+            direct = urllib.request.build_opener(urllib.request.ProxyHandler({}))
+            try:
+                with direct.open("http://127.0.0.1:%d/%s" % (self.port, name), timeout=30) as reply:
+                    return json.load(reply)
+            except OSError:
+                return None
+        return wait_for("the flag service", 30, ask, every=0.05)
 
 
 def stop(follower):
@@ -94,3 +109,22 @@ def test_node_examples_read_and_write_on_a_trimmed_log(sandbox):
     check("'flags/stop': 'yes'" in examples.run("watch"), "the watch has not printed its copy")
     examples.run("outcome")
     check(int(read_json(os.path.join(sandbox.dir, "write.json"))["born"]) > 0, "the write was not stored")
+
+
+def test_node_flag_service_starts_from_its_file_without_the_cluster(sandbox):
+    examples, path = Examples(sandbox), os.path.join(sandbox.dir, "flags.cache")
+    wait_for("feature level 4", 30, lambda: feature_level(examples.node) >= 4, every=0.05)
+    examples.put([{"key": "flags/dark", "data": "on"}])
+    began = time.time()
+    service = examples.start("flags")
+    check(examples.ask_flag(service, "dark")["value"] == "on", "the flag is missing")
+    wait_for("the file", 30, lambda: os.path.exists(path), every=0.05)
+    service.kill()
+    service.wait()
+    examples.node.kill()
+    stopped = time.time()
+    service = examples.start("flags")
+    check("value" not in examples.ask_flag(service, "light"), "a flag that does not exist has a value")
+    least = time.time() - stopped
+    flag = examples.ask_flag(service, "dark")
+    check(flag["value"] == "on" and least - 0.01 <= flag["age"] <= time.time() - began + 0.01, "%r" % flag)

@@ -1,5 +1,6 @@
 /** Arguments to requests, replies to results. Pure, but for the random identity of a write. */
 import { randomBytes } from "node:crypto";
+import { resolve } from "node:path";
 import {
   BODY_BYTES_MAX, KEY_BYTES_MAX, checkKey, checkNames, checkNumber, checkTags, checkText, encodeBody, hasTtl, parseCursor, positionOf,
 } from "./codec.js";
@@ -111,6 +112,28 @@ export interface WatchOptions extends CallOptions {
   cursor?: string;
 }
 
+export interface MirrorOptions extends CallOptions {
+  /** The state is saved in this file, and the mirror starts from it even if no node is reachable. */
+  file?: string;
+  /** The mirror reports to the cluster under this name which state it uses, for `changeagent rollout`. */
+  consumer?: string;
+  /** Milliseconds: the log is kept from the position of the consumer on for this long after each report. */
+  hold?: number;
+}
+
+export interface WaitOptions extends CallOptions {
+  /** Milliseconds, or Infinity; the default is the timeout of the client. */
+  timeout?: number;
+}
+
+/** The checked arguments of a mirror. Empty strings and 0 mean that an option is not set. */
+export interface MirrorStart {
+  prefix: string;
+  file: string;
+  consumer: string;
+  holdS: number;
+}
+
 const FILTER_NAMES = ["tags", "allTags", "noTags", "key", "prefix"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
 const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "headersOnly", "limit", "block", "signal"];
@@ -142,12 +165,12 @@ const CHECKS: { [name: string]: (name: string, value: any) => unknown } = {
   noTags: (name, value) => checkTags(name, value, true), since: checkNumber, until: checkNumber, limit: checkNumber,
   cursor: checkCursor, before: checkCursor, sinceTime: checkTime, untilTime: checkTime, atTime: checkTime,
   consumer: (name, value) => {
-    if (/^[A-Za-z0-9._-]{1,32}$/.test(checkText(name, value, 1 << 20))) return value;
-    throw new UsageError(`${name}: it has 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'`);
+    if (/^[A-Za-z0-9._-]{1,128}$/.test(checkText(name, value, 1 << 20))) return value;
+    throw new UsageError(`${name}: it has 1 to 128 of a-z, A-Z, 0-9, '.', '_' and '-'`);
   },
   hold: (name, value) => checkMs(name, value, 30 * 86400 * 1000),
   block: (name, value) => checkMs(name, value, 60000), bytes: (name, value) => checkNumber(name, value, BODY_BYTES_MAX),
-  key: checkKey,
+  key: checkKey, file: (name, value) => resolve(checkKey(name, value)),
   prefix: (name, value) => checkText(name, value, KEY_BYTES_MAX), after: (name, value) => checkText(name, value, KEY_BYTES_MAX),
 };
 const WIRE_NAMES: { [name: string]: string } = {
@@ -191,6 +214,12 @@ export function checkFollow(given: FollowOptions): Start {
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
     cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",
     key: fields.key ?? "", prefix: fields.prefix ?? "", holdS: Math.ceil((fields.hold ?? 0) / 1000) };
+}
+
+export function checkMirror(prefix: string, given: MirrorOptions): MirrorStart {
+  const { file = "", consumer = "", hold = 0 } = checkQuery("mirror", given, ["file", "consumer", "hold", "signal"]);
+  if (hold && !consumer) throw new UsageError("hold: it is for a consumer");
+  return { prefix: checkText("prefix", prefix, KEY_BYTES_MAX), file, consumer, holdS: Math.ceil(hold / 1000) };
 }
 
 // ---- requests -------------------------------------------------------------------------------------

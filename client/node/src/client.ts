@@ -1,15 +1,16 @@
 import { randomBytes } from "node:crypto";
 import {
-  addCount, checkCount, checkFollow, checkHistory, checkList, checkMs, checkPoint, checkScan, checkWatch, checkWrite, firstPage,
-  nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions,
-  type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type Range, type ScanOptions, type WatchOptions,
-  type WriteOptions,
+  addCount, checkCount, checkFollow, checkHistory, checkList, checkMirror, checkMs, checkPoint, checkScan, checkWatch, checkWrite,
+  firstPage, nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions,
+  type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type MirrorOptions, type Range, type ScanOptions,
+  type WatchOptions, type WriteOptions,
 } from "./calls.js";
 import { KEY_BYTES_MAX, checkNames, checkNumber, checkText } from "./codec.js";
 import { readCredentials, type Keys } from "./credentials.js";
 import { Engine, Request, logOnce } from "./engine.js";
 import { Refused, UsageError } from "./errors.js";
 import { Follower } from "./follower.js";
+import { Mirror } from "./mirror.js";
 import type { Fields } from "./msgpack.js";
 import { NODES_MAX, isEndpoint } from "./nodes.js";
 import { Sockets, nowMs } from "./sockets.js";
@@ -81,7 +82,7 @@ export class Client {
   /** @internal */
   readonly sockets: Sockets;
   /** @internal */
-  readonly followers = new Set<Follower | Watcher>();
+  readonly followers = new Set<{ close(): Promise<void> }>();
   readonly #reads: Fields;
   #scheduled = false;
   #closed = false;
@@ -104,7 +105,7 @@ export class Client {
     this.sockets = new Sockets(this.engine, own ?? file?.keys, path, () => this.work());
   }
 
-  /** Ends all calls, followers and watches, and leaves no socket. */
+  /** Ends all calls, followers, watches and mirrors, and leaves no socket. */
   async close(): Promise<void> {
     await Promise.all([...this.followers].map((follower) => follower.close()));
     if (this.#closed) return;
@@ -323,6 +324,14 @@ export class Client {
     const start = checkWatch(prefix, options);
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
     return new Watcher(this, (request, signal) => this.#ask(request, signal), start, options.signal);
+  }
+
+  /** Returns a read-only map of the keys that begin with `prefix`, which is kept current in the background. If the `file`
+   * has a state, it is read before this call returns. */
+  mirror(prefix = "", options: MirrorOptions = {}): Mirror {
+    const start = checkMirror(prefix, options);
+    if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
+    return new Mirror(this, (request, signal) => this.#ask(request, signal), start, options.signal);
   }
 }
 

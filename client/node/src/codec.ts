@@ -37,6 +37,11 @@ export function positionOf(cluster: string, history: string): string {
   return cluster && history ? `ca1.${cluster}.${history}` : "";
 }
 
+/** The same part of a cursor. Ids can be compared only if it is equal. */
+export function historyOf(cursor: string): string {
+  return cursor.split(".", 3).join(".");
+}
+
 // ---- arguments ------------------------------------------------------------------------------------
 
 function kindOf(value: unknown): string {

@@ -8,8 +8,10 @@ import { NoLeader, TimedOut, type ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 
 const SEND_MS = 1000, RETRY_MS = 200, CHECK_MS = 10000;
+/** Longer names need feature level 5. */
+const SHORT_NAME_MAX = 32;
 /** After these errors the position can never be stored, which the application must know. */
-const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT"];
+const FOR_EVER = ["E_UNSUPPORTED", "E_UNKNOWN_VERB", "E_DENIED", "E_LIMIT", "E_BAD_REQUEST"];
 /** The start is not in the log. The first read then reports the error, or finds a way to continue. */
 const BAD_START = ["E_TRUNCATED", "E_AHEAD", "E_HISTORY"];
 
@@ -129,6 +131,7 @@ export class Place {
     this.#acked = undefined;
     this.#sending = position;
     const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
+    if (this.name.length > SHORT_NAME_MAX) request.feature = `consumer names of more than ${SHORT_NAME_MAX} characters`;
     this.#start(request, nowMs, (reply, error) => (reply ? this.#onStored(position, reply) : this.#onNotStored(error)));
   }
 

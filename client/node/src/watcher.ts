@@ -3,7 +3,7 @@
 import { setImmediate } from "node:timers/promises";
 import type { Client } from "./client.js";
 import { Request } from "./engine.js";
-import { NoLeader, Refused, TimedOut } from "./errors.js";
+import { NoLeader, Refused, TimedOut, type ChangeagentError } from "./errors.js";
 import { Handover } from "./handover.js";
 import type { Fields } from "./msgpack.js";
 import { nowMs } from "./sockets.js";
@@ -15,7 +15,7 @@ const BLOCK_MS = 5000;
 const YIELD_MS = 20;
 
 type Next = IteratorResult<WatchEvent, undefined>;
-type Ask = (request: Request, signal: AbortSignal) => Promise<Fields>;
+export type Ask = (request: Request, signal: AbortSignal) => Promise<Fields>;
 
 function* eventsOf(page: Fields): Generator<WatchEvent> {
   if (page.reset) yield { type: "reset" };
@@ -37,6 +37,8 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
   #error: unknown;
   /** The node to ask next; -1 leaves the choice to the engine. */
   #slot = -1;
+  /** @internal Called when no node has answered for the timeout of the client. The watch continues. */
+  onRetry: (error: ChangeagentError) => void = () => {};
 
   /** @internal */
   constructor(client: Client, ask: Ask, start: Fields, signal: AbortSignal | undefined) {
@@ -95,6 +97,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
         if (error instanceof Refused && error.code === "E_DENIED" && engine.certificate && !wasDenied) wasDenied = true;
         else if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
         else if (error.code === "E_UNSUPPORTED") engine.warn("a watch is waiting:", error.detail);
+        if (error instanceof TimedOut || error instanceof NoLeader) this.onRetry(error);
       }
     }
   }

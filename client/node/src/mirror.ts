@@ -1,0 +1,298 @@
+/** A local copy of the keys under a prefix. It collects the events of a watch, and publishes them as one state at each
+ * "synced" event. snapshot.ts holds a state, mirror_file.ts saves it, and reporter.ts tells the cluster about it. */
+import { EventEmitter } from "node:events";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
+import { checkMs, type MirrorStart, type WaitOptions } from "./calls.js";
+import type { Client } from "./client.js";
+import { checkNames, checkNumber, historyOf, positionOf } from "./codec.js";
+import { ChangeagentError, Refused, TimedOut, UsageError } from "./errors.js";
+import { MirrorFile, type SavedState } from "./mirror_file.js";
+import { Reporter } from "./reporter.js";
+import { Snapshot, toEntry, type Entry, type Updates } from "./snapshot.js";
+import type { Change, WatchEvent } from "./types.js";
+import { Watcher, type Ask } from "./watcher.js";
+
+/** The pauses after an error that has ended the watch. */
+const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
+/** A change outside of the prefix does not wake a watch, so after this time waitFor() asks for the position. */
+const REFRESH_MS = 250;
+const TIMER_MAX_MS = 2 ** 31 - 1;
+
+export interface MirrorEvents {
+  /** A new state is published. `keys` were written or deleted; for the first state, these are all keys. */
+  change: [keys: readonly string[], snapshot: Snapshot];
+}
+
+/** A read-only map of the keys under a prefix, which is kept current in the background. Reads never wait, and the map
+ * changes only between turns of the event loop. Until it has a first state, reads throw an error with E_NOT_READY. */
+export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[string, Buffer]> {
+  readonly prefix: string;
+  readonly #client: Client;
+  readonly #ask: Ask;
+  readonly #file: MirrorFile | undefined;
+  readonly #reporter: Reporter | undefined;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onAbort = (): void => void this.close();
+  readonly #closing = new AbortController();
+  readonly #running: Promise<void>;
+  /** Each checks whether its wait has ended. */
+  readonly #waiting = new Set<() => void>();
+  #snapshot: Snapshot | undefined;
+  #cursor = "";
+  /** The last confirmation, by the wall clock and by the monotonic one. */
+  #confirmed = 0;
+  #confirmedMs = -Infinity;
+  #error: ChangeagentError | undefined;
+  /** The current watch, unless it is in the middle of a state. */
+  #idleWatcher: Watcher | undefined;
+  /** What the listeners made of the last state that changed: undefined, or the reason for their failure. */
+  #outcome: Promise<string | undefined> = Promise.resolve(undefined);
+  /** These count "synced" events, so that a slow listener cannot replace the report of a later state. */
+  #synced = 0;
+  #reported = 0;
+  #closed: Promise<void> | undefined;
+
+  /** @internal */
+  constructor(client: Client, ask: Ask, start: MirrorStart, signal: AbortSignal | undefined) {
+    super();
+    const { prefix, file, consumer, holdS } = start;
+    this.prefix = prefix;
+    this.#client = client;
+    this.#ask = ask;
+    this.#signal = signal;
+    this.#file = file ? new MirrorFile(file, prefix, client.engine.warn) : undefined;
+    this.#reporter = consumer ? new Reporter(client.engine, ask, consumer, prefix, holdS) : undefined;
+    this.#restore(this.#file?.load());
+    this.#running = this.#run();
+    client.followers.add(this);
+    if (signal?.aborted) void this.close();
+    else signal?.addEventListener("abort", this.#onAbort, { once: true });
+  }
+
+  // ---- reading ----
+
+  /** The current state as an immutable map, for reads that must agree across an `await`. It copies nothing. */
+  snapshot(): Snapshot {
+    return this.#snapshot ?? this.#failNotReady();
+  }
+
+  #failNotReady(): never {
+    throw new ChangeagentError("E_NOT_READY", `the mirror of ${JSON.stringify(this.prefix)} has no state yet` +
+      `${this.#error ? ` (${this.#error.message})` : ""}; await waitReady() before you read it`);
+  }
+
+  /** The value of a key, which includes the prefix. Do not modify the buffer. */
+  get(key: string): Buffer | undefined {
+    return this.snapshot().get(key);
+  }
+
+  has(key: string): boolean {
+    return this.snapshot().has(key);
+  }
+
+  /** The change that wrote the key, with its id, time, tags and headers. */
+  change(key: string): Change | undefined {
+    return this.snapshot().change(key);
+  }
+
+  get size(): number {
+    return this.snapshot().size;
+  }
+
+  /** In no particular order. An iterator stays with the state at which it was created. */
+  entries(): Generator<[string, Buffer], undefined> {
+    return this.snapshot().entries();
+  }
+
+  keys(): Generator<string, undefined> {
+    return this.snapshot().keys();
+  }
+
+  values(): Generator<Buffer, undefined> {
+    return this.snapshot().values();
+  }
+
+  forEach(callback: (value: Buffer, key: string, mirror: this) => void): void {
+    this.snapshot().forEach((value, key) => callback(value, key, this));
+  }
+
+  [Symbol.iterator](): Generator<[string, Buffer], undefined> {
+    return this.entries();
+  }
+
+  /** Whether it has a state, from its file or from the cluster. */
+  get ready(): boolean {
+    return this.#snapshot !== undefined;
+  }
+
+  /** The keys are those that the cluster had at this change; 0 before the first state. */
+  get id(): number {
+    return this.#snapshot?.id ?? 0;
+  }
+
+  /** Seconds since a node that was not stale confirmed the state; Infinity if none has. */
+  get age(): number {
+    // The monotonic clock stops while the machine is suspended, and the wall clock can be set back.
+    return Math.max(Date.now() - this.#confirmed, performance.now() - this.#confirmedMs) / 1000;
+  }
+
+  /** Why the mirror receives no changes; undefined if it does. It keeps its state, and keeps trying. */
+  get error(): ChangeagentError | undefined {
+    return this.#error;
+  }
+
+  // ---- waiting ----
+
+  /** Waits for the first state. Rejects with TimedOut, or with Refused if the cluster rejects the watch. */
+  async waitReady(options: WaitOptions = {}): Promise<void> {
+    checkNames("waitReady", options, ["timeout", "signal"]);
+    await this.#wait("its first state", () => this.ready, options);
+  }
+
+  /** Waits until the mirror includes the change with this id, such as that of your own put. Rejects like waitReady(). */
+  async waitFor(id: number, options: WaitOptions = {}): Promise<void> {
+    checkNames("waitFor", options, ["timeout", "signal"]);
+    checkNumber("id", id);
+    const { engine } = this.#client;
+    // Ids of another cluster, or from before a restore, cannot be compared.
+    const isComparable = (): boolean => ["", historyOf(this.#cursor)].includes(positionOf(engine.cluster, engine.history));
+    const refresh = setTimeout(() => void this.#idleWatcher?.close(), REFRESH_MS);
+    await this.#wait(`change ${id}`, () => this.ready && this.id >= id && isComparable(), options).finally(() => clearTimeout(refresh));
+  }
+
+  #wait(what: string, isReached: () => boolean, { timeout = this.#client.engine.timeoutMs, signal }: WaitOptions): Promise<void> {
+    const timeoutMs = timeout === 0 || timeout === Infinity ? timeout : checkMs("timeout", timeout, TIMER_MAX_MS);
+    const timedOut = (): TimedOut => new TimedOut("E_TIMEOUT", `the mirror of ${JSON.stringify(this.prefix)} did not receive ${what} ` +
+      `within ${timeoutMs} ms${this.#error ? ` (${this.#error.message})` : ""}; check that a node is reachable, or wait longer`);
+    return new Promise((resolve, reject) => {
+      const end = (error?: unknown): void => {
+        clearTimeout(timer);
+        this.#waiting.delete(check);
+        signal?.removeEventListener("abort", check);
+        if (error === undefined) resolve();
+        else reject(error);
+      };
+      const check = (): void => {
+        if (signal?.aborted) end(signal.reason);
+        else if (isReached()) end();
+        else if (this.#closing.signal.aborted) end(new UsageError("the mirror is closed", "E_CLOSED"));
+        else if (this.#error instanceof Refused) end(this.#error);
+      };
+      const timer = timeoutMs === Infinity ? undefined : setTimeout(() => end(timedOut()), timeoutMs);
+      this.#waiting.add(check);
+      signal?.addEventListener("abort", check);
+      check();
+    });
+  }
+
+  #wake(): void {
+    for (const check of this.#waiting) check();
+  }
+
+  // ---- keeping it current ----
+
+  #restore(saved: SavedState | undefined): void {
+    if (!saved) return;
+    this.#snapshot = saved.snapshot;
+    this.#cursor = saved.cursor;
+    this.#confirmed = saved.confirmed;
+    if (saved.confirmed) this.#confirmedMs = performance.now() - Math.max(0, Date.now() - saved.confirmed);
+  }
+
+  async #run(): Promise<void> {
+    const { signal } = this.#closing;
+    await setImmediate(); // the caller adds its listeners first
+    if (this.#snapshot && !signal.aborted && this.listenerCount("change") > 0) this.#notify([...this.keys()], this.#snapshot);
+    for (let pauseMs = RETRY_MS; !signal.aborted;) {
+      try {
+        await this.#watch();
+      } catch (error) {
+        pauseMs = this.#error ? Math.min(2 * pauseMs, RETRY_MAX_MS) : RETRY_MS;
+        this.#onStuck(error as Error);
+        await sleep(pauseMs, undefined, { signal }).catch(() => {});
+      }
+    }
+  }
+
+  #onStuck(error: Error): void {
+    this.#error = error instanceof ChangeagentError ? error : new Refused("E_SYSTEM", error.message);
+    if (this.#error.code === "E_HISTORY" && this.#file) {
+      this.#error = new Refused("E_HISTORY", `${this.#file.path} has the state of another cluster; check the endpoints, or remove ` +
+        "the file and restart the program");
+    }
+    this.#client.engine.warn(`the mirror of ${JSON.stringify(this.prefix)} is not updated:`, this.#error.message);
+    this.#wake();
+  }
+
+  /** Returns when the watcher is closed. Events after the last "synced" are then dropped, and the next watch repeats them. */
+  async #watch(): Promise<void> {
+    const start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
+    const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
+    watcher.onRetry = (error) => (this.#error = error);
+    let updates: Updates = new Map(), isReset = false;
+    for await (const event of watcher) {
+      this.#idleWatcher = this.#error = undefined;
+      if (event.type === "synced") {
+        await this.#publish(event, updates, isReset);
+        this.#idleWatcher = watcher;
+      } else if (event.type === "change") {
+        const { change } = event;
+        if (isReset && change.delete) updates.delete(change.key!);
+        else updates.set(change.key!, change.delete ? null : toEntry(change));
+        continue;
+      }
+      updates = new Map();
+      isReset = event.type === "reset";
+    }
+  }
+
+  async #publish({ id, cursor, stale }: WatchEvent & { type: "synced" }, updates: Updates, isReset: boolean): Promise<void> {
+    const now = [Date.now(), performance.now()] as const, isFirst = !this.ready, old = this.#snapshot ?? new Snapshot(0, new Map());
+    const [snapshot, keys] = await (isReset ? old.replaced(id, updates as Map<string, Entry>) : old.updated(id, updates));
+    if (this.#closing.signal.aborted) return;
+    this.#snapshot = snapshot;
+    this.#cursor = cursor;
+    if (!stale) [this.#confirmed, this.#confirmedMs] = now;
+    this.#file?.save({ snapshot, cursor, confirmed: this.#confirmed }, keys);
+    if (keys.length > 0 || isFirst) this.#notify(keys, snapshot);
+    this.#wake();
+    const number = ++this.#synced, hasChanged = isReset || updates.size > 0;
+    void this.#outcome.then((failure) => {
+      if (number < this.#reported) return;
+      this.#reported = number;
+      this.#reporter?.note(id, cursor, hasChanged, failure);
+    });
+  }
+
+  /** Unlike emit(), it calls all listeners even if one throws, and waits for the promises that they return. */
+  #notify(keys: readonly string[], snapshot: Snapshot): void {
+    const calls = this.rawListeners("change").map(async (listener) => listener.call(this, keys, snapshot));
+    this.#outcome = Promise.all(calls).then(() => undefined, (error: unknown) => {
+      const reason = error instanceof Error ? String(error.message || error.name) : typeof error === "string" ? error : inspect(error);
+      this.#client.engine.warn(`a change listener of the mirror of ${JSON.stringify(this.prefix)} failed:`, reason);
+      return reason;
+    });
+  }
+
+  // ---- the end ----
+
+  /** Stops the updates, saves the last state and sends the last report. The mirror can still be read. */
+  close(): Promise<void> {
+    return (this.#closed ??= this.#close());
+  }
+
+  async #close(): Promise<void> {
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#closing.abort();
+    this.#wake();
+    await this.#running;
+    await setImmediate(); // listeners that have just returned are reported
+    await Promise.all([this.#file?.close(), this.#reporter?.close()]);
+    this.#client.followers.delete(this);
+  }
+
+  async [Symbol.asyncDispose](): Promise<void> {
+    await this.close();
+  }
+}

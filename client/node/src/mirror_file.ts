@@ -1,0 +1,211 @@
+/** Keeps the state of a mirror in a file, which several processes may share without a lock.
+ *
+ * A process writes only to a file that it has created itself and renamed into place; it then appends the keys that change.
+ * The other processes read the header, and replace the file only if it falls behind their own state. */
+import { createHash, randomBytes, type Hash } from "node:crypto";
+import { readFileSync } from "node:fs";
+import { open, readdir, rename, rm, stat, type FileHandle } from "node:fs/promises";
+import { basename, dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+import { historyOf } from "./codec.js";
+import type { Log } from "./engine.js";
+import { HEADER_BYTES, decodeHeader, decodeRecords, encodeHeader, encodeRecords, sha256, type Header } from "./mirror_format.js";
+import { Snapshot, type Entry } from "./snapshot.js";
+
+const CHUNK_BYTES = 256 << 10;
+/** The pause between two writes, and after one that has failed. */
+const PAUSE_MS = 100, RETRY_MS = 1000;
+/** Another process gets this long to write a state. Its confirmations may be older than ours by the interval of a watch. */
+const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
+/** The file is rewritten when it has grown by its initial size plus this. */
+const GROWTH_BYTES = 64 << 10;
+/** A temporary file that has not been written for this long was left by a crash. */
+const ABANDONED_MS = 600000;
+/** If more keys than this have changed in one state, rewriting the file is about as fast as appending them. */
+const APPEND_KEYS_MAX = 20000;
+
+export interface SavedState {
+  readonly snapshot: Snapshot;
+  readonly cursor: string;
+  /** As in the header. */
+  readonly confirmed: number;
+}
+
+/** A file that this process has created. */
+class OwnFile {
+  #length = 0;
+  #lengthMax = 0;
+  readonly #hash: Hash = createHash("sha256");
+
+  constructor(readonly handle: FileHandle, private readonly prefix: Buffer) {}
+
+  get isFull(): boolean {
+    return this.#length > this.#lengthMax;
+  }
+
+  async isAt(path: string): Promise<boolean> {
+    const [own, other] = await Promise.all([this.handle.stat({ bigint: true }), stat(path, { bigint: true }).catch(() => undefined)]);
+    return own.ino === other?.ino && own.dev === other.dev;
+  }
+
+  async #write(bytes: Buffer, position: number): Promise<void> {
+    for (let done = 0; done < bytes.length;)
+      done += (await this.handle.write(bytes, done, bytes.length - done, position + done)).bytesWritten;
+  }
+
+  /** The records reach the disk before the header that commits them. After a failure, the file must be closed. */
+  async append(records: Iterable<[string, Entry | null | undefined]>, { snapshot, cursor, confirmed }: SavedState): Promise<void> {
+    const before = this.#length;
+    for (const chunk of encodeRecords(records, CHUNK_BYTES)) {
+      await this.#write(chunk, HEADER_BYTES + this.#length);
+      this.#hash.update(chunk);
+      this.#length += chunk.length;
+    }
+    const hasGrown = this.#length > before, digest = this.#hash.copy().digest();
+    if (hasGrown) await this.handle.datasync();
+    await this.#write(encodeHeader({ prefix: this.prefix, cursor, id: snapshot.id, confirmed, length: this.#length, digest }), 0);
+    if (hasGrown || this.#lengthMax === 0) await this.handle.datasync();
+    this.#lengthMax ||= 2 * this.#length + GROWTH_BYTES;
+  }
+}
+
+export class MirrorFile {
+  readonly #prefix: Buffer;
+  readonly #closing = new AbortController();
+  #own: OwnFile | undefined;
+  /** The newest state, if it still has to be written, and the id at which its keys last changed. */
+  #due: (SavedState & { changedAt: number }) | undefined;
+  #changedAt = 0;
+  /** The keys that have changed since the last write to our own file; undefined if the file must be rewritten. */
+  #keys: Set<string> | undefined;
+  #writing: Promise<void> | undefined;
+  #isFirstWrite = true;
+  /** The header of the file that load() has rejected. It proves nothing about the records. */
+  #rejected: Header | undefined;
+
+  constructor(readonly path: string, prefix: string, private readonly warn: Log) {
+    this.#prefix = sha256(prefix);
+  }
+
+  // ---- reading ----
+
+  /** Returns undefined if there is no file, and with a warning if it cannot be used. */
+  load(): SavedState | undefined {
+    let found = this.#read();
+    if (typeof found === "string") found = this.#read(); // another process may have been writing the header
+    if (typeof found !== "string") return found;
+    this.warn(`the mirror file ${this.path} is ignored:`, `${found}; the mirror waits for the cluster, and then replaces the file`);
+    return undefined;
+  }
+
+  /** Returns a string with the reason if the file cannot be used. */
+  #read(): SavedState | string | undefined {
+    try {
+      const bytes = readFileSync(this.path), header = (this.#rejected = decodeHeader(bytes));
+      if (header && !header.prefix.equals(this.#prefix)) return "it belongs to another prefix";
+      const entries = header && decodeRecords(bytes, header);
+      if (!header || !entries) return "it is corrupt, or was not written by this library";
+      this.#rejected = undefined;
+      this.#changedAt = header.id;
+      return { snapshot: new Snapshot(header.id, entries), cursor: header.cursor, confirmed: header.confirmed };
+    } catch (error) {
+      return (error as NodeJS.ErrnoException).code === "ENOENT" ? undefined : (error as Error).message;
+    }
+  }
+
+  /** Whether the file already has this state or a later one, with a confirmation that is at most `slackMs` older. */
+  async #isCurrent(state: SavedState & { changedAt: number }, slackMs: number): Promise<boolean> {
+    const handle = await open(this.path).catch(() => undefined);
+    if (!handle) return false;
+    const { buffer } = await handle.read(Buffer.alloc(HEADER_BYTES), 0, HEADER_BYTES, 0).finally(() => handle.close());
+    const header = decodeHeader(buffer);
+    if (!header || !header.prefix.equals(this.#prefix) || this.#rejected?.digest.equals(header.digest)) return false;
+    return historyOf(header.cursor) === historyOf(state.cursor) && header.id >= state.changedAt &&
+      header.confirmed >= state.confirmed - slackMs && header.confirmed <= Date.now();
+  }
+
+  // ---- writing ----
+
+  /** Writes the state in the background. `keys` are those that differ from the previous state. */
+  save(state: SavedState, keys: readonly string[]): void {
+    if (keys.length > 0 || state.snapshot.id < this.#changedAt) this.#changedAt = state.snapshot.id;
+    if (keys.length > APPEND_KEYS_MAX) this.#keys = undefined;
+    if (this.#keys) for (const key of keys) this.#keys.add(key);
+    this.#due = { ...state, changedAt: this.#changedAt };
+    this.#writing ??= this.#run();
+  }
+
+  async #run(): Promise<void> {
+    while (this.#due) {
+      const state = this.#due, keys = this.#keys, isLast = this.#closing.signal.aborted;
+      this.#due = undefined;
+      this.#keys = new Set();
+      try {
+        await this.#write(state, keys);
+        await this.#pause(PAUSE_MS);
+      } catch (error) {
+        const { code, message } = error as NodeJS.ErrnoException;
+        this.warn(`cannot write the mirror file ${this.path}:`, `${code ?? message}; the mirror stays current in memory, ` +
+          "but check that the directory exists, is writable and has free space");
+        await this.#release();
+        if (!isLast) this.#due ??= state;
+        await this.#pause(RETRY_MS);
+      }
+    }
+    this.#writing = undefined;
+  }
+
+  async #write(state: SavedState & { changedAt: number }, keys: Set<string> | undefined): Promise<void> {
+    if (this.#own && !(await this.#own.isAt(this.path))) await this.#release();
+    if (this.#own && keys && !this.#own.isFull) {
+      await this.#own.append([...keys].map((key) => [key, state.snapshot.entry(key)]), state);
+      return;
+    }
+    const isFirst = this.#isFirstWrite;
+    this.#isFirstWrite = false;
+    if (isFirst) await this.#removeAbandoned();
+    if (!this.#own && !isFirst) await this.#pause(GRACE_MS);
+    if (this.#own || !(await this.#isCurrent(state, isFirst ? 0 : CONFIRMED_SLACK_MS))) await this.#replace(state);
+  }
+
+  async #replace(state: SavedState): Promise<void> {
+    const temporary = `${this.path}.${randomBytes(8).toString("hex")}.tmp`;
+    await this.#release();
+    this.#own = new OwnFile(await open(temporary, "wx", 0o600), this.#prefix);
+    try {
+      await this.#own.append(state.snapshot.stored(), state);
+      await rename(temporary, this.path);
+    } finally {
+      await rm(temporary, { force: true });
+    }
+    this.#rejected = undefined;
+    const directory = await open(dirname(this.path)).catch(() => undefined); // not every system can sync a directory
+    await directory?.sync().catch(() => {}).finally(() => directory.close());
+  }
+
+  async #removeAbandoned(): Promise<void> {
+    const directory = dirname(this.path), own = basename(this.path);
+    for (const name of await readdir(directory).catch(() => [])) {
+      if (!name.startsWith(own) || !/^\.[0-9a-f]{16}\.tmp$/.test(name.slice(own.length))) continue;
+      const path = join(directory, name);
+      await stat(path).then(({ mtimeMs }) => (mtimeMs < Date.now() - ABANDONED_MS ? rm(path) : undefined)).catch(() => {});
+    }
+  }
+
+  #pause(ms: number): Promise<void> {
+    return sleep(ms, undefined, { signal: this.#closing.signal }).catch(() => {});
+  }
+
+  async #release(): Promise<void> {
+    const own = this.#own;
+    this.#own = undefined;
+    await own?.handle.close().catch(() => {});
+  }
+
+  /** Writes the last state, and closes the file. */
+  async close(): Promise<void> {
+    this.#closing.abort();
+    await this.#writing;
+    await this.#release();
+  }
+}

@@ -1,0 +1,110 @@
+/** Tells the cluster which state a named mirror uses, or why it could not use one. A report that fails is retried, and never
+ * affects the mirror. At most one is in flight, and at most one is sent per second. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { parseCursor } from "./codec.js";
+import { Request, type Engine } from "./engine.js";
+import { NoLeader, OutcomeOpen, TimedOut, type ChangeagentError } from "./errors.js";
+import { encode, type Fields } from "./msgpack.js";
+import { nowMs } from "./sockets.js";
+import type { Ask } from "./watcher.js";
+
+const SEND_MS = 1000, RETRY_MAX_MS = 300000, IDLE_MS = 3600000, END_MS = 2000;
+const FAILURE_BYTES_MAX = 200;
+/** How servers reject a report that they do not know. */
+const TOO_OLD = ["E_UNSUPPORTED", "E_BAD_REQUEST"];
+
+/** Cuts at a character boundary. */
+function shorten(reason: string): string {
+  const bytes = Buffer.alloc(FAILURE_BYTES_MAX);
+  return bytes.toString("utf8", 0, bytes.write(reason.replace(/\p{Cc}+/gu, " ").trim() || "unknown error"));
+}
+
+export class Reporter {
+  readonly #closing = new AbortController();
+  #history = "";
+  /** The last state that was used. */
+  #position: number | undefined;
+  #failure: { failure: string; failed_at: number } | undefined;
+  /** Whether the next position may be lower than the one that the cluster has. */
+  #moves = true;
+  #hasNews = false;
+  #earliestMs = 0;
+  #pauseMs = SEND_MS;
+  #timer: NodeJS.Timeout | undefined;
+  #sending: Promise<void> | undefined;
+  #isEnding = false;
+
+  constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly name: string,
+    private readonly prefix: string, private readonly holdS: number) {}
+
+  /** Call it for every "synced" event. `hasChanged` is false if no other event came before it. */
+  note(id: number, cursor: string, hasChanged: boolean, failure: string | undefined): void {
+    const history = parseCursor(cursor)?.history ?? "", isNewHistory = history !== this.#history;
+    if (isNewHistory) {
+      this.#position = undefined;
+      this.#history = history;
+      this.#pauseMs = SEND_MS;
+      this.#earliestMs = Math.min(this.#earliestMs, nowMs() + SEND_MS);
+    }
+    this.#moves ||= id < (this.#position ?? Infinity);
+    if (failure === undefined) this.#position = id;
+    if (!hasChanged && !isNewHistory) return;
+    this.#failure = failure === undefined ? undefined : { failure: shorten(failure), failed_at: id };
+    this.#hasNews = true;
+    this.#schedule();
+  }
+
+  #schedule(): void {
+    if (this.#sending || this.#isEnding) return;
+    const idleMs = Math.min(IDLE_MS * (1 - Math.random() / 10), (this.holdS * 1000) / 3 || Infinity);
+    clearTimeout(this.#timer);
+    this.#timer = setTimeout(() => this.#start(), Math.max(this.#earliestMs - nowMs(), this.#hasNews ? 0 : idleMs));
+  }
+
+  #start(): void {
+    this.#sending = this.#send().then(() => {
+      this.#sending = undefined;
+      this.#schedule();
+    });
+  }
+
+  async #send(): Promise<void> {
+    const body: Fields = { name: this.name, prefix: this.prefix, history: this.#history, ...this.#failure };
+    if (this.holdS) body.hold_s = this.holdS;
+    if (this.#position !== undefined) body.position = this.#position;
+    if (this.#position !== undefined && this.#moves) [body.move, this.#moves] = [true, false];
+    this.#hasNews = false;
+    this.#earliestMs = nowMs() + SEND_MS;
+    try {
+      await this.ask(new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) }), this.#closing.signal);
+      this.#pauseMs = SEND_MS;
+    } catch (error) {
+      this.#hasNews = true;
+      this.#moves ||= Boolean(body.move);
+      if (!this.#closing.signal.aborted) this.#onFailed(error as ChangeagentError);
+    }
+  }
+
+  #onFailed(error: ChangeagentError): void {
+    const event = `the report of the mirror ${this.name} was not stored:`;
+    if (error instanceof TimedOut || error instanceof NoLeader || error instanceof OutcomeOpen || error.code === "E_HISTORY") {
+      this.engine.log(event, error.detail);
+      return;
+    }
+    this.engine.warn(event, TOO_OLD.includes(error.code) ? `the servers are too old for it; upgrade all of them (${error.detail})`
+      : error.message);
+    this.#earliestMs = nowMs() + this.#pauseMs;
+    this.#pauseMs = Math.min(4 * this.#pauseMs, RETRY_MAX_MS);
+  }
+
+  /** Sends the report that is due, and waits for it for a short time. */
+  async close(): Promise<void> {
+    this.#isEnding = true;
+    clearTimeout(this.#timer);
+    sleep(END_MS, undefined, { signal: this.#closing.signal }).then(() => this.#closing.abort(), () => {});
+    await this.#sending;
+    if (this.#hasNews && !this.#closing.signal.aborted) await this.#send();
+    this.#closing.abort();
+  }
+}
