@@ -9,9 +9,12 @@
 AsyncClient has the same calls for asyncio. docs/python.md is the manual."""
 from ._asyncio import AsyncClient, AsyncFollower, AsyncWatcher
 from ._blocking import Client, Follower, Watcher
+from ._mirror import AsyncMirror, Mirror
+from ._state import Snapshot
 from .errors import Conflict, Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated, UsageError
 from .types import Change, Count, Expect, Head, Page, Reset, Result, Status, Synced, WatchEvent, Write
 
-__all__ = ["AsyncClient", "AsyncFollower", "AsyncWatcher", "Change", "Client", "Conflict", "Count", "Error", "Expect",
-           "Follower", "Head", "NoLeader", "OutcomeOpen", "Page", "Refused", "Reset", "Result", "Status", "Synced",
-           "TimedOut", "Truncated", "UsageError", "WatchEvent", "Watcher", "Write"]
+__all__ = ["AsyncClient", "AsyncFollower", "AsyncMirror", "AsyncWatcher", "Change", "Client", "Conflict", "Count",
+           "Error", "Expect", "Follower", "Head", "Mirror", "NoLeader", "OutcomeOpen", "Page", "Refused", "Reset",
+           "Result", "Snapshot", "Status", "Synced", "TimedOut", "Truncated", "UsageError", "WatchEvent", "Watcher",
+           "Write"]

@@ -26,9 +26,12 @@ class AsyncSession:
         self._timer: Optional[asyncio.TimerHandle] = None
         self._timer_ms, self._closed, self._pid = NEVER, False, 0
 
-    def open(self) -> Sockets:
+    def check_open(self) -> None:
         if self._closed:
             raise UsageError("the client is closed", "E_CLOSED")
+
+    def open(self) -> Sockets:
+        self.check_open()
         loop = asyncio.get_running_loop()  # a child process never sees the running loop of its parent
         if self._sockets is None:
             check_descriptors(len(self.engine.nodes))

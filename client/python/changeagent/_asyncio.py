@@ -14,6 +14,7 @@ from ._engine import Engine
 from ._follow import Follower as Core
 from ._followers import Source
 from ._log import Log
+from ._mirror import AsyncMirror, Mirrors, Path, close_soon
 from ._options import find_access, find_endpoints, find_max_lag
 from ._sockets import Subscription, clock_ms
 from ._watch import Watcher as WatchCore
@@ -36,7 +37,7 @@ class AsyncClient:
         access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
         self._session = AsyncSession(self._engine, access)
-        self._ask = self._session.ask
+        self._ask, self._mirrors = self._session.ask, Mirrors(self._engine, access)
         weakref.finalize(self, self._session.release_soon).atexit = False
 
     async def __aenter__(self) -> "AsyncClient":
@@ -47,8 +48,11 @@ class AsyncClient:
         await self.close()
 
     async def close(self) -> None:
-        """Ends all calls and followers, and leaves no socket."""
-        await self._session.close()
+        """Ends all calls, followers and mirrors, and leaves no socket."""
+        try:
+            await close_soon(self._mirrors.updaters())
+        finally:
+            await self._session.close()
 
     async def _run(self, call: Call[T]) -> T:
         try:
@@ -159,6 +163,12 @@ class AsyncClient:
         watcher = AsyncWatcher(self, core)
         self._session.followers.add(watcher, core)
         return watcher
+
+    def mirror(self, prefix: str = "", *, file: Optional[Path] = None, consumer: Optional[str] = None,
+               hold: Optional[float] = None) -> AsyncMirror:
+        """See Client.mirror. The file is read before this call returns."""
+        self._session.check_open()
+        return self._mirrors.open(AsyncMirror, prefix, file, consumer, hold)
 
 
 class AsyncChanges:

@@ -16,9 +16,11 @@ from ._follow import Follower as Core
 from ._followers import Source
 from ._log import Log
 from ._loop import Started, Waiter
+from ._mirror import Mirror, Mirrors, Path
 from ._options import find_access, find_endpoints, find_max_lag
 from ._session import Session
 from ._sockets import Subscription, clock_ms
+from ._updater import close_all
 from ._watch import Watcher as WatchCore
 from .errors import Refused, UsageError
 from .types import Change, Count, Head, Page, Result, Status, WatchEvent, Write
@@ -41,7 +43,7 @@ class Client:
         access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
         self._session = Session(self._engine, access)
-        self._ask = self._session.ask
+        self._ask, self._mirrors = self._session.ask, Mirrors(self._engine, access)
         weakref.finalize(self, self._session.release).atexit = False  # exit handlers may still use the client
 
     def __enter__(self) -> "Client":
@@ -52,8 +54,11 @@ class Client:
         self.close()
 
     def close(self) -> None:
-        """Ends all calls and followers, and leaves no thread and no socket."""
-        self._session.close()
+        """Ends all calls, followers and mirrors, and leaves no thread and no socket."""
+        try:
+            close_all(self._mirrors.updaters())
+        finally:
+            self._session.close()
 
     def _run(self, call: Call[T]) -> T:
         try:
@@ -213,6 +218,15 @@ class Client:
             watcher = Watcher(self, core)
             session.followers.add(watcher, core)
             return watcher
+
+    def mirror(self, prefix: str = "", *, file: Optional[Path] = None, consumer: Optional[str] = None,
+               hold: Optional[float] = None) -> Mirror:
+        """A read-only mapping of the keys that begin with `prefix`, which is kept current in the background.
+
+        With `file`, it starts from the state that it last saved there, even if no node is reachable. With `consumer`,
+        it reports under this name which state it uses; `hold` is as in follow()."""
+        self._session.check_open()
+        return self._mirrors.open(Mirror, prefix, file, consumer, hold)
 
 
 class Changes:

@@ -30,7 +30,7 @@ COUNT_EXACT_MAX, PAGE_LIMIT_MAX, DEADLINE_MS_MAX, REPLY_MS, ALL_MS = 99999, 1000
 ACKS = ("quorum", "sent", "all")
 new_tuple = tuple.__new__  # the constructor of a named tuple takes three times as long
 TXIDS = struct.Struct("16s" * 64)
-CONSUMER = re.compile("[A-Za-z0-9._-]{1,32}")
+CONSUMER = re.compile("[A-Za-z0-9._-]{1,128}")
 
 
 def request(verb: str, fields: Mapping[str, Any]) -> Request:
@@ -319,14 +319,19 @@ def next_page(fields: Mapping[str, Any], page: Page) -> Optional[Dict[str, Any]]
     return {**more, "after" if "verb" in fields else "cursor": page.next}
 
 
-def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
-    fields = check_query(given)
+def check_consumer(consumer: Any, hold: Any) -> Tuple[str, int]:
+    """Returns the name, which is empty if there is none, and the hold in whole seconds."""
     if consumer is not None and not CONSUMER.fullmatch(check_text("consumer", consumer, 1 << 20)):
-        raise UsageError("consumer: %.60r has not 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'" % consumer)
+        raise UsageError("consumer: %.60r must have 1 to 128 of a-z, A-Z, 0-9, '.', '_' and '-'" % consumer)
     if hold is not None and consumer is None:
         raise UsageError("hold: it is for a consumer")
-    hold_s = 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
-    terms = [tuple(fields.get(name) or ()) for name in ("tags", "all_tags", "no_tags")]
+    return consumer or "", 0 if hold is None else -(-check_seconds("hold", hold, 30 * 86400) // 1000)
+
+
+def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
+    fields = check_query(given)
+    name, hold_s = check_consumer(consumer, hold)
+    terms = [tuple(fields.get(term) or ()) for term in ("tags", "all_tags", "no_tags")]
     return Start(terms[0], terms[1], terms[2], fields.get("since") or 0, fields.get("cursor") or "",
-                 bool(fields.get("now")), consumer or "", hold_s, bool(fields.get("oldest")),
+                 bool(fields.get("now")), name, hold_s, bool(fields.get("oldest")),
                  fields.get("key") or "", fields.get("prefix") or "")

@@ -87,6 +87,23 @@ class Watcher:
             self._request_page(now_ms)
         return None
 
+    def take(self, now_ms: int) -> List[WatchEvent]:
+        """Like next(), but returns all events that have arrived."""
+        first = self.next(now_ms)
+        if first is None:
+            return []
+        events, self._events = self._events[self._next_event - 1:], []
+        self.undo = None
+        return events
+
+    def hurry(self, block_ms: int) -> None:
+        """Gets the next Synced event soon even if the prefix is quiet. A request that would wait longer than `block_ms`
+        for a change is replaced with one that does not wait."""
+        self._block_ms, request = min(self._block_ms, block_ms), self._request
+        if request is not None and request.fields["block_ms"] > block_ms and "cursor" in request.fields:
+            self._request, self._block_ms = None, 0
+            self._engine.cancel(request)
+
     def take_back(self) -> None:
         """An exception kept the event that next() was taking from the application, so it is delivered again."""
         if self.undo is not None:

@@ -1,0 +1,293 @@
+"""Mirrors: read-only mappings that a background thread keeps equal to the keys under a prefix."""
+from __future__ import annotations
+
+import asyncio
+import concurrent.futures
+import copy
+import inspect
+import os
+import sys
+import threading
+import weakref
+from types import TracebackType
+from typing import (TYPE_CHECKING, Any, FrozenSet, ItemsView, Iterator, KeysView, List, Mapping, Optional, Type,
+                    TypeVar, Union, ValuesView)
+
+from ._calls import check_consumer
+from ._codec import KEY_BYTES_MAX, check_number, check_text
+from ._engine import Engine
+from ._options import Access
+from ._report import Consumer
+from ._sockets import clock_ms
+from ._state import Snapshot, State
+from ._updater import Abandoned, Callback, Origin, Updater, close_all
+from .errors import Error, Refused, TimedOut, UsageError
+from .types import Change
+
+Path = Union[str, "os.PathLike[str]"]
+C = TypeVar("C", bound=Callback)
+M = TypeVar("M", bound="_Mirror")
+READS = ("get", "__getitem__", "__contains__")
+POLL_S = 0.1  # while a callback waits for its event loop
+
+
+def _check_path(file: Any) -> str:
+    if not isinstance(file, (str, os.PathLike)) or not os.fspath(file) or "\0" in os.fsdecode(file):
+        raise UsageError("file: a path is expected, not %.60r" % (file,))
+    if sys.platform == "win32":
+        raise UsageError("file: the file of a mirror is not supported on Windows")
+    return os.path.realpath(os.fsdecode(file))  # the program may call chdir()
+
+
+def _check_timeout(timeout: Any) -> Optional[float]:
+    if timeout is not None and (not isinstance(timeout, (int, float)) or not timeout >= 0):
+        raise UsageError("timeout: None or a number of seconds is expected, not %.60r" % (timeout,))
+    return None if timeout is None else min(float(timeout), threading.TIMEOUT_MAX)
+
+
+class _Mirror(Mapping[str, bytes]):
+    """What Mirror and AsyncMirror have in common."""
+
+    # Once there is a state, the slots in READS hold the methods of its dictionary, so a read runs no Python code.
+    __slots__ = ("_updater", "_state", "__weakref__", *READS)
+
+    if TYPE_CHECKING:
+        def __getitem__(self, key: str) -> bytes: ...
+
+    def __init__(self, updater: Updater) -> None:
+        self._updater, self._state = updater, updater.state
+        for name in READS:
+            setattr(self, name, self._first_read(name))
+        weakref.finalize(self, setattr, updater, "is_stopped", True).atexit = False
+
+    def _first_read(self, name: str) -> Any:
+        updater, reference = self._updater, weakref.ref(self)
+
+        def read(*arguments: Any) -> Any:
+            method, mirror = getattr(_ready_state(updater).rows.values, name), reference()
+            if mirror is not None:
+                setattr(mirror, name, method)
+            return method(*arguments)
+        return read
+
+    def snapshot(self) -> Snapshot:
+        """An immutable view of the current state, for reading several keys consistently. It copies nothing."""
+        return _ready_state(self._updater).snapshot()
+
+    def change(self, key: str) -> Optional[Change]:
+        """The change that wrote the key, with its id, time, tags and headers. Returns None if the key is absent."""
+        return self.snapshot().change(key)
+
+    def __len__(self) -> int:
+        return len(_ready_state(self._updater).rows.values)
+
+    def __iter__(self) -> Iterator[str]:
+        return iter(self.snapshot())
+
+    def keys(self) -> KeysView[str]:
+        return self.snapshot().keys()
+
+    def items(self) -> ItemsView[str, bytes]:
+        return self.snapshot().items()
+
+    def values(self) -> ValuesView[bytes]:
+        return self.snapshot().values()
+
+    @property
+    def id(self) -> int:
+        """The mirror equals the state of the cluster at this change. It is 0 before the first state."""
+        return self._state.id
+
+    @property
+    def age(self) -> float:
+        """The seconds since a node with a leader last confirmed the state, or infinity if none ever has."""
+        return max(0.0, (clock_ms() - self._state.confirmed_ms) / 1000)
+
+    @property
+    def error(self) -> Optional[Error]:
+        """Why the mirror is not being updated, or None."""
+        return copy.copy(self._updater.error)
+
+    def _wrap(self, callback: Callback) -> Callback:
+        if inspect.iscoroutinefunction(callback):
+            raise UsageError("on_change: a coroutine function needs the mirror of an AsyncClient")
+        return callback
+
+    def on_change(self, callback: C, *, initial: bool = False) -> C:
+        """Calls `callback(keys)` after each later state in which keys were written or deleted, with a frozenset of
+        them. The next state is published when it has returned. A named mirror reports an exception as a failure.
+
+        With `initial`, it is first called with all keys, as soon as there is a state. Returns the callback, so this
+        method can be used as a decorator."""
+        if not callable(callback):
+            raise UsageError("on_change: a function is expected, not %s" % type(callback).__name__)
+        self._updater.add_callback(self._wrap(callback), initial)
+        return callback
+
+    def _has_reached(self, id: int) -> bool:
+        """Raises an error that waiting would not end."""
+        error = self.error
+        is_foreign = error is not None and error.name == "E_HISTORY"  # its ids are those of another cluster
+        if self._state.cursor and self._state.id >= id and not (id and is_foreign):
+            return True
+        if isinstance(error, (Refused, UsageError)):
+            raise error
+        return False
+
+    def _timed_out(self, id: int) -> TimedOut:
+        what = "reach change %d" % id if self._state.cursor else "receive its first state"
+        error = self.error
+        return TimedOut("E_TIMEOUT", "the mirror did not %s in time%s" % (what, ": " + error.detail if error else ""))
+
+    def __repr__(self) -> str:
+        return "%s(%r, id=%d, keys=%d)" % (type(self).__name__, self._updater.prefix, self.id,
+                                           len(self._state.rows.values))
+
+
+def _ready_state(updater: Updater) -> State:
+    if not updater.state.cursor:
+        error = updater.error
+        raise Error("E_NOT_READY", "the mirror of %r has no state yet; call wait_ready() first%s"
+                    % (updater.prefix, " (%s)" % error if error else ""))
+    return updater.state
+
+
+class Mirror(_Mirror):
+    """The keys under a prefix, with their values as bytes. Reads never use the network, and any thread may make them.
+    Before the first state they raise Error with the name E_NOT_READY. The mirror continues in a child after fork()."""
+
+    __slots__ = ()
+
+    def wait_ready(self, timeout: Optional[float] = None) -> None:
+        """Waits for the first state, from the file or from the cluster. Raises TimedOut, or Refused if access is denied
+        or the servers are too old."""
+        self.wait_for(0, timeout)
+
+    def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
+        """Waits until the mirror includes the change with this id, such as that of a put. Raises like wait_ready()."""
+        seconds, woken = _check_timeout(timeout), threading.Event()
+        if self._has_reached(check_number("id", id)):
+            return
+        if self._updater.is_own_thread():
+            raise UsageError("wait_for: the mirror does not advance while on_change runs; wait in another thread")
+        end_ms = None if seconds is None else clock_ms() + seconds * 1000
+        try:
+            self._updater.add_waiter(woken.set, id)
+            while not self._has_reached(id):
+                if not woken.wait(None if end_ms is None else (end_ms - clock_ms()) / 1000):
+                    raise self._timed_out(id)
+                woken.clear()
+        finally:
+            self._updater.remove_waiter(woken.set)
+
+    def close(self) -> None:
+        """Stops the updates, after writing the file and sending a pending report. The last state remains readable."""
+        close_all([self._updater])
+
+    def __enter__(self) -> Mirror:
+        return self
+
+    def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
+                 trace: Optional[TracebackType]) -> None:
+        self.close()
+
+
+class AsyncMirror(_Mirror):
+    """See Mirror. Reads are not awaited. A callback runs in the event loop that registered it, and may be a coroutine
+    function."""
+
+    __slots__ = ()
+
+    def _wrap(self, callback: Callback) -> Callback:
+        try:
+            loop, pid, updater = asyncio.get_running_loop(), os.getpid(), self._updater
+        except RuntimeError:
+            raise UsageError("on_change: register the callback in the event loop that should run it") from None
+
+        async def call(keys: FrozenSet[str]) -> None:
+            result = callback(keys)
+            if inspect.isawaitable(result):
+                await result
+
+        def call_in_loop(keys: FrozenSet[str]) -> None:
+            if pid != os.getpid():  # the loop runs only in the parent
+                return
+            future = None if loop.is_closed() else asyncio.run_coroutine_threadsafe(call(keys), loop)
+            while future is not None and not concurrent.futures.wait([future], POLL_S).done and not future.done():
+                if updater.is_stopped or loop.is_closed():
+                    future.cancel()
+            if future is not None and not future.cancelled():
+                return future.result()
+            raise Abandoned() if updater.is_stopped else RuntimeError("its event loop has ended, or cancelled it")
+        return call_in_loop
+
+    async def wait_ready(self, timeout: Optional[float] = None) -> None:
+        """See Mirror.wait_ready."""
+        await self.wait_for(0, timeout)
+
+    async def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
+        """See Mirror.wait_for."""
+        seconds, loop, woken = _check_timeout(timeout), asyncio.get_running_loop(), asyncio.Event()
+        if self._has_reached(check_number("id", id)):
+            return
+
+        def wake() -> None:
+            try:
+                loop.call_soon_threadsafe(woken.set)
+            except RuntimeError:
+                pass  # the loop is closed
+
+        async def reach() -> None:
+            while not self._has_reached(id):
+                await woken.wait()
+                woken.clear()
+
+        try:
+            self._updater.add_waiter(wake, id)
+            await asyncio.wait_for(reach(), seconds)
+        except asyncio.TimeoutError:
+            raise self._timed_out(id) from None
+        finally:
+            self._updater.remove_waiter(wake)
+
+    async def close(self) -> None:
+        """See Mirror.close. A callback that is still running is cancelled."""
+        await close_soon([self._updater])
+
+    async def __aenter__(self) -> AsyncMirror:
+        return self
+
+    async def __aexit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
+                        trace: Optional[TracebackType]) -> None:
+        await self.close()
+
+
+async def close_soon(updaters: List[Updater]) -> None:
+    """Waits in another thread, so that the event loop keeps running."""
+    for updater in updaters:
+        updater.is_stopped = True
+    if updaters:
+        await asyncio.get_running_loop().run_in_executor(None, close_all, updaters)
+
+
+class Mirrors:
+    """The mirrors of a client. They run until they or the client are closed, or neither is referenced any longer."""
+
+    def __init__(self, engine: Engine, access: Access) -> None:
+        self._engine, self._access = engine, access
+        self._open: List[_Mirror] = []
+
+    def open(self, kind: Type[M], prefix: Any, file: Any, consumer: Any, hold: Any) -> M:
+        name, hold_s = check_consumer(consumer, hold)
+        engine = self._engine
+        origin = Origin([node.endpoint for node in engine.nodes], engine.timeout_ms, engine.patience_ms, self._access)
+        updater = Updater(origin, check_text("prefix", prefix, KEY_BYTES_MAX),
+                          None if file is None else _check_path(file), Consumer(name, prefix, hold_s) if name else None)
+        mirror = kind(updater)
+        updater.start()
+        with State.lock:
+            self._open = [mirror, *(other for other in self._open if not other._updater.is_stopped)]
+        return mirror
+
+    def updaters(self) -> List[Updater]:
+        return [mirror._updater for mirror in self._open]

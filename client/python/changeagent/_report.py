@@ -1,0 +1,111 @@
+"""The reports of a named mirror: which state it uses, or could not use. Time is an argument.
+
+A report is sent after the first state, after each state in which something changed, and otherwise once an hour, or
+three times per hold. At most one is in flight, and at most one is sent per second."""
+from __future__ import annotations
+
+import os
+from typing import Any, Dict, NamedTuple, Optional
+
+from ._codec import cursor_parse, pack
+from ._engine import NEVER, Engine
+from ._request import Reply, Request
+from .errors import Refused
+from .types import Synced
+
+SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 300000
+FAILURE_BYTES_MAX = 200
+TOO_OLD = ("E_UNSUPPORTED", "E_BAD_REQUEST", "E_UNKNOWN_VERB")
+
+
+class Consumer(NamedTuple):
+    name: str
+    prefix: str
+    hold_s: int
+
+
+def describe_failure(error: BaseException) -> str:
+    """Short enough for a report, and cut at a character boundary."""
+    text = "on_change: %s: %s" % (type(error).__name__, " ".join(str(error).split()))
+    return text.rstrip(": ").encode(errors="replace")[:FAILURE_BYTES_MAX].decode(errors="ignore")
+
+
+class Reporter:
+    def __init__(self, consumer: Consumer) -> None:
+        self._consumer = consumer
+        self._history = ""                    # empty: there is nothing to report yet
+        self._position: Optional[int] = None  # of the last state that was used
+        self._failure, self._failed_at = "", 0
+        self._resets, self._moved = 1, 0      # the position may go back while these differ
+        self._has_news = False
+        self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
+        self.request: Optional[Request] = None
+
+    def note(self, synced: Synced, has_changed: bool, is_reset: bool, failure: str) -> None:
+        """`failure` is empty if the application uses this state."""
+        cursor = cursor_parse(synced.cursor)
+        if cursor is None:
+            return
+        if is_reset or cursor.history != self._history:
+            self._history, self._position, has_changed = cursor.history, None, True
+            self._resets += 1
+        if has_changed:
+            self._has_news, self._failed_at = True, synced.id
+        self._failure = failure
+        if not failure:
+            self._position = synced.id
+
+    def next_ms(self) -> int:
+        """When step() has something to do, if nothing arrives."""
+        if self.request is not None:
+            return NEVER
+        return self._send_ms if self._has_news else max(self._send_ms, self._renew_ms)
+
+    def step(self, engine: Engine, now_ms: int) -> None:
+        if now_ms >= self.next_ms():
+            self._send(engine, now_ms)
+
+    def finish(self, engine: Engine, now_ms: int) -> None:
+        """Sends what has not been stored yet, without a pause. `request` is None once that has succeeded or failed."""
+        if self.request is None and self._has_news:
+            self._send(engine, now_ms)
+
+    def _body(self) -> Dict[str, Any]:
+        consumer = self._consumer
+        body: Dict[str, Any] = {"name": consumer.name, "prefix": consumer.prefix, "history": self._history}
+        if self._position is not None:
+            body["position"] = self._position
+            if self._moved != self._resets:
+                body["move"] = True
+        if self._failure:
+            body.update(failure=self._failure, failed_at=self._failed_at)
+        if consumer.hold_s:
+            body["hold_s"] = consumer.hold_s
+        return body
+
+    def _send(self, engine: Engine, now_ms: int) -> None:
+        body, resets, hold_ms = self._body(), self._resets, self._consumer.hold_s * 1000
+
+        def done(request: Request, reply: Optional[Reply]) -> None:
+            self.request = None
+            if reply is None:
+                self._on_failed(engine, request)
+            else:
+                self._pause_ms, self._moved = SEND_MS, resets if "move" in body else self._moved
+
+        idle_ms = IDLE_MS - IDLE_MS * os.urandom(1)[0] // 2560  # a fleet that starts together drifts apart
+        self._has_news, self._send_ms = False, now_ms + SEND_MS
+        self._renew_ms = now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)
+        self.request = Request("put", {"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
+                                       "body": pack(body)}, done)
+        engine.start(self.request, now_ms)
+
+    def _on_failed(self, engine: Engine, request: Request) -> None:
+        error, self._has_news = request.error, True
+        if error is None or error.name == "E_CLOSED":
+            return
+        if isinstance(error, Refused):
+            self._pause_ms = min(2 * self._pause_ms, REJECTED_MS_MAX)
+            self._send_ms = engine.now_ms + self._pause_ms
+        advice = "; a named mirror needs feature level 5, so upgrade the servers" if error.name in TOO_OLD else ""
+        engine.log("the report of consumer %s was not stored:" % self._consumer.name, error.detail + advice)

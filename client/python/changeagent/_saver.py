@@ -1,0 +1,119 @@
+"""Keeps the file of a mirror current. It has its own thread, so a slow disk does not delay the mirror."""
+from __future__ import annotations
+
+import math
+import threading
+import time
+from typing import Optional, Set
+
+from ._codec import cursor_parse
+from ._log import Log
+from ._mirror_file import Header, MirrorFile, Unusable, distance
+from ._sockets import clock_ms
+from ._state import Rows, State, Update
+
+PAUSE_S, BUSY_S, RETRY_S = 0.2, 0.05, 1.0  # after a write, after finding the file locked, and after an error
+LAST_TRIES = 40                            # when the mirror is closed while the file is locked
+CLOCK_SLACK_S = 5                          # a confirmation that is further in the future has an unknown age
+
+
+class Saver:
+    """Other processes may have advanced the file. The keys that changed after `_base` bring it up to date from any
+    position between `_base` and that of the state."""
+
+    def __init__(self, path: str, prefix: str, state: State, log: Log) -> None:
+        self._file, self._state, self._log = MirrorFile(path, prefix), state, log
+        self.path = path
+        self._base = ""                   # a cursor; empty after a reset, when the changed keys are not known
+        self._dirty: Set[str] = set()
+        self._is_due = False
+        self._wake, self._stop = threading.Event(), threading.Event()
+
+    def load(self) -> None:
+        """Publishes the state in the file, if it has one."""
+        update = Update(True)
+        try:
+            header, update.written = self._file.load()
+        except FileNotFoundError:
+            return
+        except (OSError, Unusable) as error:
+            self._log("mirror ignores its file %s:" % self.path, str(error))
+            return
+        cursor, age = cursor_parse(header.cursor), time.time() - header.confirmed
+        assert cursor is not None
+        with State.lock:
+            self._state.publish(update, frozenset(), cursor.id, header.cursor)
+            self._state.confirmed_ms = clock_ms() - max(age, 0) * 1000 if age > -CLOCK_SLACK_S else -math.inf
+            self._base = header.cursor
+
+    def note(self, update: Update) -> None:
+        """The update was published. The caller holds the lock of the state."""
+        if update.is_reset:
+            self._base, self._dirty = "", set()
+        elif self._base:
+            self._dirty.update(update.written.values, update.deleted)
+        self._is_due = True
+        self._wake.set()
+
+    def _can_append(self, found: Header) -> bool:
+        ahead = distance(self._base, found.cursor)
+        return (ahead is not None and ahead >= 0 and distance(found.cursor, self._state.cursor) is not None
+                and not found.is_bloated())
+
+    def _save(self, found: Optional[Header]) -> None:
+        state = self._state
+        with State.lock:
+            header = Header(state.cursor, time.time() - (clock_ms() - state.confirmed_ms) / 1000)
+            if found is not None and found.cursor == state.cursor:
+                self._base, self._dirty = state.cursor, set()
+            elif found is not None and not self._can_append(found):
+                found = None
+            keys, self._dirty, self._base, self._is_due = self._dirty, set(), state.cursor, False
+            rows = state.rows.copy() if found is None else Rows(
+                *({key: own[key] for key in keys if key in own} for own in state.rows))
+        if found is None:
+            self._file.rewrite(header, rows)
+        elif (distance(found.cursor, header.cursor) or 0) >= 0:
+            confirmed = max(header.confirmed, found.confirmed if found.confirmed <= time.time() else -math.inf)
+            self._file.append(found._replace(cursor=header.cursor, confirmed=confirmed), keys, rows)
+
+    def _try_to_save(self) -> float:
+        """Returns the time until the next attempt."""
+        began = time.monotonic()
+        try:
+            with self._file.locked():
+                try:
+                    found = self._file.read_header()
+                except Unusable as error:
+                    self._log("mirror replaces its file %s:" % self.path, str(error))
+                    found = None
+                self._save(found)
+        except BlockingIOError:
+            return BUSY_S
+        except OSError as error:
+            self._log("mirror cannot write its file %s, and keeps trying:" % self.path, str(error))
+            with State.lock:
+                self._base, self._dirty, self._is_due = "", set(), True
+            return RETRY_S + 10 * (time.monotonic() - began)  # a large file on a full disk must not occupy a core
+        return PAUSE_S
+
+    def run(self) -> None:
+        """Until stop(), after which it saves a last time."""
+        while not self._stop.is_set():
+            if self._is_due:
+                self._stop.wait(self._try_to_save())
+            else:
+                self._wake.wait()
+                self._wake.clear()
+        for _ in range(LAST_TRIES):
+            if not self._is_due or self._try_to_save() != BUSY_S:
+                return
+            time.sleep(BUSY_S)
+
+    def stop(self) -> None:
+        self._stop.set()
+        self._wake.set()
+
+    def after_fork(self) -> None:
+        self._file.drop_lock()
+        self._wake, self._stop = threading.Event(), threading.Event()

@@ -1,0 +1,300 @@
+"""The thread that keeps a mirror current: it watches the prefix, publishes each state, runs the callbacks and reports.
+
+It has its own connections. So it does not compete with the calls of the program, works beside any event loop, and can
+be started again in a child process."""
+from __future__ import annotations
+
+import atexit
+import logging
+import os
+import threading
+import weakref
+from typing import Callable, Dict, FrozenSet, List, NamedTuple, Optional, Sequence, Tuple
+
+from ._engine import NEVER, Engine
+from ._follow import BLOCK_MS
+from ._log import Log
+from ._loop import Waiter
+from ._nodes import ANSWERS, describe_unreachable
+from ._options import Access
+from ._report import Consumer, Reporter, describe_failure
+from ._saver import Saver
+from ._session import Session
+from ._sockets import clock_ms
+from ._state import State, Update
+from ._watch import Watcher
+from .errors import Error, NoLeader, Refused, TimedOut, UsageError
+from .types import Change, Reset, Synced, WatchEvent
+
+Callback = Callable[[FrozenSet[str]], object]
+TICK_MS = 1000       # how often it checks that a node replies, and that the mirror is still referenced
+HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
+POLL_MS = 100        # between two such requests to a node that has not reached the id
+RETRY_S = 5          # after an error that ended the watch
+LAST_REPORT_MS, JOIN_S = 2500, 10
+FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
+
+
+class Origin(NamedTuple):
+    """What a mirror takes over from its client."""
+
+    endpoints: Sequence[str]
+    timeout_ms: int
+    patience_ms: int
+    access: Access
+
+
+class Abandoned(Exception):
+    """A callback could not run because the mirror is being closed."""
+
+
+class Updater:
+    def __init__(self, origin: Origin, prefix: str, path: Optional[str], consumer: Optional[Consumer]) -> None:
+        self.prefix, self.state, self._origin, self._consumer = prefix, State(), origin, consumer
+        self._log = Log(clock_ms)
+        self._saver = None if path is None else Saver(path, prefix, self.state, self._log)
+        self._callbacks: List[Callback] = []
+        self._newcomers: List[Callback] = []             # callbacks that are first called with all keys
+        self.error: Optional[Error] = None
+        self.is_stopped = False                          # a finalizer sets this, and must not take a lock
+        self._waiters: Dict[Callable[[], object], Tuple[int, int]] = {}  # the id, and when to ask for it
+        self._untold: Optional[Tuple[List[Callback], FrozenSet[str]]] = None  # the calls for the current state
+        self._failure = ""                               # of the callbacks, for the current state
+        self._threads: List[threading.Thread] = []
+        self._session: Optional[Session] = None
+        self._waiter, self._stop = Waiter(), threading.Event()
+
+    # ---- for the threads of the program ----
+
+    def start(self) -> None:
+        if self._saver is not None:
+            self._saver.load()
+        with State.lock:
+            _updaters.add(self)
+        self._start_threads(0)
+
+    def _start_threads(self, delay_s: float) -> None:
+        self._threads = [threading.Thread(target=self._run, args=(delay_s,), name="changeagent-mirror", daemon=True)]
+        if self._saver is not None:
+            self._threads.append(threading.Thread(target=self._saver.run, name="changeagent-mirror-file", daemon=True))
+        for thread in self._threads:
+            thread.start()
+
+    def is_own_thread(self) -> bool:
+        return threading.current_thread() in self._threads
+
+    def add_callback(self, callback: Callback, initial: bool) -> None:
+        (self._newcomers if initial else self._callbacks).append(callback)
+        self._interrupt()
+
+    def add_waiter(self, wake: Callable[[], object], id: int) -> None:
+        """`wake` is called from another thread after each state and each error."""
+        self._waiters[wake] = id, clock_ms() + HURRY_MS
+        self._interrupt()
+
+    def remove_waiter(self, wake: Callable[[], object]) -> None:
+        self._waiters.pop(wake, None)
+
+    def _interrupt(self) -> None:
+        session = self._session
+        if session is not None:
+            with session.loop.lock:
+                if self._session is session:
+                    session.loop.notify(self._waiter)
+
+    def stop(self) -> None:
+        self.is_stopped = True
+        self._stop.set()
+        self._interrupt()
+
+    def join(self) -> None:
+        """Waits for the last report and the last write of the file, but not indefinitely for a callback or a disk."""
+        if not self.is_own_thread():
+            for thread in self._threads:
+                thread.join(JOIN_S)
+
+    def after_fork(self) -> None:
+        """The child continues from the state that it has inherited."""
+        if self.is_own_thread():  # a callback has forked, and would do so again
+            self._callbacks, self._newcomers, self._untold = self._callbacks + self._newcomers, [], None
+        self._session, self._waiters, self._waiter, self._stop = None, {}, Waiter(), threading.Event()
+        if self._saver is not None:
+            self._saver.after_fork()
+        if not self.is_stopped:
+            self._start_threads(FORK_DELAY_S)
+
+    # ---- states ----
+
+    def _set_error(self, error: Optional[Error]) -> None:
+        self.error = error
+        for wake in list(self._waiters):
+            wake()
+
+    def _call(self, callback: Callback, keys: FrozenSet[str]) -> str:
+        """Returns its failure, which is empty if it succeeded."""
+        try:
+            callback(keys)
+        except Abandoned:
+            raise
+        except BaseException as error:  # SystemExit would silently end this thread
+            logging.getLogger("changeagent").exception("on_change of mirror %r failed at change %d", self.prefix,
+                                                       self.state.id)
+            return describe_failure(error)
+        return ""
+
+    def _has_newcomers(self) -> bool:
+        return bool(self._newcomers and self.state.cursor)
+
+    def _run_callbacks(self) -> None:
+        """A call counts as done only when it has returned, so a child that is forked meanwhile repeats it."""
+        if self._untold is not None:
+            callbacks, keys = self._untold
+            failures = [self._call(callback, keys) for callback in callbacks]
+            self._failure, self._untold = next(filter(None, failures), ""), None
+        while self._has_newcomers():
+            failure = self._call(self._newcomers[0], frozenset(self.state.rows.values))
+            with State.lock:
+                self._failure = self._failure or failure
+                self._callbacks += self._newcomers[:1]
+                del self._newcomers[:1]
+
+    def _publish(self, update: Update, synced: Synced) -> None:
+        state = self.state
+        changed = state.changed_keys(update)
+        with State.lock:
+            if changed or not state.cursor:
+                self._untold = list(self._callbacks), changed
+            if not synced.stale:
+                state.confirmed_ms = clock_ms()
+            self.error = None
+            state.publish(update, changed, synced.id, synced.cursor)
+            if self._saver is not None:
+                self._saver.note(update)
+        self._set_error(NoLeader("E_NO_LEADER", "the node has no leader or has fallen behind it, so the cluster may "
+                                                "have newer changes") if synced.stale else None)
+        self._run_callbacks()
+
+    # ---- the watch ----
+
+    def _check_silence(self, engine: Engine, silent_ms: int) -> None:
+        is_connected = any(node.state == ANSWERS for node in engine.nodes)
+        if silent_ms >= (2 * BLOCK_MS if is_connected else TICK_MS) and not isinstance(self.error, Refused):
+            self.error = TimedOut("E_TIMEOUT", "no node replies" + describe_unreachable(engine.nodes))
+
+    def _receive(self, session: Session, watcher: Watcher, reporter: Optional[Reporter]) -> List[WatchEvent]:
+        """Returns the events of the next page, or none if the mirror is stopped or a new callback is due."""
+        began_ms = clock_ms()
+        with session.loop.lock:
+            while not self.is_stopped:
+                self._waiter.ready, now = False, clock_ms()
+                hurry_ms = min((due for id, due in list(self._waiters.values()) if id > self.state.id), default=NEVER)
+                if now >= hurry_ms:
+                    watcher.hurry(POLL_MS)
+                events = watcher.take(now)
+                if events or self._has_newcomers():
+                    return events
+                self._check_silence(session.engine, now - began_ms)
+                due_ms = min(now + TICK_MS, watcher.next_ms(now), hurry_ms if hurry_ms > now else NEVER)
+                if reporter is not None:
+                    reporter.step(session.engine, now)
+                    due_ms = min(due_ms, reporter.next_ms())
+                session.work()
+                session.loop.wait(self._waiter, due_ms, session.work)
+        return []
+
+    def _watch(self, session: Session, reporter: Optional[Reporter]) -> None:
+        watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
+        watcher.wake = lambda: session.loop.notify(self._waiter)
+        synced: Optional[Synced] = None
+        while not self.is_stopped:
+            for event in self._receive(session, watcher, reporter):
+                if isinstance(event, Change):
+                    update.add(event)
+                elif isinstance(event, Reset):
+                    update = Update(True)
+                else:
+                    self._publish(update, event)
+                    if reporter is not None:
+                        reporter.note(event, not update.is_empty(), update.is_reset, self._failure)
+                    update, synced = Update(), event
+            if self._has_newcomers():
+                self._run_callbacks()
+                if reporter is not None and synced is not None and self._failure:
+                    reporter.note(synced, True, False, self._failure)
+
+    def _send_last_report(self, session: Session, reporter: Reporter) -> None:
+        end_ms = clock_ms() + LAST_REPORT_MS
+        with session.loop.lock:
+            for _ in range(2):  # the one in flight, and a newer one
+                reporter.finish(session.engine, clock_ms())
+                while (reporter.request is not None and clock_ms() < end_ms
+                       and any(node.state == ANSWERS for node in session.engine.nodes)):
+                    session.loop.wait(Waiter(), clock_ms() + 2, session.work)
+
+    def _connect_and_watch(self) -> None:
+        origin = self._origin
+        session = Session(Engine(origin.endpoints, origin.timeout_ms, origin.patience_ms, self._log), origin.access)
+        reporter = None if self._consumer is None else Reporter(self._consumer)
+        self._session = session
+        try:
+            self._watch(session, reporter)
+            if reporter is not None:
+                self._send_last_report(session, reporter)
+        finally:
+            with session.loop.lock:
+                self._session = None
+            session.release()
+
+    def _explain(self, error: Exception) -> Error:
+        if not isinstance(error, Error):
+            return Error("E_SYSTEM", "%s: %s" % (type(error).__name__, error))
+        if error.name != "E_HISTORY":
+            return error.with_traceback(None)
+        remedy = "" if self._saver is None else "delete %s and " % self._saver.path
+        return Refused("E_HISTORY", "the mirror has the state of another cluster, and keeps it; check the endpoints, "
+                                    "or %srestart the program to use this cluster" % remedy)
+
+    def _run(self, delay_s: float) -> None:
+        pid = os.getpid()
+        try:
+            self._stop.wait(delay_s)
+            while not self.is_stopped and pid == os.getpid():
+                try:
+                    self._run_callbacks()
+                    self._connect_and_watch()
+                except Abandoned:
+                    break
+                except Exception as cause:
+                    error = self._explain(cause)
+                    self._log("mirror %r is not updated, and keeps trying:" % self.prefix, str(error))
+                    self._set_error(error)
+                    self._stop.wait(RETRY_S)
+        finally:
+            if pid == os.getpid():
+                self._set_error(UsageError("the mirror is closed", "E_CLOSED"))
+                if self._saver is not None:
+                    self._saver.stop()
+
+
+# ---- fork() and exit ----------------------------------------------------------------------------
+
+_updaters: weakref.WeakSet[Updater] = weakref.WeakSet()
+
+
+def close_all(updaters: Sequence[Updater]) -> None:
+    for updater in updaters:
+        updater.stop()
+    for updater in updaters:
+        updater.join()
+
+
+def _after_fork() -> None:
+    State.lock = threading.RLock()
+    for updater in list(_updaters):
+        updater.after_fork()
+
+
+atexit.register(lambda: close_all(list(_updaters)))
+if hasattr(os, "register_at_fork"):
+    os.register_at_fork(before=lambda: State.lock.acquire(), after_in_parent=lambda: State.lock.release(),
+                        after_in_child=_after_fork)
