@@ -498,7 +498,11 @@ void ca_follow_close(struct ca_follow *follow);            /* NULL is fine */
 struct ca_watch_options {
     const char *prefix; /* keys that begin with this UTF-8 text of at most 1024 bytes */
     const char *cursor; /* of a CA_WATCH_SYNCED event for the same prefix: resume from there */
-    char spare[CA_SPARE];
+    /* Reports to the cluster under this name, of at most 128 characters; see ca_watch_ack. The
+     * watch still starts at `cursor`, not at the reported position. */
+    const char *consumer;
+    uint32_t hold_s; /* of a consumer, as in struct ca_follow_options */
+    char spare[CA_SPARE - sizeof(const char *) - sizeof(uint32_t)];
 };
 
 enum ca_watch_kind {
@@ -539,5 +543,17 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
 enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
                            const struct ca_watch_event **event);
 void ca_watch_close(struct ca_watch *watch); /* NULL is fine */
+
+/* A watch with a `consumer` calls one of these after every synced event: ca_watch_ack if that state
+ * is in use, or ca_watch_fail if it could not be used. The reason is cut to 200 bytes. Neither
+ * waits: while ca_watch_next runs, the library reports what has changed, at most once a second, and
+ * otherwise once an hour. A report that fails is logged and sent again, and does not end the watch.
+ * Without a consumer they do nothing. */
+void ca_watch_ack(struct ca_watch *watch);
+void ca_watch_fail(struct ca_watch *watch, const char *reason);
+
+/* Waits until the last report is stored; ca_watch_close does not. Returns CA_TIMEOUT, or CA_REFUSED
+ * with E_DENIED, E_LIMIT, E_HISTORY or E_UNSUPPORTED (the cluster is below feature level 5). */
+enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms);
 
 #endif

@@ -304,9 +304,54 @@ struct ca_consumers {
     char spare[CA_SPARE];
 };
 
-/* Gives those that this client may see. CA_REFUSED with E_UNKNOWN_VERB: the node is too old. */
+/* Lists at most 1024 consumers that this client may see, and none whose name does not fit; use
+ * ca_consumer_page to get all. CA_REFUSED with E_UNKNOWN_VERB: the node is too old. */
 enum ca_code ca_consumers(struct ca *ca, struct ca_consumers *consumers);
 void ca_consumers_close(struct ca_consumers *consumers);
+
+/* Whether a consumer has the change that the query names. */
+enum ca_consumer_state {
+    CA_CONSUMER_UNKNOWN = 0, /* the query names no change */
+    CA_CONSUMER_HAS = 1,     /* no change of its prefix lies between its position and that change */
+    CA_CONSUMER_BEHIND = 2,
+    CA_CONSUMER_FAILED = 3, /* it does not have the change, and failed on a state that includes it */
+};
+
+/* The strings belong to the page. The consumer chose them, so escape them before you print them. */
+struct ca_consumer_info {
+    const char *name;
+    const char *prefix;               /* NULL unless the consumer is a watcher */
+    const char *failure;              /* NULL unless its last report was a failure */
+    uint64_t position, acked, hold_s; /* as in struct ca_consumer */
+    uint64_t failed_at;               /* the id of the state that failed */
+    enum ca_consumer_state state;
+    char spare[CA_SPARE];
+};
+
+/* A zeroed query reads the first page of all consumers. */
+struct ca_consumer_query {
+    const char *pattern; /* for the names; `*` stands for any characters and `?` for one */
+    const char *after;   /* the last name of the previous page */
+    uint32_t limit;      /* 0: as many as fit into one reply */
+    uint64_t change;     /* the id for `state`, or 0 */
+    char spare[CA_SPARE];
+};
+
+struct ca_consumer_page {
+    struct ca_consumer_info *at; /* in the order of their names */
+    uint32_t count;
+    bool at_end;                /* if false, count is at least 1 */
+    uint64_t first_id, last_id; /* of the log */
+    uint64_t now;               /* log time of the node, to compare with `acked` */
+    char spare[CA_SPARE];
+};
+
+/* Reads a page of the consumers that this client owns or whose prefix it may watch. `query` may be
+ * NULL. With a change, returns CA_REFUSED with E_AHEAD if it does not exist, or with E_UNSUPPORTED
+ * if all nodes are too old. */
+enum ca_code ca_consumer_page(struct ca *ca, const struct ca_consumer_query *query,
+                              struct ca_consumer_page *page);
+void ca_consumer_page_close(struct ca_consumer_page *page);
 
 /* Adds a consumer or moves its place, also back. CA_UNCHANGED keeps position or hold_s.
  * CA_TRUNCATED: the changes behind the position are cut. CA_REFUSED: E_AHEAD, E_DENIED, E_LIMIT,

@@ -143,6 +143,8 @@ static bool may_not_exist(const struct ca *ca, const struct message *request)
         return request->scan_at.id > ca->seen;
     case MESSAGE_KEY_HISTORY:
         return request->key_history.before > ca->seen + 1;
+    case MESSAGE_CONSUMER_PAGE:
+        return request->consumer_page.change > ca->seen;
     default:
         return request->type == MESSAGE_WATCH_KEYS;
     }

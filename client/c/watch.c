@@ -165,6 +165,11 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
     struct ca_watch *watch = calloc(1, sizeof *watch);
     if (watch == NULL)
         return client_no_memory(ca);
+    code = watch_report_open(ca, options, watch->prefix, &watch->report);
+    if (code != CA_OK) {
+        free(watch);
+        return code;
+    }
     span_to_string(watch->prefix, sizeof watch->prefix, client_text(prefix));
     span_to_string(watch->step.cursor, sizeof watch->step.cursor, client_text(cursor));
     watch->step.prefix = watch->prefix;
@@ -184,6 +189,7 @@ enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
     if (code != CA_OK)
         return code;
     watch->event = take_event(&watch->events);
+    watch_report_note(watch->report, &watch->event);
     *event = &watch->event;
     return CA_OK;
 }
@@ -198,6 +204,7 @@ void ca_watch_close(struct ca_watch *watch)
     *link = watch->next;
     if (watch->request != NULL)
         requests_cancel(watch->ca, watch->request);
+    watch_report_close(watch->report);
     while (watch->received.size > 0)
         ca_page_close(take_page(&watch->received));
     bytes_close(&watch->received);

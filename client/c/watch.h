@@ -2,6 +2,7 @@
 #ifndef CLIENT_C_WATCH_H
 #define CLIENT_C_WATCH_H
 
+#include "client/c/watch_report.h"
 #include "client/c/watch_step.h"
 
 /* The events of one step that have not been returned yet. */
@@ -27,6 +28,7 @@ struct ca_watch {
     bool was_denied;             /* the last request */
     struct ca_error error;       /* that ended the watch */
     bool has_reported_error;
+    struct watch_report *report; /* NULL unless it is a named consumer */
 };
 
 static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)

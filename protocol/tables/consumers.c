@@ -4,10 +4,10 @@
 
 _Static_assert(sizeof(struct consumer) == CONSUMER_NAME_MAX + 24, "rows have no padding");
 
-static const char position_rule[] =
+const char consumers_position_rule[] =
     "position: the id of the last change that is done; with it goes the history of the log";
-static const char history_rule[] = "history: that of the log, 16 hex digits in lower case";
-static const char hold_rule[] = "hold_s: at most 2592000 seconds (30 days)";
+const char consumers_history_rule[] = "history: that of the log, 16 hex digits in lower case";
+const char consumers_hold_rule[] = "hold_s: at most 2592000 seconds (30 days)";
 
 enum { NAME, POSITION, ACKED, HISTORY, HOLD_S, MOVE };
 
@@ -28,12 +28,12 @@ static enum err check(const struct table_request *parsed, const char **detail)
     const struct request *request = (const void *)parsed->values;
     bool has_position = table_given(parsed, POSITION), has_history = table_given(parsed, HISTORY);
     if (request->row.hold_s > CONSUMER_HOLD_S_MAX)
-        return table_reject(ERR_LIMIT, hold_rule, detail);
+        return table_reject(ERR_LIMIT, consumers_hold_rule, detail);
     bool has_more = has_history || table_given(parsed, HOLD_S) || request->move;
     if (has_more && !has_position) /* it was forgotten: do not remove the consumer */
-        return table_reject(ERR_BAD_REQUEST, position_rule, detail);
+        return table_reject(ERR_BAD_REQUEST, consumers_position_rule, detail);
     if (has_position && !has_history)
-        return table_reject(ERR_BAD_REQUEST, history_rule, detail);
+        return table_reject(ERR_BAD_REQUEST, consumers_history_rule, detail);
     return ERR_NONE;
 }
 
@@ -44,10 +44,7 @@ static struct span text_of(const char name[CONSUMER_NAME_MAX])
 
 static bool is_owned(const char name[CONSUMER_NAME_MAX], struct span owner)
 {
-    struct span text = text_of(name);
-    return owner.size == 0 ||
-           (text.size >= owner.size && memcmp(text.data, owner.data, owner.size) == 0 &&
-            (text.size == owner.size || text.data[owner.size] == '.'));
+    return consumers_is_owned(text_of(name), owner);
 }
 
 /* One client must not fill the table: all that it may name begins alike. */
@@ -116,6 +113,12 @@ static uint64_t first_needed(const void *consumers, uint64_t ts, uint64_t first_
     return floor;
 }
 
+bool consumers_is_owned(struct span name, struct span owner)
+{
+    return owner.size == 0 || (span_starts_with(name, owner) &&
+                               (name.size == owner.size || name.data[owner.size] == '.'));
+}
+
 bool consumers_may_change(struct span body, struct span owner)
 {
     struct table_request request;
@@ -150,11 +153,12 @@ void consumers_encode_body(const struct consumer_place *place, struct bytes *out
 
 static const struct column columns[] = {
     [NAME] = {COLUMN("name", COLUMN_NAME, struct request, row.name), table_name_rule},
-    [POSITION] = {COLUMN("position", COLUMN_U64, struct request, row.position), position_rule},
+    [POSITION] = {COLUMN("position", COLUMN_U64, struct request, row.position),
+                  consumers_position_rule},
     [ACKED] = {COLUMN("acked", COLUMN_U64, struct request, row.acked), .use = COLUMN_READ_ONLY},
-    [HISTORY] = {COLUMN("history", COLUMN_TEXT, struct request, history), history_rule,
+    [HISTORY] = {COLUMN("history", COLUMN_TEXT, struct request, history), consumers_history_rule,
                  .use = COLUMN_REQUEST_ONLY, .parse = parse_history},
-    [HOLD_S] = {COLUMN("hold_s", COLUMN_U64, struct request, row.hold_s), hold_rule},
+    [HOLD_S] = {COLUMN("hold_s", COLUMN_U64, struct request, row.hold_s), consumers_hold_rule},
     [MOVE] = {COLUMN("move", COLUMN_FLAG, struct request, move),
               "move: true, if the place may also go back", .use = COLUMN_REQUEST_ONLY},
     {0},

@@ -31,6 +31,10 @@ struct consumers {
 };
 
 extern const struct table_def consumers_table;
+extern const char consumers_position_rule[], consumers_history_rule[], consumers_hold_rule[];
+
+/* True if the name is `owner` or begins with `owner` and a dot. An empty owner has all names. */
+bool consumers_is_owned(struct span name, struct span owner);
 
 /* True if the body is valid and `owner` may send it. A client may only change the consumer of its
  * own name and those below it (`billing.eu`), and may hold nothing. An empty owner, which is an

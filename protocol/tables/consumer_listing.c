@@ -1,0 +1,105 @@
+#include "protocol/tables/consumer_listing.h"
+
+enum { UNPAGED_NAME_MAX = 39 };
+
+static void encode_text(const char *name, struct span text, struct bytes *out)
+{
+    wire_pack_text(out, SPAN_TEXT(name));
+    wire_pack_text(out, text);
+}
+
+static void encode_position(const struct consumer_row *row, uint32_t more_fields, struct bytes *out)
+{
+    wire_pack_map(out, 4 + more_fields);
+    encode_text("name", row->name, out);
+    wire_pack_counter(out, "position", row->position);
+    wire_pack_counter(out, "acked", row->acked);
+    wire_pack_counter(out, "hold_s", row->hold_s);
+}
+
+static bool is_in_unpaged(const struct consumer_row *row, struct span owner)
+{
+    return row->name.size <= UNPAGED_NAME_MAX && consumers_is_owned(row->name, owner);
+}
+
+static uint32_t room_for_watchers(const struct consumer_set *set, struct span owner)
+{
+    uint32_t room = CONSUMERS_MAX;
+    for (uint32_t slot = 0; slot < set->count && room > 0; slot++)
+        room -= !set->at[slot]->has_prefix && is_in_unpaged(set->at[slot], owner);
+    return room;
+}
+
+static uint32_t encode_all(const struct consumer_set *set, struct span owner, struct bytes *out)
+{
+    uint32_t count = 0, room = room_for_watchers(set, owner);
+    for (uint32_t slot = 0; slot < set->count && count < CONSUMERS_MAX; slot++) {
+        const struct consumer_row *row = set->at[slot];
+        if (!is_in_unpaged(row, owner) || (row->has_prefix && room == 0))
+            continue;
+        encode_position(row, 0, out);
+        room -= row->has_prefix;
+        count++;
+    }
+    return count;
+}
+
+/* After a mismatch, only the last `*` needs to take one more character. */
+bool consumer_listing_matches(struct span pattern, struct span name)
+{
+    size_t at = 0, after_star = 0, star_end = 0;
+    if (pattern.size == 0)
+        return true;
+    for (size_t next = 0; next < name.size;) {
+        if (at < pattern.size && pattern.data[at] == '*') {
+            after_star = ++at;
+            star_end = next;
+        } else if (at < pattern.size &&
+                   (pattern.data[at] == '?' || pattern.data[at] == name.data[next])) {
+            at++;
+            next++;
+        } else if (after_star > 0) {
+            at = after_star;
+            next = ++star_end;
+        } else {
+            return false;
+        }
+    }
+    while (at < pattern.size && pattern.data[at] == '*')
+        at++;
+    return at == pattern.size;
+}
+
+struct span consumer_listing_stem(struct span pattern)
+{
+    size_t size = 0;
+    while (size < pattern.size && pattern.data[size] != '*' && pattern.data[size] != '?')
+        size++;
+    return SPAN(pattern.data, size);
+}
+
+void consumer_listing_encode(const struct consumer_row *row, const char *state, struct bytes *out)
+{
+    bool has_failed = row->failure.size > 0;
+    encode_position(row, row->has_prefix + 2u * has_failed + (state != NULL), out);
+    if (row->has_prefix)
+        encode_text("prefix", row->prefix, out);
+    if (has_failed) {
+        encode_text("failure", row->failure, out);
+        wire_pack_counter(out, "failed_at", row->failed_at);
+    }
+    if (state != NULL)
+        encode_text("state", SPAN_TEXT(state), out);
+}
+
+uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
+                                         struct span name, struct bytes *out)
+{
+    if (name.size == 0)
+        return encode_all(set, owner, out);
+    const struct consumer_row *row = consumer_set_find(set, name);
+    if (row == NULL || !consumers_is_owned(name, owner))
+        return 0;
+    encode_position(row, 0, out);
+    return 1;
+}

@@ -1,0 +1,25 @@
+/* consumer_listing.h - PURE: which named consumers a client is shown, and what it is shown of them.
+ */
+#ifndef PROTOCOL_TABLES_CONSUMER_LISTING_H
+#define PROTOCOL_TABLES_CONSUMER_LISTING_H
+
+#include "protocol/tables/consumer_set.h"
+
+/* True if the name matches the pattern, in which `*` stands for any characters and `?` for one. An
+ * empty pattern matches every name. */
+bool consumer_listing_matches(struct span pattern, struct span name);
+
+/* The part of the pattern before its first wildcard. Every name that matches begins with it. */
+struct span consumer_listing_stem(struct span pattern);
+
+/* Appends a row of `consumer_page_is`. `state` may be NULL. */
+void consumer_listing_encode(const struct consumer_row *row, const char *state, struct bytes *out);
+
+/* Appends the rows of `consumers_are`, without the header of their array, and returns their number.
+ * With a name, that is at most one row. Otherwise these are the consumers of `owner` whose names
+ * fit into struct ca_consumer, at most CONSUMERS_MAX; watchers are left out first, because a
+ * follower of an earlier release looks for its position in this list. */
+uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
+                                         struct span name, struct bytes *out);
+
+#endif

@@ -1,0 +1,220 @@
+#include "protocol/tables/consumer_set.h"
+
+#include "common/hash.h"
+
+/* A saved row is this struct, little-endian, followed by the prefix and the failure. */
+struct saved_row {
+    uint64_t position, acked, hold_s, failed_at, history, failure_history;
+    uint32_t has_prefix, prefix_size;
+};
+
+_Static_assert(sizeof(struct saved_row) == 56, "saved rows have no padding");
+
+static struct saved_row numbers_of(const struct consumer_row *row)
+{
+    return (struct saved_row){
+        .position = row->position,
+        .acked = row->acked,
+        .hold_s = row->hold_s,
+        .failed_at = row->failed_at,
+        .history = row->history,
+        .failure_history = row->failure_history,
+        .has_prefix = row->has_prefix,
+        .prefix_size = (uint32_t)row->prefix.size,
+    };
+}
+
+static uint32_t checksum_of(const struct consumer_row *row)
+{
+    const struct saved_row numbers = numbers_of(row);
+    uint32_t crc = hash_crc32c(hash_crc32c(0, row->name), SPAN(&numbers, sizeof numbers));
+    return hash_crc32c(hash_crc32c(crc, row->prefix), row->failure);
+}
+
+static struct span copy_string(uint8_t **to, struct span string)
+{
+    struct span copy = SPAN(*to, string.size);
+    if (string.size > 0)
+        memcpy(*to, string.data, string.size);
+    *to += string.size;
+    return copy;
+}
+
+/* The row and its strings are one allocation. */
+static struct consumer_row *copy_row(const struct consumer_row *row)
+{
+    struct consumer_row *copy =
+        bytes_zeroed(1, sizeof *copy + row->name.size + row->prefix.size + row->failure.size);
+    uint8_t *strings = (uint8_t *)(copy + 1);
+    *copy = *row;
+    copy->name = copy_string(&strings, row->name);
+    copy->prefix = copy_string(&strings, row->prefix);
+    copy->failure = copy_string(&strings, row->failure);
+    return copy;
+}
+
+static bool has_name_at(const struct consumer_set *set, uint32_t slot, struct span name)
+{
+    return slot < set->count && span_equal(set->at[slot]->name, name);
+}
+
+static void free_row(struct consumer_set *set, uint32_t slot)
+{
+    set->checksum -= checksum_of(set->at[slot]);
+    bytes_free(set->at[slot]);
+}
+
+static void insert_slot(struct consumer_set *set, uint32_t slot)
+{
+    if (set->count == set->capacity) {
+        set->capacity = set->capacity > 0 ? set->capacity * 2 : 16;
+        set->at = bytes_resize(set->at, set->capacity, sizeof(struct consumer_row *));
+    }
+    memmove(set->at + slot + 1, set->at + slot,
+            (set->count - slot) * sizeof(struct consumer_row *));
+    set->count++;
+}
+
+void consumer_set_close(struct consumer_set *set)
+{
+    for (uint32_t slot = 0; slot < set->count; slot++)
+        bytes_free(set->at[slot]);
+    bytes_free(set->at);
+    *set = (struct consumer_set){0};
+}
+
+uint32_t consumer_set_seek(const struct consumer_set *set, struct span name)
+{
+    uint32_t low = 0, high = set->count;
+    while (low < high) {
+        uint32_t middle = low + (high - low) / 2;
+        if (span_compare(set->at[middle]->name, name) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return low;
+}
+
+const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name)
+{
+    uint32_t slot = consumer_set_seek(set, name);
+    return has_name_at(set, slot, name) ? set->at[slot] : NULL;
+}
+
+void consumer_set_store(struct consumer_set *set, const struct consumer_row *row)
+{
+    struct consumer_row *copy = copy_row(row); /* `row` may borrow from the row that it replaces */
+    uint32_t slot = consumer_set_seek(set, copy->name);
+    if (has_name_at(set, slot, copy->name))
+        free_row(set, slot);
+    else
+        insert_slot(set, slot);
+    set->at[slot] = copy;
+    set->checksum += checksum_of(copy);
+}
+
+enum err consumer_set_remove(struct consumer_set *set, struct span name)
+{
+    uint32_t slot = consumer_set_seek(set, name);
+    if (!has_name_at(set, slot, name))
+        return ERR_NOT_FOUND;
+    free_row(set, slot);
+    set->count--;
+    memmove(set->at + slot, set->at + slot + 1,
+            (set->count - slot) * sizeof(struct consumer_row *));
+    return ERR_NONE;
+}
+
+void consumer_set_import(struct consumer_set *set, const struct consumers *table)
+{
+    for (uint64_t slot = 0; slot < table->count; slot++) {
+        const struct consumer *old = &table->at[slot];
+        const struct consumer_row row = {
+            .name = SPAN(old->name, strnlen(old->name, sizeof old->name)),
+            .position = old->position,
+            .acked = old->acked,
+            .hold_s = old->hold_s,
+        };
+        consumer_set_store(set, &row);
+    }
+}
+
+uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id)
+{
+    uint64_t floor = 0;
+    for (uint32_t slot = 0; slot < set->count; slot++) {
+        const struct consumer_row *row = set->at[slot];
+        uint64_t from = row->position + 1;
+        if (row->acked + row->hold_s * TABLE_NS_PER_S > ts && from >= first_id &&
+            (floor == 0 || from < floor))
+            floor = from;
+    }
+    return floor;
+}
+
+/* ---- updates --------------------------------------------------------------------------------- */
+
+/* An update is this struct, followed by the name and the saved row. */
+struct update_header {
+    uint32_t name_size, saved_size;
+};
+
+void consumer_set_encode_update(const struct consumer_set *set, struct span name,
+                                struct bytes *updates)
+{
+    const struct consumer_row *row = consumer_set_find(set, name);
+    size_t size = row != NULL ? sizeof(struct saved_row) + row->prefix.size + row->failure.size : 0;
+    const struct update_header header = {(uint32_t)name.size, (uint32_t)size};
+    bytes_append(updates, &header, sizeof header);
+    bytes_append_span(updates, name);
+    if (row == NULL)
+        return;
+    const struct saved_row numbers = numbers_of(row);
+    bytes_append(updates, &numbers, sizeof numbers);
+    bytes_append_span(updates, row->prefix);
+    bytes_append_span(updates, row->failure);
+}
+
+bool consumer_set_next_update(struct span *rest, struct consumer_update *update)
+{
+    struct update_header header;
+    if (rest->size < sizeof header)
+        return false;
+    memcpy(&header, rest->data, sizeof header);
+    size_t size = sizeof header + header.name_size + header.saved_size;
+    if (rest->size < size)
+        return false;
+    update->name = SPAN(rest->data + sizeof header, header.name_size);
+    update->saved = SPAN(update->name.data + header.name_size, header.saved_size);
+    *rest = SPAN(rest->data + size, rest->size - size);
+    return true;
+}
+
+enum err consumer_set_apply_update(struct consumer_set *set, const struct consumer_update *update)
+{
+    struct saved_row saved;
+    if (update->saved.size == 0)
+        return consumer_set_remove(set, update->name) == ERR_NONE ? ERR_NONE : ERR_BAD_MESSAGE;
+    if (update->saved.size < sizeof saved || update->name.size > CONSUMER_LONG_NAME_MAX)
+        return ERR_BAD_MESSAGE;
+    memcpy(&saved, update->saved.data, sizeof saved);
+    struct span strings =
+        SPAN(update->saved.data + sizeof saved, update->saved.size - sizeof saved);
+    if (saved.prefix_size > strings.size)
+        return ERR_BAD_MESSAGE;
+    const struct consumer_row row = {
+        .name = update->name,
+        .prefix = SPAN(strings.data, saved.prefix_size),
+        .failure = SPAN(strings.data + saved.prefix_size, strings.size - saved.prefix_size),
+        .has_prefix = saved.has_prefix != 0,
+        .position = saved.position,
+        .acked = saved.acked,
+        .hold_s = saved.hold_s,
+        .failed_at = saved.failed_at,
+        .history = saved.history,
+        .failure_history = saved.failure_history,
+    };
+    consumer_set_store(set, &row);
+    return ERR_NONE;
+}

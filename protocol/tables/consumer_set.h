@@ -1,0 +1,73 @@
+/* consumer_set.h - PURE: the rows of named consumers from feature level 5 on.
+ *
+ * Unlike the tables of table.h, the set allocates memory for each row, and is stored and sent to
+ * other threads one row at a time, as updates. How a log entry changes it is in consumer_reports.h.
+ */
+#ifndef PROTOCOL_TABLES_CONSUMER_SET_H
+#define PROTOCOL_TABLES_CONSUMER_SET_H
+
+#include "protocol/tables/consumers.h"
+
+enum {
+    CONSUMER_SET_MAX = 10000,
+    CONSUMER_LONG_NAME_MAX = 128,
+    CONSUMER_PREFIX_MAX = 1024,
+    CONSUMER_FAILURE_MAX = 200,
+};
+
+/* The strings are borrowed. Those of a row in a set are valid until that row changes. */
+struct consumer_row {
+    struct span name, prefix, failure; /* the failure is empty if there is none */
+    bool has_prefix;                   /* the consumer is a watcher */
+    uint64_t position, acked, hold_s;  /* as in struct consumer */
+    uint64_t failed_at;                /* the id of the state that the consumer could not use */
+    uint64_t history, failure_history; /* in which `position` and `failed_at` were reported */
+};
+
+/* A zeroed set is empty. */
+struct consumer_set {
+    struct consumer_row **at; /* sorted by name */
+    uint32_t count, capacity;
+    uint64_t checksum; /* of all rows, whatever the order in which they were stored */
+};
+
+void consumer_set_close(struct consumer_set *set);
+
+/* Returns the slot of the first row whose name does not sort before `name`, or set->count. */
+uint32_t consumer_set_seek(const struct consumer_set *set, struct span name);
+
+/* Returns the row with this name, or NULL. */
+const struct consumer_row *consumer_set_find(const struct consumer_set *set, struct span name);
+
+/* Copies a row into the set, in place of the one with its name. */
+void consumer_set_store(struct consumer_set *set, const struct consumer_row *row);
+
+/* Returns ERR_NOT_FOUND if no row has this name. */
+MUST_USE enum err consumer_set_remove(struct consumer_set *set, struct span name);
+
+/* Stores the rows of a table of an earlier feature level. */
+void consumer_set_import(struct consumer_set *set, const struct consumers *table);
+
+/* The first change that a consumer holds at log time `ts`, or 0. */
+uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id);
+
+/* ---- updates --------------------------------------------------------------------------------- */
+
+/* The new state of one row. `saved` is the format of state.db; if it is empty, the row is removed.
+ */
+struct consumer_update {
+    struct span name, saved;
+};
+
+/* Appends the update that brings the row with this name to its state in `set`. */
+void consumer_set_encode_update(const struct consumer_set *set, struct span name,
+                                struct bytes *updates);
+
+/* Takes the next update from `*rest`, and borrows its bytes. Returns false at the end. */
+bool consumer_set_next_update(struct span *rest, struct consumer_update *update);
+
+/* Returns ERR_BAD_MESSAGE if the update is malformed. */
+MUST_USE enum err consumer_set_apply_update(struct consumer_set *set,
+                                            const struct consumer_update *update);
+
+#endif
