@@ -1,0 +1,107 @@
+#include "cmd/changeagent/publish/file_row.h"
+
+#include "cmd/changeagent/keys/differences.h"
+#include "cmd/changeagent/keys/row_header.h"
+#include "cmd/changeagent/print_text.h"
+#include "common/file.h"
+#include "protocol/log/ttl.h"
+#include "protocol/wire.h"
+
+static bool read_data(struct file_row *row, const struct source_file *file, uint32_t size_max)
+{
+    const char *reason;
+    enum err err = file_read(file->path, size_max, FILE_NO_WAIT, &row->data, &reason);
+    if (err == ERR_LIMIT)
+        print_stderr("publish: cannot publish %s: it is larger than %u bytes, the cluster's "
+                     "limits.change_bytes",
+                     file->path, size_max);
+    else if (err != ERR_NONE)
+        print_stderr("publish: cannot read %s: %s", file->path, reason);
+    row->row.data = (struct ca_bytes){row->data.data, row->data.size};
+    return err == ERR_NONE;
+}
+
+static void add_tag(struct file_row *row, struct ca_bytes tag)
+{
+    for (uint32_t i = 0; i < row->row.tag_count; i++)
+        if (span_equal(SPAN(row->tags[i].data, row->tags[i].size), SPAN(tag.data, tag.size)))
+            return;
+    row->tags[row->row.tag_count++] = tag;
+}
+
+static void set_tags(struct file_row *row, const struct ca_row *current,
+                     const struct args_list *added)
+{
+    row->row.tags = row->tags;
+    for (uint32_t i = 0; current != NULL && i < current->tag_count; i++)
+        add_tag(row, current->tags[i]);
+    for (uint32_t i = 0; i < added->count; i++)
+        add_tag(row, (struct ca_bytes){added->at[i], strlen(added->at[i])});
+}
+
+static void set_headers(struct file_row *row, bool is_executable, const char *message)
+{
+    if (is_executable || message != NULL)
+        wire_pack_map(&row->headers, (is_executable ? 1U : 0U) + (message != NULL ? 1U : 0U));
+    if (is_executable) {
+        wire_pack_text(&row->headers, SPAN_TEXT(MODE_HEADER));
+        wire_pack_text(&row->headers, SPAN_TEXT(MODE_EXECUTABLE));
+    }
+    if (message != NULL) {
+        wire_pack_text(&row->headers, SPAN_TEXT(MESSAGE_HEADER));
+        wire_pack_text(&row->headers, SPAN_TEXT(message));
+    }
+    row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
+}
+
+static bool has_foreign_header(const struct ca_row *row)
+{
+    struct ca_bytes headers = row->headers, name, value;
+    while (ca_header_next(&headers, &name, &value))
+        if (!span_is(SPAN(name.data, name.size), MODE_HEADER) &&
+            !span_is(SPAN(name.data, name.size), MESSAGE_HEADER))
+            return true;
+    return false;
+}
+
+/* Only what a consumer of files would notice is a reason to write: the data, the mode, or a TTL
+ * that would remove the file. A new message is never shown as a difference. */
+static unsigned compare(const struct ca_row *current, const struct ca_row *row, bool is_executable)
+{
+    unsigned parts = differences_compare(current, row) & ~(unsigned)DIFFERENCE_HEADERS;
+    if (current == NULL)
+        return parts;
+    if (span_is(row_header(current, MODE_HEADER), MODE_EXECUTABLE) != is_executable ||
+        row_header(current, TTL_HEADER).size > 0)
+        return parts | DIFFERENCE_HEADERS;
+    if ((parts & DIFFERENCE_DATA) == 0)
+        return 0;
+    return has_foreign_header(current) ? parts | DIFFERENCE_HEADERS : parts;
+}
+
+bool file_row_open(struct file_row *row, const struct source_file *file,
+                   const struct ca_row *current, const struct args *args,
+                   const struct change_limits *limits)
+{
+    if (!read_data(row, file, limits->change_bytes_max))
+        return false;
+    if (current != NULL) {
+        row->row.type = current->type;
+        row->row.ctype = current->ctype;
+    }
+    set_tags(row, current, &args->tags);
+    set_headers(row, file->is_executable, args->message);
+    row->parts = compare(current, &row->row, file->is_executable);
+    if (row->parts == 0 || row->row.tag_count <= limits->tags_max)
+        return true;
+    print_stderr("publish: cannot publish %s: its key would have %u tags, and the limit is %u; "
+                 "give fewer with --tag",
+                 file->path, row->row.tag_count, limits->tags_max);
+    return false;
+}
+
+void file_row_close(struct file_row *row)
+{
+    bytes_close(&row->data);
+    bytes_close(&row->headers);
+}

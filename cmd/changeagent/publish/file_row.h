@@ -1,0 +1,25 @@
+/* file_row.h - the change that publishes a file, and how it differs from the current change of its
+ * key. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_FILE_ROW_H
+#define CMD_CHANGEAGENT_PUBLISH_FILE_ROW_H
+
+#include "cmd/changeagent/args.h"
+#include "cmd/changeagent/publish/source_tree.h"
+#include "protocol/log/change.h"
+
+struct file_row {
+    struct ca_row row; /* borrows from the other members, the file and the current row */
+    unsigned parts;    /* enum difference_part; 0: the key does not have to be written */
+    struct bytes data, headers;
+    struct ca_bytes tags[CHANGE_TAGS_MAX + ARGS_LIST_MAX];
+};
+
+/* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
+ * and gets the tags and the message of the flags. Returns false if the file cannot be read or the
+ * row exceeds `limits`, which is reported on stderr. */
+bool file_row_open(struct file_row *row, const struct source_file *file,
+                   const struct ca_row *current, const struct args *args,
+                   const struct change_limits *limits);
+void file_row_close(struct file_row *row);
+
+#endif

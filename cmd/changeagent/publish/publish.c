@@ -1,0 +1,351 @@
+/* publish.c - the command publish: makes the keys under a prefix equal to the files of a directory.
+ *
+ * All files are read before the first put, so a file that cannot be published leaves the prefix
+ * untouched. */
+#include "cmd/changeagent/keys/prefix_put.h"
+#include "cmd/changeagent/keys/print_difference.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/publish/file_row.h"
+#include "cmd/changeagent/publish/rollout_wait.h"
+#include "cmd/changeagent/verbs.h"
+#include "common/json_out.h"
+#include "common/utf8.h"
+#include "protocol/log/conditions.h"
+
+#include <inttypes.h>
+
+enum { MESSAGE_BYTES_MAX = 4096, WAIT_DEFAULT_S = 120, KEPT_KEYS_SHOWN = 10 };
+
+struct publish {
+    const struct args *args;
+    const char *prefix;
+    struct ca *ca;
+    struct change_limits limits;
+    struct source_tree tree;
+    struct differences keys; /* only the side `from` is read */
+    struct prefix_put *parts;
+    uint32_t part_count;
+    uint64_t key_count;  /* that have a file, or exist without one */
+    uint64_t kept_count; /* keys without a file that are not deleted */
+    bool has_bad_file;
+    uint64_t id; /* at which the prefix was read, and then of the last change written */
+};
+
+/* ---- reading the cluster --------------------------------------------------------------------- */
+
+static enum ca_code read_limits(struct publish *publish)
+{
+    struct ca_settings settings;
+    struct change_limits *limits = &publish->limits;
+    enum ca_code code = ca_settings(publish->ca, &settings);
+    *limits = change_limits_default;
+    for (uint32_t i = 0; code == CA_OK && i < settings.count; i++) {
+        const char *name = settings.at[i].name;
+        uint32_t *limit = strcmp(name, "limits.change_bytes") == 0 ? &limits->change_bytes_max
+                          : strcmp(name, "limits.put_bytes") == 0  ? &limits->body_bytes_max
+                          : strcmp(name, "limits.changes") == 0    ? &limits->changes_max
+                          : strcmp(name, "limits.tags") == 0       ? &limits->tags_max
+                                                                   : NULL;
+        if (limit != NULL)
+            *limit = (uint32_t)min_u64(*limit, settings.at[i].value);
+    }
+    return code;
+}
+
+static int report_newer_change(const struct publish *publish, const struct ca_row *row)
+{
+    print_stderr("publish: nothing was written, because change %" PRIu64
+                 " %s %.*s after --base %" PRIu64 "; see: changeagent diff %s --from %" PRIu64,
+                 row->id, row->removes ? "deleted" : "wrote", (int)row->key.size,
+                 (const char *)row->key.data, publish->args->base, publish->prefix,
+                 publish->args->base);
+    return EXIT_CONFLICT;
+}
+
+/* The condition of the put decides, but a dry run and an unchanged directory write no put. If the
+ * log was trimmed past the base, plan() still finds the keys that were written since. */
+static int check_base(const struct publish *publish)
+{
+    const struct ca_key_filter filter = {.prefix = publish->prefix};
+    struct ca_query query = {
+        .since = publish->args->base, .until = publish->id, .limit = 1, .headers_only = true};
+    int exit = EXIT_OK;
+    if (query.since > query.until)
+        return args_usage(publish->args, "--base %" PRIu64 " is after the last change, %" PRIu64,
+                          query.since, query.until);
+    for (struct ca_page_info info = {0};
+         exit == EXIT_OK && !info.at_end && query.since < query.until;
+         query.since = info.scanned_to) {
+        struct ca_page *page;
+        enum ca_code code = ca_list_keys(publish->ca, &query, &filter, &page);
+        if (code != CA_OK)
+            return code == CA_TRUNCATED ? EXIT_OK : args_fail(ca_last_error(publish->ca));
+        ca_page_info(page, &info);
+        if (ca_page_count(page) > 0)
+            exit = report_newer_change(publish, ca_page_row(page, 0));
+        ca_page_close(page);
+    }
+    return exit;
+}
+
+/* ---- planning -------------------------------------------------------------------------------- */
+
+static struct prefix_put *add_part(struct publish *publish)
+{
+    publish->parts = bytes_resize(publish->parts, publish->part_count + 1, sizeof *publish->parts);
+    struct prefix_put *part = &publish->parts[publish->part_count++];
+    *part = (struct prefix_put){.prefix = publish->prefix, .limits = &publish->limits};
+    return part;
+}
+
+static void add_difference(struct publish *publish, const struct difference *difference)
+{
+    struct prefix_put *part =
+        publish->part_count > 0 ? &publish->parts[publish->part_count - 1] : NULL;
+    if (part == NULL || (publish->args->in_parts && !prefix_put_has_room(part, difference)))
+        part = add_part(publish);
+    prefix_put_add(part, difference);
+    if (prefix_put_fits(part))
+        print_difference(stdout, difference, publish->args->output);
+}
+
+static void plan_file(struct publish *publish, const struct source_file *file,
+                      const struct ca_row *current)
+{
+    SCOPED(file_row) row = {0};
+    if (!file_row_open(&row, file, current, publish->args, &publish->limits))
+        publish->has_bad_file = true;
+    else if (row.parts != 0)
+        add_difference(publish,
+                       &(struct difference){SPAN_TEXT(file->key), current, &row.row, row.parts});
+}
+
+static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
+{
+    struct span key = SPAN(row->key.data, row->key.size);
+    if (publish->args->removes)
+        add_difference(publish, &(struct difference){key, row, NULL, DIFFERENCE_DATA});
+    else if (++publish->kept_count <= KEPT_KEYS_SHOWN)
+        print_stderr("publish: keeping %.*s, which has no file; --delete would delete it",
+                     (int)key.size, (const char *)key.data);
+}
+
+/* Merges the files with the keys, collects the changes, and shows them. */
+static int plan(struct publish *publish)
+{
+    const struct source_tree *tree = &publish->tree;
+    for (size_t next = 0;; publish->key_count++) {
+        const struct ca_row *row;
+        if (differences_peek(&publish->keys, &publish->keys.from, &row) != CA_OK)
+            return args_fail(ca_last_error(publish->ca));
+        if (row == NULL && next == tree->count)
+            return EXIT_OK;
+        if (row != NULL && publish->args->has_base && row->id > publish->args->base)
+            return report_newer_change(publish, row);
+        int order = row == NULL           ? 1
+                    : next == tree->count ? -1
+                                          : span_compare(SPAN(row->key.data, row->key.size),
+                                                         SPAN_TEXT(tree->files[next].key));
+        if (order < 0)
+            plan_key_without_file(publish, row);
+        else
+            plan_file(publish, &tree->files[next++], order == 0 ? row : NULL);
+        publish->keys.from.next += order <= 0;
+    }
+}
+
+static bool check_limits(const struct publish *publish)
+{
+    for (uint32_t i = 0; i < publish->part_count; i++) {
+        const struct prefix_put *part = &publish->parts[i];
+        if (prefix_put_fits(part))
+            continue;
+        print_stderr("publish: nothing was written, because it needs %" PRIu64 " changes and "
+                     "%" PRIu64 " bytes, and one put has at most %u changes and %u bytes; %s",
+                     part->count, prefix_put_size(part), publish->limits.changes_max,
+                     publish->limits.body_bytes_max,
+                     part->count == 1 ? "raise the setting limits.put_bytes"
+                                      : "--in-parts writes several puts, but consumers may then "
+                                        "see the states in between");
+        return false;
+    }
+    if (publish->part_count == 0 || publish->key_count <= CONDITIONS_PREFIX_KEYS_MAX)
+        return true;
+    print_stderr("publish: nothing was written, because there are %" PRIu64 " keys and files, and "
+                 "the condition on a prefix covers at most %d; publish subdirectories separately",
+                 publish->key_count, CONDITIONS_PREFIX_KEYS_MAX);
+    return false;
+}
+
+static int prepare(struct publish *publish)
+{
+    struct differences *keys = &publish->keys;
+    *keys = (struct differences){.ca = publish->ca, .prefix = publish->prefix};
+    if (differences_find_head(publish->ca, &keys->from.point) != CA_OK ||
+        read_limits(publish) != CA_OK)
+        return args_fail(ca_last_error(publish->ca));
+    publish->id = keys->from.point.id;
+    int exit = publish->args->has_base ? check_base(publish) : EXIT_OK;
+    if (exit == EXIT_OK)
+        exit = plan(publish);
+    if (!print_flush())
+        return EXIT_SYSTEM;
+    if (exit != EXIT_OK)
+        return exit;
+    if (publish->kept_count > KEPT_KEYS_SHOWN)
+        print_stderr("publish: keeping %" PRIu64 " more keys that have no file",
+                     publish->kept_count - KEPT_KEYS_SHOWN);
+    if (publish->has_bad_file)
+        print_stderr("publish: nothing was written");
+    return !publish->has_bad_file && check_limits(publish) ? EXIT_OK : EXIT_REFUSED;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void report_failed_part(const struct publish *publish, uint32_t written, int exit)
+{
+    if (written > 0)
+        print_stderr("publish: only %u of %u puts are known to be written, up to change %" PRIu64
+                     "; run the command again%s to write the rest",
+                     written, publish->part_count, publish->id,
+                     publish->args->has_base ? " with this id as --base" : "");
+    else if (exit == EXIT_CONFLICT && publish->args->has_base)
+        print_stderr("publish: nothing was written, because a key under %s changed after --base "
+                     "%" PRIu64,
+                     publish->prefix, publish->args->base);
+    else if (exit == EXIT_CONFLICT)
+        print_stderr("publish: nothing was written, because a key under %s changed after the diff "
+                     "was read; run the command again",
+                     publish->prefix);
+}
+
+static int write_parts(struct publish *publish)
+{
+    for (uint32_t i = 0; i < publish->part_count; i++) {
+        struct ca_result result;
+        uint64_t base = i == 0 && publish->args->has_base ? publish->args->base : publish->id;
+        int exit = prefix_put_write(&publish->parts[i], publish->ca, base, "publish", &result);
+        if (exit != EXIT_OK) {
+            report_failed_part(publish, i, exit);
+            return exit;
+        }
+        publish->id = result.last_id;
+    }
+    return EXIT_OK;
+}
+
+static void print_result(const struct publish *publish)
+{
+    struct json_out json = {0};
+    uint64_t changes = 0;
+    if (publish->args->output == OUTPUT_TABLE) {
+        printf("%" PRIu64 "\n", publish->id);
+        return;
+    }
+    for (uint32_t i = 0; i < publish->part_count; i++)
+        changes += publish->parts[i].count;
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "last_id", publish->id);
+    json_out_number(&json, "changes", changes);
+    json_out_number(&json, "puts", publish->part_count);
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+/* The id stays the last line of a table on stdout. */
+static int wait_for_consumers(const struct publish *publish, struct rollout_wait *wait)
+{
+    bool is_table = publish->args->output == OUTPUT_TABLE;
+    wait->change = publish->id;
+    int exit = rollout_wait_run(wait, publish->ca, is_table ? stderr : stdout,
+                                is_table ? OUTPUT_TABLE : OUTPUT_NDJSON);
+    if (exit != EXIT_OK)
+        print_stderr("publish: the rollout is not confirmed, but change %" PRIu64
+                     " remains in the cluster; publish a correction, or use changeagent rollback",
+                     publish->id);
+    return exit;
+}
+
+static int run(struct publish *publish, struct rollout_wait *wait)
+{
+    int exit = prepare(publish);
+    if (exit != EXIT_OK)
+        return exit;
+    if (publish->part_count == 0)
+        print_stderr("publish: there is nothing to write");
+    if (publish->part_count > 1)
+        print_stderr("publish: warning: this takes %u puts, and consumers may see the states in "
+                     "between",
+                     publish->part_count);
+    if (publish->args->dry_run)
+        return EXIT_OK;
+    exit = write_parts(publish);
+    if (exit != EXIT_OK)
+        return exit;
+    print_result(publish);
+    if (!print_flush())
+        return EXIT_SYSTEM;
+    return publish->args->consumers != NULL ? wait_for_consumers(publish, wait) : EXIT_OK;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int check_arguments(const struct args *args)
+{
+    struct span prefix = SPAN_TEXT(args->words[1]);
+    struct span message = SPAN_TEXT(args->message != NULL ? args->message : "");
+    if (*args->words[0] == '\0')
+        return args_usage(args, "the name of the directory is empty");
+    if (prefix.size == 0 || prefix.data[prefix.size - 1] != '/')
+        return args_usage(args, "the prefix must end in /, as in nginx/");
+    if (prefix.size >= CHANGE_KEY_MAX || !utf8_is_valid(prefix))
+        return args_usage(args, "the prefix must be UTF-8 of fewer than %d bytes", CHANGE_KEY_MAX);
+    if (message.size > MESSAGE_BYTES_MAX || !utf8_is_valid(message))
+        return args_usage(args, "--message must be UTF-8 of at most %d bytes", MESSAGE_BYTES_MAX);
+    if (args->consumers == NULL &&
+        (args->wait != NULL || args->expect > 0 || args->seen_within != NULL))
+        return args_usage(args, "--wait, --expect and --seen-within need --wait-for");
+    return EXIT_OK;
+}
+
+static bool read_tree(struct publish *publish)
+{
+    const struct args *args = publish->args;
+    if (!source_tree_open(&publish->tree, args->words[0], publish->prefix)) {
+        print_stderr("publish: nothing was written");
+        return false;
+    }
+    if (publish->tree.count > 0 || args->allow_empty)
+        return true;
+    print_stderr("publish: nothing was written, because %s has no files; to delete all keys under "
+                 "%s, give --delete and --allow-empty",
+                 args->words[0], publish->prefix);
+    return false;
+}
+
+static void publish_close(struct publish *publish)
+{
+    for (uint32_t i = 0; i < publish->part_count; i++)
+        prefix_put_close(&publish->parts[i]);
+    bytes_free(publish->parts);
+    differences_close(&publish->keys);
+    source_tree_close(&publish->tree);
+    ca_close(publish->ca);
+}
+
+int verb_publish(const struct args *args)
+{
+    SCOPED(publish) publish = {.args = args, .prefix = args->words[1]};
+    struct rollout_wait wait = {.wait_s = WAIT_DEFAULT_S};
+    struct args linearizable = *args;
+    linearizable.linearizable = true;
+    if (check_arguments(args) != EXIT_OK || !rollout_wait_read_flags(&wait, args))
+        return EXIT_USAGE;
+    if (!read_tree(&publish))
+        return EXIT_REFUSED;
+    if (args_open(&linearizable, NULL, &publish.ca) != CA_OK)
+        return EXIT_USAGE;
+    int exit = run(&publish, &wait);
+    return print_flush() ? exit : EXIT_SYSTEM;
+}

@@ -1,0 +1,24 @@
+/* rollout_wait.h - waits until consumers have a change, for rollout and for publish --wait-for. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_WAIT_H
+#define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_WAIT_H
+
+#include "cmd/changeagent/args.h"
+
+#include <stdio.h>
+
+struct rollout_wait {
+    uint64_t change;
+    const char *pattern; /* NULL: all consumers */
+    uint64_t wait_s;     /* 0: ask once */
+    uint64_t expected, seen_within_s;
+};
+
+/* Sets the members for which flags are given. Returns false after reporting an invalid flag. */
+bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args);
+
+/* Asks until the result is final or the time is over, and prints the last result on `file`. Returns
+ * the exit code of that result, or of an error that is reported. */
+int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
+                     enum output output);
+
+#endif

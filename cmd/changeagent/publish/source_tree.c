@@ -1,0 +1,174 @@
+#include "cmd/changeagent/publish/source_tree.h"
+
+#include "cmd/changeagent/print_text.h"
+#include "common/text.h"
+#include "common/utf8.h"
+#include "protocol/log/change.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <limits.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+
+struct walk {
+    struct source_tree *tree;
+    const char *directory; /* as the user named it */
+    char *root;            /* its real path */
+    size_t prefix_size;
+    char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
+    bool has_failed;
+};
+
+/* A directory that is being listed. */
+struct level {
+    const struct level *parent;
+    const char *path; /* real */
+};
+
+static void report(const struct walk *walk, const char *action, const char *reason)
+{
+    bool has_slash = walk->directory[strlen(walk->directory) - 1] == '/';
+    fprintf(stderr, "changeagent: publish: %s ", action);
+    print_escaped(stderr, SPAN_TEXT(walk->directory));
+    fputs(has_slash ? "" : "/", stderr);
+    print_escaped(stderr, SPAN_TEXT(walk->key + walk->prefix_size));
+    fprintf(stderr, ": %s\n", reason);
+}
+
+static void reject(struct walk *walk, const char *reason)
+{
+    report(walk, "cannot publish", reason);
+    walk->has_failed = true;
+}
+
+/* Returns a copy of the real path, or NULL with errno set. */
+static char *resolve(const char *directory, const char *name)
+{
+    char joined[PATH_MAX + NAME_MAX + 2], real[PATH_MAX];
+    path_join(joined, sizeof joined, directory, name);
+    return realpath(joined, real) != NULL ? string_copy(real) : NULL;
+}
+
+/* Returns why an entry may not have this real path, or NULL. */
+static const char *check_target(const struct walk *walk, const struct level *level,
+                                const char *path)
+{
+    size_t size = strcmp(walk->root, "/") == 0 ? 0 : strlen(walk->root);
+    if (strncmp(path, walk->root, size) != 0 || (path[size] != '/' && path[size] != '\0'))
+        return "the symbolic link leads outside the directory; replace it with a copy";
+    for (const char *git = path + size; (git = strstr(git, "/.git")) != NULL; git++)
+        if (git[strlen("/.git")] == '/' || git[strlen("/.git")] == '\0')
+            return "the symbolic link leads into .git, which is never published";
+    for (; level != NULL; level = level->parent)
+        if (strcmp(level->path, path) == 0)
+            return "the symbolic link leads to a directory that contains it";
+    return NULL;
+}
+
+static void add_file(struct walk *walk, const char *path, const struct stat *status)
+{
+    struct source_tree *tree = walk->tree;
+    if (tree->count == tree->capacity) {
+        tree->capacity = 2 * tree->capacity + 64;
+        tree->files = bytes_resize(tree->files, tree->capacity, sizeof *tree->files);
+    }
+    tree->files[tree->count++] = (struct source_file){string_copy(walk->key), string_copy(path),
+                                                      (status->st_mode & S_IXUSR) != 0};
+}
+
+static void list_directory(struct walk *walk, const struct level *level);
+
+static void visit_target(struct walk *walk, const struct level *level, const char *path)
+{
+    struct stat status;
+    const char *reason = check_target(walk, level, path);
+    if (reason != NULL)
+        reject(walk, reason);
+    else if (stat(path, &status) != 0)
+        reject(walk, strerror(errno));
+    else if (S_ISDIR(status.st_mode)) {
+        memcpy(walk->key + strlen(walk->key), "/", sizeof "/");
+        list_directory(walk, &(struct level){level, path});
+    } else if (!S_ISREG(status.st_mode))
+        reject(walk, "it is a device, a pipe or a socket; only regular files can be published");
+    else if ((uint64_t)status.st_size > change_limits_default.change_bytes_max)
+        reject(walk, "it is larger than 1 MiB, the limit for the value of a key");
+    else
+        add_file(walk, path, &status);
+}
+
+static void visit(struct walk *walk, const struct level *level, const char *name)
+{
+    char *path = NULL;
+    if (!utf8_is_valid(SPAN_TEXT(name)))
+        reject(walk, "its name is not valid UTF-8, which a key must be; rename it");
+    else if (strlen(walk->key) > CHANGE_KEY_MAX)
+        reject(walk, "its key would be longer than 1024 bytes; shorten the path or the prefix");
+    else if ((path = resolve(level->path, name)) == NULL)
+        reject(walk, errno == ENOENT ? "it is a symbolic link to a file that does not exist"
+                                     : strerror(errno));
+    else
+        visit_target(walk, level, path);
+    bytes_free(path);
+}
+
+static bool is_skipped(const char *name)
+{
+    return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ".git") == 0;
+}
+
+/* The limit on the length of a key bounds the recursion. */
+static void list_directory(struct walk *walk, const struct level *level)
+{
+    size_t size = strlen(walk->key), count = 0;
+    DIR *directory = opendir(level->path);
+    if (directory == NULL) {
+        reject(walk, strerror(errno));
+        return;
+    }
+    const struct dirent *entry;
+    for (errno = 0; (entry = readdir(directory)) != NULL; errno = 0) {
+        if (is_skipped(entry->d_name))
+            continue;
+        span_to_string(walk->key + size, sizeof walk->key - size, SPAN_TEXT(entry->d_name));
+        visit(walk, level, entry->d_name);
+        walk->key[size] = '\0';
+        count++;
+    }
+    if (errno != 0)
+        reject(walk, strerror(errno));
+    else if (count == 0 && level->parent != NULL)
+        report(walk, "warning: skipping", "an empty directory has no key; add a file to keep it");
+    closedir(directory);
+}
+
+static int compare_files(const void *one, const void *other)
+{
+    return strcmp(((const struct source_file *)one)->key, ((const struct source_file *)other)->key);
+}
+
+bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix)
+{
+    struct walk walk = {.tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
+    span_to_string(walk.key, CHANGE_KEY_MAX + 1, SPAN_TEXT(prefix));
+    walk.root = resolve(directory, ".");
+    if (walk.root == NULL)
+        reject(&walk, strerror(errno));
+    else
+        list_directory(&walk, &(struct level){NULL, walk.root});
+    bytes_free(walk.root);
+    if (tree->count > 0)
+        qsort(tree->files, tree->count, sizeof *tree->files, compare_files);
+    return !walk.has_failed;
+}
+
+void source_tree_close(struct source_tree *tree)
+{
+    for (size_t i = 0; i < tree->count; i++) {
+        bytes_free(tree->files[i].key);
+        bytes_free(tree->files[i].path);
+    }
+    bytes_free(tree->files);
+    *tree = (struct source_tree){0};
+}

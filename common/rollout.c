@@ -1,0 +1,39 @@
+#include "common/rollout.h"
+
+enum { NS_PER_S = 1000000000 };
+
+bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
+                 uint64_t now_ns)
+{
+    uint64_t age_s = now_ns > acked_ns ? (now_ns - acked_ns) / NS_PER_S : 0;
+    if (rollout->seen_within_s > 0 && age_s >= rollout->seen_within_s) {
+        rollout->ignored++;
+        return false;
+    }
+    rollout->counts[state]++;
+    return true;
+}
+
+uint64_t rollout_total(const struct rollout *rollout)
+{
+    return rollout->counts[ROLLOUT_HAS] + rollout->counts[ROLLOUT_BEHIND] +
+           rollout->counts[ROLLOUT_FAILED];
+}
+
+enum rollout_result rollout_result(const struct rollout *rollout)
+{
+    if (rollout_total(rollout) == 0)
+        return ROLLOUT_NO_CONSUMERS;
+    if (rollout->counts[ROLLOUT_FAILED] > 0)
+        return ROLLOUT_HAS_FAILURES;
+    if (rollout->counts[ROLLOUT_BEHIND] > 0 || rollout_total(rollout) < rollout->expected)
+        return ROLLOUT_INCOMPLETE;
+    return ROLLOUT_COMPLETE;
+}
+
+bool rollout_is_pending(const struct rollout *rollout)
+{
+    enum rollout_result result = rollout_result(rollout);
+    return result == ROLLOUT_INCOMPLETE ||
+           (result == ROLLOUT_NO_CONSUMERS && rollout->expected > 0);
+}
