@@ -20,6 +20,8 @@ QUERY = ("tags", "all_tags", "no_tags", "since", "cursor", "now", "limit", "reve
 
 
 def show(change):
+    if isinstance(change, changeagent.Reset):
+        return {"reset": True}
     return {"id": change.id, "ts": str(change.ts), "hash": change.hash.hex(), "type": change.type, "key": change.key,
             "tags": list(change.tags), "ctype": change.ctype, "headers": dict(change.headers),
             "delete": change.delete, "data": bytes(change.data).hex(), "cursor": change.cursor}

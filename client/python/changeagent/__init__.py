@@ -7,14 +7,14 @@
         print(client.get(key="lamp/7").data)
 
 AsyncClient has the same calls for asyncio. docs/python.md is the manual."""
-from ._asyncio import AsyncClient, AsyncFollower, AsyncWatcher
-from ._blocking import Client, Follower, Watcher
+from ._asyncio import AsyncClient, AsyncFollower, AsyncStateFollower, AsyncWatcher
+from ._blocking import Client, Follower, StateFollower, Watcher
 from ._mirror import AsyncMirror, Mirror
 from ._state import Snapshot
 from .errors import Conflict, Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated, UsageError
-from .types import Change, Count, Expect, Head, Page, Reset, Result, Status, Synced, WatchEvent, Write
+from .types import Change, Count, Expect, Head, Page, Reset, Result, StateEvent, Status, Synced, WatchEvent, Write
 
-__all__ = ["AsyncClient", "AsyncFollower", "AsyncMirror", "AsyncWatcher", "Change", "Client", "Conflict", "Count",
-           "Error", "Expect", "Follower", "Head", "Mirror", "NoLeader", "OutcomeOpen", "Page", "Refused", "Reset",
-           "Result", "Snapshot", "Status", "Synced", "TimedOut", "Truncated", "UsageError", "WatchEvent", "Watcher",
-           "Write"]
+__all__ = ["AsyncClient", "AsyncFollower", "AsyncMirror", "AsyncStateFollower", "AsyncWatcher", "Change", "Client",
+           "Conflict", "Count", "Error", "Expect", "Follower", "Head", "Mirror", "NoLeader", "OutcomeOpen", "Page",
+           "Refused", "Reset", "Result", "Snapshot", "StateEvent", "StateFollower", "Status", "Synced", "TimedOut",
+           "Truncated", "UsageError", "WatchEvent", "Watcher", "Write"]

@@ -5,21 +5,21 @@ import asyncio
 import os
 import weakref
 from types import TracebackType
-from typing import Any, AsyncIterator, Generic, Mapping, Optional, Sequence, Set, Type, TypeVar, Union
+from typing import (Any, AsyncIterator, Generic, Literal, Mapping, Optional, Sequence, Set, Type, TypeVar, Union,
+                    overload)
 
 from ._async_session import AsyncSession
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
                      check_seconds, check_watch, first_page, next_page, result_of)
 from ._engine import Engine
-from ._follow import Follower as Core
-from ._followers import Source
+from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
 from ._options import find_access, find_endpoints, find_max_lag
 from ._sockets import Subscription, clock_ms
 from ._watch import Watcher as WatchCore
 from .errors import Refused
-from .types import Change, Count, Head, Page, Result, Status, WatchEvent, Write
+from .types import Change, Count, Head, Page, Result, StateEvent, Status, WatchEvent, Write
 
 T = TypeVar("T")
 Self = TypeVar("Self")
@@ -141,17 +141,31 @@ class AsyncClient:
 
     # ---- following ----
 
+    @overload
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
-               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None) -> "AsyncFollower":
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
+               checkpoint: Literal[False] = False) -> "AsyncFollower": ...
+
+    @overload
+    def follow(self, tags: Optional[Sequence[str]] = None, *, cursor: Optional[str] = None,
+               consumer: Optional[str] = None, hold: Optional[float] = None,
+               checkpoint: Literal[True]) -> "AsyncStateFollower": ...
+
+    def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
+               no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
+               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
+               checkpoint: bool = False) -> Union["AsyncFollower", "AsyncStateFollower"]:
         """See Client.follow; to be used with `async for`."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest, key=key, prefix=prefix)
+                             now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
         session = self._session
         stream = Subscription(session.open())
-        core = Core(self._engine, stream, start, session.work, clock_ms())
-        follower = AsyncFollower(self, core, stream)
+        core = open_follower(self._engine, stream, start, session.work, clock_ms())
+        kind: Type[Any] = AsyncStateFollower if checkpoint else AsyncFollower
+        follower: Union[AsyncFollower, AsyncStateFollower] = kind(self, core, stream)
         session.followers.add(follower, core)
         session.schedule()
         return follower
@@ -253,10 +267,10 @@ class _AsyncEvents(Generic[T]):
         await self.close()
 
 
-class AsyncFollower(_AsyncEvents[Change]):
-    """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
+class _AsyncPositioned(_AsyncEvents[T]):
+    """What both kinds of follower have."""
 
-    _core: Core
+    _core: FollowerCore[T]
 
     @property
     def cursor(self) -> str:
@@ -266,6 +280,14 @@ class AsyncFollower(_AsyncEvents[Change]):
     def ack(self) -> None:
         """See Follower.ack."""
         self._core.ack(clock_ms())
+
+
+class AsyncFollower(_AsyncPositioned[Change]):
+    """See Follower. A cancelled task ends the wait for a change, not the follower: it goes on where it was."""
+
+
+class AsyncStateFollower(_AsyncPositioned[StateEvent]):
+    """See StateFollower."""
 
 
 class AsyncWatcher(_AsyncEvents[WatchEvent]):

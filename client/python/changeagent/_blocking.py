@@ -6,14 +6,14 @@ import weakref
 from collections import deque
 from itertools import islice
 from types import TracebackType
-from typing import Any, Deque, Generic, Iterable, Iterator, Mapping, Optional, Sequence, Type, TypeVar, Union
+from typing import (Any, Deque, Generic, Iterable, Iterator, Literal, Mapping, Optional, Sequence, Type, TypeVar, Union,
+                    overload)
 
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
                      check_seconds, check_watch, first_page, next_page, result_of)
 from ._codec import check_number, encode_body
 from ._engine import NEVER, Engine
-from ._follow import Follower as Core
-from ._followers import Source
+from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._loop import Started, Waiter
 from ._mirror import Mirror, Mirrors, Path
@@ -23,7 +23,7 @@ from ._sockets import Subscription, clock_ms
 from ._updater import close_all
 from ._watch import Watcher as WatchCore
 from .errors import Refused, UsageError
-from .types import Change, Count, Head, Page, Result, Status, WatchEvent, Write
+from .types import Change, Count, Head, Page, Result, StateEvent, Status, WatchEvent, Write
 
 T = TypeVar("T")
 Self = TypeVar("Self")
@@ -182,25 +182,41 @@ class Client:
 
     # ---- following ----
 
+    @overload
     def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
                no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
                now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
-               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None) -> "Follower":
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
+               checkpoint: Literal[False] = False) -> "Follower": ...
+
+    @overload
+    def follow(self, tags: Optional[Sequence[str]] = None, *, cursor: Optional[str] = None,
+               consumer: Optional[str] = None, hold: Optional[float] = None,
+               checkpoint: Literal[True]) -> "StateFollower": ...
+
+    def follow(self, tags: Optional[Sequence[str]] = None, *, all_tags: Optional[Sequence[str]] = None,
+               no_tags: Optional[Sequence[str]] = None, since: Optional[int] = None, cursor: Optional[str] = None,
+               now: bool = False, consumer: Optional[str] = None, hold: Optional[float] = None,
+               oldest: bool = False, key: Optional[str] = None, prefix: Optional[str] = None,
+               checkpoint: bool = False) -> Union["Follower", "StateFollower"]:
         """Delivers each matching change once and in order, indefinitely. It starts at the first change, after `since`
         or `cursor`, at the end of the log with `now`, or at the oldest change that is retained with `oldest`.
 
         With `consumer`, the cluster stores the position under this name, and the start applies only if there is no
         stored position. A change is done when the next one is requested. With `hold`, the log is kept from the
-        position on for this many seconds after the consumer's last sign of life."""
+        position on for this many seconds after the consumer's last sign of life.
+
+        With `checkpoint`, it delivers the state instead of the whole log; see StateFollower."""
         start = check_follow(consumer, hold, tags=tags, all_tags=all_tags, no_tags=no_tags, since=since, cursor=cursor,
-                             now=now, oldest=oldest, key=key, prefix=prefix)
+                             now=now, oldest=oldest, key=key, prefix=prefix, checkpoint=checkpoint)
         session = self._session
         session.check_usable()
         with session.loop.lock:
             session.check_open()
             stream = Subscription(session.sockets)
-            core = Core(self._engine, stream, start, session.work, clock_ms())
-            follower = Follower(self, core, stream)
+            core = open_follower(self._engine, stream, start, session.work, clock_ms())
+            kind: Type[Any] = StateFollower if checkpoint else Follower
+            follower: Union[Follower, StateFollower] = kind(self, core, stream)
             session.followers.add(follower, core)
             if now:
                 session.work()
@@ -314,11 +330,10 @@ class _Events(Generic[T]):
         self.close()
 
 
-class Follower(_Events[Change]):
-    """Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end
-    it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+class _Positioned(_Events[T]):
+    """What both kinds of follower have."""
 
-    _core: Core
+    _core: FollowerCore[T]
 
     @property
     def cursor(self) -> str:
@@ -339,6 +354,17 @@ class Follower(_Events[Change]):
                 except BaseException:
                     session.recover()
                     raise
+
+
+class Follower(_Positioned[Change]):
+    """Changes as they come. It continues through restarts, elections and the absence of all nodes. Three things end
+    it: Truncated, and Refused with E_HISTORY (the log was replaced) or E_DENIED."""
+
+
+class StateFollower(_Positioned[StateEvent]):
+    """Like a Follower, but without a position, or if the log was trimmed past it or replaced, it delivers a Reset, then
+    the newest change of each key from a checkpoint, and then the log. Rows of a checkpoint have no hash and no cursor,
+    and the follower's cursor is empty until the last of them. Truncated: there is no checkpoint to start from."""
 
 
 class Watcher(_Events[WatchEvent]):

@@ -331,7 +331,11 @@ def check_consumer(consumer: Any, hold: Any) -> Tuple[str, int]:
 def check_follow(consumer: Any, hold: Any, **given: Any) -> Start:
     fields = check_query(given)
     name, hold_s = check_consumer(consumer, hold)
+    others = [other for other in fields if fields[other] and other not in ("checkpoint", "tags", "cursor")]
+    if fields.get("checkpoint") and others:
+        raise UsageError("checkpoint: it can be combined with tags, cursor, consumer and hold, but not with %s"
+                         % others[0])
     terms = [tuple(fields.get(term) or ()) for term in ("tags", "all_tags", "no_tags")]
     return Start(terms[0], terms[1], terms[2], fields.get("since") or 0, fields.get("cursor") or "",
                  bool(fields.get("now")), name, hold_s, bool(fields.get("oldest")),
-                 fields.get("key") or "", fields.get("prefix") or "")
+                 fields.get("key") or "", fields.get("prefix") or "", bool(fields.get("checkpoint")))

@@ -18,6 +18,7 @@ from .types import Change
 LIST_BYTES, LIST_LIMIT, BLOCK_MS = 1 << 20, 1000, 5000
 STEP_MS, MOVE_MS = 50, 1000  # between two moves; before a silent node is left
 LAG_MS = 50                  # between two requests to a node that lags
+NEW_CONSUMER = "E_NO_START"  # ends a follower whose consumer has no position yet and must start from a checkpoint
 
 
 class Stream(Protocol):
@@ -43,6 +44,7 @@ class Start(NamedTuple):
     oldest: bool = False
     key: str = ""
     prefix: str = ""
+    checkpoint: bool = False  # see _state_follow.py
 
 
 class Position:
@@ -129,8 +131,15 @@ class Follower:
             self.position.start = self.position.history = ""
             self.position.move(id, b"")
             self.rules = rules.Rules(self.rules.topics, id, self._engine.now_ms)
+        elif self._start.checkpoint and not self._start.cursor:
+            self.error = Error(NEW_CONSUMER, "the consumer has no position")
         elif not self._from_now:
             self._begin_at(self.position.id, self.position.hash)
+
+    def overwrite_position(self) -> None:
+        """A consumer continues from its start, whatever position is stored."""
+        if self._place is not None:
+            self._place.is_known = self._place.is_started = True
 
     def _begin_at(self, id: int, hash: bytes) -> None:
         self.rules.position = id
@@ -383,6 +392,9 @@ class Follower:
             self.undo = None
             if self._page is None and self.rules.state == rules.LIVE:
                 self.rules.state = rules.CATCHING_UP
+
+    def has_page(self) -> bool:
+        return self._page is not None
 
     def is_waiting(self) -> bool:
         """Whether only a message or time leads on; else next() is worth another call at once."""

@@ -5,7 +5,9 @@ import weakref
 from collections import deque
 from typing import Any, Callable, Deque, Optional, Protocol, Set, TypeVar
 
-from ._follow import Follower
+from ._engine import Engine
+from ._follow import Follower, Start, Stream
+from ._state_follow import StateFollower
 
 Event = TypeVar("Event", covariant=True)
 
@@ -26,6 +28,24 @@ class Source(Protocol[Event]):
     def cancel(self) -> None: ...
 
 
+class FollowerCore(Source[Event], Protocol):
+    def cursor(self) -> str: ...
+    def ack(self, now_ms: int) -> None: ...
+
+
+def open_follower(engine: Engine, stream: Stream, start: Start, work: Callable[[], object],
+                  now_ms: int) -> FollowerCore[Any]:
+    if start.checkpoint:
+        return StateFollower(engine, stream, start, work, now_ms)
+    return Follower(engine, stream, start, work, now_ms)
+
+
+def _of_log(core: object) -> Optional[Follower]:
+    if isinstance(core, StateFollower):
+        return core.log
+    return core if isinstance(core, Follower) else None
+
+
 class Followers:
     """The thread that frees a follower must not touch the sockets, so the client's next work stops it."""
 
@@ -36,9 +56,10 @@ class Followers:
     def add(self, follower: object, core: Source[object]) -> None:
         """`core` must not refer to `follower`."""
         others = [other for other in self._cores if not other.is_finished()]
-        if isinstance(core, Follower):
+        follower_of_log = _of_log(core)
+        if follower_of_log is not None:
             for other in others:
-                core.succeed(other)
+                follower_of_log.succeed(_of_log(other))
         self._cores = {core, *others}
         weakref.finalize(follower, self._dropped.append, core).atexit = False
 

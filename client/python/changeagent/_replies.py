@@ -20,7 +20,7 @@ REPLY_TYPES: Dict[str, Any] = {
     "prev": (str, int), "at_start": bool, "at_end": bool, "scanned_to": int, "count": int, "bytes": int, "exact": bool,
     "stale": bool, "head": int, "contact_ms": int, "parent": str, "fork_id": int, "unmet": int, "current": int,
     "verbs": list, "consumers": list, "endpoints": list, "reset": bool, "synced": bool, "resume": bytes,
-    "earliest_id": int}
+    "earliest_id": int, "checkpoints": list}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
@@ -28,7 +28,7 @@ FIELDS_MAX = 1024  # of a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
            "consumers": "consumers_are", "watch_keys": "watch_page", "scan_at": "scan_at_is",
-           "key_history": "key_history_is"}
+           "key_history": "key_history_is", "checkpoints": "checkpoints_are"}
 SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id",
         "watch_page": "id", "scan_at_is": "id"}
 KEY_FILTER = "a filter by key or prefix"

@@ -6,7 +6,8 @@ import datetime
 import json
 from typing import Any, List, Mapping, NamedTuple, Optional, Sequence, Union
 
-__all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "Status", "Synced", "WatchEvent", "Write"]
+__all__ = ["Change", "Count", "Expect", "Head", "Page", "Reset", "Result", "StateEvent", "Status", "Synced",
+           "WatchEvent", "Write"]
 
 EPOCH = datetime.datetime(1970, 1, 1, tzinfo=datetime.timezone.utc)
 TTL_HEADER = "changeagent-ttl"
@@ -102,7 +103,9 @@ class Change:
 
 @dataclasses.dataclass(frozen=True)
 class Reset:
-    """An event of a watch: discard your copy and its cursor. The full state follows."""
+    """Discard your copy and its cursor. The full state follows."""
+
+    id: int = 0  # from a follower: the state is that at this change; from a watch: 0
 
 
 class Synced(NamedTuple):
@@ -114,6 +117,7 @@ class Synced(NamedTuple):
 
 
 WatchEvent = Union[Reset, Change, Synced]
+StateEvent = Union[Reset, Change]
 
 
 class Result(NamedTuple):

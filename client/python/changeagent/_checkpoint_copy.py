@@ -1,0 +1,197 @@
+"""Copies a checkpoint from a directory or a web server into a temporary file, and verifies it. These calls block."""
+from __future__ import annotations
+
+import base64
+import contextlib
+import errno
+import hashlib
+import http.client
+import os
+import socket
+import stat
+import tempfile
+import threading
+import urllib.error
+import urllib.parse
+import urllib.request
+from typing import Any, Callable, Iterator, NamedTuple, Optional
+
+from .errors import Refused
+
+BUFFER_BYTES, FAILURES_MAX, RESTARTS_MAX, REDIRECTS_MAX, PAUSE_S = 1 << 20, 3, 3, 5, 0.5
+
+
+class Checkpoint(NamedTuple):
+    """As the cluster lists it."""
+
+    url: str
+    cursor: str
+    size: int
+    sha256: bytes
+
+
+class Rejected(Exception):
+    """This checkpoint cannot be used now, but another one may."""
+
+
+class Interrupted(Rejected):
+    """The server has sent a part of the file, so waiting for the rest is better than turning to an older one."""
+
+
+def _no_room(error: OSError) -> Refused:
+    return Refused("E_NOSPACE" if error.errno in (errno.ENOSPC, errno.EDQUOT) else "E_IO",
+                   "cannot write a copy of the checkpoint: %s; TMPDIR, or else /var/tmp, must have room for it" % error)
+
+
+def _request(url: str, offset: int, timeout_s: float) -> Any:
+    """Only HTTP and HTTPS are used, also after a redirect."""
+    opener, redirects = urllib.request.OpenerDirector(), urllib.request.HTTPRedirectHandler()
+    setattr(redirects, "max_redirections", REDIRECTS_MAX)
+    for handler in (urllib.request.ProxyHandler(), urllib.request.UnknownHandler(), urllib.request.HTTPHandler(),
+                    urllib.request.HTTPSHandler(), urllib.request.HTTPDefaultErrorHandler(), redirects,
+                    urllib.request.HTTPErrorProcessor()):
+        opener.add_handler(handler)
+    parts = urllib.parse.urlsplit(url)
+    user, _, host = parts.netloc.rpartition("@")
+    request = urllib.request.Request(parts._replace(netloc=host).geturl(),
+                                     headers={"Range": "bytes=%d-" % offset} if offset else {})
+    if user:
+        secret = base64.b64encode(urllib.parse.unquote_to_bytes(user)).decode()
+        request.add_unredirected_header("Authorization", "Basic " + secret)
+    return opener.open(request, timeout=timeout_s)
+
+
+class Copy:
+    """One thread uses it; another may call cancel(). A failure of the temporary file raises Refused."""
+
+    def __init__(self, silence_s: float) -> None:
+        self._silence_s, self._directory = silence_s, os.environ.get("TMPDIR") or "/var/tmp"
+        self._path = ""  # empty: the file has no name, so it vanishes even if the process is killed
+        self._checkpoint: Optional[Checkpoint] = None
+        self._size, self._hash = 0, hashlib.sha256()
+        self._connection: Optional[socket.socket] = None
+        self._cancelled = threading.Event()
+        try:
+            fd = self._create()
+        except OSError as error:
+            raise _no_room(error) from None
+        self._file = open(fd, "wb", buffering=0)
+
+    def _create(self) -> int:
+        if hasattr(os, "O_TMPFILE") and os.path.isdir("/proc/self/fd"):
+            with contextlib.suppress(OSError):
+                return os.open(self._directory, os.O_TMPFILE | os.O_RDWR, 0o600)
+        fd, self._path = tempfile.mkstemp(prefix="changeagent-", dir=self._directory)
+        return fd
+
+    @contextlib.contextmanager
+    def named(self) -> Iterator[str]:
+        """Yields a path at which the copy can be opened. The copy must be closed afterwards."""
+        if not self._path:
+            path, fd = os.path.join(self._directory, "changeagent-" + os.urandom(8).hex()), self._file.fileno()
+            try:
+                os.link("/proc/self/fd/%d" % fd, path, src_dir_fd=fd)  # with this argument, it follows the symlink
+            except OSError as error:
+                raise _no_room(error) from None
+            self._path = path
+        try:
+            yield os.path.abspath(self._path)
+        finally:
+            self.close()
+
+    def close(self) -> None:
+        path, self._path = self._path, ""
+        self._file.close()
+        if path:
+            with contextlib.suppress(OSError):
+                os.unlink(path)
+
+    def cancel(self) -> None:
+        self._cancelled.set()
+        connection = self._connection
+        if connection is not None:
+            with contextlib.suppress(OSError):
+                connection.shutdown(socket.SHUT_RDWR)
+
+    def _clear(self) -> None:
+        self._size, self._hash = 0, hashlib.sha256()
+        try:
+            self._file.truncate(self._file.seek(0))
+        except OSError as error:
+            raise _no_room(error) from None
+
+    def _append(self, read: Callable[[int], bytes], size: int) -> None:
+        """Until the copy has this size or the source ends. What the source has beyond that is not read."""
+        while self._size < size and not self._cancelled.is_set():
+            data, done = read(min(BUFFER_BYTES, size - self._size)), 0
+            if not data:
+                return
+            try:
+                while done < len(data):
+                    done += self._file.write(data[done:])
+            except OSError as error:
+                raise _no_room(error) from None
+            self._hash.update(data)
+            self._size += len(data)
+
+    def _from_directory(self, checkpoint: Checkpoint) -> None:
+        self._clear()
+        path = urllib.parse.unquote_to_bytes(checkpoint.url[len("file://"):])
+        try:
+            with open(path, "rb", buffering=0, opener=lambda name, flags: os.open(name, flags | os.O_NONBLOCK)) as file:
+                info = os.fstat(file.fileno())
+                if not stat.S_ISREG(info.st_mode) or info.st_size != checkpoint.size:
+                    raise Rejected("the file does not have the size that was listed")
+                self._append(file.read, checkpoint.size)
+        except (OSError, ValueError) as error:
+            raise Rejected(getattr(error, "strerror", None) or str(error)) from None
+
+    def _receive(self, checkpoint: Checkpoint) -> bool:
+        """Uses one connection. Returns False if the server cannot continue where the copy ends."""
+        try:
+            response = _request(checkpoint.url, self._size, self._silence_s)
+        except urllib.error.HTTPError as error:
+            error.close()
+            if error.code in (404, 410):
+                raise Rejected(str(error)) from None
+            if error.code == 416 and self._size:
+                return False
+            raise
+        with response:
+            if self._size and not response.headers.get("Content-Range", "").startswith("bytes %d-" % self._size):
+                return False
+            if not response.isclosed():
+                with socket.socket(fileno=os.dup(response.fileno())) as self._connection:
+                    self._connection.setblocking(False)  # both descriptors share this flag, and a timeout needs it
+                    self._append(response.read1, checkpoint.size)
+        return True
+
+    def _from_server(self, checkpoint: Checkpoint) -> None:
+        """While each connection brings some bytes, another one is opened immediately."""
+        failures = restarts = 0
+        has_new = False
+        while self._size < checkpoint.size and not self._cancelled.wait(PAUSE_S if failures > 1 else 0):
+            before, reason, is_silent = self._size, "the server sent less than the file has", False
+            try:
+                if not self._receive(checkpoint):
+                    restarts, reason = restarts + 1, "the server cannot resume a download"
+                    self._clear()
+            except (OSError, ValueError, http.client.HTTPException) as error:
+                reason = str(error) or type(error).__name__
+                is_silent = isinstance(getattr(error, "reason", error), socket.timeout) and self._size == before
+            has_new, failures = has_new or self._size > before, 1 if self._size > before else failures + 1
+            if is_silent or failures > FAILURES_MAX or restarts > RESTARTS_MAX:
+                raise Interrupted(reason) if has_new else Rejected(reason)
+
+    def fetch(self, checkpoint: Checkpoint) -> None:
+        """Continues the previous call if that was for the same file. Raises Rejected."""
+        if self._checkpoint is None or self._checkpoint.sha256 != checkpoint.sha256:
+            self._clear()
+        self._checkpoint, is_resumed = checkpoint, self._size > 0
+        (self._from_directory if checkpoint.url.startswith("file://") else self._from_server)(checkpoint)
+        if self._size == checkpoint.size and self._hash.digest() == checkpoint.sha256:
+            return
+        self._clear()
+        if not is_resumed or self._cancelled.is_set():
+            raise Rejected("the file does not have the SHA-256 that was listed")
+        self.fetch(checkpoint)

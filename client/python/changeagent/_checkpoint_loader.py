@@ -1,0 +1,87 @@
+"""Finds the newest checkpoint that is intact, and opens a copy of it. A thread does that, because it blocks."""
+from __future__ import annotations
+
+import threading
+from typing import Any, List, NamedTuple, Optional, Sequence, Union
+
+from ._checkpoint_copy import Checkpoint, Copy, Interrupted, Rejected
+from ._checkpoint_file import CheckpointFile, NewerFormat
+from ._codec import cursor_parse
+from ._log import Log
+from .errors import Error, Refused
+
+
+class Loaded(NamedTuple):
+    file: CheckpointFile
+    cursor: str  # where the log continues
+
+
+def choose(rows: Sequence[Any], tags: Sequence[str]) -> List[Checkpoint]:
+    """Those of the only tag come first, and then those of all changes. The cluster lists the newest first."""
+    scopes = [tags[0], "*"] if len(tags) == 1 else ["*"]
+    found = [Checkpoint(row.get("url", ""), row.get("cursor", ""), row.get("bytes", 0), row.get("sha256", b""))
+             for scope in scopes for row in rows
+             if isinstance(row, dict) and row.get("usable") and row.get("scope") == scope]
+    return [one for one in found if tuple(map(type, one)) == (str, str, int, bytes) and cursor_parse(one.cursor)]
+
+
+class Loader:
+    """It keeps a download that was interrupted, and the next attempt continues it."""
+
+    def __init__(self, tags: Sequence[str], silence_s: float, log: Log) -> None:
+        self._tags, self._silence_s, self._log = tags, silence_s, log
+        self._copy: Optional[Copy] = None
+        self._lock, self._is_closed = threading.RLock(), False
+        self.is_busy = False
+        self.result: Union[Loaded, Error, None] = None  # None after an attempt: a later one may succeed
+
+    def start(self, checkpoints: Sequence[Checkpoint]) -> None:
+        thread = threading.Thread(target=self._run, args=(checkpoints,), name="changeagent-checkpoint", daemon=True)
+        self.is_busy = True
+        thread.start()
+
+    def _load(self, checkpoint: Checkpoint) -> Loaded:
+        copy = self._copy = self._copy or Copy(self._silence_s)
+        if self._is_closed:
+            copy.cancel()
+        copy.fetch(checkpoint)
+        self._copy = None
+        with copy.named() as path:
+            return Loaded(CheckpointFile(path, self._tags), checkpoint.cursor)
+
+    def _load_first(self, checkpoints: Sequence[Checkpoint]) -> Optional[Loaded]:
+        for checkpoint in checkpoints:
+            try:
+                return self._load(checkpoint)
+            except Rejected as error:
+                if self._is_closed:
+                    break
+                self._log("checkpoint not loaded:", "%s: %s" % (error, checkpoint.url))
+                if isinstance(error, NewerFormat) and checkpoint is checkpoints[-1]:
+                    raise Refused("E_VERSION", "%s: %s" % (checkpoint.url, error)) from None
+                if isinstance(error, Interrupted):
+                    break
+        return None
+
+    def _run(self, checkpoints: Sequence[Checkpoint]) -> None:
+        try:
+            self.result = self._load_first(checkpoints)
+        except Error as error:
+            self.result = error.with_traceback(None)
+        except Exception as error:
+            self.result = Error("E_SYSTEM", "cannot load a checkpoint: %s: %s" % (type(error).__name__, error))
+        with self._lock:
+            self.is_busy = False
+            if self._is_closed:
+                self.close()
+
+    def close(self) -> None:
+        """Does not wait for the thread, which removes the copy when it ends."""
+        with self._lock:
+            self._is_closed, copy = True, self._copy
+            if copy is not None and self.is_busy:
+                copy.cancel()
+            elif copy is not None:
+                copy.close()
+            if not self.is_busy and isinstance(self.result, Loaded):
+                self.result.file.close()

@@ -1,0 +1,284 @@
+"""A follower of the state: it follows the log, and where that cannot continue, it delivers a reset and the rows of a
+checkpoint first. Time is an argument."""
+from __future__ import annotations
+
+import copy
+import os
+from typing import TYPE_CHECKING, Callable, List, Optional, Union
+
+from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, pack
+from ._engine import Engine
+from ._follow import NEW_CONSUMER, Follower, Start, Stream
+from ._request import Reply, Request
+from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated
+from .types import Reset, StateEvent
+
+if TYPE_CHECKING:
+    from ._checkpoint_loader import Loader
+
+PAUSE_MS, PAUSE_MS_MAX, POLL_MS = 1000, 30000, 10
+LOG = "log"                # the phase in which the log is followed
+LIST = "list"              # the list of checkpoints is requested
+LOAD = "load"              # a checkpoint is copied
+FIRST_PAGE = "first page"  # there is none, and the log is read to see whether it has the whole state
+ROWS = "rows"              # the reset and the rows are delivered
+NEED_RESET = ("E_TRUNCATED", "E_HISTORY", "E_AHEAD", NEW_CONSUMER)
+PASSING = (TimedOut, NoLeader, OutcomeOpen)
+
+
+class StateFollower:
+    """See Follower for the meanings of the public members."""
+
+    def __init__(self, engine: Engine, stream: Stream, start: Start, work: Callable[[], object], now_ms: int) -> None:
+        from . import _checkpoint_loader  # on demand: urllib is slow to import, and sqlite3 is optional
+        self._loading = _checkpoint_loader
+        self._engine, self._stream, self._start, self._work = engine, stream, start, work
+        self._phase = LOG
+        self.log: Optional[Follower] = None
+        self._loader: Optional[Loader] = None
+        self._request: Optional[Request] = None
+        self._was_trimmed = False            # the cause of the reset
+        self._forgets = False                # the consumer's position must be removed before anything else happens
+        self._slot = -1                      # the node that is asked for the list
+        self._due_ms = self._pause_ms = 0
+        self._reset_ms = -PAUSE_MS
+        self._events: List[StateEvent] = []  # the reset and the rows that have been read
+        self._next_event = 0
+        self._after: Optional[int] = None    # the id of the last row that was read; None: all of them were
+        self._resume = ""                    # the cursor at which the log continues after the rows
+        self._cursor = ""                    # that of the application's rows, until it receives the reset
+        self.error: Optional[Error] = None
+        self.wake: Callable[[], None] = lambda: None
+        self.is_stopped = False
+        self.undo: Union[int, Follower, None] = None
+        if start.cursor or start.consumer:
+            self._follow(start, now_ms)
+        else:
+            self._begin_reset(None, now_ms)
+
+    def _follow(self, start: Start, now_ms: int) -> Follower:
+        log = self.log = Follower(self._engine, self._stream, start, self._work, now_ms)
+        log.wake = lambda: self.wake()
+        return log
+
+    def _release(self) -> None:
+        log, loader, request = self.log, self._loader, self._request
+        self.log = self._loader = self._request = None
+        if log is not None:
+            log.cancel()
+        if loader is not None:
+            loader.close()
+        if request is not None:
+            self._engine.cancel(request)
+
+    def _end(self, error: Error) -> None:
+        self.error = error
+        self._release()
+
+    def _ask(self, fields: Reply, done: Callable[[Reply, Optional[Error]], None], now_ms: int) -> None:
+        def ended(request: Request, reply: Optional[Reply]) -> None:
+            if self._request is request:
+                self._request = None
+                done(reply or {}, request.error)
+                self.wake()
+
+        request = Request(fields["verb"], fields, ended)
+        request.preferred = self._slot
+        self._engine.start(request, now_ms)
+        self._request = request
+
+    # ---- from the log to a checkpoint ----
+
+    def _begin_reset(self, cause: Optional[Error], now_ms: int) -> None:
+        self._cursor = self.cursor()
+        if cause is not None and cause.name not in NEED_RESET:
+            self._end(cause)
+            return
+        loaded = cursor_parse(self._resume)
+        self._was_trimmed = isinstance(cause, Truncated)
+        if self._was_trimmed and loaded and loaded.id and self.log and self.log.position.id == loaded.id:
+            self._engine.log("checkpoint loaded too late:", "the log after it was trimmed in the meantime; increase "
+                             "every_s of the checkpointer")
+        if isinstance(cause, Refused):  # the log was replaced, and other reads must not wait for its ids
+            self._engine.seen, self._forgets = 0, bool(self._start.consumer)
+        self._phase, self._due_ms = LIST, max(now_ms, self._reset_ms + PAUSE_MS)
+        self._release()
+
+    def _on_forgotten(self, _: Reply, error: Optional[Error]) -> None:
+        self._forgets = isinstance(error, PASSING)
+
+    def _pause(self) -> None:
+        """The checkpointer repairs files, servers return, and another node may have a newer list."""
+        self._pause_ms = min(2 * self._pause_ms or PAUSE_MS, PAUSE_MS_MAX)
+        self._phase, self._due_ms = LIST, self._engine.now_ms + self._pause_ms
+        self._slot = (self._slot + 1) % len(self._engine.nodes)
+
+    def _on_list(self, reply: Reply, error: Optional[Error]) -> None:
+        tags, first_id = self._start.tags, reply.get("first_id") or 0
+        checkpoints = self._loading.choose(reply.get("checkpoints") or (), tags)
+        if isinstance(error, PASSING):
+            self._pause()
+        elif error is not None and error.name != "E_UNKNOWN_VERB":
+            self._end(error)
+        elif checkpoints:
+            self._loader = self._loader or self._loading.Loader(tags, self._engine.timeout_ms / 1000, self._engine.log)
+            self._loader.start(checkpoints)
+            self._phase = LOAD
+        elif self._was_trimmed or (first_id > 1 and not tags):
+            self._end(Truncated("E_TRUNCATED", "the log was trimmed, and no checkpoint is listed to start from; run "
+                                "changeagent-checkpointer, or follow the log with oldest=True", reply=reply))
+        else:  # the application drops its rows at a reset, so a page must first show that no match was trimmed
+            self._follow(Start(tags), self._engine.now_ms)
+            self._phase = FIRST_PAGE
+
+    def _reset_to(self, cursor: str, has_rows: bool, now_ms: int) -> None:
+        position = cursor_parse(cursor)
+        assert position is not None
+        self._pause_ms, self._reset_ms, self._resume = 0, now_ms, cursor
+        self._events, self._next_event, self._after = [Reset(position.id)], 0, 0 if has_rows else None
+        self._phase = ROWS
+
+    def _step_load(self, now_ms: int) -> None:
+        assert self._loader is not None
+        if self._loader.is_busy:
+            return
+        result = self._loader.result
+        if result is None:
+            self._pause()
+        elif isinstance(result, Error):
+            self._end(result)
+        else:
+            # Another node may prove the trim harmless for these tags, and let a half-loaded consumer resume.
+            self._forgets = bool(self._was_trimmed and self._start.consumer and self._start.tags)
+            self._reset_to(result.cursor, True, now_ms)
+
+    def _step_first_page(self, now_ms: int) -> None:
+        assert self.log is not None
+        if self.log.error is not None:
+            self._begin_reset(self.log.error, now_ms)
+        elif self.log.has_page():
+            history = self.log.position.history or self._engine.history
+            self._reset_to(cursor_print(Cursor(self._engine.cluster, history, 0, NO_HASH)), False, now_ms)
+            self._release()
+        else:
+            self.log.next(now_ms)
+
+    # ---- from a checkpoint to the log ----
+
+    def _has_event(self) -> bool:
+        """The last event that was read is held back until it is known whether the cursor comes with it."""
+        return len(self._events) - self._next_event > (self._after is not None) and not self._forgets
+
+    def _is_complete(self) -> bool:
+        return self._phase == ROWS and self._after is None and self._next_event == len(self._events)
+
+    def _read_rows(self, after: int) -> None:
+        assert self._loader is not None and isinstance(self._loader.result, self._loading.Loaded)
+        try:
+            changes, last = self._loader.result.file.read(after)
+        except Error as error:
+            self._end(error.with_traceback(None))
+            return
+        events = [*self._events[self._next_event:], *changes]
+        self._events, self._next_event, self._after = events, 0, None if last == after else last
+
+    def _resume_log(self, now_ms: int) -> None:
+        self._release()
+        log = self._follow(self._start._replace(cursor=self._resume), now_ms)
+        log.overwrite_position()
+        self._engine.seen = max(self._engine.seen, log.position.id)
+        self._events, self._phase = [], LOG
+
+    # ---- the next event ----
+
+    def _step(self, now_ms: int) -> None:
+        if self._request is not None:
+            return
+        if self._forgets:
+            self._ask({"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
+                       "body": pack({"name": self._start.consumer})}, self._on_forgotten, now_ms)
+        elif self._phase == LIST and now_ms >= self._due_ms:
+            self._ask({"verb": "checkpoints"}, self._on_list, now_ms)
+        elif self._phase == LOAD:
+            self._step_load(now_ms)
+        elif self._phase == FIRST_PAGE:
+            self._step_first_page(now_ms)
+        elif self._phase == ROWS and self._after is not None and not self._has_event():
+            self._read_rows(self._after)
+
+    def next(self, now_ms: int) -> Optional[StateEvent]:
+        self.undo = None
+        if self.error is not None:
+            raise copy.copy(self.error)  # a traceback in the original would keep the client alive
+        if self._is_complete():
+            self._resume_log(now_ms)
+        if self._phase == LOG:
+            assert self.log is not None
+            self.log.undo, self.undo = None, self.log
+            try:
+                return self.log.next(now_ms)
+            except Error as error:
+                self._begin_reset(error.with_traceback(None), now_ms)
+                return None
+        self._step(now_ms)
+        if self._phase != ROWS or self.error is not None or not self._has_event():
+            return None
+        self.undo = self._next_event
+        self._next_event += 1
+        return self._events[self.undo]
+
+    def take_back(self) -> None:
+        if isinstance(self.undo, Follower):
+            self.undo.take_back()
+        elif self.undo is not None:
+            self._next_event = self.undo
+        self.undo = None
+
+    def cursor(self) -> str:
+        """Empty from a reset until the last row of its checkpoint."""
+        if self._phase == LOG and self.log is not None:
+            return self.log.cursor()
+        if self._is_complete():
+            return self._resume
+        is_before_reset = self._phase != ROWS or (self._next_event == 0 and isinstance(self._events[0], Reset))
+        return self._cursor if is_before_reset else ""
+
+    def ack(self, now_ms: int) -> None:
+        if self._is_complete() and not self.is_stopped and self.error is None:
+            self._resume_log(now_ms)
+        if self._phase == LOG and self.log is not None:
+            self.log.ack(now_ms)
+
+    def is_waiting(self) -> bool:
+        if self.error is not None or (self._phase == ROWS and self._has_event()):
+            return False
+        return self.log is None or self.log.is_waiting()
+
+    def next_ms(self, now_ms: int) -> int:
+        if self.log is not None:
+            return self.log.next_ms(now_ms)
+        if self._request is not None:
+            return now_ms + PAUSE_MS
+        if self._phase == LIST and not self._forgets:
+            return max(now_ms, self._due_ms)
+        return now_ms + (POLL_MS if self._phase == LOAD else 1)
+
+    # ---- the end ----
+
+    def stop(self, now_ms: int) -> None:
+        if self._phase == LOG and self.log is not None:
+            self.is_stopped = True
+            self.log.stop(now_ms)
+        else:
+            self.cancel()
+
+    def is_finished(self) -> bool:
+        return self.is_stopped and (self.log is None or self.log.is_finished())
+
+    def cancel(self) -> None:
+        self.is_stopped = True
+        if self._phase == LOG and self.log is not None:
+            self.log.cancel()  # it keeps the cursor
+        else:
+            self._release()
+        self.wake()
