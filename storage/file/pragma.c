@@ -55,6 +55,16 @@ static enum err set_number(sqlite3 *db, const char *name, int64_t number)
     return set_pragma(db, set, get, wanted);
 }
 
+/* SQLite can enable this only before the first page is written. */
+static enum err set_auto_vacuum(sqlite3 *db)
+{
+    char pages[32];
+    TRY(pragma_query(db, "PRAGMA page_count", pages, sizeof pages));
+    if (strcmp(pages, "0") != 0)
+        return ERR_NONE;
+    return set_pragma(db, "PRAGMA auto_vacuum = INCREMENTAL", "PRAGMA auto_vacuum", "2");
+}
+
 /* ---- public, in header order ---------------------------------------------------------------- */
 
 enum err pragma_set_common(sqlite3 *db)
@@ -85,6 +95,8 @@ enum err pragma_set_writer(sqlite3 *db, const struct schema *schema)
     if (schema->exclusive)
         TRY(pragma_set_exclusive(db));
     TRY(set_number(db, "page_size", schema->page_size));
+    if (schema->auto_vacuum)
+        TRY(set_auto_vacuum(db));
     TRY(set_all(db, &keep_deleted, 1));
     TRY(set_all(db, &journal[schema->no_wal], 1));
     TRY(set_all(db, &sync[schema->sync], 1));

@@ -27,6 +27,7 @@ struct schema {
     uint32_t checkpoint_pages; /* wal_autocheckpoint; 0: only by store_checkpoint */
     uint32_t readers_wait_ms;  /* so long that checkpoint waits for readers; 0: not at all */
     bool exclusive;            /* one connection ever: no -shm file */
+    bool auto_vacuum;          /* a new file can release free pages (incremental_vacuum) */
     bool no_wal;               /* written once under a temporary name: no WAL */
 };
 

@@ -106,11 +106,33 @@ static enum err remove_deletions(struct maintenance *maintenance, struct state_w
     enum err err = ERR_NOSPACE;
     if (disk_space_is_free(path, DISK_SPACE_MARGIN_BYTES))
         err = deleted_keys_remove(&writer->state.tables, writer->written_at.forgotten_id, &done);
+    maintenance->has_removed = true;
     if (err == ERR_NOSPACE)
         maintenance->remove_not_before_ms = now_ms + STATE_WRITER_FULL_MS;
     else if (done)
         maintenance->removed_id = writer->written_at.forgotten_id;
     return err == ERR_NOSPACE ? ERR_NONE : state_damage_on_corrupt(path, err);
+}
+
+static bool may_shrink(const struct maintenance *maintenance, const struct state_writer *writer)
+{
+    return maintenance->shrink == STATE_SHRINK_RUNNING || maintenance->has_removed ||
+           maintenance->shrink_flushes != writer->flushes;
+}
+
+/* Moving pages needs room in the WAL, so on a full disk the next flush is awaited. */
+static enum err shrink(struct maintenance *maintenance, struct state_writer *writer)
+{
+    struct store *store = &writer->state.store;
+    maintenance->has_removed = false;
+    maintenance->shrink_flushes = writer->flushes;
+    if (!disk_space_is_free(store->path, DISK_SPACE_MARGIN_BYTES)) {
+        maintenance->shrink = STATE_SHRINK_IDLE;
+        return ERR_NONE;
+    }
+    enum err err = state_shrink_step(store, &maintenance->shrink);
+    writer->has_shrunk = writer->has_shrunk || maintenance->shrink == STATE_SHRINK_DONE;
+    return err == ERR_NOSPACE ? ERR_NONE : state_damage_on_corrupt(store->path, err);
 }
 
 enum err maintenance_work(struct maintenance *maintenance, struct segment_set *segments,
@@ -125,6 +147,11 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return sealer_step(&maintenance->sealer, segments, now_ms);
     if (segment_repair_due(&maintenance->repair, segments, now_ms))
         return segment_repair_step(&maintenance->repair, segments, now_ms);
+    if (may_shrink(maintenance, writer)) {
+        TRY(shrink(maintenance, writer));
+        if (maintenance->shrink != STATE_SHRINK_IDLE)
+            return ERR_NONE;
+    }
     if (maintenance->removed_id < writer->written_at.forgotten_id &&
         now_ms >= maintenance->remove_not_before_ms)
         return remove_deletions(maintenance, writer, now_ms);

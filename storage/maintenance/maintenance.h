@@ -11,6 +11,7 @@
 #include "storage/maintenance/sealer.h"
 #include "storage/maintenance/segment_purge.h"
 #include "storage/maintenance/segment_repair.h"
+#include "storage/state/state_shrink.h"
 #include "storage/state/state_writer.h"
 
 /* In each round the state thread takes some items from its queue, then does one step of work, such
@@ -43,6 +44,9 @@ struct maintenance {
     struct key_reindex reindex;
     uint64_t removed_id; /* the rows of deletions up to this id are removed */
     uint64_t remove_not_before_ms;
+    enum state_shrink shrink;
+    bool has_removed;        /* rows of deletions, since the free pages were counted */
+    uint64_t shrink_flushes; /* the flushes of the writer at that time */
 };
 
 /* `spare_bytes` must stay free on the disk beside a segment that is rebuilt. */

@@ -20,6 +20,7 @@ static enum err remove_listed(struct key_tables *tables, uint64_t forgotten_id, 
         if (*done)
             break;
         TRY(key_tables_write(tables, KEY_TOMBSTONE_REMOVE, &row));
+        TRY(key_tables_write(tables, KEY_PURGED_REMOVE, &row));
         TRY(key_tables_write(tables, KEY_DELETION_REMOVE, &row));
         if (count % YIELD_ROWS == 0)
             worker_yield();
@@ -57,9 +58,15 @@ static enum err remove_unlisted(struct key_tables *tables, uint64_t forgotten_id
                             &(struct key_row){.id = KEY_NOTE_SWEEP, .ts = below});
 }
 
+/* Forgotten changes are below first_id, so no read needs the values that they replaced. */
 static enum err remove_some(struct key_tables *tables, uint64_t forgotten_id, bool *done)
 {
     TRY(key_tables_create(tables));
+    TRY(key_tables_write(tables, KEY_REPLACED_PRUNE, &(struct key_row){.id = forgotten_id + 1}));
+    if (sqlite3_changes(tables->store->db) == KEY_TABLES_STEP_ROWS) {
+        *done = false;
+        return ERR_NONE;
+    }
     TRY(remove_listed(tables, forgotten_id, done));
     return *done ? remove_unlisted(tables, forgotten_id, done) : ERR_NONE;
 }

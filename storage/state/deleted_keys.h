@@ -17,8 +17,9 @@ MUST_USE enum err deleted_keys_find_forgettable(struct key_tables *tables,
                                                 const struct apply_mark *at, uint64_t now_ts,
                                                 uint64_t *id);
 
-/* Removes some rows of deletions up to `forgotten_id`, in a transaction of its own. Sets *done if
- * none is left. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
+/* Removes some rows of deletions up to `forgotten_id`, and the earlier values that were kept for
+ * them (past_values.h), in a transaction of its own. Sets *done if none is left. Returns
+ * ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err deleted_keys_remove(struct key_tables *tables, uint64_t forgotten_id, bool *done);
 
 #endif

@@ -34,6 +34,7 @@ const struct schema state_schema = {
     .migrate = migrate,
     .sync = SCHEMA_NORMAL,
     .page_size = 4096,
+    .auto_vacuum = true,
     .cache_kib = 8192,
     .checkpoint_pages = 8000,
     .readers_wait_ms = 250, /* apply reads for one slice at a time */

@@ -209,7 +209,7 @@ static enum err end_checkpoint(struct state_writer *writer, enum err err, uint64
     writer->durable = writer->job.mark.index;
     writer->durable_at = writer->job.mark;
     writer->first_ref = writer->job.first_ref;
-    writer->has_copied = false;
+    writer->has_copied = writer->has_shrunk = false;
     writer->past.durable_index = writer->past.base.next_index;
     writer->checkpoint_ms = now_ms;
     writer->checkpoints++;
@@ -280,7 +280,7 @@ enum err state_writer_keep_past(struct state_writer *writer, struct segment_set 
 bool state_writer_checkpoint_due(const struct state_writer *writer, struct segment_set *segments,
                                  uint64_t now_ms)
 {
-    if (writer->has_copied && now_ms >= writer->not_before_ms)
+    if ((writer->has_copied || writer->has_shrunk) && now_ms >= writer->not_before_ms)
         return true;
     if (writer->durable >= writer->written || now_ms < writer->not_before_ms)
         return false;

@@ -43,6 +43,7 @@ struct state_writer {
     uint64_t written, durable;          /* log indexes */
     uint64_t first_ref;                 /* log_values_first() of the durable state */
     bool has_copied;                    /* values wait for a checkpoint */
+    bool has_shrunk;                    /* the next checkpoint truncates the file */
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
     uint64_t not_before_ms;             /* of the next checkpoint */
     struct apply_mark written_at, durable_at;

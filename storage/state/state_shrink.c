@@ -1,0 +1,69 @@
+#include "storage/state/state_shrink.h"
+
+#include "storage/file/columns.h"
+
+/* SQLite searches the list of free pages for each one, so a longer list means shorter steps. */
+enum { STEP_PAGES_MAX = 256, STEP_SEARCHED_PAGES = 4 << 20 };
+
+struct pages {
+    uint64_t total, free; /* `free` is 0 if the file cannot shrink */
+};
+
+static enum err read_number(struct store *store, const char *sql, uint64_t *number)
+{
+    sqlite3_stmt *read = NULL;
+    bool found;
+    TRY(store_prepare(store, sql, &read));
+    enum err err = store_step(store, read, &found);
+    *number = err == ERR_NONE && found ? column_u64(read, 0) : 0;
+    sqlite3_finalize(read);
+    return err;
+}
+
+static enum err count_pages(struct store *store, struct pages *pages)
+{
+    uint64_t mode;
+    *pages = (struct pages){0};
+    TRY(read_number(store, "PRAGMA auto_vacuum", &mode));
+    TRY(read_number(store, "PRAGMA page_count", &pages->total));
+    return mode != 0 ? read_number(store, "PRAGMA freelist_count", &pages->free) : ERR_NONE;
+}
+
+static uint64_t surplus_of(const struct store *store, struct pages pages)
+{
+    uint64_t used = pages.total - min_u64(pages.free, pages.total);
+    uint64_t wanted = max_u64(used + used / 4, STATE_SHRINK_BYTES_MIN / store->schema->page_size);
+    return pages.total - min_u64(wanted, pages.total);
+}
+
+static enum err release_pages(struct store *store, uint64_t count)
+{
+    char sql[64];
+    sqlite3_snprintf(sizeof sql, sql, "PRAGMA incremental_vacuum(%d)", (int)count);
+    TRY(store_begin(store));
+    enum err err = store_run(store, sql);
+    if (err == ERR_NONE)
+        err = store_commit(store);
+    if (err != ERR_NONE)
+        store_rollback(store);
+    return err;
+}
+
+enum err state_shrink_step(struct store *store, enum state_shrink *phase)
+{
+    struct pages pages;
+    bool was_running = *phase == STATE_SHRINK_RUNNING;
+    *phase = STATE_SHRINK_IDLE;
+    TRY(count_pages(store, &pages));
+    if (!was_running && pages.free <= pages.total / 2)
+        return ERR_NONE;
+    uint64_t surplus = surplus_of(store, pages);
+    if (surplus == 0) {
+        *phase = was_running ? STATE_SHRINK_DONE : STATE_SHRINK_IDLE;
+        return ERR_NONE;
+    }
+    TRY(release_pages(
+        store, min_u64(surplus, min_u64(STEP_SEARCHED_PAGES / pages.free + 1, STEP_PAGES_MAX))));
+    *phase = STATE_SHRINK_RUNNING;
+    return ERR_NONE;
+}

@@ -1,0 +1,25 @@
+/* state_shrink.h - returns the free pages of state.db to the file system.
+ *
+ * SQLite reuses free pages, but by itself the file keeps the largest size that it ever had. Once
+ * more than half of the pages are free, the pages at the end are moved into free ones, until a
+ * fifth is free. The next checkpoint then truncates the file. A file that was created without
+ * auto_vacuum (schema.h) cannot shrink. */
+#ifndef STORAGE_STATE_STATE_SHRINK_H
+#define STORAGE_STATE_STATE_SHRINK_H
+
+#include "storage/file/store.h"
+
+/* A smaller file would grow and shrink with every burst of writes. */
+enum { STATE_SHRINK_BYTES_MIN = 8 << 20 };
+
+enum state_shrink {
+    STATE_SHRINK_IDLE,    /* the step did nothing */
+    STATE_SHRINK_RUNNING, /* another step is needed */
+    STATE_SHRINK_DONE,    /* the file is ready to be truncated */
+};
+
+/* Releases some pages if that is due, in a transaction of its own. *phase is the result of the
+ * previous step, and becomes that of this one. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err state_shrink_step(struct store *store, enum state_shrink *phase);
+
+#endif
