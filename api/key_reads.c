@@ -152,6 +152,20 @@ static bool reply_to_watch(struct api *api, struct pending_read *pending,
     return true;
 }
 
+/* Storage has reached the position of a watch, so its ERR_AHEAD means that the hash differs. */
+static void answer_watch_failed(const struct node_state *state, enum err err, struct message *out)
+{
+    if (err != ERR_AHEAD) {
+        answer_failed(state, err, NULL, out);
+        return;
+    }
+    answer_failed(state, ERR_HISTORY,
+                  "the hash in the cursor does not match this log: the cursor is corrupt, or the "
+                  "data directory was replaced by an older copy; start without a cursor",
+                  out);
+    out->failed.remedy = SPAN_TEXT("discard your copy, and start without a cursor");
+}
+
 struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
                                         uint64_t *id)
 {
@@ -166,7 +180,7 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     if (err == ERR_NONE)
         err = watch_position_decode(read->position, &position);
     if (err != ERR_NONE) {
-        answer_failed(&api->state, err, NULL, &reply);
+        answer_watch_failed(&api->state, err, &reply);
         finish(api, pending, &reply);
         return NULL;
     }

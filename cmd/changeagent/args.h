@@ -88,6 +88,9 @@ int args_usage(const struct args *args, const char *format, ...)
  * no flag sets. Other than CA_OK: reported on stderr. */
 enum ca_code args_open(const struct args *args, const struct ca_options *base, struct ca **ca);
 
+/* A `log` for `base`: says which nodes are awaited and why, even if stderr is not a terminal. */
+void args_log_waits(void *owner, const char *line);
+
 /* Reads the head of the log from a node that hears its leader, and waits a few seconds for that. If
  * none does in time, `allow_stale` accepts the stale head with a warning on stderr.
  * Returns EXIT_OK, or the exit code of an error that is reported. */

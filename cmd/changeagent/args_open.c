@@ -21,13 +21,17 @@ static void print_log_line(void *owner, const char *line)
     print_stderr("%s", line);
 }
 
+static bool is_about_waiting(const char *line)
+{
+    return strncmp(line, "waits: ", 7) == 0 || strncmp(line, "goes on", 7) == 0;
+}
+
 /* Why a checkpoint is not loaded, and that a consumer name is shared; and where somebody looks on,
  * why nothing happens, and when it goes on. */
 static void print_troubles(void *owner, const char *line)
 {
-    bool is_wait = strncmp(line, "waits: ", 7) == 0 || strncmp(line, "goes on", 7) == 0;
     bool is_warning = strncmp(line, "checkpoint ", 11) == 0 || strncmp(line, "consumer ", 9) == 0;
-    if (is_warning || (is_wait && isatty(STDERR_FILENO)))
+    if (is_warning || (is_about_waiting(line) && isatty(STDERR_FILENO)))
         print_stderr("%s", line);
 }
 
@@ -124,7 +128,8 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     options.timeout_ms = args->timeout_ms < UINT32_MAX ? (uint32_t)args->timeout_ms : UINT32_MAX;
     if (args->verbose)
         progress_log();
-    options.log = args->verbose ? print_log_line : print_troubles;
+    if (args->verbose || options.log == NULL)
+        options.log = args->verbose ? print_log_line : print_troubles;
     options.linearizable = args->linearizable || args->has_max_lag_ms;
     options.max_lag_ms = args->max_lag_ms < UINT32_MAX ? (uint32_t)args->max_lag_ms : UINT32_MAX;
     read_config(args, &list, &config);
@@ -134,6 +139,14 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     if (code != CA_OK)
         print_stderr("no connection is possible: %s", ca_code_name(code));
     return code;
+}
+
+void args_log_waits(void *owner, const char *line)
+{
+    if (is_about_waiting(line))
+        print_log_line(owner, line);
+    else
+        print_troubles(owner, line);
 }
 
 int args_head(struct ca *ca, bool allow_stale, struct ca_head *head)

@@ -49,6 +49,13 @@ def wait_file(sandbox, name):
     wait_for(name, 60, lambda: os.path.exists(os.path.join(sandbox.dir, name)))
 
 
+def wait_error(sandbox, text, name="lock.err"):
+    def has_text():
+        with open(os.path.join(sandbox.dir, name)) as file:
+            return text in file.read()
+    wait_for("%r in %s" % (text, name), 60, has_text)
+
+
 def processes():
     """(pid, parent, group) of each process that has not exited."""
     for name in filter(str.isdigit, os.listdir("/proc")):
@@ -167,6 +174,7 @@ def test_lock_lets_its_command_clean_up_when_the_cluster_is_gone(sandbox):
     nodes[0].kill()
     check(holder.wait(60) == 4, "it exited with %r" % holder.returncode)
     wait_file(sandbox, "cleaned")
+    wait_error(sandbox, "waits: " + nodes[0].places()["api"])
 
 
 def contend(sandbox, cluster, faults, network=None):

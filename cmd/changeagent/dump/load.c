@@ -15,6 +15,7 @@
 #include "common/text.h"
 #include "common/time_text.h"
 #include "protocol/log/cursor.h"
+#include "protocol/log/ttl.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +25,7 @@
 #include <unistd.h>
 
 enum { BATCH_MAX = 1024, BATCH_BYTES = 1 << 20, CHANGE_SIZE_MIN = 64 /* of a change in a dump */ };
+enum { LEVEL_WAIT_MS = 10000, LEVEL_POLL_MS = 100 };
 
 /* The next changes to write as one put, and the positions in the cluster and in the file. */
 struct load {
@@ -41,6 +43,8 @@ struct load {
     char path[ARCHIVE_PATH_MAX]; /* of the present file, for messages; empty: stdin */
     uint64_t size;               /* of all files; 0: not known */
     uint64_t loaded;
+    uint64_t level_wait_ms; /* for the feature level that TTLs need */
+    bool has_ttl_level;
     uint8_t hash[HASH_SIZE]; /* of the last change that is in the cluster */
 };
 
@@ -112,6 +116,34 @@ static void warn_of_retention(struct load *load)
         print_stderr("load: warning: %s", text);
 }
 
+static bool has_ttl(const struct ca_row *row)
+{
+    return ttl_of(&(struct change){.key = SPAN(row->key.data, row->key.size),
+                                   .headers = SPAN(row->headers.data, row->headers.size)}) > 0;
+}
+
+/* A TTL that is applied below this feature level never counts. A cluster that has only just started
+ * needs a moment to reach it. */
+static int await_ttl_level(struct load *load)
+{
+    static struct ca_settings settings;
+    uint64_t end_ms = clock_now_ms() + load->level_wait_ms;
+    for (;;) {
+        if (ca_settings(load->ca, &settings) != CA_OK)
+            return args_fail(ca_last_error(load->ca));
+        load->has_ttl_level =
+            load_find_setting(&settings, "cluster.feature_level") >= CHANGE_LEVEL_KEYS;
+        if (load->has_ttl_level)
+            return EXIT_OK;
+        if (clock_now_ms() >= end_ms)
+            return refuse(load, ERR_UNSUPPORTED,
+                          "this key has a TTL, and would never expire because "
+                          "cluster.feature_level is below 4; upgrade and start all servers, then "
+                          "repeat the command to continue");
+        ca_poll(load->ca, LEVEL_POLL_MS);
+    }
+}
+
 static int send_batch(struct load *load)
 {
     struct ca_result result;
@@ -178,6 +210,10 @@ static int take_change(struct load *load, struct dump_record *record)
     memcpy(load->last_hash, record->hash, sizeof load->last_hash);
     if (id <= load->head.id)
         return check_present(load, record);
+    if (!load->has_ttl_level && has_ttl(&record->row))
+        code = await_ttl_level(load);
+    if (code != EXIT_OK)
+        return code;
     load->bytes += (size_t)(load->reader.next_offset - load->reader.offset);
     load->count++;
     return EXIT_OK;
@@ -354,6 +390,7 @@ int verb_load(const struct args *args)
     }
     struct load *load = bytes_zeroed(1, sizeof *load);
     load->records = bytes_zeroed(BATCH_MAX, sizeof *load->records);
+    load->level_wait_ms = args->timeout_ms > 0 ? args->timeout_ms : LEVEL_WAIT_MS;
     int code = EXIT_USAGE;
     if (read_bounds(load, args) && args_open(args, NULL, &load->ca) == CA_OK)
         code = run(load, path);

@@ -32,6 +32,7 @@ struct lock {
     struct lease lease;
     struct ca_result result; /* of the last write */
     bool removes;            /* the current write releases the lock */
+    bool has_finished;       /* the command has exited while the lock seemed to be held */
     int signal_fd;
     int signal; /* received and not yet handled; 0: none */
 };
@@ -195,6 +196,8 @@ static int report_loss(const struct lock *lock)
                                      : "the lock was not renewed in time");
     if (error->code != CA_OK && error->code != CA_CONFLICT)
         print_stderr("lock: the last renewal failed: %s: %s", error->name, error->detail);
+    else if (lock->lease.is_in_flight)
+        print_stderr("lock: no node has acknowledged the last renewal");
     return EXIT_TIMEOUT;
 }
 
@@ -212,13 +215,15 @@ static int hold(struct lock *lock, struct guard *guard)
     }
     if (guard_has_fired(guard) || lock->lease.id == 0)
         return report_loss(lock);
+    lock->has_finished = true;
     return WIFEXITED(guard->status) ? WEXITSTATUS(guard->status)
                                     : EXIT_SIGNAL + WTERMSIG(guard->status);
 }
 
 /* A write with an unknown outcome is finished first, because the deletion needs its id. A signal
- * ends the attempt. */
-static void release(struct lock *lock)
+ * ends the attempt. Returns false if another client has changed the key: a conflict within the
+ * trusted time cannot be an expiry. */
+static bool release(struct lock *lock)
 {
     const struct lease *lease = &lock->lease;
     uint64_t start_ms = clock_now_ms();
@@ -231,10 +236,12 @@ static void release(struct lock *lock)
         if (!lease->is_in_flight && now_ms >= lease->retry_ms)
             (void)begin_write(lock, lock->removes || !lease->is_unknown);
         wait_until(lock, lease->is_in_flight ? end_ms : lease->retry_ms);
-        (void)finish_write(lock);
+        if (finish_write(lock) == CA_CONFLICT)
+            return clock_now_ms() >= lease->since_ms + lease->trusted_ms;
     }
     if (lease->id > 0)
         print_stderr("lock: warning: could not release %s; it will expire", lock->key);
+    return true;
 }
 
 /* When this returns, no process of the command's group is left. */
@@ -284,6 +291,7 @@ int verb_lock(const struct args *args)
     lock.lease = lease_new(lock.ttl_s);
     /* A silent node must leave time to renew the lock at another one. */
     const struct ca_options options = {
+        .log = args_log_waits,
         .patience_ms = (uint32_t)min_u64(lock.lease.trusted_ms / 4, PATIENCE_MAX_MS)};
     if (!catch_signals(&lock)) {
         print_stderr("lock: cannot receive signals: %s", strerror(errno));
@@ -292,7 +300,12 @@ int verb_lock(const struct args *args)
     if (args_open(args, &options, &lock.ca) != CA_OK)
         return EXIT_USAGE;
     exit = acquire_and_run(&lock);
-    release(&lock);
+    if (!release(&lock) && lock.has_finished) {
+        print_stderr("lock: lost %s after its last renewal: another client has changed it, so the "
+                     "command may not have run alone",
+                     lock.key);
+        exit = EXIT_TIMEOUT;
+    }
     ca_close(lock.ca);
     return exit;
 }

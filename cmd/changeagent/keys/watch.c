@@ -1,10 +1,14 @@
 /* watch.c - the verb watch: prints the current state of a prefix, and then every change. */
 #include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/clock.h"
 #include "common/json_out.h"
 
 #include <inttypes.h>
 #include <stdio.h>
+
+enum { TIMEOUT_DEFAULT_MS = 30000 };
 
 struct watch_output {
     enum output format;
@@ -43,6 +47,24 @@ static void print_event(struct watch_output *output, const struct ca_watch_event
     output->is_stale = event->stale;
 }
 
+/* With --once, each wait for an event is limited. *since_ms is when it began, or 0. Returns EXIT_OK
+ * to continue. */
+static int wait_for_event(const struct ca *ca, const struct args *args, uint64_t *since_ms)
+{
+    uint64_t timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : TIMEOUT_DEFAULT_MS;
+    if (args->once && *since_ms != 0 && clock_now_ms() - *since_ms >= timeout_ms) {
+        print_stderr("watch: no node has sent the state within %" PRIu64
+                     " ms; check the endpoints and the nodes, or raise --timeout",
+                     timeout_ms);
+        return EXIT_TIMEOUT;
+    }
+    if (!print_flush_and_wait(ca))
+        return EXIT_SYSTEM;
+    if (*since_ms == 0)
+        *since_ms = clock_now_ms();
+    return EXIT_OK;
+}
+
 static int print_events(struct ca *ca, const struct args *args)
 {
     const struct ca_watch_options options = {.prefix = args->words[0], .cursor = args->cursor};
@@ -52,23 +74,27 @@ static int print_events(struct ca *ca, const struct args *args)
     if (ca_watch_open(ca, &options, &watch) != CA_OK)
         return args_fail(ca_last_error(ca));
     print_table_head(output.format);
-    while (!(args->once && output.is_synced)) {
+    uint64_t waiting_since_ms = 0;
+    int exit = EXIT_OK;
+    while (exit == EXIT_OK && !(args->once && output.is_synced)) {
         const struct ca_watch_event *event;
         enum ca_code code = ca_watch_next(watch, 0, &event);
-        if (code == CA_OK)
+        if (code == CA_OK) {
             print_event(&output, event);
-        else if (code != CA_AGAIN)
-            return args_fail(ca_last_error(ca));
-        else if (!print_flush_and_wait(ca))
-            return EXIT_SYSTEM;
+            waiting_since_ms = 0;
+        } else if (code == CA_AGAIN) {
+            exit = wait_for_event(ca, args, &waiting_since_ms);
+        } else {
+            exit = args_fail(ca_last_error(ca));
+        }
     }
-    return EXIT_OK;
+    return exit;
 }
 
 int verb_watch(const struct args *args)
 {
     struct ca *ca;
-    if (args_open(args, NULL, &ca) != CA_OK)
+    if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
         return EXIT_USAGE;
     int exit = print_events(ca, args);
     ca_close(ca);

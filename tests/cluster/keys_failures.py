@@ -1,0 +1,37 @@
+"""What `watch`, `lock` and conditions on prefixes report when they cannot do their job."""
+import os
+
+from harness import check
+from key_commands import Shell
+from locks import start, touch, wait_error, wait_file
+
+
+def test_watch_and_lock_say_which_node_they_wait_for(sandbox):
+    shell = Shell(sandbox)
+    shell.node.kill()
+    start(sandbox, [shell.node], "true")
+    with open(os.path.join(sandbox.dir, "watch.err"), "w") as errors:
+        sandbox.run(shell.argv + ["watch", "--once", "--timeout", "600000"], stderr=errors)
+    shell.fails(4, "--timeout", "watch", "--once", "--timeout", 300)
+    for name in "lock.err", "watch.err":
+        wait_error(sandbox, "waits: " + shell.node.places()["api"], name)
+
+
+def test_lock_fails_if_its_key_was_deleted_after_the_last_renewal(sandbox):
+    shell = Shell(sandbox)
+    holder = start(sandbox, [shell.node], "touch held; while [ ! -e finish ]; do sleep 0.01; done", "--ttl", "1h")
+    wait_file(sandbox, "held")
+    shell.run("delete", "job")
+    touch(sandbox, "finish")
+    check(holder.wait(60) == 4, "lock exited with %r" % holder.returncode)
+    wait_error(sandbox, "another client has changed it")
+
+
+def test_a_watch_cursor_with_a_wrong_hash_is_named(sandbox):
+    shell = Shell(sandbox)
+    shell.put("k", "1")
+    cursor = shell.rows("watch", "--once")[-1]["cursor"]
+    wrong = cursor[:-1] + ("1" if cursor[-1] == "0" else "0")
+    for _ in "at the head", "before the head":
+        shell.fails(1, "E_HISTORY: the hash in the cursor", "watch", "--once", "--cursor", wrong)
+        shell.put("k", "2")
