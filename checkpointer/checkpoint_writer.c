@@ -1,13 +1,11 @@
 #include "checkpointer/checkpoint_writer.h"
 
 #include "checkpointer/local_file.h"
-#include "common/json_out.h"
+#include "client/sqlite/checkpoint_tables.h"
 #include "common/log.h"
 #include "common/text.h"
-#include "common/utf8.h"
 #include "common/worker.h"
 #include "protocol/log/cursor.h"
-#include "protocol/export/dump_json.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -25,20 +23,12 @@ static const char settings_sql[] = "PRAGMA page_size = 4096;"
                                    "PRAGMA secure_delete = ON;"
                                    "PRAGMA cache_size = -16384;";
 
-static const char schema_sql[] =
-    "PRAGMA application_id = 0x63614350;"
-    "PRAGMA user_version = 1;"
-    "CREATE TABLE about (name TEXT PRIMARY KEY, value) WITHOUT ROWID;"
-    "CREATE TABLE changes (id INTEGER PRIMARY KEY, key TEXT NOT NULL UNIQUE, ts INTEGER NOT NULL,"
-    " type INTEGER NOT NULL, tags TEXT NOT NULL, headers, ctype TEXT, writer BLOB, data);";
-
 /* Changes that remove their key are kept until the end, because older ones may follow. */
 static const char begin_sql[] = "CREATE TABLE removed (id INTEGER PRIMARY KEY);"
                                 "BEGIN";
 
-static const char put_sql[] =
-    "INSERT INTO changes (id, key, ts, type, tags, headers, ctype, writer, data)"
-    " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
+static const char put_sql[] = "INSERT INTO changes (" CHECKPOINT_COLUMNS ")"
+                              " VALUES (?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9)";
 
 /* ---- SQLite --------------------------------------------------------------------------------- */
 
@@ -114,7 +104,7 @@ enum err checkpoint_writer_open(struct checkpoint_writer *file, const char *draf
                                     NULL)));
     sqlite3_progress_handler(file->db, 100, give_way, NULL);
     TRY(run(file, settings_sql));
-    TRY(base != NULL ? check_version(file) : run(file, schema_sql));
+    TRY(base != NULL ? check_version(file) : run(file, checkpoint_tables_sql));
     TRY(run(file, begin_sql));
     TRY(prepare(file, put_sql, &file->put));
     TRY(prepare(file, "SELECT id FROM changes WHERE key = ?1", &file->find));
@@ -141,62 +131,6 @@ static struct span span_of(struct ca_bytes bytes)
     return SPAN(bytes.data, bytes.size);
 }
 
-static void encode_tags(const struct ca_row *row, struct bytes *out)
-{
-    struct json_out json = {.to = out};
-    bytes_clear(out);
-    json_out_begin(&json, NULL, '[');
-    for (uint32_t i = 0; i < row->tag_count; i++)
-        json_out_text(&json, NULL, span_of(row->tags[i]));
-    json_out_end(&json, ']');
-}
-
-static int bind_text(sqlite3_stmt *statement, int at, struct span text)
-{
-    return sqlite3_bind_text64(statement, at, text.size > 0 ? (const char *)text.data : "",
-                               text.size, SQLITE_STATIC, SQLITE_UTF8);
-}
-
-static int bind_blob(sqlite3_stmt *statement, int at, struct span blob)
-{
-    return sqlite3_bind_blob64(statement, at, blob.size > 0 ? (const void *)blob.data : "",
-                               blob.size, SQLITE_STATIC);
-}
-
-/* Text that every language reads back as it was: SQLite tools end it at a NUL. */
-static bool is_plain_text(struct span data)
-{
-    return (data.size == 0 || memchr(data.data, 0, data.size) == NULL) && utf8_is_valid(data);
-}
-
-static int bind_headers(struct checkpoint_writer *file, int at, struct span headers)
-{
-    if (headers.size == 0)
-        return sqlite3_bind_null(file->put, at);
-    bytes_clear(&file->headers);
-    if (!dump_json_encode_headers(headers, &file->headers))
-        return bind_blob(file->put, at, headers);
-    return bind_text(file->put, at, bytes_span(&file->headers));
-}
-
-static int bind_row(struct checkpoint_writer *file, const struct ca_row *row)
-{
-    sqlite3_stmt *put = file->put;
-    struct span ctype = span_of(row->ctype), writer = span_of(row->writer);
-    struct span data = span_of(row->data);
-    encode_tags(row, &file->tags);
-    int result = sqlite3_bind_int64(put, 1, (sqlite3_int64)row->id);
-    result |= bind_text(put, 2, span_of(row->key));
-    result |= sqlite3_bind_int64(put, 3, (sqlite3_int64)row->ts);
-    result |= sqlite3_bind_int64(put, 4, (sqlite3_int64)row->type);
-    result |= bind_text(put, 5, bytes_span(&file->tags));
-    result |= bind_headers(file, 6, span_of(row->headers));
-    result |= ctype.size > 0 ? bind_text(put, 7, ctype) : sqlite3_bind_null(put, 7);
-    result |= writer.size > 0 ? bind_blob(put, 8, writer) : sqlite3_bind_null(put, 8);
-    result |= is_plain_text(data) ? bind_text(put, 9, data) : bind_blob(put, 9, data);
-    return result;
-}
-
 static enum err run_with_id(struct checkpoint_writer *file, sqlite3_stmt *statement, uint64_t id)
 {
     TRY(check(file, sqlite3_bind_int64(statement, 1, (sqlite3_int64)id)));
@@ -207,7 +141,7 @@ static enum err run_with_id(struct checkpoint_writer *file, sqlite3_stmt *statem
  * replaced anyway need not be read. */
 static enum err find_key(struct checkpoint_writer *file, struct ca_bytes key, uint64_t *id)
 {
-    TRY(check(file, bind_text(file->find, 1, span_of(key))));
+    TRY(check(file, checkpoint_tables_bind_text(file->find, 1, span_of(key))));
     int result = sqlite3_step(file->find);
     *id = result == SQLITE_ROW ? (uint64_t)sqlite3_column_int64(file->find, 0) : 0;
     enum err err = check(file, result);
@@ -225,7 +159,7 @@ enum err checkpoint_writer_add(struct checkpoint_writer *file, const struct ca_r
         return ERR_NONE;
     if (present != 0)
         TRY(run_with_id(file, file->drop, present));
-    TRY(check(file, bind_row(file, row)));
+    TRY(check(file, checkpoint_tables_bind_row(file->put, row, &file->tags, &file->headers)));
     TRY(step(file, file->put));
     return row->removes ? run_with_id(file, file->note_removed, row->id) : ERR_NONE;
 }
