@@ -90,7 +90,8 @@ PLACES = $(bindir) $(libexecdir)/changeagent $(libdir)/pkgconfig $(includedir)/c
 FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/man1/changeagent-convert.1 $(libdir)/libchangeagent.so $(libdir)/libchangeagent.so.1 \
 	$(libdir)/libchangeagent.a $(libdir)/pkgconfig/changeagent.pc $(mandir)/man1/changeagent.1 \
 	$(DAEMON_PAGES:%=$(mandir)/man8/%) $(mandir)/man5/changeagent.conf.5 \
-	$(SERVICES:%=$(unitdir)/%.service) $(SERVICES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
+	$(SERVICES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
+	$(SERVICES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
 	$(fishcompdir)/changeagent.fish
 
 install: all library generated
@@ -113,6 +114,7 @@ install: all library generated
 		$(INSTALL) -m 644 debian/$$service.sysusers $(DESTDIR)$(sysusersdir)/$$service.conf || exit; \
 		$(call fill,debian/$$service.service,$(unitdir),$$service.service) || exit; \
 	done
+	$(call fill,debian/changeagent-sync@.service,$(unitdir),changeagent-sync@.service)
 	$(call fill,debian/changeagent.pc.in,$(libdir)/pkgconfig,changeagent.pc)
 	for file in $(SETTINGS); do \
 		[ -e $(DESTDIR)$(sysconfdir)/changeagent/$$file ] || \

@@ -11,7 +11,7 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/clock.c
 
 .PHONY: cluster cluster-long
 cluster cluster-long: $(OUT)/libinternal.a $(OUT)/tests/conformance/driver node-library
-cluster cluster-long: $(OUT)/tests/cluster/keys_client
+cluster cluster-long: $(OUT)/tests/cluster/keys_client $(OUT)/tests/rigs/disk
 cluster: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run $(CLUSTER_TESTS)

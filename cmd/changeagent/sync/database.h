@@ -1,0 +1,43 @@
+/* database.h - an SQLite connection whose errors become a failure.
+ *
+ * Every function returns ERR_BUSY if another connection holds a lock, ERR_CORRUPT if the file is
+ * not a valid database, or ERR_IO. */
+#ifndef CMD_CHANGEAGENT_SYNC_DATABASE_H
+#define CMD_CHANGEAGENT_SYNC_DATABASE_H
+
+#include "client/sqlite/checkpoint_tables.h"
+#include "cmd/changeagent/sync/failure.h"
+
+/* Zeroed is closed. */
+struct database {
+    sqlite3 *db;
+    struct failure *failure;
+    bool has_failed; /* an error other than ERR_BUSY has occurred */
+};
+
+/* Opens a file that exists. SQLite keeps its temporary files in the directory `temporary`. */
+MUST_USE enum err database_open(struct database *database, const char *path, const char *temporary,
+                                struct failure *failure);
+
+/* Finalizes all statements, and rolls back an open transaction. */
+void database_close(struct database *database);
+
+/* Converts the result code of a call. */
+MUST_USE enum err database_check(struct database *database, int result);
+
+MUST_USE enum err database_run(struct database *database, const char *sql);
+
+/* The statement is valid until the database is closed. */
+MUST_USE enum err database_prepare(struct database *database, const char *sql,
+                                   sqlite3_stmt **statement);
+
+/* Runs a statement that returns no rows, and resets it. */
+MUST_USE enum err database_execute(struct database *database, sqlite3_stmt *statement);
+
+/* Advances to the next row. After the last one, the statement is reset. */
+MUST_USE enum err database_next(struct database *database, sqlite3_stmt *statement, bool *has_row);
+
+/* Returns text or a blob of the current row, borrowed until the statement advances. */
+struct span database_column(sqlite3_stmt *statement, int column);
+
+#endif

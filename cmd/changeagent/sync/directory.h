@@ -1,0 +1,30 @@
+/* directory.h - brings a synced directory to the state of the local copy: build, check, switch and
+ * reload. When to do that, and when to retry, is decided in sync_loop.h. */
+#ifndef CMD_CHANGEAGENT_SYNC_DIRECTORY_H
+#define CMD_CHANGEAGENT_SYNC_DIRECTORY_H
+
+#include "cmd/changeagent/sync/hook.h"
+#include "cmd/changeagent/sync/version_tree.h"
+#include "cmd/changeagent/sync/version_set.h"
+
+struct directory {
+    const struct state_dir *state;
+    struct file_modes modes;
+    struct hook check, reload;
+    bool allow_empty;
+    struct version live; /* as of the last call */
+};
+
+/* Switches to a new version if the copy, which is at change `id`, differs from the live one.
+ * Returns ERR_REJECTED if this state must not go live, so that a retry is pointless; ERR_ABORTED
+ * after a stop signal; or another error, which may be temporary. */
+MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
+                                   uint64_t id, struct failure *failure);
+
+/* Returns true if there is a reload command, and it has not succeeded for the live version. */
+bool directory_needs_reload(const struct directory *directory);
+
+/* Returns the errors of hook_run. */
+MUST_USE enum err directory_reload(struct directory *directory, struct failure *failure);
+
+#endif

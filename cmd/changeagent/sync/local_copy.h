@@ -1,0 +1,58 @@
+/* local_copy.h - the keys under a prefix, in an SQLite file with the tables of a checkpoint.
+ *
+ * The file always holds a complete state and its cursor. Events of a watch are collected in a
+ * temporary table, which locks nothing and spills to disk, and become visible in one transaction.
+ * A new file gets its name only with its first state.
+ *
+ * Errors are those of database.h. After an error, the caller must close the copy. */
+#ifndef CMD_CHANGEAGENT_SYNC_LOCAL_COPY_H
+#define CMD_CHANGEAGENT_SYNC_LOCAL_COPY_H
+
+#include "cmd/changeagent/sync/database.h"
+#include "cmd/changeagent/sync/state_dir.h"
+#include "protocol/log/cursor.h"
+
+/* Everything is borrowed until the copy is closed. */
+struct local_copy_options {
+    const char *path, *prefix;
+    const struct state_dir *state;
+    mode_t mode;
+    /* The copy is the source of a directory: no other process reads it, and it tracks which keys
+     * have changed. */
+    bool is_private;
+};
+
+/* Zeroed is closed. */
+struct local_copy {
+    struct local_copy_options options;
+    struct database database;
+    sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
+    struct bytes tags, headers;
+    char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
+    uint64_t rows;
+    bool is_draft;   /* the file is still in the temporary directory */
+    bool has_staged; /* events that are not committed */
+    bool has_reset;  /* one of them is a reset */
+    /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
+    bool all_changed;
+};
+
+/* Also returns ERR_DENIED if the file was not created by `sync`, or ERR_VERSION. */
+MUST_USE enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
+                                  struct failure *failure);
+void local_copy_close(struct local_copy *copy);
+
+/* Collects a reset or a change. */
+MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event);
+
+/* Stores the collected events and the cursor atomically and durably. After ERR_BUSY, the caller may
+ * call it again. */
+MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
+
+/* From here on, no key counts as changed. */
+MUST_USE enum err local_copy_forget_changed(struct local_copy *copy);
+
+/* Removes the file of a copy that is closed, and its journal. */
+void local_copy_remove(const char *path);
+
+#endif

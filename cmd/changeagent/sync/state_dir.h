@@ -1,0 +1,33 @@
+/* state_dir.h - the directory in which `sync` keeps its own files.
+ *
+ * For the target PARENT/NAME, a directory or an SQLite file, it is PARENT/.NAME.sync. It contains
+ * `lock`, which admits one process, and `tmp/`, which is emptied at each start. */
+#ifndef CMD_CHANGEAGENT_SYNC_STATE_DIR_H
+#define CMD_CHANGEAGENT_SYNC_STATE_DIR_H
+
+#include "cmd/changeagent/sync/failure.h"
+
+#include <limits.h>
+#include <sys/types.h>
+
+/* Zeroed is closed. All paths are absolute. */
+struct state_dir {
+    char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
+    const char *name; /* the last component of `path` */
+    int lock_fd;
+};
+
+/* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */
+MUST_USE enum err state_dir_locate(struct state_dir *state, const char *target,
+                                   struct failure *failure);
+
+/* Creates the directory if necessary, and locks it. Returns ERR_LOCKED if another process has the
+ * lock, ERR_DENIED if the directory belongs to another user, or ERR_IO. */
+MUST_USE enum err state_dir_open(struct state_dir *state, mode_t mode, struct failure *failure);
+void state_dir_close(struct state_dir *state);
+
+/* Removes a file or a tree without following symbolic links or entering other file systems. A path
+ * that does not exist is no error. Returns false with errno set. */
+bool state_dir_remove(const char *path);
+
+#endif

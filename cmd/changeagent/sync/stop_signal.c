@@ -1,0 +1,40 @@
+#include "cmd/changeagent/sync/stop_signal.h"
+
+#include <errno.h>
+#include <poll.h>
+#include <signal.h>
+#include <stddef.h>
+#include <sys/eventfd.h>
+
+static volatile sig_atomic_t received;
+static int wake_fd = -1;
+
+static void on_signal(int number)
+{
+    int cause = errno;
+    received = number;
+    (void)eventfd_write(wake_fd, 1);
+    errno = cause;
+}
+
+bool stop_signal_install(void)
+{
+    const struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
+    /* While SIGCHLD is ignored, as a parent may have left it, exit codes are discarded. */
+    (void)signal(SIGCHLD, SIG_DFL);
+    (void)signal(SIGPIPE, SIG_IGN);
+    wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    return wake_fd >= 0 && sigaction(SIGTERM, &action, NULL) == 0 &&
+           sigaction(SIGINT, &action, NULL) == 0;
+}
+
+int stop_signal_received(void)
+{
+    return received;
+}
+
+void stop_signal_wait(int fd, int wait_ms)
+{
+    struct pollfd either[] = {{.fd = wake_fd, .events = POLLIN}, {.fd = fd, .events = POLLIN}};
+    (void)poll(either, 2, wait_ms);
+}

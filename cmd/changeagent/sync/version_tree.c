@@ -1,0 +1,260 @@
+#include "cmd/changeagent/sync/version_tree.h"
+
+#include "cmd/changeagent/keys/row_header.h"
+#include "cmd/changeagent/sync/file_name.h"
+#include "cmd/changeagent/sync/flush_list.h"
+#include "cmd/changeagent/sync/stop_signal.h"
+#include "common/file.h"
+#include "common/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* Each query returns keys in byte order, and whether they have changed. */
+static const char all_keys_sql[] = "SELECT key, 1 FROM changes ORDER BY key";
+static const char marked_keys_sql[] = "SELECT key, key IN changed FROM changes ORDER BY key";
+static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
+
+static const char content_sql[] =
+    "SELECT data, CASE typeof(headers) WHEN 'text' THEN json_extract(headers, '$." MODE_HEADER
+    "') END,"
+    " headers FROM changes WHERE key = ?";
+
+/* A pass over the keys. Zeroed is closed. */
+struct pass {
+    struct database *database;
+    struct failure *failure;
+    const struct file_modes *modes;
+    size_t prefix_size;
+    sqlite3_stmt *keys, *content;
+    int live_fd, new_fd;
+    struct flush_list written;
+    /* The current key. `name` is its file, and is valid only if there is no `problem`. */
+    struct span key;
+    const char *problem;
+    char name[PATH_MAX];
+    struct bytes directory; /* of the previous file, with its last slash */
+};
+
+struct content {
+    bool exists;
+    struct span data; /* borrowed until the next content is read */
+    mode_t mode;
+};
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+static enum err pass_open(struct pass *pass, struct local_copy *copy,
+                          const struct file_modes *modes, const char *live, const char *sql)
+{
+    pass->database = &copy->database;
+    pass->failure = copy->database.failure;
+    pass->modes = modes;
+    pass->prefix_size = strlen(copy->options.prefix);
+    pass->live_fd = live != NULL ? open(live, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    TRY(database_prepare(pass->database, copy->all_changed ? all_keys_sql : sql, &pass->keys));
+    return database_prepare(pass->database, content_sql, &pass->content);
+}
+
+static void pass_close(struct pass *pass)
+{
+    sqlite3_finalize(pass->keys);
+    sqlite3_finalize(pass->content);
+    if (pass->live_fd > 0)
+        close(pass->live_fd);
+    if (pass->new_fd > 0)
+        close(pass->new_fd);
+    flush_list_close(&pass->written);
+    bytes_close(&pass->directory);
+}
+
+static enum err next_key(struct pass *pass, bool *has_key)
+{
+    if (stop_signal_received())
+        return ERR_ABORTED;
+    TRY(database_next(pass->database, pass->keys, has_key));
+    if (!*has_key)
+        return ERR_NONE;
+    pass->key = database_column(pass->keys, 0);
+    if (pass->key.size < pass->prefix_size || pass->key.size >= sizeof pass->name)
+        return database_check(pass->database, SQLITE_CORRUPT);
+    struct span name = SPAN(pass->key.data + pass->prefix_size, pass->key.size - pass->prefix_size);
+    pass->problem = file_name_problem(name);
+    span_to_string(pass->name, sizeof pass->name, name);
+    return ERR_NONE;
+}
+
+/* Headers that JSON cannot represent are stored as msgpack. */
+static bool is_executable(sqlite3_stmt *content)
+{
+    if (sqlite3_column_type(content, 2) != SQLITE_BLOB)
+        return span_is(database_column(content, 1), MODE_EXECUTABLE);
+    struct span packed = database_column(content, 2);
+    const struct ca_row row = {.headers = {packed.data, packed.size}};
+    return span_is(row_header(&row, MODE_HEADER), MODE_EXECUTABLE);
+}
+
+static enum err read_content(struct pass *pass, struct content *content)
+{
+    sqlite3_reset(pass->content);
+    TRY(database_check(pass->database, checkpoint_tables_bind_text(pass->content, 1, pass->key)));
+    TRY(database_next(pass->database, pass->content, &content->exists));
+    if (content->exists) {
+        content->data = database_column(pass->content, 0);
+        content->mode = is_executable(pass->content) ? pass->modes->executable : pass->modes->plain;
+    }
+    return ERR_NONE;
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static bool has_bytes(int fd, struct span data)
+{
+    uint8_t buffer[KiB(64)];
+    for (size_t done = 0; done < data.size;) {
+        ssize_t size = read(fd, buffer, min_u64(sizeof buffer, data.size - done));
+        if (size <= 0 || memcmp(buffer, data.data + done, (size_t)size) != 0)
+            return false;
+        done += (size_t)size;
+    }
+    return true;
+}
+
+/* A file that cannot be read counts as different, so that it is replaced. */
+static bool equals_live_file(const struct pass *pass, const struct content *content)
+{
+    struct stat info;
+    if (!content->exists)
+        return fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+               S_ISDIR(info.st_mode);
+    int fd = openat(pass->live_fd, pass->name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0)
+        return false;
+    bool is_equal = fstat(fd, &info) == 0 && info.st_mode == (S_IFREG | content->mode) &&
+                    (size_t)info.st_size == content->data.size && has_bytes(fd, content->data);
+    close(fd);
+    return is_equal;
+}
+
+/* ---- building -------------------------------------------------------------------------------- */
+
+static enum err reject_key(const struct pass *pass, const char *problem, struct span key)
+{
+    SCOPED(bytes) shown = {0};
+    for (size_t i = 0; i < key.size; i++)
+        bytes_append_span(&shown, key.data[i] == '\0' ? SPAN_TEXT("\\0") : SPAN(key.data + i, 1));
+    return failure_set(pass->failure, ERR_REJECTED, "a key %s: %.*s", problem, (int)shown.size,
+                       shown.size > 0 ? (const char *)shown.data : "");
+}
+
+/* `name` is the file of the current key, or one of its directories. */
+static enum err fail_to_create(const struct pass *pass, const char *name)
+{
+    SCOPED(bytes) keys = {0};
+    if (errno == ENAMETOOLONG || errno == EILSEQ)
+        return reject_key(pass, "is not a valid name on this file system", pass->key);
+    if (errno != EEXIST)
+        return failure_set_errno(pass->failure, "create", name);
+    bytes_append(&keys, pass->key.data, pass->prefix_size + strlen(name));
+    bytes_append_span(&keys, SPAN_TEXT(" and "));
+    bytes_append_span(&keys, pass->key);
+    return reject_key(pass, "is both a file and a directory", bytes_span(&keys));
+}
+
+/* In byte order, the keys of a directory are adjacent, and come after a file of the same name. */
+static enum err create_directories(struct pass *pass)
+{
+    char *name = pass->name;
+    size_t size = 0;
+    for (char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        size = (size_t)(slash - name) + 1;
+        if (span_starts_with(bytes_span(&pass->directory), SPAN(name, size)))
+            continue;
+        *slash = '\0';
+        if (mkdirat(pass->new_fd, name, pass->modes->directory) != 0)
+            return fail_to_create(pass, name);
+        flush_list_add(&pass->written, name);
+        *slash = '/';
+    }
+    bytes_clear(&pass->directory);
+    bytes_append(&pass->directory, name, size);
+    return ERR_NONE;
+}
+
+static enum err write_file(struct pass *pass, const struct content *content)
+{
+    int fd =
+        openat(pass->new_fd, pass->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, content->mode);
+    if (fd < 0)
+        return fail_to_create(pass, pass->name);
+    bool is_written = file_write_all(fd, content->data);
+    if (close(fd) != 0 || !is_written)
+        return failure_set_errno(pass->failure, "write", pass->name);
+    flush_list_add(&pass->written, pass->name);
+    return ERR_NONE;
+}
+
+static bool link_live_file(const struct pass *pass)
+{
+    return linkat(pass->live_fd, pass->name, pass->new_fd, pass->name, 0) == 0;
+}
+
+/* If a link fails, for example because the live file was removed, the file is written again. */
+static enum err add_file(struct pass *pass)
+{
+    struct content content = {0};
+    if (pass->problem != NULL)
+        return reject_key(pass, pass->problem, pass->key);
+    TRY(create_directories(pass));
+    bool has_live = pass->live_fd >= 0, has_changed = sqlite3_column_int(pass->keys, 1) != 0;
+    if (has_live && !has_changed && link_live_file(pass))
+        return ERR_NONE;
+    TRY(read_content(pass, &content));
+    if (!content.exists)
+        return database_check(pass->database, SQLITE_CORRUPT);
+    if (has_live && equals_live_file(pass, &content) && link_live_file(pass))
+        return ERR_NONE;
+    return write_file(pass, &content);
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
+                              const char *live, bool *differs)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, modes, live, changed_keys_sql));
+    *differs = pass.live_fd < 0;
+    while (!*differs) {
+        struct content content = {0};
+        bool has_key;
+        TRY(next_key(&pass, &has_key));
+        if (!has_key)
+            break;
+        TRY(read_content(&pass, &content));
+        *differs = pass.problem != NULL ? content.exists : !equals_live_file(&pass, &content);
+    }
+    return ERR_NONE;
+}
+
+enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
+                            const char *live, const char *path)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, modes, live, marked_keys_sql));
+    if (mkdir(path, modes->directory) == 0)
+        pass.new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (pass.new_fd <= 0)
+        return failure_set_errno(pass.failure, "create", path);
+    for (bool has_key = true; has_key;) {
+        TRY(next_key(&pass, &has_key));
+        TRY(has_key ? add_file(&pass) : ERR_NONE);
+    }
+    flush_list_add(&pass.written, ".");
+    flush_list_add(&pass.written, "..");
+    if (!flush_list_sync(&pass.written, pass.new_fd))
+        return failure_set_errno(pass.failure, "sync", path);
+    return ERR_NONE;
+}

@@ -1,0 +1,26 @@
+/* version_tree.h - one version of a synced directory: a tree with a file for each key of the local
+ * copy.
+ *
+ * A file is written once. Later versions link to it, so neither its bytes nor its mode are ever
+ * changed. Where versions are kept, and which one is live, is in version_set.h. */
+#ifndef CMD_CHANGEAGENT_SYNC_VERSION_TREE_H
+#define CMD_CHANGEAGENT_SYNC_VERSION_TREE_H
+
+#include "cmd/changeagent/sync/local_copy.h"
+
+struct file_modes {
+    mode_t plain, executable, directory;
+};
+
+/* Checks whether the changed keys of the copy differ from their files in the tree `live`. Returns
+ * the errors of database.h, or ERR_ABORTED after a stop signal. */
+MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
+                                       const char *live, bool *differs);
+
+/* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
+ * be NULL, become hard links. The umask must be 0. Returns ERR_REJECTED if a key cannot be a file,
+ * and otherwise the same errors; the caller then removes the tree. */
+MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
+                                     const char *live, const char *path);
+
+#endif
