@@ -67,6 +67,7 @@ static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_OUTCOME] = outcomes_request,
     [MESSAGE_CHECKPOINTS] = checkpoints_request,
     [MESSAGE_CONSUMERS] = consumers_request,
+    [MESSAGE_CONSUMER_PAGE] = consumers_request,
 };
 
 static struct refusal check_rights(struct api *api, const struct frontend_route *route,
@@ -174,8 +175,7 @@ static link_handler *const consensus_handlers[MESSAGE_TYPE_MAX] = {
     ON(READ_INDEX_IS, read_barrier_on_reply),  ON(MEMBERS_ARE, on_members)};
 static link_handler *const apply_handlers[MESSAGE_TYPE_MAX] = {
     ON(WATCHING, node_state_on_watching), ON(FEED, node_state_on_feed),
-    ON(OUTCOMES_ARE, outcomes_on_reply), ON(CONSUMERS_READ, consumers_on_read),
-    ON(KEY_TAGS_ARE, deletions_on_tags)};
+    ON(OUTCOMES_ARE, outcomes_on_reply), ON(KEY_TAGS_ARE, deletions_on_tags)};
 static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(PAGE, on_page),
     ON(TALLIED, status_on_storage_counters),
@@ -184,6 +184,7 @@ static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(SNAPSHOT_PART, backup_on_part),
     ON(WATCH_READ, reads_on_watch),
     ON(PAST_READ, key_reads_on_past),
+    ON(CONSUMER_PAGE_READ, consumers_on_read),
     ON(WEIGHED, reads_on_estimate)};
 
 static struct link_options consensus_options = {"api", consensus_handlers, on_consensus_up,

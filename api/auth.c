@@ -3,7 +3,7 @@
 
 #include "common/time_text.h"
 #include "protocol/log/conditions.h"
-#include "protocol/tables/consumers.h"
+#include "protocol/tables/consumer_reports.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -132,10 +132,10 @@ static struct refusal check_server(const struct requester *requester, const stru
 /* A body that is wrong is refused by its own rules, which name the field. */
 static bool may_set_place(const struct certificate *certificate, struct span body)
 {
-    const char *reason;
+    struct consumer_report report;
     return certificate_may_read(certificate) &&
-           (table_check(&consumers_table, body, &reason) != ERR_NONE ||
-            consumers_may_change(body, certificate->name));
+           (consumer_reports_parse(body, &report) != ERR_NONE ||
+            consumer_reports_may_send(&report, certificate->name));
 }
 
 static bool client_may(const struct certificate *certificate, const struct message *message)
@@ -155,6 +155,7 @@ static bool client_may(const struct certificate *certificate, const struct messa
     case MESSAGE_RULES:
     case MESSAGE_CHECKPOINTS:
     case MESSAGE_CONSUMERS:
+    case MESSAGE_CONSUMER_PAGE:
         return certificate_may_read(certificate);
     case MESSAGE_HOLDERS:
         return certificate->read.all;
@@ -239,6 +240,17 @@ static struct refusal check_all_keys(const struct certificate *certificate, stru
                 print_list(&certificate->read_keys.list, allowed, sizeof allowed));
 }
 
+/* A watcher is shown to all clients that may read its prefix, and can fail their rollouts. */
+static bool is_watcher_report(const struct message *message, struct span *prefix)
+{
+    struct consumer_report report;
+    if (message->type != MESSAGE_PUT || !message->put.consumer ||
+        consumer_reports_parse(message->put.body, &report) != ERR_NONE)
+        return false;
+    *prefix = report.prefix;
+    return report.prefix.data != NULL;
+}
+
 static bool may_scan(const struct certificate *certificate, struct span prefix)
 {
     return terms_cover_prefix(&certificate->read, prefix) ||
@@ -262,6 +274,8 @@ static struct refusal check_certificate(const struct requester *requester,
         return deny_text(certificate, "prefix", message->scan.prefix, READ, detail);
     if (message->type == MESSAGE_PUT && message->put.consumer && !client_may(certificate, message))
         return REFUSED(ERR_DENIED, table_explain(&consumers_table, ERR_DENIED));
+    if (is_watcher_report(message, &key))
+        return check_all_keys(certificate, key, detail);
     return client_may(certificate, message)
                ? ALLOWED
                : deny(detail,

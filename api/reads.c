@@ -58,6 +58,8 @@ static void send_query(struct api *api, struct pending_read *pending)
     uint64_t needed = needed_index(api, pending);
     if (key_reads_has(pending->verb)) {
         key_reads_fill_query(api, pending, &message);
+    } else if (consumers_has(pending->verb)) {
+        consumers_fill_query(api, pending, &message);
     } else if (pending->query.by_key) {
         message = (struct message){.type = MESSAGE_SCAN_KEYS, .scan_keys = pending->query.keys};
         message.scan_keys.ticket = pending->ticket;
@@ -78,17 +80,13 @@ static void send_query(struct api *api, struct pending_read *pending)
     send_or_fail(api, pending, &api->state_thread, &message);
 }
 
-/* Outcomes and consumers are in the memory of the apply thread. */
+/* Outcomes are in the memory of the apply thread. */
 static void send_lookup(struct api *api, struct pending_read *pending)
 {
-    struct message message = {.type = MESSAGE_READ_CONSUMERS,
-                              .read_consumers.ticket = pending->ticket};
-    if (pending->born != 0) {
-        message = (struct message){.type = MESSAGE_OUTCOMES};
-        message.outcomes.txids = SPAN(pending->outcome.txid, TXID_SIZE);
-        message.outcomes.scopes = SPAN(&pending->outcome.scope, sizeof pending->outcome.scope);
-        message.outcomes.ticket = pending->ticket;
-    }
+    struct message message = {.type = MESSAGE_OUTCOMES};
+    message.outcomes.txids = SPAN(pending->outcome.txid, TXID_SIZE);
+    message.outcomes.scopes = SPAN(&pending->outcome.scope, sizeof pending->outcome.scope);
+    message.outcomes.ticket = pending->ticket;
     send_or_fail(api, pending, &api->apply_thread, &message);
 }
 
@@ -127,7 +125,7 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
     pending->deadline_ms =
         pending->slices != NULL ? pending->sliced_until_ms : now_ms(api) + STORAGE_REPLY_MS;
-    if (pending->born != 0 || pending->verb == MESSAGE_CONSUMERS)
+    if (pending->born != 0)
         send_lookup(api, pending);
     else if (!continue_in_memory(api, pending) && !drop_if_gone(api, pending) &&
              cpu_limits_begin_query(api, pending))

@@ -24,6 +24,18 @@ static bool has_path_condition(struct span body)
     return false;
 }
 
+static struct refusal check_consumer_body(uint64_t feature_level, struct span body)
+{
+    const char *detail = NULL;
+    enum err err = table_check(&consumer_reports_table, body, &detail);
+    if (feature_level >= consumer_reports_table.feature_level)
+        return REFUSED(err, detail);
+    enum err earlier_err = table_check(&consumers_table, body, &detail);
+    if (err == ERR_NONE && earlier_err != ERR_NONE)
+        return REFUSED(ERR_UNSUPPORTED, consumer_reports_table.unsupported);
+    return REFUSED(earlier_err, detail);
+}
+
 /* Every node checks the body again when it applies the entry. Checked here as well, a bad one is
  * refused without an entry in the log. */
 static struct refusal check_table_body(const struct node_state *state, const struct table_def *def,
@@ -34,6 +46,8 @@ static struct refusal check_table_body(const struct node_state *state, const str
     struct table_request request = {0};
     if (settings.feature_level < def->feature_level)
         return REFUSED(ERR_UNSUPPORTED, def->unsupported);
+    if (def == &consumers_table)
+        return check_consumer_body(settings.feature_level, body);
     enum err err = def == &settings_table ? settings_merge(&settings, body, &detail)
                                           : table_parse(def, body, &request, &detail);
     if (err == ERR_NONE && settings.feature_level < request.feature_level)

@@ -74,9 +74,14 @@ static void answer_without_change(struct api *api, const struct write_waiter *wa
     reply_send(api, &waiter->route, waiter->request, &reply);
 }
 
-static const char *explain(const struct pending_write *write, enum err err)
+static const char *explain(struct api *api, const struct pending_write *write, enum err err)
 {
     const struct table_def *def = table_of_kind(entry_kind_of(bytes_span(&write->record)));
+    if (def == &consumers_table &&
+        api->state.settings.feature_level >= SETTINGS_LEVEL_CONSUMER_SET) {
+        api->limits.reached[LIMIT_CONSUMERS] += err == ERR_LIMIT;
+        return consumer_reports_explain(err);
+    }
     return def != NULL ? table_explain(def, err) : NULL;
 }
 
@@ -91,7 +96,7 @@ static void answer_waiter(struct api *api, const struct pending_write *write,
         reply_error(api, &waiter->route, waiter->request, ERR_TXID_REUSED, NULL);
     } else if (effect->err != ERR_NONE) {
         api->counters.puts_refused++;
-        answer_refused(&api->state, effect, explain(write, effect->err), &reply);
+        answer_refused(&api->state, effect, explain(api, write, effect->err), &reply);
         reply_send(api, &waiter->route, waiter->request, &reply);
     } else if (effect->change_count == 0) {
         answer_without_change(api, waiter, effect);

@@ -249,6 +249,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
         entry.scope = auth_scope(&api->state, requesters_limits(api, route));
+        consumers_set_limit(api, route, &entry);
         if (!limits_check_put(api, route, message, &entry))
             return;
         entry.index = message->put.unordered ? 0 : sender_of(api, route);

@@ -5,7 +5,7 @@
 _Static_assert((int)APPLY_TABLE_COUNT <= WORK_TABLES_MAX, "an item has place for every table");
 
 struct work_item *applied_item_new(const struct apply *apply, uint64_t first, struct span configs,
-                                   struct blob *effects)
+                                   struct span consumers, struct blob *effects)
 {
     SCOPED(bytes) records = {0};
     bytes_append(&records, &apply->at, sizeof apply->at);
@@ -16,6 +16,7 @@ struct work_item *applied_item_new(const struct apply *apply, uint64_t first, st
     item->last = item->index = apply->at.index;
     item->records = blob_copy(bytes_span(&records));
     item->effects = blob_acquire(effects);
+    item->consumers = consumers.size > 0 ? blob_copy(consumers) : NULL;
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         if (apply->tables.changed[table] >= first)
             item->tables[table] = blob_copy(apply_tables_save(&apply->tables, table));
@@ -35,5 +36,7 @@ enum err applied_item_take(const struct work_item *item, struct state_buffer *bu
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         if (item->tables[table] != NULL)
             TRY(state_buffer_set_table(buffer, table, blob_span(item->tables[table])));
+    if (item->consumers != NULL)
+        TRY(state_buffer_update_consumers(buffer, blob_span(item->consumers)));
     return ERR_NONE;
 }

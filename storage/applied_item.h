@@ -11,7 +11,7 @@
 
 /* Gives an item for the entries from `first` up to the last one applied. */
 struct work_item *applied_item_new(const struct apply *apply, uint64_t first, struct span configs,
-                                   struct blob *effects);
+                                   struct span consumers, struct blob *effects);
 
 /* Adds all but the effects to the buffer. ERR_BAD_MESSAGE: a table is damaged. */
 MUST_USE enum err applied_item_take(const struct work_item *item, struct state_buffer *buffer);

@@ -41,6 +41,7 @@ struct apply_thread {
     uint64_t durable_index;
     uint64_t published_keys;       /* new_keys of apply before the present slice */
     struct bytes effects, configs; /* of the present slice; configs: records that are no data */
+    struct bytes consumers;        /* of the present slice, as updates of consumer_set.h */
 };
 
 static enum err find_term(void *owner, uint64_t index, uint64_t *term)
@@ -103,6 +104,7 @@ static enum err apply_record(struct apply_thread *thread, struct span record)
     struct entry entry;
     TRY(entry_decode(record, &entry));
     TRY(apply_entry(&thread->apply, &entry, &source, &thread->effects));
+    bytes_append_span(&thread->consumers, bytes_span(&thread->apply.tables.consumer_updates));
     if (thread->effects.size > before)
         return pending_outcomes_add_effects(
             &thread->source.pending,
@@ -121,8 +123,8 @@ static uint64_t slice_keys(const struct apply_thread *thread)
 static bool slice_full(const struct apply_thread *thread, uint64_t first)
 {
     uint64_t count = thread->apply.at.index + 1 - first;
-    return thread->effects.size + thread->configs.size >= SLICE_BYTES || count >= SLICE_ENTRIES ||
-           slice_keys(thread) >= SLICE_KEYS ||
+    return thread->effects.size + thread->configs.size + thread->consumers.size >= SLICE_BYTES ||
+           count >= SLICE_ENTRIES || slice_keys(thread) >= SLICE_KEYS ||
            (count > 0 && clock_now_ms() - thread->loop.now_ms >= SLICE_MS);
 }
 
@@ -159,10 +161,11 @@ static enum err apply_slice(struct apply_thread *thread, uint64_t first, uint64_
 static enum err publish(struct apply_thread *thread, uint64_t first)
 {
     struct blob *effects = blob_copy(bytes_span(&thread->effects));
-    struct work_item *item =
-        applied_item_new(&thread->apply, first, bytes_span(&thread->configs), effects);
+    struct work_item *item = applied_item_new(&thread->apply, first, bytes_span(&thread->configs),
+                                              bytes_span(&thread->consumers), effects);
     queue_push_no_wake(&thread->context->queues->state, item,
-                       effects->size + item->records->size + slice_keys(thread) * WORK_KEY_BYTES);
+                       effects->size + item->records->size + thread->consumers.size +
+                           slice_keys(thread) * WORK_KEY_BYTES);
     thread->published_keys = thread->apply.keys.new_keys;
     enum err err = watchers_publish(&thread->watchers, &thread->apply.at, effects);
     (void)watchers_send(&thread->watchers); /* the rest is sent in the next turns */
@@ -170,6 +173,7 @@ static enum err publish(struct apply_thread *thread, uint64_t first)
     thread->is_reported = false;
     bytes_clear(&thread->effects);
     bytes_clear(&thread->configs);
+    bytes_clear(&thread->consumers);
     return err;
 }
 
@@ -297,17 +301,6 @@ static enum err on_question(void *owner, uint32_t neighbour, const struct messag
     return err;
 }
 
-static enum err on_read_consumers(void *owner, uint32_t neighbour, const struct message *message)
-{
-    struct apply_thread *thread = owner;
-    struct message reply = {.type = MESSAGE_CONSUMERS_READ};
-    reply.consumers_read.ticket = message->read_consumers.ticket;
-    reply.consumers_read.consumers =
-        apply_tables_save(&thread->apply.tables, APPLY_TABLE_CONSUMERS);
-    link_notify(&thread->link, neighbour, &reply);
-    return ERR_NONE;
-}
-
 static void on_down(void *owner, uint32_t neighbour)
 {
     struct apply_thread *thread = owner;
@@ -327,7 +320,7 @@ static void on_report_timer(void *owner)
 
 static link_handler *const handlers[MESSAGE_TYPE_MAX] = {
     ON(COMMIT, on_commit),     ON(WATCH, on_watch),       ON(ATTEND, on_attend),
-    ON(OUTCOMES, on_question), ON(KEY_TAGS, on_question), ON(READ_CONSUMERS, on_read_consumers),
+    ON(OUTCOMES, on_question), ON(KEY_TAGS, on_question),
 };
 
 static enum err apply_thread_open(struct apply_thread *thread, struct link_options *options)
@@ -361,6 +354,7 @@ static void apply_thread_close(struct apply_thread *thread)
     apply_close(&thread->apply);
     bytes_close(&thread->effects);
     bytes_close(&thread->configs);
+    bytes_close(&thread->consumers);
     watchers_close(&thread->watchers);
 }
 

@@ -7,6 +7,7 @@
 
 #include "protocol/net/link.h"
 #include "storage/index/query_count.h"
+#include "storage/prefix_bounds.h"
 #include "storage/state/state_writer.h"
 
 struct read_service {
@@ -17,7 +18,8 @@ struct read_service {
     struct value_reader values;
     struct bytes next;        /* key */
     struct query_timer timer; /* of the present query */
-    uint64_t reads, rows;     /* counters */
+    struct prefix_bounds bounds;
+    uint64_t reads, rows; /* counters */
 };
 
 void read_service_close(struct read_service *service);
@@ -32,7 +34,7 @@ bool read_service_scan(struct read_service *service, uint32_t neighbour,
 MUST_USE enum err read_service_tag_heads(struct read_service *service, uint32_t neighbour,
                                          const struct message_tag_heads *request);
 
-/* ---- for read_watch.h and read_past.h -------------------------------------------------------- */
+/* ---- for read_watch.h, read_past.h and read_consumers.h -------------------------------------- */
 
 /* Starts the timer of a query. Its result goes to read_service_end(), which returns the CPU time if
  * the request had a limit. */

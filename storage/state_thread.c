@@ -10,6 +10,7 @@
 #include "storage/file/io_yield.h"
 #include "storage/flush_thread.h"
 #include "storage/maintenance/maintenance.h"
+#include "storage/read_consumers.h"
 #include "storage/read_past.h"
 #include "storage/read_watch.h"
 #include "storage/removal_service.h"
@@ -337,6 +338,15 @@ static enum err on_read_past(void *owner, uint32_t neighbour, const struct messa
     return ERR_NONE;
 }
 
+static enum err on_read_consumers(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct state_thread *thread = owner;
+    TRY(catch_up(thread, message->read_consumer_page.applied_index));
+    if (read_consumers(&thread->reads, neighbour, &message->read_consumer_page))
+        maintenance_scrub_now(&thread->maintenance, "read_corrupt", 0);
+    return ERR_NONE;
+}
+
 static enum err on_fetch(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct state_thread *thread = owner;
@@ -443,6 +453,7 @@ static link_handler *const handlers[MESSAGE_TYPE_MAX] = {
     ON(SCAN_KEYS, on_scan_keys),
     ON(READ_WATCH, on_read_watch),
     ON(READ_PAST, on_read_past),
+    ON(READ_CONSUMER_PAGE, on_read_consumers),
     ON(FETCH, on_fetch),
     ON(TALLY, on_tally),
     ON(MAY_CUT, on_may_cut),

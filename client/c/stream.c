@@ -472,7 +472,7 @@ enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *optio
                ? CA_OK
                : client_fail(ca, code, code == CA_NOMEM ? ERR_NOMEM : ERR_BAD_REQUEST,
                              "at most 64 tags of 1 to 256 bytes, a cursor that is one, and a "
-                             "consumer of 1 to 32 of a-z, A-Z, 0-9, '.', '_' and '-'");
+                             "consumer of 1 to 128 of a-z, A-Z, 0-9, '.', '_' and '-'");
 }
 
 enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *options,

@@ -3,7 +3,7 @@
 #include "client/c/reply_rows.h"
 #include "common/clock.h"
 #include "common/text.h"
-#include "protocol/tables/consumers.h"
+#include "protocol/tables/consumer_reports.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,7 +19,7 @@ enum place_phase {
 };
 
 struct stream_place {
-    char name[CONSUMER_NAME_MAX + 1];
+    char name[CONSUMER_LONG_NAME_MAX + 1];
     uint64_t hold_s; /* CONSUMER_UNCHANGED: none is set */
     enum place_phase phase;
     bool was_denied;         /* the last request */
@@ -32,13 +32,6 @@ struct stream_place {
     uint64_t left_ms, poll_ms;    /* when the program got control; when to receive next */
     uint64_t wait_until_ms;       /* the next change waits for the position until then */
 };
-
-static bool is_name(const char *name)
-{
-    char copy[CONSUMER_NAME_MAX];
-    const struct wire_value value = {.kind = WIRE_TEXT, .bytes = SPAN_TEXT(name)};
-    return table_parse_name(&value, copy, sizeof copy) == ERR_NONE;
-}
 
 static bool has_news(const struct stream_place *place)
 {
@@ -153,7 +146,7 @@ static void request_row(struct ca_follow *follow, const char *consistency,
 /* The program counts on its place: it must know if that is never stored. */
 static bool is_for_ever(const struct ca_error *error)
 {
-    static const enum err errs[] = {ERR_UNSUPPORTED, ERR_DENIED, ERR_LIMIT};
+    static const enum err errs[] = {ERR_UNSUPPORTED, ERR_DENIED, ERR_LIMIT, ERR_BAD_REQUEST};
     for (size_t i = 0; i < COUNT_OF(errs); i++)
         if (strcmp(error->name, err_name(errs[i])) == 0)
             return true;
@@ -194,7 +187,7 @@ static void on_removed(struct ca *ca, struct client_request *request, const stru
         place->phase = PLACE_SUSPENDED;
 }
 
-static bool send_body(struct ca_follow *follow, const struct consumer_place *body,
+static bool send_body(struct ca_follow *follow, const struct consumer_report *body,
                       client_request_done *done)
 {
     struct ca *ca = follow->ca;
@@ -202,7 +195,7 @@ static bool send_body(struct ca_follow *follow, const struct consumer_place *bod
     if (put_open(ca, NULL, &request) != CA_OK)
         return false;
     request->message.put.consumer = true;
-    consumers_encode_body(body, &request->buffer);
+    consumer_reports_encode(body, &request->buffer);
     if (put_set_body(ca, request) != CA_OK)
         return false;
     follow->place->request = request;
@@ -215,10 +208,10 @@ static void send_place(struct ca_follow *follow, uint64_t position, uint64_t now
     struct stream_place *place = follow->place;
     char history[POSITION_HISTORY_SIZE];
     position_copy_history(&follow->position, follow->ca->history, history);
-    const struct consumer_place body = {.name = SPAN_TEXT(place->name),
-                                        .history = SPAN_TEXT(history),
-                                        .position = position,
-                                        .hold_s = place->hold_s};
+    const struct consumer_report body = {.name = SPAN_TEXT(place->name),
+                                         .history = SPAN_TEXT(history),
+                                         .position = position,
+                                         .hold_s = place->hold_s};
     place->due_ms = now + SEND_MS;
     if (body.history.size == 0 || !send_body(follow, &body, on_sent))
         return;
@@ -253,7 +246,8 @@ enum ca_code stream_place_open(struct ca_follow *follow, const struct ca_follow_
 {
     if (options->consumer == NULL)
         return CA_OK;
-    if (!is_name(options->consumer) || options->hold_s > CONSUMER_HOLD_S_MAX)
+    if (!consumer_reports_is_name(SPAN_TEXT(options->consumer)) ||
+        options->hold_s > CONSUMER_HOLD_S_MAX)
         return CA_USAGE;
     follow->place = calloc(1, sizeof *follow->place);
     if (follow->place == NULL)
@@ -345,7 +339,7 @@ void stream_place_step(struct ca_follow *follow, uint64_t now)
     } else if (place->phase == PLACE_REGISTERING && stream_has_start(follow)) {
         send_place(follow, follow->position.id, now);
     } else if (place->phase == PLACE_REMOVING) {
-        const struct consumer_place body = {.name = SPAN_TEXT(place->name)};
+        const struct consumer_report body = {.name = SPAN_TEXT(place->name)};
         (void)send_body(follow, &body, on_removed);
     } else if (place->phase == PLACE_RUNNING) {
         step_running(follow, now);

@@ -422,11 +422,11 @@ void ca_consumers_close(struct ca_consumers *consumers)
     *consumers = (struct ca_consumers){0};
 }
 
-static enum ca_code put_place(struct ca *ca, const struct consumer_place *place,
+static enum ca_code put_place(struct ca *ca, const struct consumer_report *place,
                               struct ca_result *result)
 {
     SCOPED(bytes) body = {.soft = true};
-    consumers_encode_body(place, &body);
+    consumer_reports_encode(place, &body);
     return put_table(ca, NULL, &consumers_table, &body, result);
 }
 
@@ -445,15 +445,15 @@ enum ca_code ca_consumer_set(struct ca *ca, const char *name, uint64_t position,
     if (code != CA_OK)
         return put_wait(ca, NULL, code, result);
     /* A lower position than the present one is ignored, unless the place is to move. */
-    const struct consumer_place place = {.name = client_text(name),
-                                         .history = SPAN_TEXT(ca->history),
-                                         .position = is_moved ? position : 0,
-                                         .hold_s = hold_s,
-                                         .move = is_moved};
+    const struct consumer_report place = {.name = client_text(name),
+                                          .history = SPAN_TEXT(ca->history),
+                                          .position = is_moved ? position : 0,
+                                          .hold_s = hold_s,
+                                          .move = is_moved};
     return put_place(ca, &place, result);
 }
 
 enum ca_code ca_consumer_remove(struct ca *ca, const char *name, struct ca_result *result)
 {
-    return put_place(ca, &(struct consumer_place){.name = client_text(name)}, result);
+    return put_place(ca, &(struct consumer_report){.name = client_text(name)}, result);
 }

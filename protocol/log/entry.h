@@ -21,6 +21,8 @@
  * scope: the tenant that the txid belongs to, from feature level 4 on. Equal txids name the same
  * write unless they have different scopes, neither of which is 0. Even then, a put whose body has
  * taken effect under its txid is not repeated.
+ * change count: in an ENTRY_CONSUMER from feature level 5 on, it is instead the number of consumers
+ * that the sender may have. 0: the default.
  * In a proposal, index, term, ts and hash are zero: the leader sets them with entry_stamp.
  * The index of a proposed put may instead identify its sender (consensus/raft/put_checks.h). */
 #ifndef PROTOCOL_LOG_ENTRY_H

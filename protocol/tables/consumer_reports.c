@@ -61,7 +61,7 @@ static enum err check(const struct table_request *parsed, const char **detail)
     if (has_position && !table_given(parsed, HISTORY))
         return table_reject(ERR_BAD_REQUEST, consumers_history_rule, detail);
     if (report->position == CONSUMER_UNCHANGED)
-        return table_reject(ERR_AHEAD, table_explain(&consumer_reports_table, ERR_AHEAD), detail);
+        return table_reject(ERR_AHEAD, table_explain(&consumers_table, ERR_AHEAD), detail);
     return ERR_NONE;
 }
 
@@ -180,6 +180,14 @@ bool consumer_reports_may_send(const struct consumer_report *report, struct span
            (owner.size == 0 || report->hold_s == CONSUMER_UNCHANGED);
 }
 
+const char *consumer_reports_explain(enum err err)
+{
+    return err != ERR_LIMIT ? table_explain(&consumers_table, err)
+                            : "this client has reached its limit of consumers, or the cluster has "
+                              "10000; remove some (`consumer list` shows which have been silent), "
+                              "or sign the certificate with --limit consumers=N";
+}
+
 enum err consumer_reports_apply(struct consumer_set *set, struct span body,
                                 const struct table_context *context, uint32_t alike_max,
                                 struct bytes *updates)
@@ -212,13 +220,6 @@ static const struct column columns[] = {
     {0},
 };
 
-static const struct table_error errors[] = {
-    {ERR_LIMIT, "the cluster has 10000 consumers, or this client has as many as it may have (64 "
-                "unless its certificate grants more); `consumer list` shows which has been silent "
-                "longest"},
-    {0},
-};
-
 const struct table_def consumer_reports_table = {
     .kind = ENTRY_CONSUMER,
     .feature_level = SETTINGS_LEVEL_CONSUMER_SET,
@@ -229,5 +230,4 @@ const struct table_def consumer_reports_table = {
     .rule = "body: a msgpack map {name, position, history, hold_s, move, prefix, failure, "
             "failed_at} of a consumer",
     .check = check,
-    .errors = errors,
 };

@@ -7,7 +7,7 @@
 
 #include "protocol/tables/consumer_set.h"
 
-/* For table_parse() and table_explain(). It accepts every body that consumers_table accepts. */
+/* For table_parse(). It accepts every body that consumers_table accepts. */
 extern const struct table_def consumer_reports_table;
 
 /* The spans are borrowed from the body. */
@@ -35,9 +35,12 @@ MUST_USE enum err consumer_reports_parse(struct span body, struct consumer_repor
  * client without a key, may change all. */
 bool consumer_reports_may_send(const struct consumer_report *report, struct span owner);
 
+/* The message for an error of consumer_reports_apply(), or NULL. */
+const char *consumer_reports_explain(enum err err);
+
 /* Applies the body of an entry, and appends the update of the row. A consumer is not added if
  * `alike_max` consumers have the same name up to the first dot. Returns the errors of table_check()
- * and those in consumer_reports_table.errors. */
+ * and of consumers_table. */
 MUST_USE enum err consumer_reports_apply(struct consumer_set *set, struct span body,
                                          const struct table_context *context, uint32_t alike_max,
                                          struct bytes *updates);

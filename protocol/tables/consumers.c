@@ -119,38 +119,6 @@ bool consumers_is_owned(struct span name, struct span owner)
                                (name.size == owner.size || name.data[owner.size] == '.'));
 }
 
-bool consumers_may_change(struct span body, struct span owner)
-{
-    struct table_request request;
-    const char *detail;
-    return table_parse(&consumers_table, body, &request, &detail) == ERR_NONE &&
-           may_send(&request, owner);
-}
-
-void consumers_encode(const struct consumers *table, struct span owner, struct bytes *out)
-{
-    uint32_t count = 0;
-    for (uint64_t slot = 0; slot < table->count; slot++)
-        count += is_owned(table->at[slot].name, owner);
-    wire_pack_array(out, count);
-    for (uint64_t slot = 0; slot < table->count; slot++)
-        if (is_owned(table->at[slot].name, owner))
-            table_encode_row(&consumers_table, &table->at[slot], out);
-}
-
-void consumers_encode_body(const struct consumer_place *place, struct bytes *out)
-{
-    const struct wire_value values[] = {
-        [NAME] = table_text(place->name),
-        [POSITION] = table_number(place->position),
-        [HISTORY] = table_text(place->history),
-        [HOLD_S] = table_optional_number(place->hold_s),
-        [MOVE] = {.kind = place->move ? WIRE_BOOL : WIRE_NIL, .flag = true},
-    };
-    bool removes = place->history.size == 0;
-    table_encode_body(&consumers_table, values, removes ? 1 : COUNT_OF(values), out);
-}
-
 static const struct column columns[] = {
     [NAME] = {COLUMN("name", COLUMN_NAME, struct request, row.name), table_name_rule},
     [POSITION] = {COLUMN("position", COLUMN_U64, struct request, row.position),

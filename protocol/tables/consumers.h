@@ -3,7 +3,9 @@
  * The table is replicated state: log entries move the places. A consumer may also hold the log from
  * its place on, for some time after each message; how that affects retention is decided in
  * storage/apply/retention.h. The body of such an entry, and of the request for it, is a msgpack map
- * {name, position, history, hold_s, move}; a name alone removes the consumer. */
+ * {name, position, history, hold_s, move}; a name alone removes the consumer.
+ *
+ * This table is used below feature level 5. Its rows then move to the set of consumer_set.h. */
 #ifndef PROTOCOL_TABLES_CONSUMERS_H
 #define PROTOCOL_TABLES_CONSUMERS_H
 
@@ -36,22 +38,6 @@ extern const char consumers_position_rule[], consumers_history_rule[], consumers
 /* True if the name is `owner` or begins with `owner` and a dot. An empty owner has all names. */
 bool consumers_is_owned(struct span name, struct span owner);
 
-/* True if the body is valid and `owner` may send it. A client may only change the consumer of its
- * own name and those below it (`billing.eu`), and may hold nothing. An empty owner, which is an
- * operator or a client without a key, may change all. */
-bool consumers_may_change(struct span body, struct span owner);
-
-/* Appends the table for clients: a msgpack array of maps {name, position, acked, hold_s}. With an
- * owner, only what it may change. */
-void consumers_encode(const struct consumers *table, struct span owner, struct bytes *out);
-
-/* Appends a body. A place without a history, CONSUMER_UNCHANGED and `move` false are left out. */
 #define CONSUMER_UNCHANGED TABLE_UNCHANGED
-struct consumer_place {
-    struct span name, history; /* 16 hex digits; empty: removes the consumer */
-    uint64_t position, hold_s;
-    bool move; /* also back */
-};
-void consumers_encode_body(const struct consumer_place *place, struct bytes *out);
 
 #endif

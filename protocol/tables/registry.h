@@ -7,7 +7,7 @@
 
 #include "protocol/tables/checkpoints.h"
 #include "protocol/tables/clients.h"
-#include "protocol/tables/consumers.h"
+#include "protocol/tables/consumer_reports.h"
 #include "protocol/tables/holders.h"
 #include "protocol/tables/revocations.h"
 #include "protocol/tables/rules.h"

@@ -18,8 +18,9 @@
  * Level 4: a txid has a scope, and a rejection can be logged (entry.h). Certificates expire by
  * the clocks, and revocations are kept accordingly (revocation_floor.h). A snapshot may have rows
  * whose values are in the log (storage/state/value_ref.h). Keys expire (ttl.h), deletions are
- * forgotten, and a condition can name a prefix. */
-#define SETTINGS_FEATURE_LEVEL 4
+ * forgotten, and a condition can name a prefix.
+ * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h). */
+#define SETTINGS_FEATURE_LEVEL 5
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,

@@ -304,6 +304,8 @@ static enum err change_settings(struct apply *apply, const struct entry *entry)
         apply->tables.changed[APPLY_TABLE_REVOCATIONS] = entry->index;
     if (at->ttl_from_id == 0 && at->settings.feature_level >= SETTINGS_LEVEL_KEYS)
         at->ttl_from_id = at->last_id + 1;
+    if (at->settings.feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
+        apply_tables_move_consumers(&apply->tables, entry->index);
     return ERR_NONE;
 }
 
@@ -427,6 +429,7 @@ void apply_open(struct apply *apply, const uint8_t key[HASH_KEY_SIZE])
 
 void apply_close(struct apply *apply)
 {
+    apply_tables_close(&apply->tables);
     outcomes_close(&apply->outcomes);
     recent_keys_close(&apply->keys);
     string_table_close(&apply->tags);
@@ -455,6 +458,7 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
 {
     if (entry->index != apply->at.index + 1)
         return ERR_GAP;
+    bytes_clear(&apply->tables.consumer_updates);
     apply->at.outcome_floor = outcomes_expire(&apply->outcomes, apply->at.outcome_floor, entry->ts);
     switch (entry->kind) {
     case ENTRY_DATA:

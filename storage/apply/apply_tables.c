@@ -13,6 +13,20 @@ static enum apply_table table_of(enum entry_kind kind)
     return (enum apply_table)table;
 }
 
+/* The node that accepted the entry has put the limit of its sender there, unless that node was
+ * still below feature level 5. */
+static uint32_t consumer_limit(const struct entry *entry)
+{
+    return entry->change_count > 0 ? entry->change_count : CONSUMERS_ALIKE_MAX;
+}
+
+void apply_tables_close(struct apply_tables *tables)
+{
+    consumer_set_close(&tables->consumer_set);
+    bytes_close(&tables->consumer_updates);
+    memset(tables, 0, sizeof *tables);
+}
+
 enum entry_kind apply_tables_kind(enum apply_table table)
 {
     return members[table].def->kind;
@@ -28,10 +42,32 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
 {
     enum apply_table table = table_of(entry->kind);
     assert(table < APPLY_TABLE_COUNT);
+    if (table == APPLY_TABLE_CONSUMERS && context->feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
+        return consumer_reports_apply(&tables->consumer_set, entry->body, context,
+                                      consumer_limit(entry), &tables->consumer_updates);
     TRY(table_apply(members[table].def, (char *)tables + members[table].offset, entry->body,
                     context));
     tables->changed[table] = entry->index;
     return ERR_NONE;
+}
+
+void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index)
+{
+    struct consumer_set *set = &tables->consumer_set;
+    if (tables->consumers.count == 0)
+        return;
+    consumer_set_import(set, &tables->consumers);
+    for (uint32_t slot = 0; slot < set->count; slot++)
+        consumer_set_encode_update(set, set->at[slot]->name, &tables->consumer_updates);
+    memset(&tables->consumers, 0, sizeof tables->consumers);
+    tables->changed[APPLY_TABLE_CONSUMERS] = index;
+}
+
+const struct consumer_set *apply_tables_consumers(const struct apply_tables *tables,
+                                                  struct consumer_set *copy)
+{
+    consumer_set_import(copy, &tables->consumers);
+    return copy->count > 0 ? copy : &tables->consumer_set;
 }
 
 struct span apply_tables_save(const struct apply_tables *tables, enum apply_table table)
@@ -46,7 +82,7 @@ enum err apply_tables_load(struct apply_tables *tables, enum apply_table table, 
 
 uint64_t apply_tables_floor(const struct apply_tables *tables, uint64_t ts, uint64_t first_id)
 {
-    uint64_t floor = 0;
+    uint64_t floor = consumer_set_first_needed(&tables->consumer_set, ts, first_id);
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++) {
         const struct table_def *def = members[table].def;
         const void *rows = (const char *)tables + members[table].offset;

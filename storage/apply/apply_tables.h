@@ -16,7 +16,12 @@ enum apply_table {
 struct apply_tables {
     LARGE_TABLES(TABLE_MEMBER)
     uint64_t changed[APPLY_TABLE_COUNT]; /* log index of the last change since the start; 0: none */
+    struct consumer_set consumer_set;    /* replaces `consumers` from feature level 5 on */
+    struct bytes consumer_updates;       /* what the last entry has changed in that set */
 };
+
+/* Frees the memory of the tables, and leaves them empty. */
+void apply_tables_close(struct apply_tables *tables);
 
 /* The kind of entry that changes a table, which is also its number in state.db. */
 enum entry_kind apply_tables_kind(enum apply_table table);
@@ -27,6 +32,14 @@ bool apply_tables_has(enum entry_kind kind);
 /* Applies such an entry. Errors: those of table_apply(). */
 MUST_USE enum err apply_tables_change(struct apply_tables *tables, const struct entry *entry,
                                       const struct table_context *context);
+
+/* Moves the consumers to their set, when the entry at `index` raises the feature level to 5. */
+void apply_tables_move_consumers(struct apply_tables *tables, uint64_t index);
+
+/* Returns the consumers at any feature level. Below level 5, they are copied into the empty set
+ * `copy`, which the caller closes. */
+const struct consumer_set *apply_tables_consumers(const struct apply_tables *tables,
+                                                  struct consumer_set *copy);
 
 /* Lends a table as bytes, until it changes. */
 struct span apply_tables_save(const struct apply_tables *tables, enum apply_table table);

@@ -56,6 +56,7 @@ struct work_item {
     struct blob *records, *effects; /* one reference each */
     struct blob
         *tables[WORK_TABLES_MAX]; /* WORK_APPLIED: those that have changed (apply_tables.h) */
+    struct blob *consumers;       /* WORK_APPLIED: updates (consumer_set.h), or NULL */
     struct segment *segment;      /* taken by the receiver */
     char *path;
 };
@@ -82,6 +83,7 @@ static inline void work_item_free(struct work_item *item)
 {
     blob_release(item->records);
     blob_release(item->effects);
+    blob_release(item->consumers);
     for (uint32_t table = 0; table < WORK_TABLES_MAX; table++)
         blob_release(item->tables[table]);
     bytes_free(item->path);

@@ -97,16 +97,18 @@ static void log_lost_scopes(const struct checkpoints *table, uint64_t old_first_
 }
 
 /* Only those that hold the log: the others know that it may be cut. */
-static void log_lost_consumers(const struct consumers *table, uint64_t old_first_id,
+static void log_lost_consumers(const struct apply_tables *tables, uint64_t old_first_id,
                                uint64_t first_id, uint64_t ts)
 {
-    for (uint64_t slot = 0; slot < table->count; slot++) {
-        const struct consumer *consumer = &table->at[slot];
+    SCOPED(consumer_set) copy = {0};
+    const struct consumer_set *set = apply_tables_consumers(tables, &copy);
+    for (uint32_t slot = 0; slot < set->count; slot++) {
+        const struct consumer_row *consumer = set->at[slot];
         bool is_held = consumer->acked + consumer->hold_s * NS_PER_S > ts;
         if (!is_held || consumer->position + 1 < old_first_id || consumer->position + 1 >= first_id)
             continue;
-        char name[CONSUMER_NAME_MAX + 1] = {0};
-        memcpy(name, consumer->name, CONSUMER_NAME_MAX);
+        char name[CONSUMER_LONG_NAME_MAX + 1] = {0};
+        memcpy(name, consumer->name.data, consumer->name.size);
         log_warn("consumer_overridden", kv_text("consumer", name),
                  kv_u64("position", consumer->position), kv_u64("first_id", first_id));
     }
@@ -183,7 +185,7 @@ enum err retention_plan_cut(struct segment_set *segments, struct retention_tags 
     if (err == ERR_NONE && body->size > 0) {
         log_lost_holders(&at->holders, cut.first_id, now.log);
         log_lost_scopes(&tables->checkpoints, at->first_id, cut.first_id, now.log);
-        log_lost_consumers(&tables->consumers, at->first_id, cut.first_id, now.log);
+        log_lost_consumers(tables, at->first_id, cut.first_id, now.log);
     }
     bytes_free(sizes);
     return err != ERR_NONE ? err : read_err;

@@ -412,6 +412,8 @@ static bool has_same_tables(struct verify *verify)
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT && same; table++)
         same = span_equal(apply_tables_save(stored, table),
                           apply_tables_save(&verify->apply.tables, table));
+    same = same && stored->consumer_set.checksum == verify->apply.tables.consumer_set.checksum;
+    apply_tables_close(stored);
     bytes_free(stored);
     return same;
 }

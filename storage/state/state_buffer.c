@@ -3,6 +3,7 @@
 #include "common/worker.h"
 #include "storage/apply/expiry.h"
 #include "storage/state/key_flush.h"
+#include "storage/state/state_consumers.h"
 
 enum { YIELD_OUTCOMES = 256 }; /* they share one row (outcome_packs.h) */
 
@@ -37,7 +38,8 @@ static enum err write_tables(const struct state_buffer *buffer, struct state *st
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         if (buffer->is_changed[table])
             TRY(state_tables_write(&state->store, &buffer->tables, (enum apply_table)table));
-    return ERR_NONE;
+    return state_consumers_write(&state->store, bytes_span(&buffer->consumers),
+                                 buffer->consumers_checksum);
 }
 
 static enum err write_rows(const struct state_buffer *buffer, struct state *state)
@@ -67,6 +69,7 @@ void state_buffer_clear(struct state_buffer *buffer)
 {
     bytes_clear(&buffer->outcomes);
     bytes_clear(&buffer->configs);
+    bytes_clear(&buffer->consumers);
     collection_clear(&buffer->collection, buffer->key);
     string_table_close(&buffer->tags);
     memcpy(buffer->tags.key, buffer->key, HASH_KEY_SIZE);
@@ -89,6 +92,8 @@ void state_buffer_close(struct state_buffer *buffer)
 {
     bytes_close(&buffer->outcomes);
     bytes_close(&buffer->configs);
+    bytes_close(&buffer->consumers);
+    apply_tables_close(&buffer->tables);
     string_table_close(&buffer->tags);
     collection_close(&buffer->collection);
     bytes_free(buffer->changed);
@@ -143,6 +148,17 @@ enum err state_buffer_set_table(struct state_buffer *buffer, enum apply_table ta
     return apply_tables_load(&buffer->tables, table, saved);
 }
 
+enum err state_buffer_update_consumers(struct state_buffer *buffer, struct span updates)
+{
+    struct consumer_update update;
+    bytes_append_span(&buffer->consumers, updates);
+    buffer->bytes += updates.size;
+    while (consumer_set_next_update(&updates, &update))
+        TRY(consumer_set_apply_update(&buffer->tables.consumer_set, &update));
+    buffer->consumers_checksum = buffer->tables.consumer_set.checksum;
+    return updates.size == 0 ? ERR_NONE : ERR_BAD_MESSAGE;
+}
+
 bool state_buffer_is_full(const struct state_buffer *buffer)
 {
     return buffer->rows >= STATE_BUFFER_ROWS || buffer->outcomes.size >= STATE_BUFFER_OUTCOMES ||
@@ -160,6 +176,7 @@ void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *froze
 {
     SWAP(outcomes);
     SWAP(configs);
+    SWAP(consumers);
     SWAP(tags);
     SWAP(changed);
     SWAP(changed_capacity);
@@ -167,8 +184,11 @@ void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *froze
     frozen->at = buffer->at;
     frozen->dirty = buffer->dirty;
     memcpy(frozen->is_changed, buffer->is_changed, sizeof frozen->is_changed);
-    if (memchr(buffer->is_changed, true, sizeof buffer->is_changed) != NULL)
-        frozen->tables = buffer->tables;
+    frozen->consumers_checksum = buffer->consumers_checksum;
+#define COPY_IF_CHANGED(NAME, name, flag)       \
+    if (buffer->is_changed[APPLY_TABLE_##NAME]) \
+        frozen->tables.name = buffer->tables.name;
+    LARGE_TABLES(COPY_IF_CHANGED)
     state_buffer_clear(buffer);
     buffer->older = frozen;
     buffer->collection.older = &frozen->collection;

@@ -31,6 +31,8 @@ struct state_buffer {
     struct apply_mark at; /* the state after all that was added */
     struct apply_tables tables;
     bool is_changed[APPLY_TABLE_COUNT]; /* these tables since the last write */
+    struct bytes consumers;             /* updates of tables.consumer_set since the last write */
+    uint64_t consumers_checksum;        /* of that set after them */
     uint64_t newest;                    /* log index of the newest outcome */
     uint32_t rows;                      /* of tags and keys */
     size_t bytes;                       /* of the bodies of all changes */
@@ -57,6 +59,8 @@ void state_buffer_set_mark(struct state_buffer *buffer, const struct apply_mark 
 /* Replaces a table. ERR_BAD_MESSAGE: the bytes are not this table. */
 MUST_USE enum err state_buffer_set_table(struct state_buffer *buffer, enum apply_table table,
                                          struct span saved);
+/* Applies updates of consumer_set.h. Returns ERR_BAD_MESSAGE if they are malformed. */
+MUST_USE enum err state_buffer_update_consumers(struct state_buffer *buffer, struct span updates);
 
 bool state_buffer_is_full(const struct state_buffer *buffer);
 

@@ -2,6 +2,7 @@
 
 #include "common/hash.h"
 #include "storage/file/columns.h"
+#include "storage/state/state_consumers.h"
 
 static enum err write_row(struct store *store, sqlite3_stmt *write, uint64_t kind, struct span rows)
 {
@@ -45,7 +46,8 @@ enum err state_tables_read(struct store *store, struct apply_tables *tables)
     sqlite3_stmt *read = NULL;
     enum err err = ERR_NONE;
     bool row;
-    *tables = (struct apply_tables){0};
+    apply_tables_close(tables);
+    TRY(state_consumers_read(store, &tables->consumer_set));
     TRY(store_has_table(store, "tables", &row));
     if (!row)
         return ERR_NONE;

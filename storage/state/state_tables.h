@@ -12,7 +12,8 @@
 MUST_USE enum err state_tables_write(struct store *store, const struct apply_tables *tables,
                                      enum apply_table table);
 
-/* Reads all tables; those that were never written are empty. ERR_CORRUPT: a row is damaged.
+/* Replaces the content of `tables`, which is zeroed or in use, by all tables and the consumers of
+ * state_consumers.h. Those that were never written are empty. ERR_CORRUPT: a row is damaged.
  * ERR_IO. */
 MUST_USE enum err state_tables_read(struct store *store, struct apply_tables *tables);
 

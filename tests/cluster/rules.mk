@@ -1,6 +1,7 @@
 # make cluster        real processes: kill, stop, damage (ten minutes)
 # make cluster-long   the same with the full counts
-$(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/keys_client: %: %.o \
+$(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/keys_client \
+		$(OUT)/tests/cluster/report_client: %: %.o \
 		$(foreach f,client/c protocol common,$(call objects,$(f)))
 	@mkdir -p $(@D)
 	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
@@ -11,7 +12,7 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/clock.c
 
 .PHONY: cluster cluster-long
 cluster cluster-long: $(OUT)/libinternal.a $(OUT)/tests/conformance/driver node-library
-cluster cluster-long: $(OUT)/tests/cluster/keys_client $(OUT)/tests/rigs/disk
+cluster cluster-long: $(OUT)/tests/cluster/keys_client $(OUT)/tests/cluster/report_client $(OUT)/tests/rigs/disk
 cluster: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run $(CLUSTER_TESTS)

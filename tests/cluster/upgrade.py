@@ -91,7 +91,7 @@ def upgrade_node_by_node(sandbox, release):
         node.stop()
         node.start()
         wait_leader(cluster.nodes)
-    wait_for("feature level 4", 5, lambda: all(feature_level(node) == 4 for node in cluster.nodes))
+    wait_for("feature level 5", 5, lambda: all(feature_level(node) == 5 for node in cluster.nodes))
     for key, txid in names.items():
         check(delete(cluster.nodes[2], key, txid) == deleted[key], "a retry after the upgrade gets another result")
     check(delete(start_again, "kept")[1] == ["lamps"], "a key from before the upgrade passes on no tags")
@@ -118,7 +118,7 @@ def test_the_feature_level_rises_under_load_when_the_previous_release_is_gone(sa
     load.wait_progress()
     old.stop()
     old.start()
-    wait_for("feature level 4", 10, lambda: feature_level(new) == 4)
+    wait_for("feature level 5", 10, lambda: feature_level(new) == 5)
     load.wait_progress()
     sandbox.judge(cluster, load.stop())
 

@@ -7,7 +7,8 @@ import names
 from neighbor import txid_of
 
 ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome", "checkpoints", "consumers",
-           "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history"}
+           "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history",
+           "consumer_page"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
 TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
 DENIED_FIELDS = {"members.ops", *("put." + flag for flag in TABLES)}
@@ -217,7 +218,9 @@ FIELDS = {
     **each("key after", among_keys),
     "prefix": among_prefixes,
     "watch_keys.resume": Draw.resume,
-    "consumers.name": Draw.consumer,
+    **each("consumers.name consumer_page.after", Draw.consumer),
+    "consumer_page.pattern": lambda draw: draw.one("*", "*.?", draw.consumer() + "*"),
+    "consumer_page.change": Draw.id,
     "members.ops": among(["cancel"]),
     "members.wait_ms": among(1),
     "members.since": among(1),

@@ -2,6 +2,7 @@
 #ifndef TESTS_KIT_FAKE_READS_KIT_H
 #define TESTS_KIT_FAKE_READS_KIT_H
 
+#include "tests/kit/consumers_kit.h"
 #include "protocol/log/cursor.h"
 #include "protocol/wire.h"
 #include "tests/kit/fake_state_kit.h"
@@ -54,7 +55,7 @@ static inline void reply_consumers(struct fake *fake, struct message *reply, str
         fill_failed(ERR_UNKNOWN_VERB, reply);
         return;
     }
-    consumers_encode(&fake->consumers, (struct span){0}, rows);
+    kit_list_consumers(&fake->consumers, (struct span){0}, rows);
     reply->type = MESSAGE_CONSUMERS_ARE;
     reply->consumers_are = (struct message_consumers_are){.consumers = bytes_span(rows),
                                                           .last_id = fake->log->last_id};

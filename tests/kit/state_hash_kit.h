@@ -61,6 +61,8 @@ static inline enum err hash_tables(struct state_hash *all, struct store *store)
         if (rows.size > 0)
             hash_add_sized(&all->hash, rows);
     }
+    if (tables.consumer_set.count > 0)
+        hash_add_u64(&all->hash, tables.consumer_set.checksum);
     return ERR_NONE;
 }
 

@@ -51,7 +51,7 @@ static uint64_t digest(const struct apply *apply, const struct effect *effect)
     save_u64(bytes + 32, at->change_ts);
     memcpy(bytes + 40, at->hash, HASH_SIZE);
     save_u64(bytes + 40 + HASH_SIZE, at->first_id);
-    uint64_t tables = 0;
+    uint64_t tables = apply->tables.consumer_set.checksum;
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++)
         tables = hash_crc32c((uint32_t)tables, apply_tables_save(&apply->tables, table));
     save_u64(bytes + 48 + HASH_SIZE, tables);

@@ -43,12 +43,12 @@ static void make_place(struct world *world, const struct apply_mark *at, struct 
                        struct bytes *body)
 {
     uint64_t most = at->last_id < 20 ? at->last_id : 20;
-    consumers_encode_body(
-        &(struct consumer_place){.name = SPAN_TEXT(names[world_chance(world, COUNT_OF(names))]),
-                                 .history = history,
-                                 .position = at->last_id - world_chance(world, most),
-                                 .hold_s = world_chance(world, 5),
-                                 .move = world_chance(world, 10) == 0},
+    consumer_reports_encode(
+        &(struct consumer_report){.name = SPAN_TEXT(names[world_chance(world, COUNT_OF(names))]),
+                                  .history = history,
+                                  .position = at->last_id - world_chance(world, most),
+                                  .hold_s = world_chance(world, 5),
+                                  .move = world_chance(world, 10) == 0},
         body);
 }
 
@@ -108,7 +108,8 @@ void checkpoints_check_cut(struct world *world, uint32_t at, const struct entry 
 {
     const struct apply *apply = &world->nodes[at].store.apply_thread.apply;
     const struct checkpoints *checkpoints = &apply->tables.checkpoints;
-    const struct consumers *consumers = &apply->tables.consumers;
+    SCOPED(consumer_set) copy = {0};
+    const struct consumer_set *consumers = apply_tables_consumers(&apply->tables, &copy);
     uint64_t after = apply->at.first_id;
     bool passes = false;
     struct retention_cut cut;
@@ -117,7 +118,7 @@ void checkpoints_check_cut(struct world *world, uint32_t at, const struct entry 
     for (uint64_t slot = 0; slot < checkpoints->count; slot++)
         passes = passes || passes_checkpoint(&checkpoints->at[slot], entry->ts, before, after);
     for (uint64_t slot = 0; slot < consumers->count; slot++) {
-        const struct consumer *consumer = &consumers->at[slot];
+        const struct consumer_row *consumer = consumers->at[slot];
         passes = passes || (consumer->acked + consumer->hold_s * 1000000000 > entry->ts &&
                             is_passed(consumer->position + 1, before, after));
     }

@@ -4,6 +4,8 @@
  * Usage: compare BODIES SEED */
 #include "protocol/tables/registry.h"
 
+#include "tests/kit/consumers_kit.h"
+
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
@@ -44,7 +46,7 @@ void old_holders_encode_body(struct span name, uint64_t from, uint64_t for_s, st
 void old_rules_encode_body(struct span tag, uint64_t keep_s, uint64_t changes_s, uint64_t bytes_s,
                            struct bytes *out);
 void old_clients_encode_body(const struct clients_target *target, struct bytes *out);
-void old_consumers_encode_body(const struct consumer_place *place, struct bytes *out);
+void old_consumers_encode_body(const struct consumer_report *place, struct bytes *out);
 void old_validators_encode_body(const struct validator_change *change, struct bytes *out);
 void old_revocations_encode_body(const struct revocation *revocation, struct bytes *out);
 
@@ -52,7 +54,6 @@ uint64_t old_holders_floor(const void *table, uint64_t ts);
 uint64_t old_consumers_floor(const void *table, uint64_t ts, uint64_t first_id);
 uint64_t old_checkpoints_floor(const void *table, uint64_t ts, uint64_t first_id);
 void old_holders_cut(void *table, uint64_t first_id);
-bool old_consumers_may_change(struct span body, struct span owner);
 bool old_revocations_has(const void *table, const uint8_t *key);
 
 enum err old_checkpoints_check(struct span body, const char **detail)
@@ -309,7 +310,7 @@ static void compare_encodings(const struct subject *subject, struct span owner)
         table_encode(def, &new_rows, &new_bytes);
     } else if (def == &consumers_table) {
         old_consumers_encode(&old_rows, owner, &old_bytes);
-        consumers_encode(&new_rows.consumers, owner, &new_bytes);
+        kit_list_consumers(&new_rows.consumers, owner, &new_bytes);
     }
     EXPECT(take_same_bytes());
     if (one_in(2))
@@ -320,7 +321,6 @@ static void compare_encodings(const struct subject *subject, struct span owner)
 
 static void compare_queries(const struct table_def *def, const struct table_context *log)
 {
-    struct span body = bytes_span(&current_body);
     uint8_t key[KEY_SIZE] = {0};
     save_u64(key, draw(key_count));
     if (def == &holders_table && one_in(500)) {
@@ -329,9 +329,6 @@ static void compare_queries(const struct table_def *def, const struct table_cont
     }
     if (def == &holders_table)
         EXPECT(old_holders_floor(&old_rows, log->ts) == holders_floor(&new_rows.holders, log->ts));
-    if (def == &consumers_table)
-        EXPECT(old_consumers_may_change(body, log->owner) ==
-               consumers_may_change(body, log->owner));
     if (def == &revocations_table)
         EXPECT(old_revocations_has(&old_rows, key) == revocations_has(&new_rows.revocations, key));
     if (def == &consumers_table || def == &checkpoints_table) {
@@ -401,7 +398,8 @@ static void compare_body_encoders(void)
     for (size_t i = 0; i < COUNT_OF(numbers); i++)
         numbers[i] = one_in(3) ? TABLE_UNCHANGED : edge_number();
     const struct clients_target client = {texts[0], texts[1], numbers[0], numbers[1], numbers[2]};
-    const struct consumer_place place = {texts[0], texts[1], numbers[0], numbers[1], one_in(2)};
+    const struct consumer_report place = {texts[0],   texts[1],  numbers[0] % TABLE_UNCHANGED,
+                                          numbers[1], one_in(2), .prefix = {0}};
     const struct validator_change change = {texts[0],   texts[1],   texts[2],     texts[3],
                                             numbers[0], numbers[1], .prefix = {0}};
     const struct revocation revocation = {{(uint8_t)draw(256)}, numbers[0]};
@@ -412,7 +410,9 @@ static void compare_body_encoders(void)
     BOTH(holders_encode_body, texts[0], numbers[0], numbers[1]);
     BOTH(rules_encode_body, texts[0], numbers[0], numbers[1], numbers[2]);
     BOTH(clients_encode_body, &client);
-    BOTH(consumers_encode_body, &place);
+    old_consumers_encode_body(&place, &old_bytes);
+    consumer_reports_encode(&place, &new_bytes);
+    EXPECT(take_same_bytes());
     BOTH(validators_encode_body, &change);
     BOTH(revocations_encode_body, &revocation);
 }

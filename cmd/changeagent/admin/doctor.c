@@ -1,6 +1,7 @@
 /* doctor.c - the verb doctor: asks every endpoint, and prints what is wrong and what to do. It only
  * reads. */
 #include "cmd/changeagent/admin/doctor_rules.h"
+#include "cmd/changeagent/consumer_list.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
@@ -20,7 +21,7 @@ struct visit {
     struct doctor_facts facts;
     struct ca_members members;
     struct ca_holders holders;
-    struct ca_consumers consumers;
+    struct consumer_list consumers;
     struct ca_settings settings;
     struct ca_validators validators;
     struct doctor_findings findings;
@@ -89,8 +90,8 @@ static void ask_cluster(struct visit *visit)
         visit->facts.members = &visit->members;
     if (ca_holders(ca, &visit->holders) == CA_OK)
         visit->facts.holders = &visit->holders;
-    if (ca_consumers(ca, &visit->consumers) == CA_OK)
-        visit->facts.consumers = &visit->consumers;
+    if (consumer_list_read(&visit->consumers, ca, NULL, 0) == CA_OK)
+        visit->facts.consumers = &visit->consumers.all;
     if (ca_settings(ca, &visit->settings) == CA_OK)
         visit->facts.settings = &visit->settings;
     if (ca_validators(ca, &visit->validators) == CA_OK)
@@ -144,7 +145,7 @@ int verb_doctor(const struct args *args)
             ca_status_close(&visit->nodes[i].status);
         ca_close(visit->handles[i]);
     }
-    ca_consumers_close(&visit->consumers);
+    consumer_list_close(&visit->consumers);
     bytes_free(visit);
     return print_flush() ? exit : EXIT_SYSTEM;
 }

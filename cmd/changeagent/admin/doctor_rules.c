@@ -148,11 +148,12 @@ static void judge_holders(const struct doctor_facts *facts, struct doctor_findin
     }
 }
 
+/* A watcher catches up after a trim by itself. */
 static void judge_consumers(const struct doctor_facts *facts, struct doctor_findings *findings)
 {
-    const struct ca_consumers *consumers = facts->consumers;
+    const struct ca_consumer_page *consumers = facts->consumers;
     for (uint32_t i = 0; consumers != NULL && i < consumers->count; i++)
-        if (consumers->at[i].position + 1 < consumers->first_id)
+        if (consumers->at[i].prefix == NULL && consumers->at[i].position + 1 < consumers->first_id)
             doctor_findings_add(
                 findings, DOCTOR_BAD, consumers->at[i].name,
                 "take these changes from a backup or archive, then `changeagent consumer set`; "

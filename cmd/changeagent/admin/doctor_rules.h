@@ -43,7 +43,7 @@ struct doctor_facts {
     uint64_t common_id; /* that `hash` is of */
     const struct ca_members *members;
     const struct ca_holders *holders;
-    const struct ca_consumers *consumers;
+    const struct ca_consumer_page *consumers;
     const struct ca_settings *settings;
     const struct ca_validators *validators;
 };

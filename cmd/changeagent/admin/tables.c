@@ -1,5 +1,6 @@
 /* tables.c - the verbs holder, rule, consumer and validator, and the output of the verb client. */
 #include "cmd/changeagent/admin/subcommands.h"
+#include "cmd/changeagent/consumer_list.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/status_counter.h"
@@ -300,72 +301,93 @@ int verb_rule(const struct args *args)
 
 /* ---- consumers ------------------------------------------------------------------------------- */
 
-static uint64_t lag_of(const struct ca_consumers *consumers, const struct ca_consumer *consumer)
+static uint64_t lag_of(const struct ca_consumer_page *page, const struct ca_consumer_info *consumer)
 {
-    return consumers->last_id > consumer->position ? consumers->last_id - consumer->position : 0;
-}
-
-static uint64_t held_until(const struct ca_consumer *consumer)
-{
-    return consumer->hold_s > 0 ? consumer->acked + consumer->hold_s * 1000000000 : 0;
+    return page->last_id > consumer->position ? page->last_id - consumer->position : 0;
 }
 
 static void write_consumer(struct json_out *json, const void *list, uint32_t row)
 {
-    const struct ca_consumers *consumers = list;
-    const struct ca_consumer *consumer = &consumers->at[row];
+    const struct ca_consumer_page *page = list;
+    const struct ca_consumer_info *consumer = &page->at[row];
     json_out_begin(json, NULL, '{');
     json_out_text(json, "name", SPAN_TEXT(consumer->name));
     json_out_number(json, "position", consumer->position);
-    json_out_number(json, "lag", lag_of(consumers, consumer));
+    json_out_number(json, "lag", lag_of(page, consumer));
     json_out_time(json, "acked", "acked_time", consumer->acked);
     json_out_number(json, "hold_s", consumer->hold_s);
+    if (consumer->prefix != NULL)
+        json_out_text(json, "prefix", SPAN_TEXT(consumer->prefix));
+    if (consumer->failure != NULL) {
+        json_out_text(json, "failure", SPAN_TEXT(consumer->failure));
+        json_out_number(json, "failed_at", consumer->failed_at);
+    }
     json_out_end(json, '}');
 }
 
-static void print_consumers(const struct ca_consumers *consumers)
+/* The last column is empty unless the consumer is a watcher. */
+static void print_consumer(const struct ca_consumer_page *page,
+                           const struct ca_consumer_info *consumer)
 {
-    char seen[TIME_TEXT_SIZE], until[TIME_TEXT_SIZE];
-    printf("%-32s  %12s  %10s  %-20s  %s\n", "name", "position", "lag", "seen", "held until");
-    for (uint32_t i = 0; i < consumers->count; i++) {
-        const struct ca_consumer *consumer = &consumers->at[i];
-        time_text(consumer->acked, seen);
-        time_text(held_until(consumer), until);
-        print_cell(consumer->name, 32);
-        printf("  %12llu  %10llu  %.19sZ  %.*s%s\n", (unsigned long long)consumer->position,
-               (unsigned long long)lag_of(consumers, consumer), seen, consumer->hold_s > 0 ? 19 : 0,
-               until, consumer->hold_s > 0 ? "Z" : "-");
+    char seen[TIME_TEXT_SIZE], until[TIME_TEXT_SIZE], held[TIME_TEXT_SIZE] = "-";
+    time_text(consumer->acked, seen);
+    time_text(consumer->acked + consumer->hold_s * 1000000000, until);
+    if (consumer->hold_s > 0)
+        snprintf(held, sizeof held, "%.19sZ", until);
+    print_cell(consumer->name, 32);
+    printf("  %12" PRIu64 "  %10" PRIu64 "  %.19sZ  ", consumer->position, lag_of(page, consumer),
+           seen);
+    print_cell(held, consumer->prefix != NULL ? 22 : 0);
+    if (consumer->prefix != NULL)
+        print_cell(consumer->prefix[0] != '\0' ? consumer->prefix : "(all keys)", 0);
+    if (consumer->failure != NULL) {
+        printf("  failed at %" PRIu64 ": ", consumer->failed_at);
+        print_cell(consumer->failure, 0);
     }
+    printf("\n");
+}
+
+static void print_consumers(const struct ca_consumer_page *page)
+{
+    bool has_watchers = false;
+    for (uint32_t i = 0; i < page->count; i++)
+        has_watchers |= page->at[i].prefix != NULL;
+    printf("%-32s  %12s  %10s  %-20s  held until%s\n", "name", "position", "lag", "seen",
+           has_watchers ? "            prefix" : "");
+    for (uint32_t i = 0; i < page->count; i++)
+        print_consumer(page, &page->at[i]);
+}
+
+static int show_consumers(struct ca *ca, const struct args *args, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    if (consumer_list_read(&list, ca, pattern, 0) != CA_OK)
+        return args_fail(ca_last_error(ca));
+    if (args->output == OUTPUT_TABLE)
+        print_consumers(&list.all);
+    else
+        write_rows(&list.all, list.all.count, write_consumer, args->output, "consumers",
+                   &list.all.first_id, &list.all.last_id);
+    return EXIT_OK;
 }
 
 static int list_consumers(struct ca *ca, const struct args *args)
 {
-    struct ca_consumers consumers;
-    if (ca_consumers(ca, &consumers) != CA_OK)
-        return args_fail(ca_last_error(ca));
-    if (args->output == OUTPUT_TABLE)
-        print_consumers(&consumers);
-    else
-        write_rows(&consumers, consumers.count, write_consumer, args->output, "consumers",
-                   &consumers.first_id, &consumers.last_id);
-    ca_consumers_close(&consumers);
-    return EXIT_OK;
+    return show_consumers(ca, args, args->word_count > 1 ? args->words[1] : NULL);
 }
 
 /* A follower reads its position only when it starts. */
 static void warn_if_running(struct ca *ca, const char *name)
 {
     enum { RECENT_S = 30 };
-    struct ca_consumers consumers;
-    if (ca_consumers(ca, &consumers) != CA_OK)
+    SCOPED(consumer_list) list = {0};
+    if (consumer_list_read(&list, ca, name, 0) != CA_OK || list.all.count == 0)
         return;
     uint64_t recent = ca_log_time(ca) - RECENT_S * UINT64_C(1000000000);
-    for (uint32_t i = 0; i < consumers.count; i++)
-        if (strcmp(consumers.at[i].name, name) == 0 && consumers.at[i].acked > recent)
-            print_stderr("warning: %s has stored its position within the last %d s; if it is still "
-                         "running, it overwrites this change, so stop it first",
-                         name, RECENT_S);
-    ca_consumers_close(&consumers);
+    if (strcmp(list.all.at[0].name, name) == 0 && list.all.at[0].acked > recent)
+        print_stderr("warning: %s has stored its position within the last %d s; if it is still "
+                     "running, it overwrites this change, so stop it first",
+                     name, RECENT_S);
 }
 
 static int set_consumer(struct ca *ca, const struct args *args)
@@ -383,7 +405,7 @@ static int set_consumer(struct ca *ca, const struct args *args)
     if (ca_consumer_set(ca, args->words[1], args->has_position ? args->position : CA_UNCHANGED,
                         hold_s, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
-    return list_consumers(ca, args);
+    return show_consumers(ca, args, NULL);
 }
 
 static int remove_consumer(struct ca *ca, const struct args *args)
@@ -391,7 +413,7 @@ static int remove_consumer(struct ca *ca, const struct args *args)
     warn_if_running(ca, args->words[1]);
     if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
-    return list_consumers(ca, args);
+    return show_consumers(ca, args, NULL);
 }
 
 int verb_consumer(const struct args *args)

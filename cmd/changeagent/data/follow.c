@@ -1,5 +1,6 @@
 /* follow.c - the verb follow: prints changes as they are committed. */
 #include "client/checkpoint.h"
+#include "cmd/changeagent/consumer_list.h"
 #include "cmd/changeagent/data/follow_command.h"
 #include "cmd/changeagent/data/follow_error.h"
 #include "cmd/changeagent/print.h"
@@ -128,14 +129,9 @@ static int find_start(struct ca *ca, const struct args *args, struct ca_follow_o
 /* Then --since-time does not apply, and must not fail because that time was trimmed. */
 static bool has_stored_position(struct ca *ca, const struct args *args)
 {
-    struct ca_consumers consumers;
-    bool found = false;
-    if (args->consumer == NULL || args->since_time == NULL || ca_consumers(ca, &consumers) != CA_OK)
-        return false;
-    for (uint32_t i = 0; i < consumers.count; i++)
-        found = found || strcmp(consumers.at[i].name, args->consumer) == 0;
-    ca_consumers_close(&consumers);
-    return found;
+    SCOPED(consumer_list) list = {0};
+    return args->consumer != NULL && args->since_time != NULL &&
+           consumer_list_read(&list, ca, args->consumer, 0) == CA_OK && list.all.count > 0;
 }
 
 static int check_flags(const struct args *args)

@@ -3,7 +3,7 @@
 
 #include "api/reply_filter.h"
 #include "protocol/log/conditions.h"
-#include "protocol/tables/consumers.h"
+#include "protocol/tables/consumer_reports.h"
 #include "protocol/wire.h"
 #include "tests/kit/test.h"
 
@@ -80,6 +80,7 @@ static const struct row rows[] = {
     {{.type = MESSAGE_PUT, .put.validator = true}, OPERATOR},
     {{.type = MESSAGE_VALIDATORS}, OPERATOR},
     {{.type = MESSAGE_CONSUMERS}, OPERATOR | ALL | READER},
+    {{.type = MESSAGE_CONSUMER_PAGE}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_PUT, .put.revoke = true}, OPERATOR},
     {{.type = MESSAGE_CLIENTS}, OPERATOR},
     {{.type = MESSAGE_NODE}, OPERATOR},
@@ -108,10 +109,10 @@ static enum err set_place(const struct certificate *certificate, const char *nam
 {
     SCOPED(bytes) body = {0};
     struct message message = {.type = MESSAGE_PUT, .put.consumer = true};
-    consumers_encode_body(&(struct consumer_place){.name = SPAN_TEXT(name),
-                                                   .history = SPAN("00000000000000a1", 16),
-                                                   .hold_s = hold_s},
-                          &body);
+    consumer_reports_encode(&(struct consumer_report){.name = SPAN_TEXT(name),
+                                                      .history = SPAN("00000000000000a1", 16),
+                                                      .hold_s = hold_s},
+                            &body);
     message.put.body = bytes_span(&body);
     return check(certificate, &message);
 }

@@ -91,11 +91,11 @@ TEST(the_change_hash_and_the_answer_are_as_in_the_document)
 TEST(the_place_of_a_consumer_is_encoded_as_in_the_document)
 {
     SCOPED(bytes) body = {0};
-    consumers_encode_body(&(struct consumer_place){.name = SPAN_TEXT("billing"),
-                                                   .history = SPAN_TEXT("00000000000000a1"),
-                                                   .position = 1,
-                                                   .hold_s = 60},
-                          &body);
+    consumer_reports_encode(&(struct consumer_report){.name = SPAN_TEXT("billing"),
+                                                      .history = SPAN_TEXT("00000000000000a1"),
+                                                      .position = 1,
+                                                      .hold_s = 60},
+                            &body);
     check_vector("place", bytes_span(&body));
 }
 

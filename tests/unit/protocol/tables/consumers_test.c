@@ -1,6 +1,7 @@
 /* Named consumers: a place only rises, belongs to this log, and holds it for a time. */
 #include "protocol/tables/consumers.h"
 
+#include "tests/kit/consumers_kit.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
@@ -22,10 +23,10 @@ static int set_up(void **state)
     return 0;
 }
 
-static enum err change(const struct consumer_place *place)
+static enum err change(const struct consumer_report *place)
 {
     SCOPED(bytes) body = {0};
-    consumers_encode_body(place, &body);
+    consumer_reports_encode(place, &body);
     enum err err = table_check(&consumers_table, bytes_span(&body), &detail);
     at_log.owner = owner;
     return err != ERR_NONE ? err
@@ -34,7 +35,7 @@ static enum err change(const struct consumer_place *place)
 
 static enum err hold(const char *name, uint64_t position, uint64_t hold_s)
 {
-    return change(&(struct consumer_place){
+    return change(&(struct consumer_report){
         .name = SPAN_TEXT(name), .history = HISTORY, .position = position, .hold_s = hold_s});
 }
 
@@ -45,16 +46,16 @@ static enum err place(const char *name, uint64_t position)
 
 static enum err move(const char *name, uint64_t position)
 {
-    return change(&(struct consumer_place){.name = SPAN_TEXT(name),
-                                           .history = HISTORY,
-                                           .position = position,
-                                           .hold_s = CONSUMER_UNCHANGED,
-                                           .move = true});
+    return change(&(struct consumer_report){.name = SPAN_TEXT(name),
+                                            .history = HISTORY,
+                                            .position = position,
+                                            .hold_s = CONSUMER_UNCHANGED,
+                                            .move = true});
 }
 
 static enum err drop(const char *name)
 {
-    return change(&(struct consumer_place){.name = SPAN_TEXT(name)});
+    return change(&(struct consumer_report){.name = SPAN_TEXT(name)});
 }
 
 TEST(a_place_only_rises_unless_it_is_moved)
@@ -100,7 +101,8 @@ TEST(each_wrong_field_is_named)
     CHECK(place("a b", 20) == ERR_BAD_REQUEST && strncmp(detail, "name:", 5) == 0);
     CHECK(place("", 20) == ERR_BAD_REQUEST && strncmp(detail, "name:", 5) == 0);
     CHECK(hold("a", 20, 2592001) == ERR_LIMIT && strncmp(detail, "hold_s:", 7) == 0);
-    struct consumer_place wrong = {.name = SPAN("a", 1), .history = SPAN("ABC", 3), .position = 20};
+    struct consumer_report wrong = {
+        .name = SPAN("a", 1), .history = SPAN("ABC", 3), .position = 20};
     CHECK(change(&wrong) == ERR_BAD_REQUEST && strncmp(detail, "history:", 8) == 0);
     SCOPED(bytes) body = {0};
     wire_pack_map(&body, 2);
@@ -121,7 +123,7 @@ TEST(a_client_has_its_own_name_and_those_below_it)
     CHECK(place("billings", 20) == ERR_DENIED && place("bill", 20) == ERR_DENIED);
     CHECK(drop("other") == ERR_DENIED && hold("billing", 20, 60) == ERR_DENIED);
     SCOPED(bytes) shown = {0};
-    consumers_encode(&table, owner, &shown);
+    kit_list_consumers(&table, owner, &shown);
     CHECK(shown.data[0] == 0x92);
     char name[32];
     for (uint32_t i = 2; i < CONSUMERS_ALIKE_MAX; i++) {

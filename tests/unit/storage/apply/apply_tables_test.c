@@ -147,11 +147,11 @@ static enum err place(uint64_t txid, const char *name, uint64_t position, uint64
 {
     SCOPED(bytes) body = {0};
     struct entry entry = {.kind = ENTRY_CONSUMER, .born = bench.apply.at.ts, .writer = {writer}};
-    consumers_encode_body(&(struct consumer_place){.name = SPAN_TEXT(name),
-                                                   .history = SPAN("0000000000001267", 16),
-                                                   .position = position,
-                                                   .hold_s = hold_s},
-                          &body);
+    consumer_reports_encode(&(struct consumer_report){.name = SPAN_TEXT(name),
+                                                      .history = SPAN("0000000000001267", 16),
+                                                      .position = position,
+                                                      .hold_s = hold_s},
+                            &body);
     entry.body = bytes_span(&body);
     kit_txid(txid, entry.txid);
     CHECK(run(&bench, kit_append(&bench.kit, &entry)) == ERR_NONE);

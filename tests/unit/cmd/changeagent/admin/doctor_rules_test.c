@@ -11,8 +11,8 @@
 static struct doctor_node nodes[3];
 static struct ca_members members;
 static struct ca_holders holders;
-static struct ca_consumer consumer;
-static struct ca_consumers consumers;
+static struct ca_consumer_info consumer;
+static struct ca_consumer_page consumers;
 static struct ca_settings settings;
 static struct ca_validators validators;
 static struct doctor_facts facts;
@@ -49,8 +49,8 @@ static void make_sound(void)
     facts =
         (struct doctor_facts){nodes, 3, 9, &members, &holders, &consumers, &settings, &validators};
     validators = (struct ca_validators){.count = 0};
-    consumers = (struct ca_consumers){.at = &consumer, .count = 1, .first_id = 5};
-    consumer = (struct ca_consumer){.name = "billing", .position = 4};
+    consumers = (struct ca_consumer_page){.at = &consumer, .count = 1, .first_id = 5};
+    consumer = (struct ca_consumer_info){.name = "billing", .position = 4};
 }
 
 /* The only counter, of all nodes that have one. */
@@ -181,6 +181,8 @@ TEST(members_and_holders_in_trouble_are_found)
     CHECK(finds(DOCTOR_WARN, "n4 to answer"));
     consumer.position = 3;
     CHECK(finds(DOCTOR_BAD, "is at change 3"));
+    consumer.prefix = "nginx/";
+    CHECK(!finds(DOCTOR_BAD, "is at change 3"));
     holders.first_id = 8;
     CHECK(finds(DOCTOR_BAD, "the log begins at 8"));
 }

@@ -1,0 +1,107 @@
+/* consumer_requests.c - the requests for named consumers, and how many a client may add.
+ *
+ * The consumers change too often for a copy here, so storage lists them. */
+#include "api/internal.h"
+
+#include "protocol/tables/consumer_set.h"
+
+/* The name of a client that is no operator; empty: it may see all. */
+static struct span owner_of(struct api *api, const struct frontend_route *route)
+{
+    const uint8_t *key = frontend_peer_key(&api->frontend, route);
+    const struct client *client = key != NULL ? clients_of_key(&api->state.clients, key) : NULL;
+    const struct certificate *limits = requesters_limits(api, route);
+    if (limits != NULL && !limits->read.all)
+        return limits->name;
+    return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
+}
+
+/* A pending read keeps a copy of `keys`, whose prefix is the name or the pattern. */
+void consumers_request(struct api *api, const struct frontend_route *route,
+                       const struct message *message)
+{
+    const struct message_consumer_page *page = &message->consumer_page;
+    bool is_page = message->type == MESSAGE_CONSUMER_PAGE;
+    const struct message_consumers asked =
+        is_page ? (struct message_consumers){page->consistency, page->max_lag_ms, page->pattern}
+                : message->consumers;
+    struct read_query query;
+    struct refusal refusal = request_consumers(&api->state, &asked, &query);
+    query.keys.prefix = asked.name;
+    if (is_page) {
+        query.keys.after = page->after;
+        query.keys.limit = page->limit;
+        query.wait_for_id = query.read.since = page->change;
+    }
+    if (refusal.err != ERR_NONE)
+        reply_error(api, route, message->request, refusal.err, refusal.detail);
+    else
+        reads_begin(api, route, message->request, message->type, &query);
+}
+
+void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message)
+{
+    const struct certificate *limits = requesters_limits(api, &pending->route);
+    struct message_read_consumer_page *read = &message->read_consumer_page;
+    *message = (struct message){.type = MESSAGE_READ_CONSUMER_PAGE};
+    *read = (struct message_read_consumer_page){
+        .ticket = pending->ticket,
+        .is_unpaged = pending->verb == MESSAGE_CONSUMERS,
+        .pattern = pending->query.keys.prefix,
+        .after = pending->query.keys.after,
+        .limit = pending->query.keys.limit,
+        .change = pending->query.read.since,
+        .owner = owner_of(api, &pending->route),
+        .reads_all_keys = limits == NULL || limits->read.all,
+        .applied_index = api->state.applied_index,
+    };
+    if (limits != NULL)
+        read->prefixes = limits->read_keys.list;
+    cpu_limits_shorten(api, pending, &read->limit_us, &read->bytes);
+}
+
+static void answer(struct api *api, enum message_type verb,
+                   const struct message_consumer_page_read *read, struct message *out)
+{
+    struct span rows = answer_rows(read->count, read->rows, &api->texts);
+    const struct node_state *state = &api->state;
+    uint64_t last_id = max_u64(read->last_id, state->last_id);
+    if (verb == MESSAGE_CONSUMERS) {
+        *out = (struct message){.type = MESSAGE_CONSUMERS_ARE};
+        out->consumers_are =
+            (struct message_consumers_are){rows, state->first_id, last_id, state->ts};
+    } else {
+        *out = (struct message){.type = MESSAGE_CONSUMER_PAGE_IS};
+        out->consumer_page_is = (struct message_consumer_page_is){
+            rows, read->at_end, state->first_id, last_id, state->ts};
+    }
+}
+
+enum err consumers_on_read(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct api *api = owner;
+    const struct message_consumer_page_read *read = &message->consumer_page_read;
+    struct pending_read *pending = pending_reads_find(&api->pending_reads, read->ticket);
+    struct message reply;
+    if (pending == NULL || pending->state != PENDING_READ_STORAGE || !consumers_has(pending->verb))
+        return ERR_NONE;
+    cpu_limits_end_query(api, pending, read->cpu_us, 0, read->rows.size);
+    if (read->error.size > 0)
+        answer_failed(&api->state, err_by_name((const char *)read->error.data, read->error.size),
+                      NULL, &reply);
+    else
+        answer(api, pending->verb, read, &reply);
+    reply_send(api, &pending->route, pending->request, &reply);
+    pending_reads_remove(&api->pending_reads, pending);
+    return ERR_NONE;
+}
+
+void consumers_set_limit(struct api *api, const struct frontend_route *route, struct entry *entry)
+{
+    if (entry->kind != ENTRY_CONSUMER ||
+        api->state.settings.feature_level < SETTINGS_LEVEL_CONSUMER_SET)
+        return;
+    const struct usage *usage = limits_usage(api, route);
+    uint64_t limit = usage != NULL ? usage->limits.at[LIMIT_CONSUMERS] : CONSUMER_SET_MAX;
+    entry->change_count = (uint32_t)min_u64(limit, CONSUMER_SET_MAX);
+}

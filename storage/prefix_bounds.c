@@ -1,0 +1,119 @@
+#include "storage/prefix_bounds.h"
+
+#include "storage/index/filter_scan.h"
+#include "storage/read_service.h"
+
+enum { SEARCHES_MAX = 32768, SEARCH_BYTES_MAX = 16 << 20 };
+
+enum search_phase { SEARCH_LOG, SEARCH_KEYS, SEARCH_DONE };
+
+struct prefix_search {
+    enum search_phase phase;
+    uint64_t bound;
+    uint64_t newest_key; /* SEARCH_KEYS: the highest id of the keys up to `after` */
+    struct bytes after;
+};
+
+static struct prefix_search *search_of(struct read_service *service, struct span prefix,
+                                       uint64_t id)
+{
+    struct prefix_bounds *bounds = &service->bounds;
+    const struct state_buffer *buffer = &service->writer->buffer;
+    if (bounds->history != buffer->at.history || bounds->searches.count == SEARCHES_MAX ||
+        bounds->searches.texts.size > SEARCH_BYTES_MAX) {
+        prefix_bounds_close(bounds);
+        bounds->history = buffer->at.history;
+        memcpy(bounds->searches.key, buffer->key, sizeof bounds->searches.key);
+    }
+    SCOPED(bytes) name = {0};
+    bytes_append(&name, &id, sizeof id);
+    bytes_append_span(&name, prefix);
+    uint32_t known = bounds->searches.count;
+    uint32_t number = string_table_add(&bounds->searches, bytes_span(&name));
+    if (number == bounds->capacity) {
+        bounds->capacity = bounds->capacity > 0 ? bounds->capacity * 2 : 16;
+        bounds->at = bytes_resize(bounds->at, bounds->capacity, sizeof *bounds->at);
+    }
+    if (number == known)
+        bounds->at[number] = (struct prefix_search){.phase = SEARCH_LOG, .bound = id};
+    return &bounds->at[number];
+}
+
+static enum err search_log(struct read_service *service, struct span prefix, uint64_t goal,
+                           struct prefix_search *search)
+{
+    static const struct texts no_tags;
+    struct segment_set *segments = service->segments;
+    uint64_t found, lowest = max_u64(goal, segments->first_id - 1);
+    if (search->bound <= lowest) {
+        search->phase = SEARCH_KEYS;
+        return ERR_NONE;
+    }
+    struct filter_scan *scan = bytes_zeroed(1, sizeof *scan);
+    scan->segments = segments;
+    scan->filter = (struct filter){&no_tags, &no_tags, &no_tags};
+    scan->key = (struct key_filter){prefix, true};
+    scan->timer = &service->timer;
+    enum err err = filter_scan_previous(scan, search->bound + 1, lowest + 1, &found);
+    if (err == ERR_NONE && found != 0)
+        *search = (struct prefix_search){.phase = SEARCH_DONE, .bound = found};
+    else if (err == ERR_NONE && scan->stopped)
+        search->bound = min_u64(search->bound, max_u64(scan->reached, 1) - 1);
+    else if (err == ERR_NONE)
+        search->bound = lowest;
+    filter_scan_close(scan);
+    bytes_free(scan);
+    return err;
+}
+
+static enum err note_key(void *owner, struct span key, struct state_key *row)
+{
+    struct prefix_search *search = owner;
+    search->newest_key = max_u64(search->newest_key, row->id);
+    *row = (struct state_key){0};
+    return ERR_NONE;
+}
+
+/* A key that has changed above the bound may also have had a trimmed change just below it, and so
+ * may a key whose deletion is forgotten. */
+static enum err search_keys(struct read_service *service, struct span prefix,
+                            struct prefix_search *search)
+{
+    struct collection_page page = {
+        .after = bytes_span(&search->after), .prefix = prefix, .select = note_key, .owner = search};
+    TRY(read_service_scan_page(service, &page));
+    uint64_t newest = max_u64(search->newest_key, service->writer->buffer.at.forgotten_id);
+    bytes_close(&search->after);
+    if (page.at_end || newest >= search->bound) {
+        search->bound = min_u64(search->bound, newest);
+        search->phase = SEARCH_DONE;
+    } else {
+        bytes_append_span(&search->after, bytes_span(page.next));
+    }
+    return ERR_NONE;
+}
+
+void prefix_bounds_close(struct prefix_bounds *bounds)
+{
+    for (uint32_t number = 0; number < bounds->searches.count; number++)
+        bytes_close(&bounds->at[number].after);
+    string_table_close(&bounds->searches);
+    bytes_free(bounds->at);
+    *bounds = (struct prefix_bounds){0};
+}
+
+enum err prefix_bounds_find(struct read_service *service, struct span prefix, uint64_t id,
+                            uint64_t goal, uint64_t *bound, bool *is_complete)
+{
+    struct prefix_search *search = search_of(service, prefix, id);
+    for (uint32_t steps = 0;; steps++) {
+        *bound = search->bound;
+        *is_complete = search->phase == SEARCH_DONE || search->bound <= goal;
+        if (*is_complete || (steps > 0 && query_timer_has_expired(&service->timer)))
+            return ERR_NONE;
+        if (search->phase == SEARCH_LOG)
+            TRY(search_log(service, prefix, goal, search));
+        else
+            TRY(search_keys(service, prefix, search));
+    }
+}

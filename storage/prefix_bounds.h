@@ -1,0 +1,33 @@
+/* prefix_bounds.h - finds the newest change of a prefix up to an id.
+ *
+ * A watcher has change N if its position is not below that of its prefix. Many watchers share a
+ * prefix, and a rollout asks again and again, so the results are kept; within one history they stay
+ * true. The search reads the index of the log backwards, and then, below the first change that is
+ * kept, the newest change of each key. */
+#ifndef STORAGE_PREFIX_BOUNDS_H
+#define STORAGE_PREFIX_BOUNDS_H
+
+#include "common/string_table.h"
+#include "common/err.h"
+
+struct read_service;
+
+/* A zeroed struct is empty. */
+struct prefix_bounds {
+    uint64_t history;
+    struct string_table searches; /* an id followed by a prefix */
+    struct prefix_search *at;     /* by the number of the search */
+    uint32_t capacity;
+};
+
+void prefix_bounds_close(struct prefix_bounds *bounds);
+
+/* Sets *bound such that no change of the prefix lies above it and up to `id`, which is applied. The
+ * search ends when the bound is at most `goal`. Otherwise the bound is the id of a change of the
+ * prefix, or is higher than that because trims have removed the evidence. If the timer of the
+ * service expires first, *is_complete is false, and the next call continues the search. Returns
+ * ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err prefix_bounds_find(struct read_service *service, struct span prefix, uint64_t id,
+                                     uint64_t goal, uint64_t *bound, bool *is_complete);
+
+#endif

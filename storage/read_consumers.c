@@ -1,0 +1,125 @@
+#include "storage/read_consumers.h"
+
+#include "protocol/log/terms.h"
+#include "protocol/tables/consumer_listing.h"
+
+enum { PAGE_BYTES = 1 << 20 };
+
+struct listing {
+    struct read_service *service;
+    const struct message_read_consumer_page *request;
+    struct key_prefixes readable;
+    struct bytes rows;
+    struct message_consumer_page_read *reply;
+};
+
+static bool may_read_prefix(const struct listing *listing, const struct consumer_row *row)
+{
+    return row->has_prefix && (listing->request->reads_all_keys ||
+                               key_prefixes_cover(&listing->readable, row->prefix));
+}
+
+static bool is_listed(const struct listing *listing, const struct consumer_row *row)
+{
+    const struct message_read_consumer_page *request = listing->request;
+    return span_compare(row->name, request->after) > 0 &&
+           (consumers_is_owned(row->name, request->owner) || may_read_prefix(listing, row)) &&
+           consumer_listing_matches(request->pattern, row->name);
+}
+
+/* Sets *reaches if the state at `id` includes the requested change. Below the change, that needs a
+ * prefix that the client may read, because the answer reveals when it has changed. It also needs a
+ * report in this history: after a restore, the consumer may be using changes that were lost. */
+static enum err check_state(const struct listing *listing, const struct consumer_row *row,
+                            uint64_t id, uint64_t history, bool *reaches, bool *is_complete)
+{
+    uint64_t bound = listing->request->change;
+    if (id < bound && may_read_prefix(listing, row) &&
+        history == listing->service->writer->buffer.at.history)
+        TRY(prefix_bounds_find(listing->service, row->prefix, listing->request->change, id, &bound,
+                               is_complete));
+    *reaches = id >= bound;
+    return ERR_NONE;
+}
+
+/* *state is NULL if the time was too short to decide. */
+static enum err decide(const struct listing *listing, const struct consumer_row *row,
+                       const char **state)
+{
+    bool has, has_failed = false, is_complete = true;
+    TRY(check_state(listing, row, row->position, row->history, &has, &is_complete));
+    if (!has && is_complete && row->failure.size > 0)
+        TRY(check_state(listing, row, row->failed_at, row->failure_history, &has_failed,
+                        &is_complete));
+    *state = !is_complete ? NULL : has ? "has" : has_failed ? "failed" : "behind";
+    return ERR_NONE;
+}
+
+static bool is_full(const struct listing *listing)
+{
+    const struct message_read_consumer_page *request = listing->request;
+    uint64_t count = listing->reply->count;
+    return count > 0 && (count == request->limit ||
+                         listing->rows.size >= (request->bytes > 0 ? request->bytes : PAGE_BYTES) ||
+                         query_timer_is_late(&listing->service->timer));
+}
+
+static enum err fill_page(struct listing *listing, const struct consumer_set *set)
+{
+    const struct message_read_consumer_page *request = listing->request;
+    struct span stem = consumer_listing_stem(request->pattern);
+    struct span first = span_compare(request->after, stem) > 0 ? request->after : stem;
+    for (uint32_t slot = consumer_set_seek(set, first);
+         slot < set->count && span_starts_with(set->at[slot]->name, stem); slot++) {
+        const struct consumer_row *row = set->at[slot];
+        const char *state = NULL;
+        if (!is_listed(listing, row))
+            continue;
+        if (is_full(listing))
+            return ERR_NONE;
+        if (request->change > 0)
+            TRY(decide(listing, row, &state));
+        if (request->change > 0 && state == NULL)
+            return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
+        consumer_listing_encode(row, state, &listing->rows);
+        listing->reply->count++;
+    }
+    listing->reply->at_end = true;
+    return ERR_NONE;
+}
+
+static enum err list(struct listing *listing)
+{
+    const struct message_read_consumer_page *request = listing->request;
+    const struct state_buffer *buffer = &listing->service->writer->buffer;
+    SCOPED(consumer_set) copy = {0};
+    if (listing->service->writer->lost || request->change > buffer->at.last_id)
+        return ERR_BEHIND;
+    const struct consumer_set *set = apply_tables_consumers(&buffer->tables, &copy);
+    if (!request->is_unpaged)
+        return fill_page(listing, set);
+    listing->reply->count =
+        consumer_listing_encode_unpaged(set, request->owner, request->pattern, &listing->rows);
+    return ERR_NONE;
+}
+
+bool read_consumers(struct read_service *service, uint32_t neighbour,
+                    const struct message_read_consumer_page *request)
+{
+    struct message message = {.type = MESSAGE_CONSUMER_PAGE_READ};
+    struct message_consumer_page_read *reply = &message.consumer_page_read;
+    struct listing listing = {
+        .service = service, .request = request, .readable.list = request->prefixes, .reply = reply};
+    uint64_t began_us = read_service_begin(service, request->limit_us);
+    enum err err = list(&listing);
+    if (err == ERR_NONE)
+        reply->rows = bytes_span(&listing.rows);
+    else
+        *reply = (struct message_consumer_page_read){.error = SPAN_TEXT(err_name(err))};
+    reply->ticket = request->ticket;
+    reply->last_id = service->segments->last_id;
+    reply->cpu_us = read_service_end(service, began_us, 0);
+    link_notify(service->link, neighbour, &message);
+    bytes_close(&listing.rows);
+    return err == ERR_CORRUPT;
+}

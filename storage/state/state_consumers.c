@@ -1,0 +1,69 @@
+#include "storage/state/state_consumers.h"
+
+#include "storage/file/columns.h"
+
+struct statements {
+    sqlite3_stmt *replace, *remove;
+};
+
+static void statements_close(struct statements *statements)
+{
+    sqlite3_finalize(statements->replace);
+    sqlite3_finalize(statements->remove);
+}
+
+static enum err write_row(struct store *store, const struct statements *statements,
+                          const struct consumer_update *update)
+{
+    sqlite3_stmt *statement = update->saved.size > 0 ? statements->replace : statements->remove;
+    bind_blob(statement, 1, update->name);
+    if (update->saved.size > 0)
+        bind_blob(statement, 2, update->saved);
+    return store_step(store, statement, NULL);
+}
+
+static enum err read_rows(struct store *store, sqlite3_stmt *read, struct consumer_set *set)
+{
+    bool has_row;
+    TRY(store_step(store, read, &has_row));
+    if (!has_row || column_blob(read, 0).size != 0 || column_blob(read, 1).size != sizeof(uint64_t))
+        return ERR_CORRUPT;
+    uint64_t checksum = load_u64(column_blob(read, 1).data);
+    for (;;) {
+        TRY(store_step(store, read, &has_row));
+        if (!has_row)
+            return set->checksum == checksum ? ERR_NONE : ERR_CORRUPT;
+        const struct consumer_update update = {column_blob(read, 0), column_blob(read, 1)};
+        if (set->count == CONSUMER_SET_MAX || consumer_set_apply_update(set, &update) != ERR_NONE)
+            return ERR_CORRUPT;
+    }
+}
+
+enum err state_consumers_write(struct store *store, struct span updates, uint64_t checksum)
+{
+    SCOPED(statements) statements = {0};
+    struct consumer_update update;
+    if (updates.size == 0)
+        return ERR_NONE;
+    TRY(store_run(store, "CREATE TABLE IF NOT EXISTS consumers(name BLOB PRIMARY KEY,"
+                         " row BLOB NOT NULL) STRICT, WITHOUT ROWID"));
+    TRY(store_prepare(store, "REPLACE INTO consumers VALUES(?1, ?2)", &statements.replace));
+    TRY(store_prepare(store, "DELETE FROM consumers WHERE name = ?1", &statements.remove));
+    while (consumer_set_next_update(&updates, &update))
+        TRY(write_row(store, &statements, &update));
+    update = (struct consumer_update){SPAN_TEXT(""), SPAN(&checksum, sizeof checksum)};
+    return write_row(store, &statements, &update);
+}
+
+enum err state_consumers_read(struct store *store, struct consumer_set *set)
+{
+    sqlite3_stmt *read = NULL;
+    bool exists;
+    TRY(store_has_table(store, "consumers", &exists));
+    if (!exists)
+        return ERR_NONE;
+    TRY(store_prepare(store, "SELECT name, row FROM consumers ORDER BY name", &read));
+    enum err err = read_rows(store, read, set);
+    sqlite3_finalize(read);
+    return err;
+}

@@ -1,0 +1,59 @@
+/* report_client.c - a named watch that consumer_reports.py drives, one command for each line:
+ *
+ *   next ID    waits for a synced event with at least this id
+ *   ack, fail REASON, flush
+ *
+ * It answers each with a line, which is "ok" or the name of the error.
+ *
+ * Usage: report_client ENDPOINT NAME PREFIX HOLD_S */
+#include "client/changeagent.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+#include <string.h>
+
+enum { PATIENCE_MS = 60000 };
+
+static enum ca_code wait_for_state(struct ca_watch *watch, uint64_t id)
+{
+    const struct ca_watch_event *event;
+    for (;;) {
+        enum ca_code code = ca_watch_next(watch, PATIENCE_MS, &event);
+        if (code != CA_OK || (event->kind == CA_WATCH_SYNCED && event->id >= id))
+            return code;
+    }
+}
+
+static enum ca_code run(struct ca_watch *watch, const char *line)
+{
+    if (strncmp(line, "next ", 5) == 0)
+        return wait_for_state(watch, strtoull(line + 5, NULL, 10));
+    if (strcmp(line, "flush") == 0)
+        return ca_watch_flush(watch, PATIENCE_MS);
+    if (strcmp(line, "ack") == 0)
+        ca_watch_ack(watch);
+    else
+        ca_watch_fail(watch, line + strlen("fail "));
+    return CA_OK;
+}
+
+int main(int argc, char **argv)
+{
+    struct ca *ca;
+    struct ca_watch *watch;
+    char line[1024];
+    if (argc != 5 || ca_open((const char *[]){argv[1]}, 1, NULL, &ca) != CA_OK)
+        return 2;
+    const struct ca_watch_options options = {
+        .consumer = argv[2], .prefix = argv[3], .hold_s = (uint32_t)strtoul(argv[4], NULL, 10)};
+    if (ca_watch_open(ca, &options, &watch) != CA_OK)
+        return 2;
+    while (fgets(line, sizeof line, stdin) != NULL) {
+        line[strcspn(line, "\n")] = '\0';
+        puts(run(watch, line) == CA_OK ? "ok" : ca_last_error(ca)->name);
+        fflush(stdout);
+    }
+    ca_watch_close(watch);
+    ca_close(ca);
+    return 0;
+}
