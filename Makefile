@@ -109,7 +109,7 @@ include scripts/install.mk
 
 # What several suites of scripts/test need. It is built first, because they run at the same time.
 .PHONY: test-programs
-test-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a node-library rig-programs \
+test-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a node-sqlite rig-programs \
 	$(addprefix $(OUT)/tests/,cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
 
 test:

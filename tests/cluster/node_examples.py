@@ -6,7 +6,9 @@ import subprocess
 import time
 import urllib.request
 
+from checkpointing import Maker, directory_in
 from harness import ROOT, check, put_map, read_json, status, tool, wait_for
+from node_checkpoints import need_sqlite
 from node_programs import plain_node
 from upgrade import feature_level
 
@@ -22,7 +24,7 @@ class Examples:
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
         with open(os.path.join(ROOT, "docs", "node.md"), encoding="utf-8") as file:
             texts = re.findall(r"^```js\n(.*?)^```$", file.read(), re.M | re.S)
-        for name, text in zip(("read", "flags", "watch", "follow", "outcome"), texts, strict=True):
+        for name, text in zip(("read", "flags", "watch", "follow", "checkpoint", "outcome"), texts, strict=True):
             with open(os.path.join(sandbox.dir, name + ".mjs"), "w", encoding="utf-8") as file:
                 file.write(re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))
 
@@ -128,3 +130,13 @@ def test_node_flag_service_starts_from_its_file_without_the_cluster(sandbox):
     least = time.time() - stopped
     flag = examples.ask_flag(service, "dark")
     check(flag["value"] == "on" and least - 0.01 <= flag["age"] <= time.time() - began + 0.01, "%r" % flag)
+
+
+def test_node_example_starts_from_a_checkpoint(sandbox):
+    examples = Examples(sandbox)
+    need_sqlite()
+    examples.set_lamps({"lamp/1": "on", "lamp/2": "on"})
+    examples.set_lamps({"lamp/1": None})
+    Maker(sandbox, [examples.node], "maker", directory_in(sandbox, "store")).must("checkpoint_listed")
+    output = examples.run("checkpoint")
+    check(output == "{ 'lamp/2': 'on', 'lamp/stop': 'yes' }\n", output)

@@ -11,7 +11,7 @@ $(OUT)/tests/cluster/clock.so: tests/cluster/clock.c
 	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra -Werror -fPIC -shared $< -o $@
 
 .PHONY: cluster cluster-long
-cluster cluster-long: $(OUT)/libinternal.a $(OUT)/tests/conformance/driver node-library
+cluster cluster-long: $(OUT)/libinternal.a $(OUT)/tests/conformance/driver node-sqlite
 cluster cluster-long: $(OUT)/tests/cluster/keys_client $(OUT)/tests/cluster/report_client $(OUT)/tests/rigs/disk
 cluster: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank $(OUT)/tests/cluster/clock.so
 	@tests/cluster/build-older

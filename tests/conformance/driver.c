@@ -1,4 +1,5 @@
 /* driver.c - the driver of the C library. `run` explains the commands. */
+#include "client/checkpoint.h"
 #include "common/clock.h"
 #include "common/hash.h"
 #include "tests/conformance/driver_values.h"
@@ -224,6 +225,8 @@ static enum ca_code follow(struct driver *driver, const json_t *in, json_t *out)
                                         .consumer = text(in, "consumer"),
                                         .hold_s = (uint32_t)number(in, "hold_s")};
     sha256_begin(&driver->digest);
+    if (json_is_true(json_object_get(in, "checkpoint")))
+        return ca_follow_state(driver->ca, &options, &driver->follow);
     return ca_follow_open(driver->ca, &options, &driver->follow);
 }
 
@@ -307,11 +310,13 @@ static enum ca_code take(struct driver *driver, const json_t *in, json_t *out)
         code = ca_follow_next(driver->follow, (uint32_t)(end - now), &row);
         if (code == CA_OK)
             add_row(rows, row);
+        else if (code == CA_RESET)
+            json_array_append_new(rows, json_pack("{sb}", "reset", true));
         else if (code != CA_AGAIN)
             break;
     }
     json_object_set_new(out, "cursor", json_string(ca_follow_cursor(driver->follow)));
-    return code == CA_AGAIN ? CA_OK : code;
+    return code == CA_AGAIN || code == CA_RESET ? CA_OK : code;
 }
 
 /* ---- commands -------------------------------------------------------------------------------- */

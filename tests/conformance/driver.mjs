@@ -107,7 +107,7 @@ const commands = {
     try {
       for (let left = ms; (!count || rows.length < count) && left > 0; left = end - performance.now()) {
         const change = await next(left);
-        if (change) rows.push(show(change));
+        if (change) rows.push(change.type === "reset" ? { reset: true } : show(change.change ?? change));
       }
     } catch (failed) {
       error = explain(failed);

@@ -96,6 +96,7 @@ def open_older(sandbox):
 def open_cluster(sandbox):
     """Three nodes with endpoints for keys, too, and an authority."""
     cluster = sandbox.cluster(3, start=False)
+    cluster.sandbox = sandbox
     cluster.authority = os.path.join(sandbox.dir, "ca")
     cluster.client_key = [key.decode() for key in zmq.curve_keypair()]
     run_command("authority", "new", cluster.authority)

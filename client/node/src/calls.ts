@@ -86,6 +86,12 @@ export interface FollowOptions extends Filter, CallOptions {
   hold?: number;
 }
 
+/** For a follower of the state. It takes no other filter than `tags`, and no other start than `cursor`. */
+export interface StateOptions extends Pick<FollowOptions, "tags" | "cursor" | "consumer" | "hold" | "signal"> {
+  /** Starts from a checkpoint if there is no position, or if the log cannot continue from it. */
+  checkpoint: true;
+}
+
 /** A point in the past: a number is the id of a change; a Date, or a bigint of nanoseconds, is a log time. */
 export type Point = number | Date | bigint;
 
@@ -137,7 +143,8 @@ export interface MirrorStart {
 const FILTER_NAMES = ["tags", "allTags", "noTags", "key", "prefix"];
 const RANGE_NAMES = [...FILTER_NAMES, "since", "until", "sinceTime", "untilTime"];
 const LIST_NAMES = [...RANGE_NAMES, "cursor", "before", "now", "atTime", "last", "reverse", "latest", "headersOnly", "limit", "block", "signal"];
-const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold"];
+const FOLLOW_NAMES = [...FILTER_NAMES, "since", "cursor", "now", "oldest", "signal", "consumer", "hold", "checkpoint"];
+const STATE_NAMES = ["checkpoint", "tags", "cursor", "consumer", "hold", "signal"];
 export const WRITE_NAMES = ["expect", "deadline", "ack", "write", "signal"];
 
 // ---- arguments ------------------------------------------------------------------------------------
@@ -208,8 +215,9 @@ export function checkPoint(at: unknown): Fields {
   return { time };
 }
 
-export function checkFollow(given: FollowOptions): Start {
+export function checkFollow(given: FollowOptions | StateOptions): Start {
   const fields = checkQuery("follow", given, FOLLOW_NAMES);
+  if (fields.checkpoint) checkNames("follow with a checkpoint", fields, STATE_NAMES);
   if (fields.hold && !fields.consumer) throw new UsageError("hold: it is for a consumer");
   return { tags: fields.tags ?? [], allTags: fields.all_tags ?? [], noTags: fields.no_tags ?? [], since: fields.since ?? 0,
     cursor: fields.cursor ?? "", now: fields.now ?? false, oldest: fields.oldest ?? false, consumer: fields.consumer ?? "",

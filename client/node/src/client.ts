@@ -3,7 +3,7 @@ import {
   addCount, checkCount, checkFollow, checkHistory, checkList, checkMirror, checkMs, checkPoint, checkScan, checkWatch, checkWrite,
   firstPage, nextKeys, nextKeysAt, nextPage, putRequest, toChanges, toHead, toPage, toResult, toStatus, WRITE_NAMES, type CallOptions,
   type FollowOptions, type GetOptions, type HistoryOptions, type ListOptions, type MirrorOptions, type Range, type ScanOptions,
-  type WatchOptions, type WriteOptions,
+  type StateOptions, type WatchOptions, type WriteOptions,
 } from "./calls.js";
 import { KEY_BYTES_MAX, checkNames, checkNumber, checkText } from "./codec.js";
 import { readCredentials, type Keys } from "./credentials.js";
@@ -14,6 +14,7 @@ import { Mirror } from "./mirror.js";
 import type { Fields } from "./msgpack.js";
 import { NODES_MAX, isEndpoint } from "./nodes.js";
 import { Sockets, nowMs } from "./sockets.js";
+import { StateFollower } from "./state_follower.js";
 import {
   WriteId, type Change, type Count, type Head, type NewChange, type Page, type Result, type Status, type StoredWrite, type Write,
 } from "./types.js";
@@ -312,9 +313,13 @@ export class Client {
 
   /** Gives each matching change once and in order, for ever: all from the first one on, or those after `since` or
    * `cursor`, with `now` only new ones, or with `oldest` all that the log retains. */
-  follow(options: FollowOptions = {}): Follower {
+  follow(options?: FollowOptions & { checkpoint?: false }): Follower;
+  /** Delivers the newest change of each key from a checkpoint, and then all later changes. */
+  follow(options: StateOptions): StateFollower;
+  follow(options: (FollowOptions & { checkpoint?: false }) | StateOptions = {}): Follower | StateFollower {
     const start = checkFollow(options);
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
+    if (options.checkpoint) return new StateFollower(this, (request, signal) => this.#ask(request, signal), start, options.signal);
     return new Follower(this, start, options.signal);
   }
 

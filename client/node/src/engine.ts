@@ -15,7 +15,7 @@ const DRIFT_MS = 60000;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
   head: "head_is", status: "status_is", consumers: "consumers_are", watch_keys: "watch_page", scan_at: "scan_at_is",
-  key_history: "key_history_is",
+  key_history: "key_history_is", checkpoints: "checkpoints_are",
 };
 /** Requests that older nodes do not know, with their names for an error message. */
 const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at: "a read with `at`", key_history: "history()" };
@@ -275,6 +275,7 @@ export class Engine {
     const eachOnce = attempt.count < this.nodes.length && !pinned;
     if (verb === "outcome" && failed.error === "E_OPEN") return Boolean(fields.abort);
     if (verb === "outcome" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
+    if (verb === "checkpoints" && failed.error === "E_UNKNOWN_VERB") return eachOnce;
     if (failed.error === "E_AHEAD" && NEWER_VERBS[verb]) return verb !== "watch_keys" && (fields.id ?? 0) <= this.seen;
     // It only lags, unless the position is from elsewhere.
     if (failed.error === "E_AHEAD" && verb !== "put") return !fields.cursor && (fields.since ?? 0) <= this.seen;

@@ -36,6 +36,8 @@ export interface Start {
   /** The name under which the cluster keeps the place; empty: none. */
   consumer: string;
   holdS: number;
+  /** The consumer starts here even if the cluster has a position for it. */
+  replacesStored?: boolean;
 }
 
 /** What has been returned, as a cursor from which another follower can start. */
@@ -105,6 +107,8 @@ export class FollowerCore {
   error: ChangeagentError | undefined;
   /** Called when a reply has arrived. */
   wake: () => void = () => {};
+  /** Called when a page has arrived. */
+  onPage: () => void = () => {};
   /** Of a named consumer. */
   readonly place: Place | undefined;
   #byPages: boolean;
@@ -140,6 +144,7 @@ export class FollowerCore {
     if (start.consumer) {
       this.place = new Place(engine, start.consumer, start.holdS,
         { found: (id) => this.#onPlace(id), failed: (error) => (this.error = error), wake: () => this.wake() });
+      if (start.replacesStored) this.place.begin(this.position.id());
     } else if (start.now) {
       this.#requestHead(nowMs); // ahead of the writes that the application makes next
     }
@@ -332,6 +337,7 @@ export class FollowerCore {
       this.#fromOldest = false;
       this.position.start = "";
       this.#aheadDueMs = 0;
+      this.onPage();
     });
   }
 

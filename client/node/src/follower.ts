@@ -57,6 +57,11 @@ export class Follower implements AsyncIterableIterator<Change> {
     return this.#hasChange && this.#handover!.isUnread;
   }
 
+  /** @internal */
+  onPage(callback: () => void): void {
+    this.#core.onPage = callback;
+  }
+
   // ---- the next change ----
 
   /** If the previous call lost a Promise.race(), this one returns the change that the previous one did not deliver. */

@@ -2,15 +2,16 @@
  *
  * A process writes only to a file that it has created itself and renamed into place; it then appends the keys that change.
  * The other processes read the header, and replace the file only if it falls behind their own state. */
-import { createHash, randomBytes, type Hash } from "node:crypto";
+import { createHash, type Hash } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { open, readdir, rename, rm, stat, type FileHandle } from "node:fs/promises";
-import { basename, dirname, join } from "node:path";
+import { open, rename, rm, stat, type FileHandle } from "node:fs/promises";
+import { dirname } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { historyOf } from "./codec.js";
 import type { Log } from "./engine.js";
 import { HEADER_BYTES, decodeHeader, decodeRecords, encodeHeader, encodeRecords, sha256, type Header } from "./mirror_format.js";
 import { Snapshot, type Entry } from "./snapshot.js";
+import { removeAbandoned, temporaryPath } from "./temporary.js";
 
 const CHUNK_BYTES = 256 << 10;
 /** The pause between two writes, and after one that has failed. */
@@ -19,8 +20,6 @@ const PAUSE_MS = 100, RETRY_MS = 1000;
 const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
 /** The file is rewritten when it has grown by its initial size plus this. */
 const GROWTH_BYTES = 64 << 10;
-/** A temporary file that has not been written for this long was left by a crash. */
-const ABANDONED_MS = 600000;
 /** If more keys than this have changed in one state, rewriting the file is about as fast as appending them. */
 const APPEND_KEYS_MAX = 20000;
 
@@ -163,13 +162,13 @@ export class MirrorFile {
     }
     const isFirst = this.#isFirstWrite;
     this.#isFirstWrite = false;
-    if (isFirst) await this.#removeAbandoned();
+    if (isFirst) await removeAbandoned(this.path);
     if (!this.#own && !isFirst) await this.#pause(GRACE_MS);
     if (this.#own || !(await this.#isCurrent(state, isFirst ? 0 : CONFIRMED_SLACK_MS))) await this.#replace(state);
   }
 
   async #replace(state: SavedState): Promise<void> {
-    const temporary = `${this.path}.${randomBytes(8).toString("hex")}.tmp`;
+    const temporary = temporaryPath(this.path);
     await this.#release();
     this.#own = new OwnFile(await open(temporary, "wx", 0o600), this.#prefix);
     try {
@@ -181,15 +180,6 @@ export class MirrorFile {
     this.#rejected = undefined;
     const directory = await open(dirname(this.path)).catch(() => undefined); // not every system can sync a directory
     await directory?.sync().catch(() => {}).finally(() => directory.close());
-  }
-
-  async #removeAbandoned(): Promise<void> {
-    const directory = dirname(this.path), own = basename(this.path);
-    for (const name of await readdir(directory).catch(() => [])) {
-      if (!name.startsWith(own) || !/^\.[0-9a-f]{16}\.tmp$/.test(name.slice(own.length))) continue;
-      const path = join(directory, name);
-      await stat(path).then(({ mtimeMs }) => (mtimeMs < Date.now() - ABANDONED_MS ? rm(path) : undefined)).catch(() => {});
-    }
   }
 
   #pause(ms: number): Promise<void> {

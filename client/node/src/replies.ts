@@ -26,7 +26,7 @@ const REPLY: { [name: string]: Kind } = {
   next: "text or number", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
   bytes: "number", exact: "flag", stale: "flag", head: "number", contact_ms: "number", parent: "text",
   fork_id: "number", unmet: "number", current: "number", verbs: "list", consumers: "list", endpoints: "list",
-  reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number",
+  reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number", checkpoints: "list",
 };
 const ROW: { [name: string]: Kind } = {
   ts: "time", type: "time", key: "text", tags: "list", ctype: "text", headers: "map", delete: "flag", writer: "bytes",

@@ -119,6 +119,12 @@ export type WatchEvent =
   | { readonly type: "change"; readonly change: Change }
   | { readonly type: "synced"; readonly id: number; readonly cursor: string; readonly stale: boolean };
 
+/** What a follower with `checkpoint` delivers. At "reset", discard your copy: the state at change `id` follows, and then all
+ * later changes. The rows of a checkpoint have no hash and no cursor. */
+export type StateEvent =
+  | { readonly type: "reset"; readonly id: number }
+  | { readonly type: "change"; readonly change: Change };
+
 /** What became of a write. */
 export interface Result {
   /** Of its first change; 0 with the ack "sent", which has only the identity. */

@@ -1,0 +1,103 @@
+/** Finds the newest checkpoint for some tags that is intact, and opens a copy of it. */
+import { setTimeout as sleep } from "node:timers/promises";
+import { CheckpointCopy, Unusable, type Listed } from "./checkpoint_copy.js";
+import { CheckpointFile, loadSqlite } from "./checkpoint_file.js";
+import { parseCursor } from "./codec.js";
+import { Request, type Engine } from "./engine.js";
+import { NoLeader, Refused, TimedOut } from "./errors.js";
+import type { Fields } from "./msgpack.js";
+import type { Ask } from "./watcher.js";
+
+const PAUSE_MS = 1000, PAUSE_MAX_MS = 30000;
+
+/** The log continues at `cursor`, which is after change `id`. The caller closes the file. */
+export interface Loaded {
+  file: CheckpointFile;
+  cursor: string;
+  id: number;
+}
+
+/** First those of the only tag, then those of all changes. The cluster lists the newest of each scope first. */
+function choose(list: Fields, tags: readonly string[]): Listed[] {
+  const usable: Listed[] = (list.checkpoints ?? []).filter((row: Fields | null) => row?.usable && typeof row.url === "string" &&
+    Number.isSafeInteger(row.bytes) && row.sha256 instanceof Uint8Array && parseCursor(String(row.cursor)));
+  return (tags.length === 1 ? [tags[0], "*"] : ["*"]).flatMap((scope) => usable.filter((row) => row.scope === scope));
+}
+
+export class CheckpointLoader {
+  /** The first change in the log, when the checkpoints were last listed; 0 if the servers are too old to list them. */
+  firstId = 0;
+  /** It is kept between attempts only if its download broke off. */
+  #copy: CheckpointCopy | undefined;
+
+  constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly tags: readonly string[],
+    private readonly signal: AbortSignal) {}
+
+  /** Returns undefined if none is listed. While stores fail or files are corrupt it keeps trying, because stores return and
+   * the checkpointer repairs files. */
+  async load(): Promise<Loaded | undefined> {
+    try {
+      for (let attempt = 0; ; attempt++) {
+        const listed = await this.#list(attempt);
+        if (listed?.length === 0) return undefined;
+        const loaded = listed && (await this.#loadAny(listed));
+        if (loaded) return loaded;
+        await sleep(Math.min(PAUSE_MS * 2 ** attempt, PAUSE_MAX_MS), undefined, { signal: this.signal });
+      }
+    } finally {
+      await this.#dropCopy();
+    }
+  }
+
+  /** Each further attempt asks another node, which may have a newer list. Returns undefined if none has answered. */
+  async #list(attempt: number): Promise<Listed[] | undefined> {
+    const request = new Request("checkpoints", {});
+    if (attempt > 0) request.preferred = attempt % this.engine.nodes.length;
+    try {
+      const list = await this.ask(request, this.signal);
+      this.firstId = list.first_id ?? 0;
+      return choose(list, this.tags);
+    } catch (error) {
+      if (error instanceof Refused && error.code === "E_UNKNOWN_VERB") return [];
+      if (error instanceof TimedOut || error instanceof NoLeader) return undefined;
+      throw error;
+    }
+  }
+
+  async #loadAny(candidates: readonly Listed[]): Promise<Loaded | undefined> {
+    for (const listed of candidates) {
+      try {
+        return await this.#loadOne(listed);
+      } catch (error) {
+        this.signal.throwIfAborted();
+        if (!(error instanceof Unusable)) throw error;
+        const reason = `${error.message}: ${listed.url}`;
+        this.engine.warn("checkpoint not loaded:", reason);
+        if (error.kind === "version" && listed === candidates.at(-1)) throw new Refused("E_VERSION", reason);
+        if (error.kind === "unreachable" && this.#copy!.hasGrown) break; // the rest of this one is less than all of another
+        if (error.kind !== "unreachable") await this.#dropCopy();
+      }
+    }
+    return undefined;
+  }
+
+  async #loadOne(listed: Listed): Promise<Loaded> {
+    const open = loadSqlite();
+    if (this.#copy?.listed.url !== listed.url || !this.#copy.listed.sha256.equals(listed.sha256)) await this.#dropCopy();
+    this.#copy ??= await CheckpointCopy.open(listed);
+    await this.#copy.fetch(this.engine.timeoutMs, this.signal);
+    const file = new CheckpointFile(open, this.#copy.path, this.tags, this.signal);
+    try {
+      await file.check();
+    } catch (error) {
+      file.close();
+      throw error;
+    }
+    return { file, cursor: listed.cursor, id: parseCursor(listed.cursor)!.id };
+  }
+
+  async #dropCopy(): Promise<void> {
+    await this.#copy?.close();
+    this.#copy = undefined;
+  }
+}

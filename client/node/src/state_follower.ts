@@ -1,0 +1,261 @@
+/** A follower of the state. It reads the log through a Follower. Where the log cannot continue from its position, it tells
+ * the application to reset, delivers the rows of a checkpoint, and starts another Follower after them. */
+import { randomBytes } from "node:crypto";
+import { setTimeout as sleep } from "node:timers/promises";
+import { CheckpointLoader, type Loaded } from "./checkpoint_loader.js";
+import type { Client } from "./client.js";
+import { Request } from "./engine.js";
+import { ChangeagentError, NoLeader, OutcomeOpen, TimedOut, Truncated } from "./errors.js";
+import type { Start } from "./follow.js";
+import { Follower } from "./follower.js";
+import { Handover } from "./handover.js";
+import { encode, type Fields } from "./msgpack.js";
+import { nowMs } from "./sockets.js";
+import type { StateEvent } from "./types.js";
+import type { Ask } from "./watcher.js";
+
+/** The least time between two resets. */
+const RESET_MS = 1000;
+
+type Next = IteratorResult<StateEvent, undefined>;
+type Events<Result = void> = AsyncGenerator<StateEvent, Result>;
+
+function needsReset(error: unknown): error is ChangeagentError {
+  return error instanceof Truncated || (error instanceof ChangeagentError && ["E_HISTORY", "E_AHEAD"].includes(error.code));
+}
+
+/** The events that keep a copy of the newest change of each key. It continues through trims and restores, and waits for
+ * stores that fail. A signal, close() or leaving the loop ends it without an error. */
+export class StateFollower implements AsyncIterableIterator<StateEvent> {
+  readonly #client: Client;
+  readonly #ask: Ask;
+  readonly #start: Start;
+  readonly #signal: AbortSignal | undefined;
+  readonly #onAbort = (): void => void this.close();
+  readonly #closing = new AbortController();
+  readonly #events: Events<undefined>;
+  /** Set while the log is read. */
+  #follower: Follower | undefined;
+  /** Set from the last event of a reset until the log is read: where it continues. */
+  #continuation: Start | undefined;
+  /** The cursor while there is no follower, and the one from before the last call of next(). */
+  #cursor: string;
+  #cursorBefore = "";
+  /** The result of the last call of next(), and whether that call has taken an event. */
+  #handover: Handover<StateEvent> | undefined;
+  #hasEvent = false;
+  #resetMs = -Infinity;
+  #loadedCursor = "";
+  #error: unknown;
+
+  /** @internal */
+  constructor(client: Client, ask: Ask, start: Start, signal: AbortSignal | undefined) {
+    this.#client = client;
+    this.#ask = ask;
+    this.#start = start;
+    this.#signal = signal;
+    this.#cursor = start.consumer ? "" : start.cursor; // a stored position may replace it
+    this.#events = this.#run();
+    client.followers.add(this);
+    if (signal?.aborted) void this.close();
+    else signal?.addEventListener("abort", this.#onAbort, { once: true });
+  }
+
+  /** The position after the last event that was received; store it with your data. It is empty from a reset until the last
+   * row of the checkpoint, so a program that stops in between starts with a reset again. */
+  get cursor(): string {
+    return this.#isUnreceived() ? this.#cursorBefore : (this.#follower?.cursor ?? this.#cursor);
+  }
+
+  #isUnreceived(): boolean {
+    return this.#hasEvent && this.#handover!.isUnread;
+  }
+
+  /** If the previous call lost a Promise.race(), this one returns the event that the previous one did not deliver. */
+  next(): Promise<Next> {
+    if (this.#error) return Promise.reject(this.#error);
+    if (this.#closing.signal.aborted) return this.return();
+    if (this.#handover?.isUnread) return this.#handover.offer();
+    this.#cursorBefore = this.cursor;
+    this.#hasEvent = false;
+    this.#handover = new Handover(this.#events.next());
+    return this.#handover.offer();
+  }
+
+  /** For a consumer: the last event that was received is done. */
+  ack(): void {
+    if (this.#isUnreceived()) return;
+    if (this.#continuation && this.#start.consumer && !this.#client.isClosed) this.#openLog(this.#continuation);
+    this.#follower?.ack();
+  }
+
+  async *#run(): Events<undefined> {
+    try {
+      const resumes = this.#start.cursor || (await this.#hasStoredPosition());
+      this.#closing.signal.throwIfAborted();
+      if (resumes) this.#openLog(this.#start);
+      for (;;) {
+        const cause = this.#follower && (yield* this.#readLog(this.#follower));
+        this.#closing.signal.throwIfAborted();
+        yield* this.#reset(cause);
+        this.#closing.signal.throwIfAborted();
+        if (this.#continuation) this.#openLog(this.#continuation);
+      }
+    } catch (error) {
+      if (this.#closing.signal.aborted) return undefined;
+      this.#error = error;
+      this.#stop();
+      this.#client.followers.delete(this);
+      throw error;
+    }
+  }
+
+  #deliver(event: StateEvent): StateEvent {
+    this.#closing.signal.throwIfAborted();
+    this.#hasEvent = true;
+    return event;
+  }
+
+  // ---- the log ----
+
+  #openLog(start: Start): void {
+    this.#continuation = undefined;
+    this.#follower = new Follower(this.#client, start, undefined);
+  }
+
+  /** Returns the error that makes a reset necessary, or undefined if the follower was closed. */
+  async *#readLog(follower: Follower): Events<ChangeagentError | undefined> {
+    try {
+      for (let next = await follower.next(); !next.done; next = await follower.next()) {
+        this.#hasEvent = true;
+        yield { type: "change", change: next.value };
+      }
+      return undefined;
+    } catch (error) {
+      await follower.close();
+      if (!needsReset(error)) throw error;
+      this.#cursor = follower.cursor;
+      this.#follower = undefined;
+      return error;
+    }
+  }
+
+  // ---- a reset ----
+
+  async *#reset(cause: ChangeagentError | undefined): Events {
+    const { engine } = this.#client, { tags } = this.#start, { signal } = this.#closing, isTrimmed = cause instanceof Truncated;
+    if (isTrimmed && this.#loadedCursor && this.#cursor === this.#loadedCursor)
+      engine.warn("checkpoint loaded too late:", "the log after it was trimmed in the meantime; raise every_s of the checkpointer");
+    if (cause && !isTrimmed) {
+      engine.seen = 0; // other reads must not wait for the ids of a lost history
+      await this.#removePosition();
+    }
+    await sleep(Math.max(0, this.#resetMs + RESET_MS - nowMs()), undefined, { signal });
+    const loader = new CheckpointLoader(engine, this.#ask, tags, signal), loaded = await loader.load();
+    if (!loaded) {
+      if (isTrimmed || (loader.firstId > 1 && tags.length === 0) || !(await this.#logIsComplete())) {
+        throw new Truncated("E_TRUNCATED", "the log was trimmed, and no checkpoint is listed to start from; run " +
+          "changeagent-checkpointer, or follow the log from its oldest change", undefined, { first_id: loader.firstId });
+      }
+      yield this.#beginReset(0, "");
+      return;
+    }
+    try {
+      // Another node might find the trim harmless for these tags, and let a consumer resume that has only some of the rows.
+      if (isTrimmed && tags.length > 0) await this.#removePosition();
+      yield* this.#readRows(loaded);
+    } finally {
+      loaded.file.close();
+    }
+  }
+
+  async *#readRows({ file, cursor, id }: Loaded): Events {
+    this.#loadedCursor = cursor;
+    this.#client.engine.seen = Math.max(this.#client.engine.seen, id);
+    yield this.#beginReset(id, file.lastId === 0 ? cursor : undefined);
+    for await (const change of file.changes()) {
+      const event = this.#deliver({ type: "change", change });
+      if (change.id === file.lastId) this.#continueAt(cursor);
+      yield event;
+    }
+  }
+
+  /** `cursor` is given if no rows follow. */
+  #beginReset(id: number, cursor: string | undefined): StateEvent {
+    const event = this.#deliver({ type: "reset", id });
+    this.#resetMs = nowMs();
+    this.#cursor = "";
+    if (cursor !== undefined) this.#continueAt(cursor);
+    return event;
+  }
+
+  #continueAt(cursor: string): void {
+    this.#cursor = cursor;
+    this.#continuation = { ...this.#start, cursor, replacesStored: true };
+  }
+
+  /** At a reset the application drops its rows, so a first page must show before that no match was trimmed. */
+  async #logIsComplete(): Promise<boolean> {
+    const probe = new Follower(this.#client, { ...this.#start, cursor: "", consumer: "" }, this.#closing.signal);
+    try {
+      await Promise.race([probe.next(), new Promise<void>((resolve) => probe.onPage(resolve))]);
+      return true;
+    } catch (error) {
+      if (error instanceof Truncated) return false;
+      throw error;
+    } finally {
+      await probe.close();
+    }
+  }
+
+  // ---- the stored position of a consumer ----
+
+  async #askUntilAnswered(verb: string, fields: () => Fields): Promise<Fields> {
+    for (;;) {
+      try {
+        return await this.#ask(new Request(verb, fields()), this.#closing.signal);
+      } catch (error) {
+        if (!(error instanceof TimedOut || error instanceof NoLeader || error instanceof OutcomeOpen)) throw error;
+      }
+    }
+  }
+
+  async #hasStoredPosition(): Promise<boolean> {
+    const name = this.#start.consumer;
+    if (!name) return false;
+    const { consumers } = await this.#askUntilAnswered("consumers", () => ({ consistency: "linearizable", name }));
+    return (consumers ?? []).some((row: Fields | null) => row?.name === name);
+  }
+
+  async #removePosition(): Promise<void> {
+    const name = this.#start.consumer;
+    if (!name) return;
+    await this.#askUntilAnswered("put", () => ({ txid: randomBytes(16), born: 0n, consumer: true, body: encode({ name }) }))
+      .catch(() => {}); // there is none, or storing the next position reports the same error
+  }
+
+  // ---- the end ----
+
+  /** Called when a loop is left. */
+  async return(): Promise<Next> {
+    await this.close();
+    return { value: undefined, done: true };
+  }
+
+  #stop(): void {
+    this.#signal?.removeEventListener("abort", this.#onAbort);
+    this.#closing.abort();
+  }
+
+  /** Ends the loop, and removes the copy of a checkpoint. A consumer first stores the position of the last event that is done. */
+  async close(): Promise<void> {
+    this.#stop();
+    await this.#follower?.close();
+    await this.#events.return(undefined);
+    this.#client.followers.delete(this);
+  }
+
+  [Symbol.asyncIterator](): this {
+    return this;
+  }
+}

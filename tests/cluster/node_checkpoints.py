@@ -1,0 +1,45 @@
+"""The Node library follows from a checkpoint on an HTTP server that misbehaves, after the log was trimmed."""
+import fcntl
+import functools
+import subprocess
+import threading
+from http.server import HTTPServer, SimpleHTTPRequestHandler
+
+from checkpointing import Maker, cut_log, directory_in, fill, put, wait_listed
+from harness import ROOT, Skipped, tool
+from node_programs import plain_node, run_functions
+from restoring import cursor_of
+from retention import wait_first_id
+
+
+class QuietHandler(SimpleHTTPRequestHandler):
+    def log_message(self, *_):
+        pass
+
+
+def need_sqlite():
+    if int(subprocess.check_output(["node", "-p", "parseInt(process.versions.node)"])) < 20:
+        raise Skipped("checkpoints need Node 20")
+    with open(__file__, encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
+        subprocess.run(["make", "-s", "-C", ROOT, "node-sqlite"], check=True)
+
+
+def test_node_follower_loads_a_checkpoint_from_a_bad_store(sandbox):
+    node, store, port = plain_node(sandbox), directory_in(sandbox, "store"), tool.free_ports(1)[0]
+    need_sqlite()
+    fill(node, 300)
+    cursor = cursor_of(node, 10)
+    put(node, {"key": "bytes", "data": bytes(range(256)), "type": 2 ** 62, "headers": {"nul": "\0"}}, {"key": "empty"})
+    # The checkpointer lists a file only if it can read it.
+    with HTTPServer(("127.0.0.1", port), functools.partial(QuietHandler, directory=store)) as server:
+        threading.Thread(target=server.serve_forever, args=(0.01,), daemon=True).start()
+        Maker(sandbox, [node], "maker", store, url="http://127.0.0.1:%d" % port).must("checkpoint_listed")
+        server.shutdown()
+    checkpoint = wait_listed(node)
+    put(node, {"key": "end"})
+    cut_log(node, 10)
+    wait_first_id([node], lambda first_id: first_id > 100, "a trim")
+    run_functions(sandbox, "node_checkpoints.mjs", "survivesABadStore", "explainsWhatIsWrong", api=node.places()["api"],
+                  directory=sandbox.dir, store=store, port=port, cursor=cursor, id=checkpoint["id"],
+                  rows=checkpoint["rows"])
