@@ -181,6 +181,9 @@ struct api {
     uint64_t clock_now;       /* the clocks of a majority, as last reported; 0: never */
     uint64_t clock_now_ms;    /* when that was */
     uint64_t revoked_until;   /* see revocation_floor.h */
+    uint64_t stale_since_ms;  /* of a replica; 0: it is not stale */
+    uint64_t stale_commit;    /* the commit index that a replica knew when it last had no leader */
+    uint64_t heard_age_ms;    /* contact_ms of leader_is, at log_now_ms; 0: not known */
     uint64_t contact_ms;      /* when a leader was last known */
     uint64_t behind_since_ms; /* 0: all that the leader committed is applied */
     uint64_t synced_at;       /* the first commit index that a leader reported */
@@ -431,7 +434,7 @@ bool writes_may_propose(const struct api *api);
 void writes_propose(struct api *api, struct pending_write *write);
 /* After a change of leader, of the link to it, or a restart of consensus. */
 void writes_propose_again(struct api *api);
-void writes_on_removed(struct api *api); /* this node, from the cluster */
+void writes_give_up_all(struct api *api, const char *detail); /* this node, from the cluster */
 void writes_expire(struct api *api);
 void writes_flush(struct api *api); /* sends the proposals of this turn */
 

@@ -261,12 +261,12 @@ enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message
         answer_failed(&api->state, err, NULL, &reply);
     } else if (pending->verb == MESSAGE_KEY_HISTORY) {
         reply.key_history_is = (struct message_key_history_is){
-            changes, read->at_end, read->id, read->first_id, api->state.ts, cpu_us};
+            changes, read->at_end, read->id, read->first_id, api->state.ts, cpu_us, false};
     } else {
         reply.type = MESSAGE_SCAN_AT_IS;
         reply.scan_at_is = (struct message_scan_at_is){
             changes,       read->at_end, read->next, read->id, SPAN_TEXT(api->state.history_text),
-            api->state.ts, cpu_us};
+            api->state.ts, cpu_us,       false};
     }
     finish(api, pending, &reply);
     return ERR_NONE;

@@ -22,7 +22,7 @@ static struct refusal check_watchable(const struct node_state *state)
     bool has_state = state->storage_up && state->founded && node_state_knows_history(state);
     if (state->removed)
         return REFUSED(ERR_NO_LEADER, REQUEST_REMOVED);
-    return has_state && state->leader == 0 ? ALLOWED : request_readable(state);
+    return has_state && state->leader == 0 ? ALLOWED : request_readable_stale(state, true);
 }
 
 static struct refusal read_position(const struct message_watch_keys *watch, struct read_query *out)
@@ -90,7 +90,7 @@ struct refusal key_requests_scan_at(const struct node_state *state,
     struct refusal refusal = set_page(scan->limit, REQUEST_LIMIT_DEFAULT, scan->bytes, out);
     if (refusal.err == ERR_NONE)
         refusal = request_consistency(scan->consistency, scan->max_lag_ms, out);
-    return refusal.err == ERR_NONE ? request_readable(state) : refusal;
+    return refusal.err == ERR_NONE ? request_readable_stale(state, scan->allow_stale) : refusal;
 }
 
 struct refusal key_requests_history(const struct node_state *state,
@@ -108,5 +108,5 @@ struct refusal key_requests_history(const struct node_state *state,
     struct refusal refusal = set_page(history->limit, REQUEST_LIMIT_DEFAULT, history->bytes, out);
     if (refusal.err == ERR_NONE)
         refusal = request_consistency(history->consistency, history->max_lag_ms, out);
-    return refusal.err == ERR_NONE ? request_readable(state) : refusal;
+    return refusal.err == ERR_NONE ? request_readable_stale(state, history->allow_stale) : refusal;
 }

@@ -7,6 +7,25 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+/* A replica waits before it gives up, so that an election or a restart goes unnoticed. */
+static void update_replica(struct api *api, uint64_t now)
+{
+    struct node_state *state = &api->state;
+    bool was_cut_off = state->is_cut_off;
+    state->is_stale = state->is_replica && (!state->synced || state->leader == 0 ||
+                                            state->behind_ms > REQUEST_BEHIND_MS);
+    if (!state->is_stale)
+        api->stale_since_ms = 0;
+    else if (api->stale_since_ms == 0)
+        api->stale_since_ms = now;
+    state->serves_stale = state->is_stale && now >= api->stale_since_ms + REQUEST_BEHIND_MS &&
+                          state->founded && state->applied_index >= api->stale_commit;
+    state->is_cut_off =
+        state->is_replica && state->leader == 0 && now >= api->contact_ms + REQUEST_BEHIND_MS;
+    if (state->is_cut_off && !was_cut_off)
+        writes_give_up_all(api, REQUEST_CUT_OFF);
+}
+
 void node_state_update(struct api *api)
 {
     struct node_state *state = &api->state;
@@ -20,6 +39,7 @@ void node_state_update(struct api *api)
     else if (api->behind_since_ms == 0)
         api->behind_since_ms = now;
     state->behind_ms = api->behind_since_ms > 0 ? now - api->behind_since_ms : 0;
+    update_replica(api, now);
 }
 
 enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct message *message)
@@ -52,13 +72,18 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     admin_set_drained(api, is->drained);
     span_to_string(state->role, sizeof state->role, is->role);
     state->removed = strcmp(state->role, "removed") == 0;
+    if (strcmp(state->role, "unknown") != 0)
+        state->is_replica = strcmp(state->role, "replica") == 0;
+    if (is->leader == 0)
+        api->stale_commit = is->commit_index;
+    api->heard_age_ms = is->contact_ms;
     span_to_string(state->waits_for, sizeof state->waits_for, is->waits_for);
     span_to_string(state->self, sizeof state->self, is->self);
     if (is->leader != 0)
         api->contact_ms = api->base.loop.now_ms;
     node_state_update(api);
     if (state->removed)
-        writes_on_removed(api);
+        writes_give_up_all(api, REQUEST_REMOVED);
     if (leader_changed) {
         writes_propose_again(api);
         read_barrier_retry(api);

@@ -10,8 +10,12 @@
 struct node_state {
     bool storage_up, consensus_up;
     bool disk_low, disk_full;
-    bool removed;       /* from the cluster: entries written from now on never arrive here */
-    bool synced;        /* has applied the first commit index that a leader reported */
+    bool removed; /* from the cluster: entries written from now on never arrive here */
+    bool synced;  /* has applied the first commit index that a leader reported */
+    bool is_replica;
+    bool is_stale;      /* a replica that has no leader, or has not caught up with it */
+    bool serves_stale;  /* it has been stale for a while, and has applied what it has */
+    bool is_cut_off;    /* a replica that has had no leader for a while */
     uint64_t behind_ms; /* for how long entries that the leader committed are not applied here */
     uint64_t log_now;   /* log time when the leader was last reported; 0: not known */
     uint64_t epoch;     /* grows when the leader or the link to it changes */

@@ -143,12 +143,18 @@ void reads_start_due(struct api *api)
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query)
 {
+    bool waives_lag = query->allows_stale && query->max_lag_ms > 0 && api->state.serves_stale;
+    bool needs_barrier = !waives_lag && read_barrier_is_needed(api, query);
     api->counters.reads++;
+    if (needs_barrier && api->state.is_cut_off) {
+        reply_error(api, route, request, ERR_NO_QUORUM, REQUEST_CUT_OFF);
+        return;
+    }
     struct pending_read *pending = limits_add_read(api, route, request, verb, query);
     if (pending == NULL)
         return;
     pending->poll_until_ms = query->block_ms > 0 ? now_ms(api) + query->block_ms : 0;
-    pending->query.linearizable = read_barrier_is_needed(api, query);
+    pending->query.linearizable = needs_barrier;
     /* For an id above the head, the read index tells a late node from an id that does not exist. */
     pending->needs_index = pending->query.linearizable || query->wait_for_id > api->state.last_id;
     if (!pending->needs_index) {

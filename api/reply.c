@@ -2,26 +2,29 @@
 #include "api/internal.h"
 
 static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
-                          struct span key, struct message *message)
+                          struct span key, bool is_stale, struct message *message)
 {
     message->request = request;
     if (!limits_check_reply(api, route, message))
         return false;
     if (route->keyed)
         requesters_filter(api, route, key, message);
+    bool *stale = is_stale ? message_stale_field(message) : NULL;
+    if (stale != NULL)
+        *stale = true;
     return frontend_reply(&api->frontend, route, message) && message->type != MESSAGE_FAILED;
 }
 
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
                 struct message *message)
 {
-    send_filtered(api, route, request, (struct span){0}, message);
+    send_filtered(api, route, request, (struct span){0}, api->state.is_stale, message);
 }
 
 bool reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
 {
     return send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query),
-                         message);
+                         api->state.is_stale && !pending->query.linearizable, message);
 }
 
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,

@@ -117,6 +117,8 @@ struct refusal request_put(const struct node_state *state, const struct message_
     struct refusal refusal = check_node(state);
     if (refusal.err != ERR_NONE)
         return refusal;
+    if (state->is_cut_off)
+        return REFUSED(ERR_NO_LEADER, REQUEST_CUT_OFF);
     if (state->behind_ms > REQUEST_BEHIND_MS)
         return REFUSED(ERR_BEHIND, "this node is more than 2 s behind the leader");
 #define FLAG_NAME(NAME, name, flag) ", " #flag
@@ -141,16 +143,21 @@ struct refusal request_put(const struct node_state *state, const struct message_
     return ALLOWED;
 }
 
-struct refusal request_readable(const struct node_state *state)
+struct refusal request_readable_stale(const struct node_state *state, bool allow_stale)
 {
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
-    if (!state->synced)
+    if (!state->synced && !(allow_stale && state->serves_stale))
         return REFUSED(ERR_NOT_READY, "this node has not yet caught up with a leader");
     if (!node_state_knows_history(state))
         return REFUSED(ERR_NOT_READY,
                        "this node has not applied the start of the present history yet");
     return ALLOWED;
+}
+
+struct refusal request_readable(const struct node_state *state)
+{
+    return request_readable_stale(state, false);
 }
 
 struct refusal request_consistency(struct span text, uint64_t max_lag_ms, struct read_query *out)
@@ -263,7 +270,7 @@ static struct refusal check_list_limits(const struct message_list *list)
 struct refusal request_list(const struct node_state *state, const struct message_list *list,
                             struct read_query *out)
 {
-    struct refusal refusal = request_readable(state);
+    struct refusal refusal = request_readable_stale(state, list->allow_stale);
     if (refusal.err == ERR_NONE)
         refusal = check_list_limits(list);
     if (refusal.err != ERR_NONE)
@@ -271,6 +278,7 @@ struct refusal request_list(const struct node_state *state, const struct message
     *out = (struct read_query){.block_ms = list->block_ms, .limit_us = list->limit_us};
     out->read.limit = list->limit != 0 ? list->limit : REQUEST_LIMIT_DEFAULT;
     out->read.bytes = list->bytes != 0 ? list->bytes : REQUEST_BYTES_DEFAULT;
+    out->allows_stale = list->allow_stale;
     set_range(list, out);
     refusal = set_filter(list, out);
     if (refusal.err == ERR_NONE)
@@ -284,7 +292,7 @@ struct refusal request_list(const struct node_state *state, const struct message
 struct refusal request_get(const struct node_state *state, const struct message_get *get,
                            struct read_query *out)
 {
-    struct refusal refusal = request_readable(state);
+    struct refusal refusal = request_readable_stale(state, get->allow_stale);
     if (refusal.err != ERR_NONE)
         return refusal;
     if ((get->id == 0) == (get->key.size == 0))
@@ -314,6 +322,7 @@ struct refusal request_estimate(const struct node_state *state,
         .max_lag_ms = estimate->max_lag_ms,
         .key = estimate->key,
         .prefix = estimate->prefix,
+        .allow_stale = estimate->allow_stale,
     };
     struct refusal refusal = request_list(state, &list, out);
     if (refusal.err == ERR_NONE) {
@@ -326,7 +335,7 @@ struct refusal request_estimate(const struct node_state *state,
 struct refusal request_scan(const struct node_state *state, const struct message_scan *scan,
                             struct read_query *out)
 {
-    struct refusal refusal = request_readable(state);
+    struct refusal refusal = request_readable_stale(state, scan->allow_stale);
     if (refusal.err != ERR_NONE)
         return refusal;
     if (scan->limit > REQUEST_LIMIT_MAX)

@@ -22,6 +22,8 @@ enum {
 };
 
 #define REQUEST_REMOVED "this node was removed from the cluster; ask another one"
+#define REQUEST_CUT_OFF \
+    "this replica has no contact with a leader; try again later, or at another node"
 
 /* Why a request is refused. */
 struct refusal {
@@ -48,6 +50,7 @@ struct read_query {
     uint64_t block_ms;    /* long poll: how long to wait for the first match */
     bool linearizable;    /* all that was acknowledged before must be applied here first */
     uint64_t max_lag_ms;  /* except what is at most this old; 0: no exception */
+    bool allows_stale;    /* a stale replica may ignore max_lag_ms */
     bool by_key;          /* it reads the collection; for get and scan `keys` is the query */
     bool counts_only;     /* the changes of `read` are only counted */
     bool exact;           /* counts_only: and each is read for its size */
@@ -77,6 +80,9 @@ struct refusal request_consistency(struct span text, uint64_t max_lag_ms, struct
 
 /* May this node answer reads? */
 struct refusal request_readable(const struct node_state *state);
+
+/* The same for a read with the field `allow_stale`. */
+struct refusal request_readable_stale(const struct node_state *state, bool allow_stale);
 
 /* Prints the cursor of a position in this log; returns its length. */
 size_t request_cursor(const struct node_state *state, uint64_t id, const uint8_t hash[HASH_SIZE],

@@ -363,14 +363,14 @@ void writes_expire(struct api *api)
     }
 }
 
-/* The entries with their outcomes will not reach this node any more. Another node knows them: a
+/* The entries with their outcomes will not reach this node soon. Another node knows them: a
  * retry there with the same txid gets the reply. */
-void writes_on_removed(struct api *api)
+void writes_give_up_all(struct api *api, const char *detail)
 {
     while (api->pending_writes.oldest != NULL)
-        writes_give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+        writes_give_up(api, api->pending_writes.oldest, ERR_NO_LEADER, detail);
     while (api->pending_aborts.oldest != NULL)
-        writes_give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+        writes_give_up(api, api->pending_aborts.oldest, ERR_NO_LEADER, detail);
     while (api->pending_rejections.oldest != NULL)
-        writes_give_up(api, api->pending_rejections.oldest, ERR_NO_LEADER, REQUEST_REMOVED);
+        writes_give_up(api, api->pending_rejections.oldest, ERR_NO_LEADER, detail);
 }

@@ -94,6 +94,11 @@ void ca_close(struct ca *ca); /* and its followers and watches; NULL is fine */
 /* Lends the error of the last call that failed, until the next one does. CA_AGAIN is no failure. */
 const struct ca_error *ca_last_error(const struct ca *ca);
 
+/* Returns true if the last result of a read, which includes CA_NOT_FOUND and the pages of followers
+ * and watches, came from a node that knew it may lag, such as a replica that is cut off. The handle
+ * accepts such a result only after it has tried the other nodes. */
+bool ca_stale(const struct ca *ca);
+
 /* For programs with an event loop. Call ca_poll when the descriptor is readable, and after
  * ca_wait_ms at the latest. It does all work that is due; if there is none, it first waits up to
  * wait_ms for some. It returns how much it did: wait on the descriptor only after 0. */
@@ -395,7 +400,8 @@ struct ca_status {
     uint64_t term, commit_index, applied_index, last_index, first_id, last_id, outcome_floor;
     void *processes; /* counters, a msgpack map process -> counter -> number; or NULL */
     size_t processes_size;
-    char spare[CA_SPARE];
+    uint64_t contact_ms; /* since its last contact with a leader; 0: it has one, or is too old */
+    char spare[CA_SPARE - 8];
 };
 
 /* Gives the status of the node at endpoints[slot] of ca_open; a negative slot is any node. */

@@ -9,6 +9,9 @@
  * not exist any more. */
 void seen_forget(struct ca *ca);
 
+/* Makes ca_stale return false until the next stale read. */
+void seen_forget_stale(struct ca *ca);
+
 /* Takes a put out of the pipeline, so that it neither waits for other puts nor delays them while it
  * waits for a retry. Unlike the option `spread`, this keeps the puts at one node. Call it with the
  * number of a put that has just begun, before the next ca_poll. */

@@ -27,6 +27,8 @@ static const struct option base_options[] = {
     BASE(run_dir, OPTION_PATH, NULL, 0, 0, "directory of the ipc sockets; default DATA/run"),
     BASE(name, OPTION_TEXT, "node", 0, 0, "name of this node, shown to people"),
     BASE(join, OPTION_ENDPOINT, NULL, 0, 0, "client endpoint of a node of the cluster to join"),
+    BASE(role, OPTION_TEXT, NULL, 0, 0,
+         "voter or replica (never votes); default: its present role, or voter if it is new"),
     BASE(credentials, OPTION_PATH, NULL, 0, 0,
          "credentials of this server, or a folder with HOSTNAME.cred"),
     BASE(address, OPTION_TEXT, NULL, 0, 0, "host by which other servers reach this one"),
@@ -99,6 +101,11 @@ void service_report(struct service_base *base, const char *role, const char *wai
     snprintf(line, sizeof line, "status %.16s%s%.300s\n", role,
              *waits_for != '\0' ? "; waits for: " : "", waits_for);
     notify_supervisor(base, line);
+}
+
+bool service_is_replica(const struct service_base *base)
+{
+    return base->role != NULL && strcmp(base->role, "replica") == 0;
 }
 
 int service_exit_code(enum err err)

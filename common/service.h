@@ -24,6 +24,7 @@ struct service_base {
     const char *name;           /* of the node */
     const char *log_level;
     const char *join;           /* client endpoint of a node of the cluster to join; NULL: none */
+    const char *role;           /* to join as: voter or replica; NULL: not configured */
     const char *credentials;    /* file with keys and certificate (credentials.h); NULL: none */
     const char *address;        /* of this server, for others; NULL: to be found */
     struct option_list servers; /* addresses of servers, as endpoint.h reads them */
@@ -65,6 +66,8 @@ void service_announce(struct service_base *base, const char *key, const char *va
 /* Reports how the node is to the supervisor, for `systemctl status`: its role, and what it waits
  * for, which may be empty. */
 void service_report(struct service_base *base, const char *role, const char *waits_for);
+
+bool service_is_replica(const struct service_base *base);
 
 /* The exit code for an error that ends a process. */
 int service_exit_code(enum err err);

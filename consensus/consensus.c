@@ -6,6 +6,7 @@
 #include "consensus/clone_check.h"
 #include "consensus/connections.h"
 #include "consensus/hint.h"
+#include "consensus/last_contact.h"
 #include "consensus/leader_watchers.h"
 #include "consensus/log_repair.h"
 #include "consensus/raft/raft.h"
@@ -95,6 +96,7 @@ struct consensus {
     uint64_t wall_error_ns, wall_read_ms;
     uint64_t feature_level, feature_log_ms; /* as logged last, and when */
     struct leader_watchers watchers;
+    struct last_contact contact;
     struct transfer_requests requests;
     struct checker checker;
     bool has_validators;
@@ -176,9 +178,11 @@ static void log_feature_level(struct consensus *self, const struct raft_status *
 }
 
 /* For the api, which gives clients the log time of this moment to count their deadlines from. */
-static void read_status(const struct consensus *self, struct raft_status *status)
+static void read_status(struct consensus *self, struct raft_status *status)
 {
     raft_status(self->raft, status);
+    last_contact_update(&self->contact, status, self->base.loop.now_ms);
+    status->contact_ms = last_contact_age_ms(&self->contact, self->base.loop.now_ms);
     uint64_t passed = (self->base.loop.now_ms - status->now_ms) * 1000000;
     if (status->log_now != 0)
         status->log_now += passed;
@@ -401,6 +405,8 @@ static enum err consensus_open(void *owner)
     TRY(keys_open(&self->keys, base->data));
     TRY(setup_resolve_advertise((struct setup_head *)self, self->keys.public_key));
     setup_print_self(&self->setup, self->keys.public_key, self->watchers.self);
+    last_contact_open(&self->contact, base->data, base->loop.now_ms);
+    self->setup.committed = self->contact.committed;
     TRY(setup_open_core((struct setup_head *)self, &self->keys, &self->raft));
     if (self->setup.trace != NULL)
         TRY(trace_file_open(&self->trace, self->setup.trace, self->keys.node_id, base->life));
@@ -433,6 +439,7 @@ static void consensus_close(void *owner)
     storage_link_close(&self->storage);
     peer_link_close(&self->peers);
     trace_file_close(&self->trace);
+    last_contact_close(&self->contact);
     raft_outputs_close(&self->outputs);
     raft_close(&self->raft);
     checker_close(&self->checker);

@@ -27,6 +27,7 @@ void report_leader(const struct raft_status *status, char cluster[REPORT_CLUSTER
     is->history = status->history;
     is->log_now = status->log_now;
     is->clock_now = status->clock_now;
+    is->contact_ms = status->contact_ms;
 }
 
 bool report_differs(const struct raft_status *a, const struct raft_status *b)

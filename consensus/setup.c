@@ -95,7 +95,8 @@ static bool joins(const struct setup_head *head)
 {
     const struct setup *setup = &head->setup;
     bool configured = setup->members.count > 0 || setup->expect > 0 || is_init(setup);
-    return head->base.join != NULL || (!configured && !probe_is_loopback(setup->listen));
+    return head->base.join != NULL || service_is_replica(&head->base) ||
+           (!configured && !probe_is_loopback(setup->listen));
 }
 
 static enum err read_voters(const struct setup *setup, struct raft_voter voters[OPTION_LIST_MAX],
@@ -125,6 +126,7 @@ enum err setup_open_core(const struct setup_head *head, const struct keys *keys,
         .voter_count = is_init(setup) ? 0 : setup->members.count,
         .expect = is_init(setup) ? 1 : (uint32_t)setup->expect,
         .joins = joins(head),
+        .committed = setup->committed,
         .heartbeat_ms = setup->heartbeat_ms,
         .election_min_ms = setup->election_min_ms,
         .election_max_ms = setup->election_max_ms,

@@ -13,7 +13,8 @@ struct setup {
     uint64_t found;    /* pid of the supervisor, if it creates a cluster (--init); else 0 */
     const char *trace; /* folder of the trace; NULL: none */
     bool probe;        /* only check whether a listed member is running already */
-    bool announced;    /* the supervisor knows that the cluster exists */
+    struct raft_commit_point committed; /* from last_contact.h */
+    bool announced;                     /* the supervisor knows that the cluster exists */
     char own[RAFT_ENDPOINT_MAX];
 };
 

@@ -226,7 +226,9 @@ static enum err on_hinted(void *owner, uint32_t neighbour, const struct message 
                                    message->hinted.cluster);
         return ERR_NONE;
     }
-    log_info("hints_taken", kv_u64("in_use", message->hinted.count));
+    const struct join *join = &discovery->source_join.join;
+    if (join->state != JOIN_UNKNOWN || join->reason[0] == '\0') /* else it asks again and again */
+        log_info("hints_taken", kv_u64("in_use", message->hinted.count));
     if (discovery->base.join != NULL)
         source_join_set_self(&discovery->source_join, &message->hinted);
     return ERR_NONE;

@@ -71,23 +71,26 @@ static const char *own_key(const struct join *join)
 
 void join_request(const struct join *join, char operation[JOIN_REQUEST_MAX])
 {
+    bool keeps_role = join->is_replica && !join->is_member; /* `add` means voter by default */
+    const char *role = join->role != NULL ? join->role : keeps_role ? "replica" : "";
     operation[0] = '\0';
     if (!join->members_known || (join->stays_out && join->is_removed))
         return;
     if (join->replaces[0] != '\0')
         snprintf(operation, JOIN_REQUEST_MAX, "remove key=%s", join->replaces);
     else
-        snprintf(operation, JOIN_REQUEST_MAX, "%s peer=%.*s key=%s%s%s%s%s",
+        snprintf(operation, JOIN_REQUEST_MAX, "%s peer=%.*s key=%s%s%s%s%s%s%s",
                  join->is_member ? "set" : "add", (int)join->self.endpoint_size, join->self.text,
                  own_key(join), join->name[0] != '\0' ? " name=" : "", join->name,
-                 join->api[0] != '\0' ? " api=" : "", join->api);
+                 join->api[0] != '\0' ? " api=" : "", join->api, role[0] != '\0' ? " role=" : "",
+                 role);
 }
 
 /* ---- replies -------------------------------------------------------------------------------- */
 
 /* The fields of a member that are needed here. */
 struct row {
-    struct span peer, key, name, state;
+    struct span peer, key, name, state, wish;
     uint64_t silent_ms, incarnation;
 };
 
@@ -109,6 +112,8 @@ static bool read_row(struct span *rest, struct row *row)
             row->name = value.bytes;
         else if (span_is(name.bytes, "state"))
             row->state = value.bytes;
+        else if (span_is(name.bytes, "wish"))
+            row->wish = value.bytes;
         else if (span_is(name.bytes, "silent_ms") && value.kind == WIRE_U64)
             row->silent_ms = value.number;
         else if (span_is(name.bytes, "incarnation") && value.kind == WIRE_U64)
@@ -156,6 +161,8 @@ static void read_rows(struct join *join, struct span rest)
             continue;
         }
         add_member(join, &row);
+        if (span_is(row.key, own_key(join)) || is_predecessor(join, &row))
+            join->is_replica = span_is(row.wish, "replica");
         if (span_is(row.key, own_key(join)) && row.incarnation == join->incarnation)
             join->listed = true;
         if (is_predecessor(join, &row))

@@ -25,9 +25,11 @@ struct join {
     char bootstrap[FOUND_SERVER_MAX + 1], name[JOIN_NAME_MAX + 1];
     struct found_server self;       /* "ENDPOINT KEY" */
     char api[FOUND_SERVER_MAX + 1]; /* endpoint for clients; empty: none is registered */
-    bool is_member;  /* only sets its addresses and name: a removed member is not brought back */
-    bool stays_out;  /* once it was removed with this very directory */
-    bool is_removed; /* that is so */
+    const char *role; /* voter or replica; NULL: a replica stays one, and others become voters */
+    bool is_replica;  /* the last reply lists this server as one */
+    bool is_member;   /* only sets its addresses and name: a removed member is not brought back */
+    bool stays_out;   /* once it was removed with this very directory */
+    bool is_removed;  /* that is so */
     uint64_t incarnation; /* of the data directory */
     char replaces[48];    /* key of the member that is removed first; empty: none */
     bool members_known;   /* the next request can be one for membership */

@@ -93,6 +93,7 @@ enum err source_join_open(struct source_join *source, struct service_base *base,
     source->handlers = rpc_handlers;
     source->handlers.message = on_message;
     join_begin(&source->join, base->join, base->name);
+    source->join.role = base->role;
     TRY(zmtp_socket_open(&source->socket, &source->handlers, NULL, &base->loop, source));
     TRY(conn_connect(&source->socket, &source->conn, base->join, NULL));
     loop_add_timer(&base->loop, 0, REQUEST_MS, send_request, source);
@@ -111,6 +112,10 @@ void source_join_set_self(struct source_join *source, const struct message_hinte
         return;
     if (probe_local_address(source->base->join, local, sizeof local) != ERR_NONE)
         local[0] = '\0';
-    if (join_set_self(&source->join, hinted->self, hinted->incarnation, local) != ERR_NONE)
-        handle_state(source);
+    if (join_set_self(&source->join, hinted->self, hinted->incarnation, local) == ERR_NONE)
+        return;
+    /* A member that starts while its network is down must keep running. It asks again. */
+    if (local[0] == '\0' && hinted->cluster.size > 0)
+        source->join.state = JOIN_UNKNOWN;
+    handle_state(source);
 }

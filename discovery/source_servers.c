@@ -147,6 +147,7 @@ static void begin_join(struct source_servers *source, const struct introduction_
     source->contact = decision->contact;
     join_begin(&source->join, bootstrap, source->credentials.name);
     source->join.is_member = decision->phase == INTRODUCTION_IS_MEMBER;
+    source->join.role = source->base->role;
     source->join.stays_out = true;
     source->join.incarnation = incarnation;
     find_api(source, source->join.api);

@@ -52,6 +52,7 @@ static void add_headers(struct MHD_Response *response, const struct http_reply *
     add_header(response, "Allow", reply->allow);
     add_header(response, "Location", reply->location);
     add_header(response, "Retry-After", seconds);
+    add_header(response, "Changeagent-Stale", reply->is_stale ? "true" : "");
     add_header(response, "Cache-Control", reply->etag[0] != '\0' ? "no-cache" : "no-store");
     add_header(response, "WWW-Authenticate", reply->status == HTTP_UNAUTHORIZED ? "Bearer" : "");
     add_header(response, "X-Content-Type-Options", "nosniff");

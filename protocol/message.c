@@ -512,3 +512,29 @@ enum err message_decode_fields(enum message_type type, struct span map, struct m
     out->type = type;
     return ERR_NONE;
 }
+
+bool *message_stale_field(struct message *reply)
+{
+    switch (reply->type) {
+    case MESSAGE_GET_IS:
+        return &reply->get_is.stale;
+    case MESSAGE_LIST_IS:
+        return &reply->list_is.stale;
+    case MESSAGE_SCAN_IS:
+        return &reply->scan_is.stale;
+    case MESSAGE_ESTIMATE_IS:
+        return &reply->estimate_is.stale;
+    case MESSAGE_SCAN_AT_IS:
+        return &reply->scan_at_is.stale;
+    case MESSAGE_KEY_HISTORY_IS:
+        return &reply->key_history_is.stale;
+    case MESSAGE_HEAD_IS:
+        return &reply->head_is.stale;
+    case MESSAGE_WATCH_PAGE:
+        return &reply->watch_page.stale;
+    case MESSAGE_FAILED:
+        return &reply->failed.stale;
+    default:
+        return NULL;
+    }
+}

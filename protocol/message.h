@@ -128,4 +128,7 @@ void message_encode_fields(const struct message *message, struct bytes *out);
 MUST_USE enum err message_decode_fields(enum message_type type, struct span map,
                                         struct message *out);
 
+/* Returns the field `stale` of a failure or of the reply to a read, or NULL for other messages. */
+bool *message_stale_field(struct message *reply);
+
 #endif

@@ -22,6 +22,7 @@ void command_line_fill(const struct command *command, const char *words[COMMAND_
         {"--asks-leader", command->asks_leader ? "yes" : NULL},
         {"--config", config->file},
         {"--join", config->join},
+        {"--role", config->role},
         {"--credentials", config->credentials},
         {"--address", config->address},
         {"--srv", config->srv},

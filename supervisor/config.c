@@ -39,6 +39,8 @@ static const struct option node_options[] = {
     NODE(run_dir, OPTION_PATH, NULL, "directory of the ipc sockets; default DATA/run"),
     NODE(name, OPTION_TEXT, "node", "name of this node, shown to people"),
     NODE(join, OPTION_ENDPOINT, NULL, "client endpoint of a node of the cluster to join"),
+    NODE(role, OPTION_TEXT, NULL,
+         "voter or replica (never votes); default: its present role, or voter if it is new"),
     NODE(credentials, OPTION_PATH, NULL,
          "credentials of this server, or a folder with HOSTNAME.cred"),
     NODE(address, OPTION_TEXT, NULL, "host by which other servers reach this one"),
@@ -152,7 +154,15 @@ static int take_supervisor_flags(struct config *config, int argc, char **argv)
 static enum err check_combination(const struct config *config)
 {
     const char *wrong = NULL;
-    if (config->init && config->join != NULL)
+    bool is_replica = config->role != NULL && strcmp(config->role, "replica") == 0;
+    bool can_join = config->join != NULL || config->credentials != NULL;
+    if (config->role != NULL && !is_replica && strcmp(config->role, "voter") != 0)
+        wrong = "node/role: must be voter or replica";
+    else if (is_replica && (config->init || config->restore != NULL))
+        wrong = "--init and --restore create a voter: remove --role replica";
+    else if (is_replica && !can_join && !config->show_key)
+        wrong = "--role replica needs a cluster to join: add --join, or --credentials and --server";
+    else if (config->init && config->join != NULL)
         wrong = "--init creates a cluster, --join joins one: choose one of them";
     else if (config->restore != NULL && config->restore[0] == '\0')
         wrong = "--restore needs the directory of a backup";

@@ -25,6 +25,7 @@ struct config {
     bool new_key;                             /* with show_key */
     bool show_key, init, done; /* done: after --help or --check-config there is nothing to start */
     char bin_dir[PATH_MAX];    /* directory of our own program and all others */
+    const char *role;          /* voter or replica; NULL: not configured */
 };
 
 /* Reads flags and file, and opens the log.

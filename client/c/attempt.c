@@ -168,6 +168,12 @@ void attempt_rename(struct attempt *attempt, uint64_t due_ms)
     attempt->due_ms = due_ms;
 }
 
+void attempt_repeat(struct attempt *attempt)
+{
+    attempt->state = ATTEMPT_READY;
+    attempt->same_node = true;
+}
+
 void attempt_lost(struct attempt *attempt)
 {
     if (attempt->state != ATTEMPT_SENT)

@@ -76,6 +76,9 @@ bool attempt_skip_futile_wait(struct attempt *attempt);
  * `due_ms`. */
 void attempt_rename(struct attempt *attempt, uint64_t due_ms);
 
+/* Sends a read to the same node again, immediately. */
+void attempt_repeat(struct attempt *attempt);
+
 /* The connection of the last send is lost: tries another node at once. */
 void attempt_lost(struct attempt *attempt);
 

@@ -56,6 +56,8 @@ struct client_request {
     uint64_t *retry_after_ms; /* see put_limit_wait; NULL: it waits for a quota until its timeout */
     const char *unsupported;  /* a constant that replaces the detail of E_UNSUPPORTED, or NULL */
     uint64_t older_nodes;     /* a bit for each endpoint that is too old for the request */
+    uint64_t tried_nodes;     /* a bit for each endpoint that cannot help; see stale_nodes.h */
+    bool is_for_follower;     /* it accepts stale data even if the handle's reads do not */
     bool was_supported;       /* a node has served such a request, so wait for unreachable ones */
     client_request_push *push; /* NULL unless the request allows several replies */
     client_request_done *done;
@@ -110,7 +112,9 @@ struct ca {
     uint64_t born;                        /* newest log time that a node reported; 0: none yet */
     uint64_t born_ms;                     /* when a node last reported one */
     uint64_t read_limit_us, *read_cpu_us; /* see reads_limit_time */
-    uint64_t seen; /* highest change id that this handle has written or read */
+    uint64_t seen;           /* highest change id that this handle has written or read */
+    bool is_stale;           /* the result of the last read */
+    uint64_t stale_since_ms; /* the first stale reply since the last current one; 0: none */
     uint64_t tick_due_ms, born_due_ms;
     uint64_t received_ms;         /* when the sockets were last read: later replies are no older */
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */

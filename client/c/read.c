@@ -214,6 +214,7 @@ static enum err copy_status(void *into, const struct message *reply)
         .outcome_floor = is->outcome_floor,
         .drained = is->drained,
         .ready = is->ready,
+        .contact_ms = is->contact_ms,
     };
     COPY_FIELD(status, is, node);
     COPY_FIELD(status, is, name);

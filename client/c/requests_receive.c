@@ -3,6 +3,7 @@
 #include "client/c/checkpoint_reply.h"
 #include "client/c/client.h"
 #include "client/c/older_nodes.h"
+#include "client/c/stale_nodes.h"
 
 #include "common/clock.h"
 #include "common/text.h"
@@ -347,7 +348,7 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     uint32_t send = (request->attempt.count & ~0xffu) | (reply.request & 0xff);
     if (send > request->attempt.count)
         send -= 256;
-    if (send <= request->attempt.former)
+    if (send <= request->attempt.former || stale_nodes_on_reply(ca, request, slot, send, &reply))
         return;
     if (older_nodes_is_reply(&request->message, &reply)) {
         older_nodes_on_reply(ca, request, slot, send);

@@ -6,3 +6,8 @@ void seen_forget(struct ca *ca)
 {
     ca->seen = 0;
 }
+
+void seen_forget_stale(struct ca *ca)
+{
+    ca->is_stale = false;
+}

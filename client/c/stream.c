@@ -110,7 +110,7 @@ static void on_head(struct ca *ca, struct client_request *request, const struct 
 }
 
 /* Without a stream, the node waits with its reply until there is a change. It must have a leader,
- * or it would wait for ever. */
+ * unless it is a replica and no other node can be reached (stale_nodes.h). */
 static void wait_for_match(const struct ca_follow *follow, struct client_request *request)
 {
     const struct ca_options *options = &follow->ca->options;
@@ -157,6 +157,7 @@ static void stream_request_page(struct ca_follow *follow)
     list->key = SPAN_TEXT(follow->key);
     list->prefix = SPAN_TEXT(follow->prefix);
     request->was_supported = follow->has_had_page;
+    request->is_for_follower = true;
     if (follow->topics.by_pages)
         wait_for_match(follow, request);
     request->preferred = follow->slot;

@@ -86,6 +86,7 @@ static void write_status(struct json_out *json, const char *endpoint,
     json_out_text(json, "waits_for", SPAN_TEXT(status->waits_for));
     json_out_flag(json, "drained", status->drained);
     json_out_flag(json, "ready", status->ready);
+    json_out_number(json, "contact_ms", status->contact_ms);
     write_processes(json, status);
     json_out_end(json, '}');
 }
@@ -122,6 +123,8 @@ static void print_status_row(const char *endpoint, const struct ca_status *statu
         print_cell(status->waits_for, 0);
         putchar('\n');
     }
+    if (status->contact_ms > 0 && status->cluster[0] != '\0')
+        printf("  last contact with a leader: %" PRIu64 " s ago\n", status->contact_ms / 1000);
     if (status->drained)
         printf("  drained: it leads only where nobody else can\n");
 }

@@ -41,6 +41,8 @@ void write_name_explain(const struct ca_result *result)
     else if (err_is_request_error(err))
         print_stderr("this attempt was rejected, but an earlier attempt with the same name may "
                      "have taken effect");
+    else if (error->code == CA_NO_LEADER)
+        print_stderr("the write was not done; to go on, put the same again with --write %s", name);
     else if (err != ERR_ABORTED)
         print_stderr("to go on, put the same again with --write %s", name);
     print_stderr("to see what became of it: changeagent write outcome %s", name);

@@ -179,6 +179,20 @@ bool core_votes(const struct raft *raft)
     return raft->self >= 0 && member_votes(&core_members(raft)->at[raft->self]);
 }
 
+bool core_is_replica(const struct raft *raft)
+{
+    return raft->role == ROLE_FOLLOWER && raft->self >= 0 && !core_votes(raft) &&
+           core_members(raft)->at[raft->self].now == MEMBER_REPLICA;
+}
+
+struct raft_commit_point core_replica_commit(const struct raft *raft)
+{
+    if (!core_is_replica(raft) || !raft_log_knows(&raft->log, raft->commit))
+        return (struct raft_commit_point){0};
+    return (struct raft_commit_point){core_members(raft)->history, raft->commit,
+                                      raft_log_term(&raft->log, raft->commit)};
+}
+
 int core_slot(struct raft *raft, const uint8_t key[RAFT_KEY_SIZE], const char *endpoint)
 {
     int slot = peers_add(&raft->peers, key, endpoint);

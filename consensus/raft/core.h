@@ -178,7 +178,8 @@ struct raft {
     uint64_t emitted;              /* sent to storage up to here */
     uint64_t stored;               /* durable up to here */
     uint64_t commit, commit_emitted, applied;
-    uint64_t leader_commit; /* the highest commit index that a leader has reported */
+    struct raft_commit_point known_commit; /* of a replica, from before the log was last loaded */
+    uint64_t leader_commit;                /* the highest commit index that a leader has reported */
     uint64_t leader_log_time, leader_log_time_ms; /* as the leader reported it, and when; or 0 */
     uint64_t leader_clock;                        /* cluster_clock_now() in the same report */
     struct store_mark stores[RAFT_STORES_MAX];
@@ -347,6 +348,10 @@ uint64_t core_config_index(const struct raft *raft);
 
 /* True if this node votes in the active configuration. */
 bool core_votes(const struct raft *raft);
+bool core_is_replica(const struct raft *raft);
+
+/* Returns the newest committed entry, or zero if this node is not a replica. */
+struct raft_commit_point core_replica_commit(const struct raft *raft);
 
 /* Slot of a key, known or new. If all slots are taken, a server that is not a member loses its
  * slot; -1: there is none. */

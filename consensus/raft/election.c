@@ -63,6 +63,8 @@ static void become_candidate(struct raft *raft)
 void election_pre_vote(struct raft *raft)
 {
     restart_election_soon(raft);
+    if (core_is_replica(raft)) /* it only reports that it has lost the leader */
+        core_set_leader(raft, RAFT_NOBODY);
     if (!raft->may_campaign || !core_ballot_is_durable(raft) || persist_is_blocked(raft))
         return;
     core_step_down(raft);

@@ -72,6 +72,18 @@ static bool is_alone(const struct raft *raft)
     return raft->self >= 0 && members_count(core_members(raft), MEMBER_VOTER) == 1;
 }
 
+/* The state on disk lags behind the log, and a replica may be without a leader for days. An entry
+ * with the same index and term as a committed one is that entry (Raft section 5.3). */
+static void restore_commit(struct raft *raft)
+{
+    const struct raft_commit_point *known = &raft->known_commit;
+    if (known->index > raft->commit && !raft->state_lost &&
+        known->history == core_members(raft)->history && known->index <= raft->log.last &&
+        raft_log_knows(&raft->log, known->index) &&
+        raft_log_term(&raft->log, known->index) == known->term)
+        raft->commit = known->index;
+}
+
 /* Everything is read: computes role and configuration. */
 static void finish_load(struct raft *raft)
 {
@@ -93,11 +105,12 @@ static void finish_load(struct raft *raft)
     raft->put_checks.validators = PUT_CHECKS_UNKNOWN;
     if (raft->state_lost) /* that entry is cut: storage cannot apply it */
         raft->commit_emitted = raft->commit;
-    if (raft->leader_commit < raft->commit)
-        raft->leader_commit = raft->commit;
     load_configs(raft);
     if (raft->failed)
         return;
+    restore_commit(raft);
+    if (raft->leader_commit < raft->commit)
+        raft->leader_commit = raft->commit;
     raft->role = raft->config_count > 0 ? ROLE_FOLLOWER : ROLE_BOOTSTRAP;
     raft->meet_due_ms = raft->now_ms;
     raft->dirty = true;
@@ -195,6 +208,8 @@ void load_on_fetched(struct raft *raft, const struct raft_input *in)
 
 void load_on_storage_lost(struct raft *raft, const struct raft_input *in)
 {
+    if (raft->role == ROLE_FOLLOWER)
+        raft->known_commit = core_replica_commit(raft);
     core_step_down(raft);
     core_set_leader(raft, RAFT_NOBODY);
     raft->role = ROLE_LOADING;

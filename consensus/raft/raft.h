@@ -32,6 +32,11 @@ struct raft_voter {
     const char *endpoint; /* copied; may be empty for this node */
 };
 
+/* An entry that is committed. Index 0 means none. */
+struct raft_commit_point {
+    uint64_t history, index, term;
+};
+
 /* Copied by raft_open. */
 struct raft_options {
     uint64_t node; /* id of this node, not 0 */
@@ -49,6 +54,7 @@ struct raft_options {
     uint8_t cluster[CLUSTER_ID_SIZE]; /* random; the id of the cluster, if this node creates it */
     uint64_t history;                 /* random; the same for the id of its log */
     bool joins;                       /* never creates a cluster: waits until one adds this node */
+    struct raft_commit_point committed; /* `replica_commit` of the status in an earlier run */
 };
 
 enum raft_role {
@@ -183,10 +189,13 @@ struct raft_status {
     uint64_t node, incarnation;
     uint64_t commit_index, leader_commit; /* here, and the highest that a leader has reported */
     uint64_t last_index, stored_index, applied_index;
-    uint64_t feature_level; /* applied here; 0: not known yet */
-    uint64_t log_now;       /* log time at now_ms; 0: no leader has reported it */
-    uint64_t clock_now;     /* the clocks of a majority at now_ms; 0: not known */
-    uint64_t now_ms;        /* of the last input */
+    uint64_t feature_level;                  /* applied here; 0: not known yet */
+    uint64_t log_now;                        /* log time at now_ms; 0: no leader has reported it */
+    uint64_t clock_now;                      /* the clocks of a majority at now_ms; 0: not known */
+    uint64_t now_ms;                         /* of the last input */
+    uint64_t leader_heard_ms;                /* when a leader's last message arrived */
+    uint64_t contact_ms;                     /* not set by the core: see leader_is */
+    struct raft_commit_point replica_commit; /* zero unless this node is a replica */
     bool drained;
     uint64_t disk; /* a state of DISK_IS */
     bool has_cluster;

@@ -149,6 +149,8 @@ static void describe(const struct raft *raft, uint64_t log_ahead_ms, char *text,
     else if (raft->disk == DISK_FULL || (raft->disk == DISK_LOW && raft->leader != RAFT_NOBODY))
         snprintf(text, size, "room on the disk, which is %s",
                  raft->disk == DISK_FULL ? "full" : "nearly full");
+    else if (raft->leader == RAFT_NOBODY && core_is_replica(raft))
+        snprintf(text, size, "a leader: this replica is cut off, or the voters have no majority");
     else if (raft->leader == RAFT_NOBODY)
         snprintf(text, size, "a leader: a majority of %u voters must be up", voters);
     else if (raft->role == ROLE_LEADER && raft->commit < raft->term_first)
@@ -195,6 +197,8 @@ void raft_status(const struct raft *raft, struct raft_status *status)
         .log_now = cluster_clock_log_now(raft),
         .clock_now = cluster_clock_reported(raft),
         .now_ms = raft->now_ms,
+        .leader_heard_ms = raft->leader_heard_ms,
+        .replica_commit = core_replica_commit(raft),
         .has_cluster = members->count > 0,
         .has_validators =
             raft->put_checks.validators > 0 && raft->put_checks.validators != PUT_CHECKS_UNKNOWN,

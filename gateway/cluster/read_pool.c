@@ -41,8 +41,12 @@ static bool take(struct read_pool *pool, struct fair_item *item)
 
 static void run_job(struct reader *reader, struct http_request *request)
 {
-    if (!cpu_limit_check_write(request) || request->job(request, reader))
-        http_request_resume(request);
+    if (reader->handle.ca != NULL)
+        seen_forget_stale(reader->handle.ca);
+    if (cpu_limit_check_write(request) && !request->job(request, reader))
+        return;
+    request->reply.is_stale = reader->handle.ca != NULL && ca_stale(reader->handle.ca);
+    http_request_resume(request);
 }
 
 static bool has_backlog(struct read_pool *pool, uint64_t client)

@@ -32,7 +32,8 @@ void cors_add_headers(const struct http_request *request, struct MHD_Response *r
     if (origin == NULL)
         return;
     MHD_add_response_header(response, "Access-Control-Allow-Origin", origin);
-    MHD_add_response_header(response, "Access-Control-Expose-Headers", "ETag, Retry-After");
+    MHD_add_response_header(response, "Access-Control-Expose-Headers",
+                            "ETag, Retry-After, Changeagent-Stale");
     if (request->reply.status != HTTP_NO_CONTENT)
         return;
     MHD_add_response_header(response, "Access-Control-Allow-Methods", "GET, POST, PUT, DELETE");

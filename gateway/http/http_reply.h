@@ -42,6 +42,7 @@ struct http_reply {
     char etag[32], allow[64];        /* empty: none */
     char location[128];              /* empty: none */
     bool is_page;                    /* of our own: may load our script and style */
+    bool is_stale;                   /* it was read from a node that knew it may lag */
     uint32_t retry_after;            /* seconds; 0: none */
 };
 

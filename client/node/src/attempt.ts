@@ -63,6 +63,11 @@ export class Attempt {
     return this.state === "done" || this.state === "failed";
   }
 
+  /** Whether it is still open if this send did nothing. */
+  isOpenWithout(send: number): boolean {
+    return this.staysOpen || this.#unsettled.size > (this.#unsettled.has(send) ? 1 : 0);
+  }
+
   #fail(error: string, retryable: boolean, outcome: Outcome = this.isOpen() ? "open" : "none"): void {
     Object.assign(this, { state: "failed", error, retryable, outcome });
   }

@@ -120,6 +120,11 @@ export class Client {
     await this.close();
   }
 
+  /** Whether the last result of a read came from a node that knew it may lag, such as a replica that is cut off. */
+  get stale(): boolean {
+    return this.engine.staleNodes.isStale;
+  }
+
   /** @internal */
   get isClosed(): boolean {
     return this.#closed;

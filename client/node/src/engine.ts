@@ -7,6 +7,7 @@ import type { ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 import { Node, addNodes } from "./nodes.js";
 import { decode, errorOf } from "./replies.js";
+import { StaleNodes } from "./stale.js";
 import { WriteId, type Write } from "./types.js";
 
 const HELLO_MS = 500, BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
@@ -48,6 +49,9 @@ export class Request {
   feature = "";
   /** The slots of the nodes that turned out to be too old for this request. */
   outdated: Set<number> | undefined;
+  /** See stale.ts. */
+  tried: Set<number> | undefined;
+  isForFollower = false;
   done: (request: Request, reply: Fields | undefined) => void = () => {};
 
   constructor(readonly verb: string, readonly fields: Fields) {
@@ -68,6 +72,7 @@ export type Send = [slot: number, body: Buffer];
 
 export class Engine {
   readonly nodes: Node[];
+  readonly staleNodes: StaleNodes = new StaleNodes(this);
   cluster = "";
   history = "";
   /** Highest log time, and highest id, of all replies. */
@@ -177,7 +182,13 @@ export class Engine {
     const found = this.#sends.get(reply.req ?? 0);
     if (found === undefined) return; // it has finished; this reply was late
     const { request, send } = found;
-    if (reply.verb === "failed" && reply.error === "E_UNKNOWN_VERB" && NEWER_VERBS[request.verb]) {
+    const checked = this.staleNodes.check(request, send, slot, reply);
+    if (checked === undefined) {
+      request.attempt.again();
+      this.#enqueue(request);
+    } else if (checked !== reply) {
+      this.#onFailed(request, send, checked, nowMs);
+    } else if (reply.verb === "failed" && reply.error === "E_UNKNOWN_VERB" && NEWER_VERBS[request.verb]) {
       this.#onOutdated(request, send, slot, NEWER_VERBS[request.verb]!);
     } else if (reply.verb === "failed") {
       if (reply.error === "E_UNSUPPORTED" && request.feature) reply.detail = `${needsUpgrade(request.feature)} (${reply.detail})`;

@@ -325,6 +325,7 @@ export class FollowerCore {
     const request = new Request("list", fields);
     request.patienceMs = engine.patienceMs + blockMs;
     request.preferred = this.#slot;
+    request.isForFollower = true;
     this.#ask(request, nowMs, (page) => {
       const cursor = parseCursor(page.next ?? "");
       if (cursor && !this.position.accepts(cursor.history)) {

@@ -54,6 +54,11 @@ class AsyncClient:
         finally:
             await self._session.close()
 
+    @property
+    def stale(self) -> bool:
+        """See Client.stale."""
+        return self._engine.stale_nodes.is_stale
+
     async def _run(self, call: Call[T]) -> T:
         try:
             request = next(call)

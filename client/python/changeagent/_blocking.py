@@ -60,6 +60,11 @@ class Client:
         finally:
             self._session.close()
 
+    @property
+    def stale(self) -> bool:
+        """Whether the last result of a read came from a node that knew it may lag, such as a replica that is cut off."""
+        return self._engine.stale_nodes.is_stale
+
     def _run(self, call: Call[T]) -> T:
         try:
             request = next(call)

@@ -16,6 +16,7 @@ from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, add_nodes, describe_unreach
 from ._replies import (REPLIES, decode, error_of, highest_id, is_from_older_node, is_worth_retry, needs_newer_born,
                        upgrade_needed)
 from ._request import Reply, Request, ignore
+from ._stale import StaleNodes
 
 HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
@@ -26,6 +27,7 @@ class Engine:
     def __init__(self, endpoints: Sequence[str], timeout_ms: int, patience_ms: int, log: Log) -> None:
         self.nodes = [Node(endpoint) for endpoint in endpoints]
         self.timeout_ms, self.patience_ms, self.log = timeout_ms, patience_ms, log
+        self.stale_nodes = StaleNodes(self.nodes, min(patience_ms, timeout_ms // 2), log)
         self.current = 0
         self.cluster = self.history = ""
         self.born = self.seen = 0  # highest log time, and highest id, of all replies
@@ -169,10 +171,14 @@ class Engine:
         request, send = found
         if born:
             self._born_ms = max(self._born_ms, request.sent_ms)
-        if is_from_older_node(request, reply):
+        checked = self.stale_nodes.check(request, send, slot, reply, now_ms)
+        if checked is None:
+            request.attempt.again()
+            self._enqueue(request)
+        elif is_from_older_node(request, reply):
             self._on_older_node(request, send, slot, now_ms)
-        elif verb == "failed":
-            self._on_failed(request, send, reply, now_ms)
+        elif checked["verb"] == "failed":
+            self._on_failed(request, send, checked, now_ms)
         elif verb == REPLIES[request.verb]:
             self.seen = max(self.seen, highest_id(reply))
             request.attempt.done()

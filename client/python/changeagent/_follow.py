@@ -304,7 +304,7 @@ class Follower:
             fields.update(consistency="bounded", max_lag_ms=rules.CONTACT_MS, block_ms=block_ms)
         request = Request("list", fields, self._on_page)
         request.patience_ms = self._engine.patience_ms + (block_ms if self._by_pages else 0)
-        request.preferred = self._slot
+        request.preferred, request.is_for_follower = self._slot, True
         self._engine.start(request, now_ms)
         self._request = request
 

@@ -1,13 +1,14 @@
 """One request of a client, as the engine keeps it."""
 from __future__ import annotations
 
-from typing import Any, Callable, Dict, List, Optional, Tuple
+from typing import Any, Callable, Dict, FrozenSet, List, Optional, Tuple
 
 from ._attempt import Attempt
 from .errors import Error
 from .types import Write
 
 Reply = Dict[str, Any]
+NO_SLOTS: FrozenSet[int] = frozenset()
 
 
 def ignore(_: "Request", __: Optional[Reply]) -> None:
@@ -19,7 +20,7 @@ class Request:
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
-                 "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old")
+                 "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old", "tried", "is_for_follower")
 
     def __init__(self, verb: str, fields: Reply,
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
@@ -39,6 +40,7 @@ class Request:
         self.is_plain = False                    # a put with all its fields, and with none of the settings above
         self.start_ms = self.sent_ms = 0         # the start of a plain put, and the last send
         self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
+        self.tried, self.is_for_follower = NO_SLOTS, False  # see _stale.py
 
     def write(self) -> Write:
         """Of a put, or the one whose outcome is asked for."""

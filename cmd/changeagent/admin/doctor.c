@@ -59,6 +59,8 @@ static void ask_status(struct visit *visit, uint32_t slot)
 static void ask_version(struct visit *visit, uint32_t slot)
 {
     struct ca_consumers consumers = {0};
+    if (doctor_is_cut_off(&visit->nodes[slot]))
+        return;
     if (visit->nodes[slot].code == CA_OK && ca_consumers(visit->handles[slot], &consumers) != CA_OK)
         visit->nodes[slot].is_older =
             strcmp(ca_last_error(visit->handles[slot])->name, "E_UNKNOWN_VERB") == 0;
@@ -83,7 +85,7 @@ static void ask_hash(struct visit *visit, uint32_t slot)
 static void ask_cluster(struct visit *visit)
 {
     uint32_t reference = doctor_reference(visit->nodes, visit->facts.count);
-    if (reference == visit->facts.count)
+    if (reference == visit->facts.count || doctor_is_cut_off(&visit->nodes[reference]))
         return;
     struct ca *ca = visit->handles[reference];
     if (ca_members(ca, NULL, 0, 0, 0, &visit->members) == CA_OK)

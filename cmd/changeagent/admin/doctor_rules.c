@@ -343,6 +343,17 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
             "its storage process is silent");
 }
 
+static void judge_cut_off(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    char text[200];
+    snprintf(text, sizeof text,
+             "this replica is cut off and its data is stale; its last contact with a leader was "
+             "%llu s ago",
+             (unsigned long long)node->status.contact_ms / 1000);
+    add(findings, DOCTOR_BAD, node,
+        "check the network between the sites, and that a majority of the voters is up", text);
+}
+
 static void judge_node(const struct doctor_facts *facts, const struct doctor_node *node,
                        struct doctor_findings *findings)
 {
@@ -356,7 +367,10 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
             "was removed from the cluster");
         return;
     }
-    judge_wait(facts, node, findings);
+    if (doctor_is_cut_off(node))
+        judge_cut_off(node, findings);
+    else
+        judge_wait(facts, node, findings);
     judge_clock(facts, node, findings);
     judge_counters(node, findings);
     if (node->is_older)
@@ -372,6 +386,12 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
 }
 
 /* ---- endpoints together ---------------------------------------------------------------------- */
+
+bool doctor_is_cut_off(const struct doctor_node *node)
+{
+    return node->code == CA_OK && strcmp(node->status.role, "replica") == 0 &&
+           node->status.contact_ms > 0;
+}
 
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count)
 {
@@ -418,10 +438,15 @@ static void judge_together(const struct doctor_facts *facts, struct doctor_findi
     uint32_t reference = doctor_reference(facts->nodes, facts->count);
     if (reference == facts->count)
         return;
-    for (uint32_t i = 0; i < facts->count; i++)
-        if (i != reference && facts->nodes[i].code == CA_OK)
-            judge_pair(&facts->nodes[reference], &facts->nodes[i], findings);
-    if (facts->nodes[reference].status.leader[0] == '\0')
+    bool has_voter = false;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct doctor_node *node = &facts->nodes[i];
+        has_voter = has_voter || (node->code == CA_OK && !doctor_is_cut_off(node));
+        if (i != reference && node->code == CA_OK)
+            judge_pair(&facts->nodes[reference], node, findings);
+    }
+    /* A replica cannot tell whether the voters have a leader. */
+    if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
         doctor_findings_add(findings, DOCTOR_BAD, "cluster",
                             "start the other nodes; a majority of the voters must be up",
                             "no node knows a leader, so nothing can be written");

@@ -48,6 +48,9 @@ struct doctor_facts {
     const struct ca_validators *validators;
 };
 
+/* Returns true for a replica that has no leader. */
+bool doctor_is_cut_off(const struct doctor_node *node);
+
 /* Index of the node that speaks for the cluster, and that the others are compared with: the first
  * one that knows a leader, else the first one that replies; `count` if none does. */
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count);

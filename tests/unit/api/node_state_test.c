@@ -25,7 +25,7 @@ void status_on_consensus_lost(struct api *api) {}
 void subscriptions_request_tag_heads(struct api *api) {}
 void subscriptions_resume(struct api *api) {}
 void writes_flush(struct api *api) {}
-void writes_on_removed(struct api *api) {}
+void writes_give_up_all(struct api *api, const char *detail) {}
 void writes_propose_again(struct api *api) {}
 void writes_request_outcomes(struct api *api) {}
 /* clang-format on */

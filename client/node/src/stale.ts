@@ -1,0 +1,52 @@
+/** Requests that reach a node whose data may be old, such as a replica that is cut off from its cluster. Pure.
+ *
+ * Such a node marks its replies as stale. A read goes to the other nodes first, and accepts stale data only if none of
+ * them serves it. A write fails as soon as all reachable nodes are cut off. */
+import type { Engine, Request } from "./engine.js";
+import type { Fields } from "./msgpack.js";
+
+/** The requests that have the field `allow_stale`. */
+const NEED_CONSENT = new Set(["get", "list", "scan", "estimate", "scan_at", "key_history"]);
+const TRY_OTHERS = { verb: "failed", error: "E_BEHIND", retryable: true, detail: "the node has stale data, and no other node has replied yet" };
+
+export class StaleNodes {
+  /** The result of the last read. */
+  isStale = false;
+  /** The first stale reply since the last current one. */
+  #sinceMs: number | undefined;
+
+  constructor(readonly engine: Engine) {}
+
+  /** Nodes that are still connecting count for a limited time, since they may never reply. */
+  #hasOther(request: Request): boolean {
+    const { nodes, nowMs, patienceMs, timeoutMs } = this.engine;
+    const waits = nowMs < (this.#sinceMs ??= nowMs) + Math.min(patienceMs, timeoutMs / 2);
+    return nodes.some((node, slot) => (node.state === "answers" || (waits && node.state === "unknown")) && !request.tried?.has(slot));
+  }
+
+  /** Returns the reply to use, or undefined if the request must be sent to the same node again. */
+  check(request: Request, send: number, slot: number, reply: Fields): Fields | undefined {
+    const { verb, fields } = request, isStale = Boolean(reply.stale), isResult = !reply.retryable;
+    const needsConsent = NEED_CONSENT.has(verb), isRead = needsConsent || verb === "head" || verb === "watch_keys";
+    if (!isRead && verb !== "put") return reply;
+    // A write waits for any node that may get a leader soon.
+    if (isStale || isRead) (request.tried ??= new Set()).add(slot);
+    const hasOther = isStale && this.#hasOther(request);
+    if (isResult && !isStale) this.#sinceMs = undefined;
+    if (!isRead) {
+      const givesUp = isStale && reply.error === "E_NO_LEADER" && !hasOther && !request.attempt.isOpenWithout(send);
+      return givesUp ? { ...reply, retryable: false } : reply;
+    }
+    if (isStale && (request.isForFollower || !fields.consistency)) {
+      if (isResult && hasOther && !fields.block_ms) return TRY_OTHERS; // a long poll has used up its time
+      if (!isResult && !hasOther && needsConsent && !fields.allow_stale) {
+        fields.allow_stale = true;
+        return undefined;
+      }
+    }
+    if (isResult) this.isStale = isStale;
+    if (isResult && isStale && needsConsent)
+      this.engine.warn("stale data from a replica that is cut off or behind:", this.engine.nodes[slot]!.endpoint);
+    return reply;
+  }
+}

@@ -1,0 +1,57 @@
+"""Requests that reach a node whose data may be old, such as a replica that is cut off from its cluster. Pure.
+
+Such a node marks its replies as stale. A read goes to the other nodes first, and accepts stale data only if none of
+them serves it. A write fails as soon as all reachable nodes are cut off."""
+from __future__ import annotations
+
+from typing import List, Optional
+
+from ._log import Log
+from ._nodes import ANSWERS, UNKNOWN, Node
+from ._request import Reply, Request
+
+NEED_CONSENT = ("get", "list", "scan", "estimate", "scan_at", "key_history")  # they have the field `allow_stale`
+READS = NEED_CONSENT + ("head", "watch_keys")
+TRY_OTHERS: Reply = {"verb": "failed", "error": "E_BEHIND", "retryable": True,
+                     "detail": "the node has stale data, and no other node has replied yet"}
+
+
+class StaleNodes:
+    """Nodes that are still connecting are awaited for `wait_ms`, since they may never reply."""
+
+    def __init__(self, nodes: List[Node], wait_ms: int, log: Log) -> None:
+        self._nodes, self._wait_ms, self._log = nodes, wait_ms, log
+        self._since_ms: Optional[int] = None  # the first stale reply since the last current one
+        self.is_stale = False                 # the result of the last read
+
+    def _has_other(self, request: Request, now_ms: int) -> bool:
+        self._since_ms = now_ms if self._since_ms is None else self._since_ms
+        states = (ANSWERS, UNKNOWN) if now_ms < self._since_ms + self._wait_ms else (ANSWERS,)
+        return any(node.state in states and slot not in request.tried for slot, node in enumerate(self._nodes))
+
+    def check(self, request: Request, send: int, slot: int, reply: Reply, now_ms: int) -> Optional[Reply]:
+        """Returns the reply to use, or None if the request must be sent to the same node again."""
+        is_read, is_stale, fields = request.verb in READS, bool(reply.get("stale")), request.fields
+        is_result = not reply.get("retryable")
+        if not is_read and request.verb != "put":
+            return reply
+        if is_stale or is_read:  # a write waits for any node that may get a leader soon
+            request.tried |= {slot}
+        has_other = is_stale and self._has_other(request, now_ms)
+        if is_result and not is_stale:
+            self._since_ms = None
+        if not is_read:
+            is_open = request.attempt.stays_open or bool(request.attempt.unsettled - {send})
+            gives_up = is_stale and reply.get("error") == "E_NO_LEADER" and not has_other and not is_open
+            return {**reply, "retryable": False} if gives_up else reply
+        if is_stale and (request.is_for_follower or not fields.get("consistency")):
+            if is_result and has_other and not fields.get("block_ms"):  # a long poll has used up its time
+                return TRY_OTHERS
+            if not is_result and not has_other and request.verb in NEED_CONSENT and not fields.get("allow_stale"):
+                fields["allow_stale"] = True
+                return None
+        if is_result:
+            self.is_stale = is_stale
+        if is_result and is_stale and request.verb in NEED_CONSENT:
+            self._log("stale data from a replica that is cut off or behind:", self._nodes[slot].endpoint)
+        return reply

@@ -1,0 +1,32 @@
+/* last_contact.h - when this node last heard from a leader.
+ *
+ * A replica also keeps that time and its commit point in DATA/identity/last-contact, because it may
+ * restart while no leader can tell it either. The file is never synced: an older or missing record
+ * only makes the replica look older than it is. Voters do not write it, so their consensus process
+ * never waits for a disk. */
+#ifndef CONSENSUS_LAST_CONTACT_H
+#define CONSENSUS_LAST_CONTACT_H
+
+#include "consensus/raft/raft.h"
+
+struct last_contact {
+    const char *data; /* the data directory; borrowed */
+    int fd;           /* 0: not open */
+    bool is_known, has_warned;
+    uint64_t age_ms, at_ms; /* the age of the contact at a time of the monotonic clock */
+    uint64_t saved_ms;      /* at_ms of the record in the file */
+    struct raft_commit_point committed; /* as in the file; zero if there is none */
+};
+
+/* Reads the file, if there is an intact one. */
+void last_contact_open(struct last_contact *contact, const char *data, uint64_t now_ms);
+void last_contact_close(struct last_contact *contact);
+
+/* Call it once per turn of the event loop. A failure to write is logged once. */
+void last_contact_update(struct last_contact *contact, const struct raft_status *status,
+                         uint64_t now_ms);
+
+/* Returns the time since the contact, at least 1, or 0 if it is not known. */
+uint64_t last_contact_age_ms(const struct last_contact *contact, uint64_t now_ms);
+
+#endif
