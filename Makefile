@@ -25,10 +25,14 @@ FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200
 FLAGS_pic   := $(filter-out -fPIE,$(FLAGS_plain)) -fPIC
 FLAGS_release := $(FLAGS_plain) -flto=auto
 
+# In depend mode, ccache does not run the preprocessor a second time when it misses. It knows only the files that the
+# compiler lists as dependencies, so -MD adds the system headers to them.
+export CCACHE_DEPEND := 1
+
 # The path of the checkout is kept out of the objects, so that all checkouts share the compiler cache.
 CFLAGS_ALL := -std=gnu17 -I. -D_GNU_SOURCE -pthread -Wall -Wextra -Werror -Wshadow -Wvla \
 	-Wstrict-prototypes -Wmissing-prototypes -Wpointer-arith -Wcast-qual -Wno-unused-parameter \
-	-fno-common -ffile-prefix-map=$(CURDIR)=. -MMD -MP $(FLAGS_$(VARIANT)) $(CFLAGS)
+	-fno-common -ffile-prefix-map=$(CURDIR)=. -MD -MP $(FLAGS_$(VARIANT)) $(CFLAGS)
 # Each program is linked with those that it uses.
 LIBS := -Wl,--as-needed -lczmq -lzmq -lmsgpackc -lsodium -lsqlite3 -lcurl -ljansson -lmicrohttpd -lgnutls -lpq -lm
 
@@ -81,7 +85,8 @@ $(OUT)/libinternal.a: $(foreach f,$(ARCHIVE_FOLDERS),$(call objects,$(f)))
 $(OUT)/libcommands.a: $(call objects,cmd/changeagent)
 	@rm -f $@ && ar rcs $@ $^
 
-# The status page is compiled in.
+# The status page and the schema are compiled in. The assembler reads them, which ccache cannot see.
+$(OUT)/gateway/handlers/page_files.o $(OUT)/outbox/outbox_schema.o: export CCACHE_DISABLE := 1
 $(OUT)/gateway/handlers/page_files.o: $(wildcard gateway/ui/*)
 $(OUT)/outbox/outbox_schema.o: outbox/schema.sql
 
@@ -107,10 +112,12 @@ unit-programs: $(UNIT_TESTS:%=$(OUT)/%)
 -include $(wildcard tests/*/rules.mk)
 include scripts/install.mk
 
-# What several suites of scripts/test need. It is built first, because they run at the same time.
+# What several suites of scripts/test need. It is built first, because they run at the same time. The Python library
+# is compiled once, and not by each program that a test starts.
 .PHONY: test-programs
 test-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a node-sqlite rig-programs \
 	$(addprefix $(OUT)/tests/,cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
+	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
 
 test:
 	@$(MAKE) --no-print-directory unit
