@@ -13,6 +13,8 @@
 # line numbers; add CFLAGS=-g for a debugger. The packages are built with VARIANT=release, which adds
 # link-time optimization, and so takes much longer after each edit.
 
+MAKEFLAGS += --no-builtin-rules # or make tries them on every header
+
 VARIANT ?= plain
 OUT     := build/$(VARIANT)
 CC      := $(shell command -v ccache >/dev/null 2>&1 && echo "ccache ")gcc
