@@ -243,6 +243,13 @@ class Follower:
 # ---- the sandbox of a test -----------------------------------------------------------------------
 
 
+class Cluster(tool.Cluster):
+    def leader(self, nodes=None):
+        """The base class starts a process for each node. That is left out while a request shows an election."""
+        state = status((nodes or self.nodes)[0], 0.2)
+        return None if state and not state["leader"] else super().leader(nodes)
+
+
 class Sandbox:
     """Directory, clusters, loads and processes of one test."""
 
@@ -264,7 +271,7 @@ class Sandbox:
         return full if self.long else quick
 
     def cluster(self, count=3, extra=None, start=True):
-        cluster = tool.Cluster(os.path.join(self.dir, "c%d" % len(self.clusters)))
+        cluster = Cluster(os.path.join(self.dir, "c%d" % len(self.clusters)))
         os.makedirs(cluster.base, exist_ok=True)
         self.clusters.append(cluster)
         cluster.make(count, extra)
@@ -278,7 +285,7 @@ class Sandbox:
         between = network.Network(count)
         self.networks.append(between)
         between.open()
-        cluster = tool.Cluster(os.path.join(self.dir, "c%d" % len(self.clusters)))
+        cluster = Cluster(os.path.join(self.dir, "c%d" % len(self.clusters)))
         os.makedirs(cluster.base, exist_ok=True)
         self.clusters.append(cluster)
         cluster.make(count, {"api": {"plain": "yes"}, "supervisor": {"budget": 63}}, between.homes())

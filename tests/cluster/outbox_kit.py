@@ -10,6 +10,7 @@ from harness import ROOT, Skipped, ask_until, check, tool, wait_for, wait_leader
 PROGRAMS = "/usr/lib/postgresql/15/bin/"
 PSQL = [PROGRAMS + "psql", "-X", "-A", "-t", "-q", "-v", "ON_ERROR_STOP=1"]
 AS_POSTGRES = ["setpriv", "--reuid=postgres", "--regid=postgres", "--clear-groups"]
+TEMPLATE = os.path.join(ROOT, "build", "postgresql-15-data.tar")
 RELAY = os.path.join(tool.BIN, "changeagent-outbox")
 ROW = "INSERT INTO changeagent.outbox (key, data) VALUES ('k', '%s');"
 ROWS = "INSERT INTO changeagent.outbox (data) SELECT '%s' || i FROM generate_series(1, %d) AS i;"
@@ -47,7 +48,7 @@ class Postgres:
 
     def __enter__(self):
         try:
-            self.control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "-U", "postgres")
+            self.initialize()
             with open(self.dir + "/data/pg_hba.conf", "a") as file:
                 file.write("host all all 198.18.0.0/16 trust\n")  # the networks of network.py
             self.start()
@@ -61,6 +62,16 @@ class Postgres:
         if os.path.exists(os.path.join(self.dir, "data", "postmaster.pid")):
             self.control("pg_ctl", "stop", "-m", "immediate")
         shutil.rmtree(self.dir, ignore_errors=True)
+
+    def initialize(self):
+        """Creates the data directory. initdb takes seconds, so its result is kept for the following tests."""
+        if os.path.exists(TEMPLATE):
+            subprocess.run(["tar", "-C", self.dir, "-xf", TEMPLATE], check=True)
+            return
+        self.control("initdb", "-A", "trust", "-E", "UTF8", "--no-locale", "--no-sync", "-U", "postgres")
+        partial = "%s.%d" % (TEMPLATE, os.getpid())
+        subprocess.run(["tar", "-C", self.dir, "-cf", partial, "data"], check=True)
+        os.rename(partial, TEMPLATE)
 
     def control(self, program, *words):
         with open(os.path.join(self.dir, "control.txt"), "a+") as log:
