@@ -1,7 +1,8 @@
 # make              build the programs into build/bin/
 # make help         list the targets
 # make check T=NAME  build and run one unit test, such as T=holders or T=storage/log/journal
-# make unit         all unit tests, with sanitizers
+# make unit         all unit tests, with sanitizers and segments of 8 MiB
+# make unit-long    the same with segments of the real size
 # make test         unit tests, transcripts and a short simulation; scripts/test runs every quick test
 # make tidy         check format, function lengths, layers, call cycles and words
 # make analyze      clang-tidy, flake8, mypy and eslint on the files that scripts/analyze.skip does not list
@@ -9,7 +10,7 @@
 # make docs         generate docs/{protocol-inner,metrics,gateway-routes}.md from their tables
 # make docs-check   fail if those pages are out of date
 # make clean        remove build/
-# A variant (san, tsan, cov, rig) is the same tree built elsewhere with other flags. The sanitizers get only
+# A variant (san, long, tsan, cov, rig) is the same tree built elsewhere with other flags. The sanitizers get only
 # line numbers; add CFLAGS=-g for a debugger. The packages are built with VARIANT=release, which adds
 # link-time optimization, and so takes much longer after each edit.
 
@@ -20,7 +21,8 @@ OUT     := build/$(VARIANT)
 CC      := $(shell command -v ccache >/dev/null 2>&1 && echo "ccache ")gcc
 
 FLAGS_plain := -O3 -g -D_FORTIFY_SOURCE=2 -fstack-protector-strong -fPIE
-FLAGS_san   := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+FLAGS_long  := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8
 FLAGS_tsan  := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
 FLAGS_cov   := -O0 --coverage
 FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200
@@ -60,7 +62,7 @@ PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-a
 out_of   = $(if $(and $(filter cov,$(VARIANT)),$(filter-out consensus,$(1))),build/plain,$(OUT))
 objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
-.PHONY: all programs help check test unit clean tidy analyze format docs docs-check
+.PHONY: all programs help check test unit unit-long clean tidy analyze format docs docs-check
 all: programs
 	@mkdir -p build/bin && for program in $(PROGRAMS); do cmp -s $(OUT)/bin/$$program build/bin/$$program || \
 		cp --remove-destination $(OUT)/bin/$$program build/bin/ || exit; done
@@ -107,7 +109,7 @@ $(OUT)/tests/unit/%_test: LIBS += $(if $(HAS_GOLD),-fuse-ld=gold)
 HAS_GOLD := $(shell command -v ld.gold)
 
 # Optimising the tests themselves takes longer than it saves.
-build/san/tests/unit/%.o: CFLAGS_ALL += -O0
+build/san/tests/unit/%.o build/long/tests/unit/%.o: CFLAGS_ALL += -O0
 
 unit-programs: $(UNIT_TESTS:%=$(OUT)/%)
 
@@ -129,6 +131,10 @@ test:
 unit:
 	@$(MAKE) --no-print-directory VARIANT=san unit-programs
 	@scripts/run-tests $(UNIT_TESTS:%=build/san/%)
+
+unit-long:
+	@$(MAKE) --no-print-directory VARIANT=long unit-programs
+	@scripts/run-tests $(UNIT_TESTS:%=build/long/%)
 
 CHECKED = $(filter %/$(T)_test,$(UNIT_TESTS))
 check:

@@ -9,14 +9,17 @@
 #include "protocol/log/entry.h"
 #include "storage/file/store.h"
 
-/* The same for all members of a cluster. Fault tests are built with a small value. */
+/* The same for all members of a cluster. Some tests are built with smaller values. */
 #ifndef SEGMENT_ENTRIES
 #define SEGMENT_ENTRIES 131072
+#endif
+#ifndef SEGMENT_MIB
+#define SEGMENT_MIB 64
 #endif
 
 enum {
     SEGMENT_ENTRIES_MAX = SEGMENT_ENTRIES,
-    SEGMENT_BYTES_MAX = 64 << 20, /* the record that reaches this size is the last one */
+    SEGMENT_BYTES_MAX = SEGMENT_MIB << 20, /* the record that reaches this size is the last one */
     SEGMENT_NAME_MAX = 64,
     SEGMENT_BATCH = 8,
     SEGMENT_CONFIGS_MAX = 2, /* the newest configuration, and the one before if that is truncated */

@@ -10,7 +10,7 @@
 #include <glob.h>
 #include <unistd.h>
 
-enum { BIG = 4 << 20, BIGS_A_FILE = 16 };
+enum { BIGS_A_FILE = 16, BIG = SEGMENT_BYTES_MAX / BIGS_A_FILE };
 
 struct bench {
     struct kit kit;
@@ -70,6 +70,14 @@ static inline void append(struct bench *bench, uint32_t count, uint64_t term, si
     kit_add_many(&bench->kit, count, term, body, &records);
     CHECK(write_all(&bench->journal, bytes_span(&records)) == ERR_NONE);
     bytes_close(&records);
+}
+
+/* Appends BIG records with a transaction for each, so that the first ones of a file leave its WAL.
+ */
+static inline void append_bigs(struct bench *bench, uint32_t count)
+{
+    for (uint32_t i = 0; i < count; i++)
+        append(bench, 1, 1, BIG - ENTRY_HEADER_SIZE);
 }
 
 static inline void rewind_to(struct bench *bench, uint64_t index)

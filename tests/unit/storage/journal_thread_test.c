@@ -46,7 +46,7 @@ TEST(many_stores_of_one_turn_are_answered_by_the_newest)
  * then; it must be when the next one has begun, though nothing more is said. */
 TEST(a_full_file_is_handed_over_when_the_next_one_begins)
 {
-    enum { BIG = MiB(4), BIGS_A_FILE = MiB(64) / BIG };
+    enum { BIGS_A_FILE = 16, BIG = SEGMENT_BYTES_MAX / BIGS_A_FILE };
     struct stage *stage = stage_make();
     SCOPED(bytes) records = {0};
     load(stage);

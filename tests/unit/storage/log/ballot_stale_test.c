@@ -27,7 +27,7 @@ static size_t kept(const char *dir)
 static struct bench *bench_of_three(void)
 {
     struct bench *bench = bench_make();
-    append(bench, 2 * BIGS_A_FILE + 2, 1, BIG - ENTRY_HEADER_SIZE);
+    append_bigs(bench, 2 * BIGS_A_FILE + 2);
     CHECK(journal_sync_high_water(&bench->journal) == ERR_NONE);
     CHECK(bench->journal.writer_count == FILES);
     return bench;
@@ -152,7 +152,7 @@ TEST(what_is_set_aside_is_kept_wherever_the_start_dies)
     char path[512];
     snprintf(path, sizeof path, "%s", bench->journal.writers[1]->store.path);
     bench_shut(bench);
-    kit_flip(path, (10 << 20) + 2000);
+    kit_flip(path, 5 * BIG / 2 + 2000);
     uint64_t all = changes_of(bench->kit.dir);
     CHECK(all > LAST);
     for (uint64_t n = all - LAST; n <= all; n += STRIDE)

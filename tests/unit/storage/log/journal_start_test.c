@@ -128,7 +128,7 @@ static struct bench *bench_of_three(void)
     struct bytes records = {0};
     kit_add(&bench->kit, ENTRY_BOOTSTRAP, 1, 30, &records);
     CHECK(write_all(&bench->journal, bytes_span(&records)) == ERR_NONE);
-    append(bench, 2 * BIGS_A_FILE + 2, 1, BIG - ENTRY_HEADER_SIZE);
+    append_bigs(bench, 2 * BIGS_A_FILE + 2);
     CHECK(bench->journal.writer_count == 3);
     bytes_close(&records);
     return bench;
@@ -141,7 +141,7 @@ TEST(damage_in_any_file_that_is_not_sealed_is_found_by_a_start)
     char path[512];
     path_of(bench, 1, path);
     bench_shut(bench);
-    kit_flip(path, (10 << 20) + 2000);
+    kit_flip(path, 5 * BIG / 2 + 2000);
     bench_open(bench);
     CHECK(!bench->recovery.found.may_vote);
     CHECK(bench->journal.last_index > BIGS_A_FILE + 1);
@@ -159,7 +159,7 @@ TEST(a_file_that_cannot_be_cut_is_given_up_as_a_whole)
     char path[512];
     path_of(bench, 1, path);
     bench_shut(bench);
-    kit_flip(path, 10 << 20);
+    kit_flip(path, 5 * BIG / 2);
     bench_open(bench);
     CHECK(!bench->recovery.found.may_vote);
     CHECK(bench->journal.last_index == BIGS_A_FILE + 1);

@@ -7,7 +7,7 @@
 
 #include <sys/mount.h>
 
-enum { PUT_BYTES = 3 << 20, PUTS = 23 }; /* a file is full with 64 MiB */
+enum { PUT_BYTES = SEGMENT_BYTES_MAX / 64 * 3, PUTS = 23 }; /* 22 fill a file */
 
 static struct high_water high; /* what is said to be durable */
 

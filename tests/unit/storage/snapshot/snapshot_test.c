@@ -229,7 +229,7 @@ static void expect_bases(const char *dir, uint32_t files)
 
 TEST(a_tail_of_several_files_says_in_each_what_it_goes_on_from)
 {
-    enum { BIG = 3 << 20, BIGS = 24 }; /* a file is full with 64 MiB */
+    enum { BIG = SEGMENT_BYTES_MAX / 64 * 3, BIGS = 24 }; /* 22 fill a file */
     struct kit kit = kit_make();
     struct log_kit log = {.term = KIT_TERM, .ts = made->log.ts, .last = made->log.last};
     char *text = bytes_zeroed(1, BIG + 1);
