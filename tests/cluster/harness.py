@@ -70,8 +70,10 @@ def ask_until(endpoint, verb, wanted, **fields):
     def good():
         answer = ask(endpoint, verb, 5, **fields)
         seen.append(answer)
-        check(answer is None or answer["verb"] == wanted or answer.get("retryable"), "%s: %r" % (verb, answer))
-        return answer if answer is not None and answer["verb"] == wanted else None
+        if answer is not None and answer["verb"] == wanted:  # first, because formatting a large page is slow
+            return answer
+        check(answer is None or answer.get("retryable"), "%s: %r" % (verb, answer))
+        return None
     try:
         return wait_for(wanted, 20, good, every=0.05)
     except Failed as failed:

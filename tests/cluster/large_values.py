@@ -1,6 +1,5 @@
 """Large values of keys stay in the log, and are copied into state.db when their segment is trimmed."""
 import os
-import random
 import subprocess
 
 from damage import flip, sealed_files, wait_mended
@@ -21,7 +20,7 @@ def wait_level(node):
 def put_values(node, values, numbers, size=SIZE):
     for number in numbers:
         key = "value/%03d" % number
-        values[key] = random.randbytes(size)
+        values[key] = os.urandom(size)
         write(node, {"key": key, "tags": ["values"], "headers": {"n": str(number)}, "data": values[key]})
 
 

@@ -1,7 +1,7 @@
 """Everything that a node returns from its data directory, as JSON. A fixture records it, and later releases compare."""
 import hashlib
 
-from harness import ask, ask_until, check
+from harness import Failed, ask, ask_until, check
 
 TABLES = {"holders": ["holders"], "rules": ["rules"], "clients": ["clients", "revoked"], "consumers": ["consumers"],
           "validators": ["validators"], "checkpoints": ["checkpoints"]}
@@ -51,7 +51,8 @@ def check_contains(found, wanted, path="state"):
     """A later release may add fields to a map. Everything else must be equal."""
     if isinstance(wanted, dict):
         for name, member in wanted.items():
-            check(name in found, "%s has no %s: %r" % (path, name, found))
+            if name not in found:
+                raise Failed("%s has no %s: %r" % (path, name, found))
             check_contains(found[name], member, "%s.%s" % (path, name))
     elif isinstance(wanted, list):
         check(len(found) == len(wanted), "%s has %d rows, not %d" % (path, len(found), len(wanted)))
