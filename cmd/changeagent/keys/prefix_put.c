@@ -11,10 +11,13 @@ static struct span span_of(struct ca_bytes bytes)
 }
 
 /* A deletion inherits the tags of its key. Naming them would need permission to write them. */
-static void encode_change(struct bytes *out, const struct difference *difference)
+static void encode_change(struct prefix_put *put, const struct difference *difference)
 {
     const struct ca_row *row = difference->to;
-    struct change change = {.has_key = true, .key = difference->key, .removes = row == NULL};
+    struct change change = {.has_key = true,
+                            .key = difference->key,
+                            .removes = row == NULL,
+                            .headers = put->deletion_headers};
     if (row != NULL) {
         for (uint32_t i = 0; i < row->tag_count; i++)
             change.tags.at[change.tags.count++] = span_of(row->tags[i]);
@@ -23,7 +26,7 @@ static void encode_change(struct bytes *out, const struct difference *difference
         change.headers = span_of(row->headers);
         change.data = span_of(row->data);
     }
-    change_body_add(out, &change);
+    change_body_add(&put->changes, &change);
 }
 
 /* Encodes what precedes the changes. */
@@ -41,7 +44,7 @@ static void begin_body(struct bytes *body, const struct prefix_put *put, uint64_
 void prefix_put_add(struct prefix_put *put, const struct difference *difference)
 {
     size_t before = put->changes.size;
-    encode_change(&put->changes, difference);
+    encode_change(put, difference);
     put->changes_size += put->changes.size - before;
     put->count++;
     if (!prefix_put_fits(put))

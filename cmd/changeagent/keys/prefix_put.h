@@ -9,10 +9,11 @@
 #include "cmd/changeagent/keys/differences.h"
 #include "protocol/log/change.h"
 
-/* Set `prefix` and `limits`, which are borrowed, and zero the rest. */
+/* Set the first three members, which are borrowed, and zero the rest. */
 struct prefix_put {
     const char *prefix;
     const struct change_limits *limits;
+    struct span deletion_headers; /* encoded; may be empty */
     struct bytes changes;         /* encoded; discarded when they no longer fit */
     uint64_t count, changes_size; /* of all changes that were added */
 };

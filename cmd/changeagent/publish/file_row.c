@@ -39,21 +39,6 @@ static void set_tags(struct file_row *row, const struct ca_row *current,
         add_tag(row, (struct ca_bytes){added->at[i], strlen(added->at[i])});
 }
 
-static void set_headers(struct file_row *row, bool is_executable, const char *message)
-{
-    if (is_executable || message != NULL)
-        wire_pack_map(&row->headers, (is_executable ? 1U : 0U) + (message != NULL ? 1U : 0U));
-    if (is_executable) {
-        wire_pack_text(&row->headers, SPAN_TEXT(MODE_HEADER));
-        wire_pack_text(&row->headers, SPAN_TEXT(MODE_EXECUTABLE));
-    }
-    if (message != NULL) {
-        wire_pack_text(&row->headers, SPAN_TEXT(MESSAGE_HEADER));
-        wire_pack_text(&row->headers, SPAN_TEXT(message));
-    }
-    row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
-}
-
 static bool has_foreign_header(const struct ca_row *row)
 {
     struct ca_bytes headers = row->headers, name, value;
@@ -79,6 +64,20 @@ static unsigned compare(const struct ca_row *current, const struct ca_row *row, 
     return has_foreign_header(current) ? parts | DIFFERENCE_HEADERS : parts;
 }
 
+void file_row_encode_headers(struct bytes *headers, bool is_executable, const char *message)
+{
+    if (is_executable || message != NULL)
+        wire_pack_map(headers, (is_executable ? 1U : 0U) + (message != NULL ? 1U : 0U));
+    if (is_executable) {
+        wire_pack_text(headers, SPAN_TEXT(MODE_HEADER));
+        wire_pack_text(headers, SPAN_TEXT(MODE_EXECUTABLE));
+    }
+    if (message != NULL) {
+        wire_pack_text(headers, SPAN_TEXT(MESSAGE_HEADER));
+        wire_pack_text(headers, SPAN_TEXT(message));
+    }
+}
+
 bool file_row_open(struct file_row *row, const struct source_file *file,
                    const struct ca_row *current, const struct args *args,
                    const struct change_limits *limits)
@@ -90,7 +89,8 @@ bool file_row_open(struct file_row *row, const struct source_file *file,
         row->row.ctype = current->ctype;
     }
     set_tags(row, current, &args->tags);
-    set_headers(row, file->is_executable, args->message);
+    file_row_encode_headers(&row->headers, file->is_executable, args->message);
+    row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
     row->parts = compare(current, &row->row, file->is_executable);
     if (row->parts == 0 || row->row.tag_count <= limits->tags_max)
         return true;

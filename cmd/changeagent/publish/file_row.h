@@ -14,6 +14,9 @@ struct file_row {
     struct ca_bytes tags[CHANGE_TAGS_MAX + ARGS_LIST_MAX];
 };
 
+/* Appends the headers of a published change, or nothing if it has none. `message` may be NULL. */
+void file_row_encode_headers(struct bytes *headers, bool is_executable, const char *message);
+
 /* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
  * and gets the tags and the message of the flags. Returns false if the file cannot be read or the
  * row exceeds `limits`, which is reported on stderr. */

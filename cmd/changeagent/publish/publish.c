@@ -24,6 +24,7 @@ struct publish {
     struct change_limits limits;
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
+    struct bytes deletion_headers;
     struct prefix_put *parts;
     uint32_t part_count;
     uint64_t key_count;  /* that have a file, or exist without one */
@@ -95,7 +96,9 @@ static struct prefix_put *add_part(struct publish *publish)
 {
     publish->parts = bytes_resize(publish->parts, publish->part_count + 1, sizeof *publish->parts);
     struct prefix_put *part = &publish->parts[publish->part_count++];
-    *part = (struct prefix_put){.prefix = publish->prefix, .limits = &publish->limits};
+    *part = (struct prefix_put){.prefix = publish->prefix,
+                                .limits = &publish->limits,
+                                .deletion_headers = bytes_span(&publish->deletion_headers)};
     return part;
 }
 
@@ -186,6 +189,7 @@ static int prepare(struct publish *publish)
         read_limits(publish) != CA_OK)
         return args_fail(ca_last_error(publish->ca));
     publish->id = keys->from.point.id;
+    file_row_encode_headers(&publish->deletion_headers, false, publish->args->message);
     int exit = publish->args->has_base ? check_base(publish) : EXIT_OK;
     if (exit == EXIT_OK)
         exit = plan(publish);
@@ -329,6 +333,7 @@ static void publish_close(struct publish *publish)
     for (uint32_t i = 0; i < publish->part_count; i++)
         prefix_put_close(&publish->parts[i]);
     bytes_free(publish->parts);
+    bytes_close(&publish->deletion_headers);
     differences_close(&publish->keys);
     source_tree_close(&publish->tree);
     ca_close(publish->ca);
