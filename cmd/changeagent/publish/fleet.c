@@ -1,6 +1,7 @@
 #include "cmd/changeagent/publish/fleet.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "common/clock.h"
 #include "common/err.h"
 #include "common/json_out.h"
 #include "common/time_text.h"
@@ -37,9 +38,11 @@ enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern)
         if (code != CA_OK)
             return code;
         bytes_append(&fleet->pages, &page, sizeof page);
+        /* Log time stands still while nothing is written. */
+        uint64_t now_ns = max_u64(page.now, clock_wall_ns(NULL));
         for (uint32_t i = 0; i < page.count; i++) {
             const struct ca_consumer_info *info = &page.at[i];
-            if (rollout_add(&fleet->rollout, state_of(fleet, info), info->acked, page.now))
+            if (rollout_add(&fleet->rollout, state_of(fleet, info), info->acked, now_ns))
                 bytes_append(&fleet->consumers, info, sizeof *info);
             query.after = info->name;
         }
