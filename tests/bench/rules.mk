@@ -61,6 +61,14 @@ bench-conditions: all $(OUT)/tests/bench/conditions_bench
 bench-consumers: all
 	@/usr/bin/python3 tests/bench/consumers.py
 
+# make bench-fleet        2000 named watchers, mirrors and sync; FLEET="--scale 0.01 rollout reads" for less
+$(OUT)/tests/bench/fleet_watchers: $(OUT)/tests/bench/fleet_watchers.o $(OUT)/libinternal.a
+	$(CC) $(FLAGS_$(VARIANT)) -pthread $^ $(LIBS) -o $@
+
+.PHONY: bench-fleet
+bench-fleet: all $(OUT)/tests/bench/fleet_watchers node-library
+	@/usr/bin/python3 tests/bench/fleet.py --watchers $(OUT)/tests/bench/fleet_watchers $(FLEET)
+
 # make bench-outbox       how fast rows of PostgreSQL reach the log; OUTBOX="--seconds 2 --pairs 1 --rows 100000" for less
 .PHONY: bench-outbox
 bench-outbox: all
