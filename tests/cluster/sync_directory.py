@@ -3,8 +3,8 @@ import os
 import shutil
 
 from harness import check, tool, wait_for
-from keys_kit import expect, request, try_put
-from sync_kit import PREFIX, Target, files_at, one_node, put, read_text, read_tree
+from keys_kit import expect, try_put
+from sync_kit import PREFIX, Target, files_at, one_node, put, read_text, read_tree, wait_reports_supported
 
 NOTE_RELOAD = 'echo "$CHANGEAGENT_ID $(cat "$CHANGEAGENT_DIR/a")" >> reloads'
 
@@ -150,7 +150,7 @@ def test_sync_protects_foreign_paths_and_a_version_that_has_files(sandbox):
 
 def test_sync_reports_a_failed_check_and_a_position_only_after_the_reload(sandbox):
     _, node, model = one_node(sandbox)
-    wait_for("feature level 5", 30, lambda: request(node, "consumer_page")["verb"] != "failed")
+    wait_reports_supported(node)
     target = Target(sandbox, node, "live")
 
     def wait_report(position, failure):

@@ -8,10 +8,10 @@ import time
 
 from catchup import backup
 from faults import Filler
-from harness import ROOT, Skipped, check, wait_leader
-from keys_kit import Model, trim, wait_level
+from harness import ROOT, Skipped, check, wait_for, wait_leader
+from keys_kit import Model, expect, trim, wait_level
 from restoring import restored
-from sync_kit import Target, files_at, one_node, put, read_text
+from sync_kit import Target, files_at, one_node, put, read_text, wait_reports_supported
 
 RIGS = os.environ.setdefault("RIGS", os.path.join(ROOT, "build", "plain", "tests", "rigs"))
 sys.path.append(os.path.join(ROOT, "tests", "rigs"))
@@ -90,6 +90,7 @@ def test_sync_keeps_its_state_on_a_full_disk_and_continues_by_itself(sandbox):
     _, node, model = one_node(sandbox)
     disk = os.path.join(sandbox.dir, "disk")
     sandbox.mount_tmpfs(disk, "8m")
+    wait_reports_supported(node)
     draw, targets, filler = seeded(sandbox), both(sandbox, node, disk), Filler(disk)
     put_random(model, node, draw)
     for target in targets:
@@ -106,15 +107,19 @@ def test_sync_keeps_its_state_on_a_full_disk_and_continues_by_itself(sandbox):
         targets[0].age_versions(3600)
     check_cleanup(targets[0])
     for target in targets:
-        target.start(*flags_of(target)).wait_files(files_at(model))
+        target.start("--consumer", os.path.basename(target.path), *flags_of(target)).wait_files(files_at(model))
+
+    def reports(field):
+        return [consumer.get(field) for consumer in expect(node, "consumer_page")["consumers"]]
     filler.fill()
-    put(model, node, {"large": draw.randbytes(900000), "turn": b"last"})
+    last = put(model, node, {"large": draw.randbytes(900000), "turn": b"last"})
+    wait_for("the reports of the failure", 60, lambda: reports("failed_at") == [last, last])
     for target in targets:
-        target.wait_log("retrying")
         target.check_complete(model)
     os.unlink(filler.path)
+    wait_for("the reports of the state", 60, lambda: reports("position") == [last, last])
     for target in targets:
-        target.wait_files(files_at(model))
+        check(target.check_complete(model) == last, "it has reported a state that it does not have")
         target.stop()
 
 

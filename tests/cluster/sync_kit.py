@@ -6,6 +6,7 @@ import subprocess
 
 from harness import check, tool, wait_for, wait_leader
 from keys_kit import Model, wait_level
+from retention import settings_of
 
 PREFIX = "app/"
 
@@ -13,6 +14,10 @@ PREFIX = "app/"
 def one_node(sandbox):
     cluster = sandbox.cluster(1)
     return cluster, wait_level(wait_leader(cluster.nodes)), Model()
+
+
+def wait_reports_supported(node):
+    wait_for("feature level 5", 30, lambda: settings_of(node)["cluster.feature_level"] >= 5)
 
 
 def put(model, node, files):
