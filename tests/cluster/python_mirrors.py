@@ -3,6 +3,7 @@ import asyncio
 import contextlib
 import os
 import queue
+import random
 import re
 import shutil
 import socket
@@ -13,8 +14,9 @@ import urllib.error
 import urllib.request
 
 from gateway_kit import restore_in_place
-from harness import ROOT, Skipped, check, run_tool, wait_for
+from harness import ROOT, Skipped, ask_until, check, run_tool, wait_for
 from python_kit import LIBRARY, Server, changeagent, collect_warnings, raised, run_program
+from upgrade import feature_level
 
 Change = changeagent.Change
 NOWHERE = "ipc:///nonexistent"
@@ -28,6 +30,12 @@ def stored(path, prefix="f/"):
             return dict(mirror)
         except changeagent.Error:
             return None
+
+
+def was_logged(warnings, text):
+    """Also forgets the warnings so far."""
+    found, warnings[:] = any(text in line for line in warnings), []
+    return found
 
 
 def test_python_mirror_publishes_whole_states(sandbox):
@@ -124,8 +132,9 @@ def test_python_mirror_ignores_unusable_files(sandbox):
             with client.mirror("f/", file=path) as mirror:
                 mirror.wait_for(client.put("2", key=key).id, 60)
         state = dict(mirror)
-        check(stored(path) == state and os.stat(path).st_mode & 0o777 == 0o600 and not warnings, repr(warnings))
-        check(stored(path, "g/") is None and "another prefix" in warnings.pop(), "another prefix")
+        check(stored(path) == state and os.stat(path).st_mode & 0o777 == 0o600, "the file")
+        check(not was_logged(warnings, path), "a warning about a good file")
+        check(stored(path, "g/") is None and was_logged(warnings, "another prefix"), "another prefix")
         with open(path, "rb") as file:
             good = file.read()
 
@@ -138,7 +147,7 @@ def test_python_mirror_ignores_unusable_files(sandbox):
         for at in [*range(0, len(good), sandbox.times(23, 1)), len(good) - 1]:
             for bad in (good[:at], good[:at] + bytes([good[at] ^ 1]) + good[at + 1:]):
                 write(bad)
-                check(stored(path) is None and "corrupt" in warnings.pop(), "corrupt at byte %d" % at)
+                check(stored(path) is None and was_logged(warnings, "corrupt"), "corrupt at byte %d" % at)
         with client.mirror("f/", file=path) as mirror:
             mirror.wait_ready(60)
         check(stored(path) == state, "the corrupt file was not replaced")
@@ -147,7 +156,7 @@ def test_python_mirror_ignores_unusable_files(sandbox):
         for unusable in (path + ".pipe", os.path.join(path + ".missing", "cache")):
             with client.mirror("f/", file=unusable) as mirror:
                 mirror.wait_ready(60)
-            check("cannot write" in warnings.pop() and not os.path.isfile(unusable), unusable)
+            check(was_logged(warnings, "cannot write") and not os.path.isfile(unusable), unusable)
 
     with changeagent.Client(Server(sandbox).api) as client:
         client.put("other", key="f/z")
@@ -223,6 +232,81 @@ def test_python_mirror_continues_after_fork_and_stops_when_dropped(sandbox):
         """, Server(sandbox).api, os.path.join(sandbox.dir, "cache"), seconds=90)
 
 
+def test_python_mirror_file_survives_killed_writers(sandbox):
+    sandbox.only_long("the test of a shared file")
+    server, path, warnings = Server(sandbox), os.path.join(sandbox.dir, "cache"), collect_warnings()
+    source = "import changeagent, sys, time\nm = changeagent.Client(sys.argv[1]).mirror('f/', file=sys.argv[2])\n"
+
+    def start():
+        return sandbox.run([sys.executable, "-B", "-c", source + "time.sleep(600)", server.api, path],
+                           env=dict(os.environ, PYTHONPATH=LIBRARY))
+
+    writers, states, state = [start() for _ in range(4)], {0: {}}, {}
+    with changeagent.Client(server.api) as client, changeagent.Client(NOWHERE) as offline:
+        wait_for("the file", 60, lambda: os.path.exists(path))
+        for number in range(1000):
+            changes = [Change(os.urandom(500), "f/%d" % key) if random.random() < 0.6 else
+                       Change(key="f/%d" % key, delete=True) for key in random.sample(range(200), 5)]
+            state = {**state, **{change.key: change.data for change in changes}}
+            states[client.put_many(changes).last_id] = {key: value for key, value in state.items() if value}
+            if number % 5 == 0:
+                with offline.mirror("f/", file=path) as mirror:
+                    check(mirror == states[mirror.id] and not was_logged(warnings, path), "at %d" % mirror.id)
+            if number % 25 == 0:
+                writers.pop(random.randrange(4)).kill()
+                writers.append(start())
+        wait_for("the last state", 60, lambda: stored(path) == states[max(states)])
+
+
+def test_python_named_mirror_reports_states_and_failures(sandbox):
+    server, name, warnings = Server(sandbox), "n" * 128, collect_warnings()
+    wait_for("feature level 5", 60, lambda: feature_level(server.node) >= 5)
+
+    def wait_report(**wanted):
+        def find():
+            rows = ask_until(server.api, "consumer_page", "consumer_page_is", pattern=name).get("consumers", ())
+            return next((row for row in rows if all(row.get(field) == wanted[field] for field in wanted)), None)
+        return wait_for("a report with %r" % wanted, 60, find, every=0.05)
+
+    def validate(keys):
+        if mirror.get("f/a") == b"bad":
+            raise ValueError("x" + "é" * 200)
+
+    with changeagent.Client(server.api) as client:
+        client.put("good", key="f/a")
+        mirror = client.mirror("f/", consumer=name, hold=3600)
+        mirror.on_change(validate, initial=True)
+        wait_report(position=1, prefix="f/", hold_s=3600, failure=None)
+        client.put("bad", key="f/a")
+        row = wait_report(failed_at=2, position=1)
+        check(row["failure"] == "on_change: ValueError: x" + "é" * 88 and mirror["f/a"] == b"bad", repr(row))
+        mirror.wait_for(client.put("elsewhere", key="g").id, 60)
+        mirror.close()
+        check(wait_report() == row, "a state without a change was reported")
+
+        mirror = client.mirror("f/", consumer=name)
+        wait_report(position=client.put("good", key="f/a").id, failure=None)
+        mirror.wait_for(client.put("better", key="f/a").id, 60)
+        mirror.close()  # it sends the last report without the usual pause
+        wait_report(position=5, failure=None)
+
+        for id in (1, 2):
+            with client.follow(consumer="f" * 128) as follower:
+                check(follower.next(60).id == id, "a follower with a long name")
+                follower.ack()
+    check(not [line for line in warnings if "not stored" in line], repr(warnings))
+
+
+def test_python_named_mirror_continues_if_its_reports_are_rejected(sandbox):
+    server, warnings = Server(sandbox), collect_warnings()
+    front = server.proxy({"on": "put", "do": "refuse", "fields": {"error": "E_UNSUPPORTED"}})
+    with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other:
+        mirror = other.mirror("f/", consumer="c")
+        wait_for("a warning", 60, lambda: "upgrade the servers" in "".join(warnings))
+        mirror.wait_for(client.put("1", key="f/a").id, 60)
+        check(mirror["f/a"] == b"1", "the mirror has stopped")
+
+
 class FlagService:
     """The example of the manual as it is written, under gunicorn. A hook adds the worker's pid to each response."""
 
@@ -295,3 +379,16 @@ def test_python_flag_service_of_the_manual_under_gunicorn(sandbox):
             client.put("half", key="flags/dark")
         service.wait_for(b"half")
     check(stored(os.path.join(sandbox.dir, "flags.cache"), "flags/") == {"flags/dark": b"half"}, "the shared file")
+
+
+def test_python_mirror_ages_while_its_node_has_no_leader(sandbox):
+    server = Server(sandbox)
+    front = server.proxy({"on": "watch_page", "do": "set", "fields": {"stale": True}})
+    with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other:
+        mirror = other.mirror("f/", file=os.path.join(sandbox.dir, "cache"))
+        mirror.wait_for(client.put("1", key="f/a").id, 60)
+        wait_for("the reason", 60, lambda: isinstance(mirror.error, changeagent.NoLeader))
+        check(mirror["f/a"] == b"1" and mirror.age == float("inf"), "a stale state has the age %f" % mirror.age)
+        front.faults.rules = []
+        mirror.wait_for(client.put("2", key="f/a").id, 60)
+        wait_for("a confirmation", 60, lambda: mirror.age < 60 and mirror.error is None)

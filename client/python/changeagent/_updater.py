@@ -5,6 +5,7 @@ be started again in a child process."""
 from __future__ import annotations
 
 import atexit
+import contextlib
 import logging
 import os
 import threading
@@ -188,7 +189,7 @@ class Updater:
             while not self.is_stopped:
                 self._waiter.ready, now = False, clock_ms()
                 hurry_ms = min((due for id, due in list(self._waiters.values()) if id > self.state.id), default=NEVER)
-                if now >= hurry_ms:
+                if now >= hurry_ms and watcher.is_waiting():
                     watcher.hurry(POLL_MS)
                 events = watcher.take(now)
                 if events or self._has_newcomers():
@@ -228,7 +229,7 @@ class Updater:
             for _ in range(2):  # the one in flight, and a newer one
                 reporter.finish(session.engine, clock_ms())
                 while (reporter.request is not None and clock_ms() < end_ms
-                       and any(node.state == ANSWERS for node in session.engine.nodes)):
+                       and any(node.up for node in session.engine.nodes)):
                     session.loop.wait(Waiter(), clock_ms() + 2, session.work)
 
     def _connect_and_watch(self) -> None:
@@ -237,7 +238,8 @@ class Updater:
         reporter = None if self._consumer is None else Reporter(self._consumer)
         self._session = session
         try:
-            self._watch(session, reporter)
+            with contextlib.suppress(Abandoned):
+                self._watch(session, reporter)
             if reporter is not None:
                 self._send_last_report(session, reporter)
         finally:
