@@ -62,7 +62,7 @@ class Client:
 
     @property
     def stale(self) -> bool:
-        """Whether the last result of a read came from a node that knew it may lag, such as a replica that is cut off."""
+        """Whether the last read was answered by a node that knew it may lag, such as a replica that is cut off."""
         return self._engine.stale_nodes.is_stale
 
     def _run(self, call: Call[T]) -> T:
