@@ -4,6 +4,7 @@ import itertools
 import random
 from collections import namedtuple
 
+import copies
 import events
 import key_events
 import programs
@@ -69,6 +70,12 @@ CREDENTIALS = {
                           lambda change: change.key.startswith(KEY_PREFIX)),
 }
 
+COPIES = {
+    "Python mirror": functools.partial(copies.Mirror, command=programs.python_mirror),
+    "Node mirror": functools.partial(copies.Mirror, command=programs.node_mirror),
+    "sync": copies.SyncDirectory,
+    "sync --sqlite": copies.SyncFile,
+}
 WATCHERS = {
     "none": None,
     "Python, pages of 1": functools.partial(watchers.Stepped, page_size=1),
@@ -77,6 +84,7 @@ WATCHERS = {
     "command line": functools.partial(watchers.Process, command=programs.command_line_watcher),
     "C": functools.partial(watchers.Process, command=programs.c_watcher),
     "Node": functools.partial(watchers.Process, command=programs.node_watcher),
+    **COPIES,
 }
 
 WRITERS = {
@@ -146,8 +154,10 @@ DIMENSIONS = {"consumer": CONSUMERS, "start": STARTS, "filter": FILTERS, "creden
 # All others have the weight 1. Choices that need more processes are drawn less often.
 WEIGHTS = {("nodes", "three"): 0.15, ("writer", "protocol"): 3, ("writer", "command line"): 0.7,
            ("writer", "command line, named"): 0.7, ("validator", "none"): 3, ("event", "gateway killed in flight"): 1.5,
-           ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 5,
-           ("watcher", "asyncio"): 0.7, ("watcher", "Node"): 0.7,
+           ("event", "trim"): 2, ("event", "killed consumer"): 2, ("watcher", "none"): 6,
+           **{("watcher", name): 0.7 for name in ("Python, pages of 1", "C", "sync", "sync --sqlite")},
+           **{("watcher", name): 0.6 for name in ("Python, pages of 4", "command line")},
+           **{("watcher", name): 0.5 for name in ("asyncio", "Node", "Python mirror", "Node mirror")},
            **{("start", name): 1.6 for name in STARTS if "checkpoint" in name}}
 
 # Why two choices cannot occur together: the reason, their dimensions, and a test of their names.
@@ -180,6 +190,8 @@ def is_missing(product, choice):
     dimension, name = choice
     if dimension == "start":
         return "oldest" in name and "--oldest" not in product.follow_help
+    if dimension == "watcher" and name in COPIES:
+        return not product.has_copies
     needs_keys = (dimension == "watcher" and name != "none" or dimension == "filter" and FILTERS[name].is_by_key or
                   choice in (("credentials", "by key"), ("event", "expiry"), ("event", "forgotten deletions")))
     return needs_keys and not product.has_keys

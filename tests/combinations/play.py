@@ -4,10 +4,12 @@ import random
 
 import choices
 import key_reads
+from copy_oracle import CopyOracle
 from model import Draft
 from oracle import Oracle
 from reader import CannotContinue, Reader
 from validator import INVALID, Validator
+from watch_oracle import WatchOracle
 from watching import Watching
 from world import World
 from writers import Library
@@ -154,7 +156,8 @@ class Play:
         if choices.VALIDATORS[chosen["validator"]]:
             self.set_validator(choices.VALIDATORS[chosen["validator"]])
         if choices.WATCHERS[chosen["watcher"]]:
-            self.watching = Watching(self, choices.WATCHERS[chosen["watcher"]])
+            oracle = CopyOracle if chosen["watcher"] in choices.COPIES else WatchOracle
+            self.watching = Watching(self, choices.WATCHERS[chosen["watcher"]], oracle)
         self.cursors.append(self.world.head_cursor())
         choices.LOGS[chosen["log"]](self)
         self.notes.append("start, with the log from %d to %d" % (self.world.log.first_id, self.world.log.head))

@@ -36,6 +36,7 @@ class Product:
                                 PYTHONPYCACHEPREFIX=os.path.join(directory, "bytecode"))
         self.follow_help = run(self.command, "follow", "--help")
         self.has_keys = os.path.exists(os.path.join(self.root, "storage", "read_watch.c"))  # watch, history and TTLs
+        self.has_copies = os.path.exists(os.path.join(self.root, "docs", "sync.md"))  # and mirrors
         sys.path.insert(0, self.environment["PYTHONPATH"])
         logging.getLogger("changeagent").addHandler(logging.NullHandler())
 

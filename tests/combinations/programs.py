@@ -7,7 +7,9 @@ import json
 import os
 import urllib.parse
 
-from product import HERE, PYTHON
+from product import HERE, KEY_CLIENT, PYTHON
+
+COPY_NAME = KEY_CLIENT + ".copy"  # mirrors and `sync` report under this name
 
 
 def flags(access, options):
@@ -79,3 +81,29 @@ def node_watcher(world, access, prefix, cursor):
     library = os.path.join(world.product.root, "build", "node", "index.js")
     options = {"prefix": prefix, "cursor": cursor}
     return ["node", os.path.join(HERE, "watcher.mjs"), library, as_json(access, options, "watch")]
+
+
+# ---- local copies: they get a directory for their files instead of a cursor ----
+
+
+def mirror_options(access, prefix, store):
+    return as_json(access, {"prefix": prefix, "file": os.path.join(store, "mirror"), "consumer": COPY_NAME}, "mirror")
+
+
+def python_mirror(world, access, prefix, store):
+    return [PYTHON, os.path.join(HERE, "mirror.py"), mirror_options(access, prefix, store)]
+
+
+def node_mirror(world, access, prefix, store):
+    library = os.path.join(world.product.root, "build", "node", "index.js")
+    return ["node", os.path.join(HERE, "mirror.mjs"), library, mirror_options(access, prefix, store)]
+
+
+def sync_file(world, access, prefix, store):
+    options = {"sqlite": os.path.join(store, "copy.db"), "consumer": COPY_NAME}
+    return [world.product.command, "sync", prefix, *flags(access, options)]
+
+
+def sync_directory(world, access, prefix, store, reload):
+    options = {"allow-empty": True, "reload": reload, "consumer": COPY_NAME}
+    return [world.product.command, "sync", prefix, os.path.join(store, "live"), *flags(access, options)]

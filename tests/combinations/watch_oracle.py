@@ -13,6 +13,7 @@ class WatchOracle:
         self.copy, self.stored = {}, {}
         self.cursor = None  # the stored one
         self.log, self.position = newest_log(), 0  # of that cursor; without one, a lower limit of where the scan began
+        self.view = lambda change: change  # what the copy keeps of a change
         self.must_reset = False
         self.is_between = False  # it has delivered something since the last synced
 
@@ -76,13 +77,20 @@ class WatchOracle:
         if self.must_reset:
             raise Fault("watch: no reset at the start", "%s came first" % what)
 
-    def check_copy(self, log, position):
+    def check_sum(self, position):
         held = balances(self.copy)
-        if held and sum(held.values()) != TOTAL or log.end_of_put(position) != position:
-            raise Fault("watch: half of a put", "at synced %d, %s has %s" % (position, ACCOUNTS, held))
-        wanted = log.state(self.matches, position)
-        wrong = sorted(key for key in {*wanted, *self.copy} if wanted.get(key) != self.copy.get(key))
-        if wrong:
+        if held and sum(held.values()) != TOTAL:
+            raise Fault("watch: half of a put", "at synced %s, %s has %s" % (position, ACCOUNTS, held))
+
+    def wrong_keys(self, log, position):
+        wanted = {key: self.view(change) for key, change in log.state(self.matches, position).items()}
+        return sorted(key for key in {*wanted, *self.copy} if wanted.get(key) != self.copy.get(key))
+
+    def check_copy(self, log, position):
+        self.check_sum(position)
+        if position <= log.head and log.end_of_put(position) != position:
+            raise Fault("watch: half of a put", "synced %d is inside a put" % position)
+        if wrong := self.wrong_keys(log, position):
             raise Fault("watch: wrong copy", "at synced %d, these keys differ: %s" % (position, wrong))
 
     def awaited(self):

@@ -4,14 +4,13 @@ import time
 
 from model import KEY_PREFIX, Change
 from oracle import Fault
-from watch_oracle import WatchOracle
 
 
 class Watching:
-    def __init__(self, play, open_watcher):
+    def __init__(self, play, open_watcher, oracle):
         self.play, self.world, self.random, self.open_watcher = play, play.world, play.random, open_watcher
         prefixes = [KEY_PREFIX] if self.world.client else [KEY_PREFIX, "k", ""]
-        self.oracle = WatchOracle(self.random.choice(prefixes), lambda: self.world.log)
+        self.oracle = oracle(self.random.choice(prefixes), lambda: self.world.log)
         self.watcher, self.is_paused = None, False
 
     def on_line(self, line):
@@ -20,6 +19,8 @@ class Watching:
         if "reset" in line:
             self.play.note("the watcher gets a reset")
             self.oracle.on_reset()
+        elif "state" in line:
+            self.oracle.on_state(line)
         elif "synced" in line:
             self.oracle.on_synced(line["synced"], line["cursor"])
         else:
@@ -74,8 +75,8 @@ class Watching:
         self.resume()
         progress = deadline = None
         while missing := self.oracle.awaited():
-            if progress != (self.oracle.position, len(self.oracle.copy)):
-                progress = self.oracle.position, len(self.oracle.copy)
+            if progress != (self.oracle.position, len(self.oracle.copy or ())):
+                progress = self.oracle.position, len(self.oracle.copy or ())
                 deadline = time.monotonic() + 2 * self.world.patience_s
             if time.monotonic() > deadline:
                 raise Fault("watch: stuck", "waited at position %d for %s" % (self.oracle.position, missing))
