@@ -29,6 +29,7 @@ enum {
     SETTINGS_LEVEL_CLOCK_EXPIRY = 4,
     SETTINGS_LEVEL_VALUE_REFS = 4,
     SETTINGS_LEVEL_CONSUMER_SET = 5,
+    SETTINGS_LEVEL_PREFIX_BOUND = 5, /* a condition on a prefix fails for an id above the head */
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 

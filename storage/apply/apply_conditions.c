@@ -59,6 +59,12 @@ static enum err walk_prefix(const struct apply_source *source, struct span prefi
 
 /* ---- the put --------------------------------------------------------------------------------- */
 
+/* An id above the head would accept changes that the client cannot have seen. */
+static bool is_above_head(const struct apply_mark *at, uint64_t id)
+{
+    return id > at->last_id && at->settings.feature_level >= SETTINGS_LEVEL_PREFIX_BOUND;
+}
+
 static enum err check_condition(const struct apply_source *source,
                                 const struct condition *condition, struct prefix_walk *walk,
                                 enum err *unmet, uint64_t *found)
@@ -72,8 +78,10 @@ static enum err check_condition(const struct apply_source *source,
     *found = walk->newest;
     if (walk->key_count > CONDITIONS_PREFIX_KEYS_MAX)
         *unmet = ERR_LIMIT;
+    else if (*found > condition->id || is_above_head(&walk->apply->at, condition->id))
+        *unmet = ERR_PRECONDITION;
     else
-        *unmet = *found <= condition->id ? ERR_NONE : ERR_PRECONDITION;
+        *unmet = ERR_NONE;
     return ERR_NONE;
 }
 

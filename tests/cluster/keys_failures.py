@@ -1,9 +1,10 @@
 """What `watch`, `lock` and conditions on prefixes report when they cannot do their job."""
 import os
 
-from harness import check
+from harness import check, wait_for
 from key_commands import Shell
 from locks import start, touch, wait_error, wait_file
+from upgrade import feature_level
 
 
 def test_watch_and_lock_say_which_node_they_wait_for(sandbox):
@@ -35,3 +36,11 @@ def test_a_watch_cursor_with_a_wrong_hash_is_named(sandbox):
     for _ in "at the head", "before the head":
         shell.fails(1, "E_HISTORY: the hash in the cursor", "watch", "--once", "--cursor", wrong)
         shell.put("k", "2")
+
+
+def test_a_condition_on_a_prefix_fails_for_an_id_above_the_head(sandbox):
+    shell = Shell(sandbox)
+    wait_for("feature level 5", 60, lambda: feature_level(shell.node) >= 5)
+    head = shell.put("f/a", "1")
+    shell.fails(10, "no change %d" % (head + 1), "put", "x", "--if-prefix", "f/=%d" % (head + 1))
+    check(shell.put("f/a", "2", "--if-prefix", "f/=%d" % head) == head + 1, "the failed put was written")

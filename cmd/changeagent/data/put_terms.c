@@ -138,9 +138,14 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
         return;
     if (error->unmet > count) {
         const struct ca_expect_prefix *prefix = &terms->prefixes[error->unmet - count - 1];
-        print_stderr("a key under %s has changed after change %llu, or the deletions since then "
-                     "are no longer known",
-                     prefix->prefix, (unsigned long long)prefix->id);
+        if (error->current <= prefix->id)
+            print_stderr("the log has no change %llu; give the id at which you read the keys "
+                         "under %s",
+                         (unsigned long long)prefix->id, prefix->prefix);
+        else
+            print_stderr("a key under %s has changed after change %llu, or the deletions since "
+                         "then are no longer known",
+                         prefix->prefix, (unsigned long long)prefix->id);
         return;
     }
     const struct ca_expect *expect = &terms->expect[error->unmet - 1];
