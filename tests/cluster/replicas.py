@@ -63,12 +63,19 @@ def cli(nodes, *words):
     return run([CHANGEAGENT, *words, "--endpoints", ",".join(map(api, nodes))], 60)
 
 
+def check_never_voted(voter, replica):
+    check(row_of(voter, replica)["state"] == "replica", "%r" % row_of(voter, replica))
+    roles = set(re.findall(r"event=role role=(\w+)", log_of(replica)))
+    check(roles <= {"unknown", "outside", "replica"}, "its roles: %r" % roles)
+
+
 def check_command_line(replica, voter):
     for words in (["get", "a/k"], ["scan"], ["list"], ["watch", "a/", "--once"],
                   ["follow", "--since", "0", "--tag", "a/*", "--count", "1"],
                   ["follow", "--since", "0", "--tag", "a/t", "--count", "1"]):
         code, out, err = cli([replica], *words)
-        check(code == 0 and "old" in out and "new" not in out and "stale" in out + err, "%s: %r" % (words, (code, out, err)))
+        check(code == 0 and "old" in out and "new" not in out and "stale" in out + err,
+              "%s: %r" % (words, (code, out, err)))
     check("stale" in cli([replica], "history", "a/k")[2], "history")
     code, _, err = cli([replica], "get", "missing")
     check(code == 3 and "stale" in err, "a missing key: %d %s" % (code, err))
@@ -78,7 +85,8 @@ def check_command_line(replica, voter):
         check(code != 0 and "old" not in out, "%s: %d %s" % (flags, code, out))
     code, _, err = cli([replica], "put", "lost", "--timeout", NEVER_MS)
     check(code == 6 and "E_NO_LEADER" in err and "not done" in err, "put: %d %s" % (code, err))
-    for words in (["get", "a/k"], ["watch", "a/", "--once"], ["follow", "--since", "1", "--tag", "a/*", "--count", "1"]):
+    for words in (["get", "a/k"], ["watch", "a/", "--once"],
+                  ["follow", "--since", "1", "--tag", "a/*", "--count", "1"]):
         code, out, err = cli([replica, voter], *words)
         check(code == 0 and "new" in out and "stale" not in out + err, "%s: %r" % (words, (code, out, err)))
 
@@ -88,7 +96,7 @@ def check_protocol(replica, voter):
     refused = ask(api(replica), "get", 30, key="a/k")
     check(refused.get("error") == "E_NOT_READY" and refused["retryable"] and refused["stale"], "%r" % refused)
     if os.path.exists(os.path.join(PREVIOUS, "done")):
-        check("new" in run_older(PREVIOUS, "get", "a/k", "--endpoints", api(replica) + "," + api(voter)), "an old client")
+        check("new" in run_older(PREVIOUS, "get", "a/k", "--endpoints", api(replica) + "," + api(voter)), "old client")
     refused = ask(api(replica), "get", 30, key="a/k", allow_stale=True, consistency="linearizable")
     check(refused["verb"] == "failed" and refused["retryable"], "%r" % refused)
 
@@ -96,7 +104,7 @@ def check_protocol(replica, voter):
 def check_python(replica, voter):
     with changeagent.Client(api(replica), timeout=600) as client:
         check(client.get(key="a/k").data == b"old" and client.stale, "get")
-        check([change.data for change in client.scan()] == [change.data for change in client.list()] == [b"old"], "scan")
+        check([row.data for row in client.scan()] == [row.data for row in client.list()] == [b"old"], "scan")
         with client.follow(["a/*"], since=0) as follower:
             check(follower.next(30).data == b"old", "follow")
         with client.watch("a/") as watcher:
@@ -113,7 +121,7 @@ def check_gateway(sandbox, replica):
     gateway = Gateway(sandbox, [replica])
     for path in "/keys/a/k", "/keys?prefix=a/", "/changes?tag=a/*":
         code, headers, body = gateway.ask("GET", path)
-        check(code == 200 and b"old" in body and headers["Changeagent-Stale"] == "true", "%s: %d %s" % (path, code, body))
+        check(code == 200 and b"old" in body and headers["Changeagent-Stale"] == "true", "%s: %s" % (path, body))
     for path, end in ("/changes?tag=a/*&since=0", "old"), ("/watch?prefix=a/", '"stale":true'):
         with send(gateway, path, EVENTS) as line:
             check("old" in read_until(line, end), path)
@@ -143,6 +151,7 @@ def test_a_replica_that_restarts_while_cut_off_serves_stale_reads(sandbox):
     wait_replica(replica, 2)
     code, out, err = cli([replica], "list", "-o", "ndjson")
     check(code == 0 and len(out.splitlines()) == 2 and "stale" not in err, "after the outage: %r" % ((code, out, err),))
+    check_never_voted(voter, replica)
 
 
 def append_without_commit(leader, follower, replica):
@@ -192,14 +201,8 @@ def test_a_cut_off_replica_reports_its_age_and_hides_uncommitted_entries(sandbox
     check(re.search(r"last contact with a leader: \d+ s ago", cli([replica], "status")[1]), "status")
 
 
-def check_never_voted(voter, replica):
-    check(row_of(voter, replica)["state"] == "replica", "%r" % row_of(voter, replica))
-    roles = set(re.findall(r"event=role role=(\w+)", log_of(replica)))
-    check(roles <= {"unknown", "outside", "replica"}, "its roles: %r" % roles)
-
-
 def test_a_replica_never_votes_under_any_leader(sandbox):
-    for programs in [tool.BIN, older_programs(OLDER)] + sandbox.times([], [older_programs(PREVIOUS)]):
+    for programs in [older_programs(OLDER)] + sandbox.times([], [older_programs(PREVIOUS), tool.BIN]):
         cluster = sandbox.cluster(1, start=False)
         voter = cluster.nodes[0]
         start_with(programs, [voter])
@@ -248,7 +251,8 @@ def start_with_credentials(sandbox, authority, name, ports, first, *flags):
         file.write("api\n    keyed_listen = %s\n    keyed_stream = %s\n    listen = %s\n    stream = %s\n"
                    "consensus\n    listen = %s\n" % endpoints)
     with open(os.path.join(sandbox.dir, name + ".log"), "a") as log:
-        return sandbox.run([CHANGEAGENTD, "--data", os.path.join(sandbox.dir, name), "--config", path, *flags], stderr=log)
+        return sandbox.run([CHANGEAGENTD, "--data", os.path.join(sandbox.dir, name), "--config", path, *flags],
+                           stderr=log)
 
 
 def test_credentials_work_at_a_replica_that_is_cut_off(sandbox):
@@ -258,7 +262,8 @@ def test_credentials_work_at_a_replica_that_is_cut_off(sandbox):
 
     def at(ports, name, *words):
         done = subprocess.run([CHANGEAGENT, *words, "--credentials", authority.file(name), "--endpoints",
-                               "tcp://127.0.0.1:%d" % ports[0]], capture_output=True, text=True, check=False, timeout=60)
+                               "tcp://127.0.0.1:%d" % ports[0]], capture_output=True, text=True, check=False,
+                              timeout=60)
         return done.returncode, done.stdout, done.stderr
 
     def start_replica():
