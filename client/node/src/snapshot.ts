@@ -1,8 +1,10 @@
 /** One state of a mirror. It never changes, so reading it needs no coordination with the next one.
  *
- * A state is a large base map, which it shares with earlier states, and a small map of the keys that have changed since.
- * A new state copies only the small one. When that has grown too large, both are merged into a new base. */
-import { decodeMap, encode } from "./msgpack.js";
+ * Consecutive states share one map, which always has the newest of them, so a change costs the same however many keys there
+ * are. An older state keeps the entries that the next one has replaced, and a link to it. A deleted key stays in the map as
+ * null, so that the order of the keys is stable for iterators. When the states that share a map have replaced as many
+ * entries as it has, the next one gets a copy; this limits the memory that deleted keys and an old state can hold. */
+import { decodeMap, encode, type Fields } from "./msgpack.js";
 import { Pacer } from "./pacer.js";
 import { Change } from "./types.js";
 
@@ -18,8 +20,12 @@ export type Updates = Map<string, Entry | null>;
 
 /** @internal */
 export function toEntry({ id, ts, type, tags, ctype, headers, hash, writer, data }: Change): Entry {
-  const fields = { id, ts, hash, ...(type && { type }), ...(tags.length > 0 && { tags }), ...(ctype && { ctype }),
-    ...(Object.keys(headers).length > 0 && { headers }), ...(writer.length > 0 && { writer }) };
+  const fields: Fields = { id, ts, hash };
+  if (type) fields.type = type;
+  if (tags.length > 0) fields.tags = tags;
+  if (ctype) fields.ctype = ctype;
+  if (Object.keys(headers).length > 0) fields.headers = headers;
+  if (writer.length > 0) fields.writer = writer;
   return { data: Buffer.from(data), fields: encode(fields).toString("latin1") };
 }
 
@@ -27,30 +33,41 @@ function isSame(one: Entry | null | undefined, other: Entry | null | undefined):
   return one && other ? one.fields === other.fields && one.data.equals(other.data) : !one && !other;
 }
 
-/** This limit balances copying the small map for each state against copying the base for each merge. */
-const recentMax = (keys: number): number => 4 * Math.sqrt(keys);
+/** A small map is shared for at least this many states or replaced entries. */
+const REPLACED_MIN = 100;
 
 /** An immutable map of the keys under a prefix, as they were at one change. Do not modify the buffers. */
 export class Snapshot implements Iterable<[string, Buffer]> {
-  readonly #base: ReadonlyMap<string, Entry>;
-  readonly #recent: Updates | undefined;
-
-  /** @internal */
-  constructor(id: number, base: ReadonlyMap<string, Entry>, recent?: Updates, size = base.size) {
-    this.id = id;
-    this.size = size;
-    this.#base = base;
-    this.#recent = recent;
-  }
-
   /** The keys are those that the cluster had at this change. */
   readonly id: number;
   readonly size: number;
+  readonly #shared: Updates;
+  /** How many states, and how many replaced entries, the shared map has had before this state. */
+  readonly #uses: number;
+  /** A later state with the same map, and our entries for the keys that differ in it. */
+  #next: Snapshot | undefined;
+  #replaced: Updates | undefined;
+
+  /** @internal It takes ownership of the map. */
+  constructor(id: number, entries: Updates, size = entries.size, uses = 0) {
+    this.id = id;
+    this.size = size;
+    this.#shared = entries;
+    this.#uses = uses;
+  }
 
   /** @internal */
   entry(key: string): Entry | null | undefined {
-    const recent = this.#recent?.get(key);
-    return recent === undefined ? this.#base.get(key) : recent;
+    const own = this.#next && this.#allReplaced().get(key);
+    return own === undefined ? this.#shared.get(key) : own;
+  }
+
+  /** Takes over what later states have replaced, so that the next read does not follow the links again. */
+  #allReplaced(): Updates {
+    const replaced = this.#replaced!;
+    for (let next = this.#next!; next.#next; next = this.#next = next.#next)
+      for (const [key, entry] of next.#replaced!) if (!replaced.has(key)) replaced.set(key, entry);
+    return replaced;
   }
 
   get(key: string): Buffer | undefined {
@@ -69,8 +86,10 @@ export class Snapshot implements Iterable<[string, Buffer]> {
 
   /** @internal */
   *stored(): Generator<[string, Entry], undefined> {
-    for (const pair of this.#base) if (!this.#recent?.has(pair[0])) yield pair;
-    for (const [key, entry] of this.#recent ?? []) if (entry) yield [key, entry];
+    for (const [key, newest] of this.#shared) {
+      const entry = this.#next ? this.entry(key) : newest;
+      if (entry) yield [key, entry];
+    }
   }
 
   /** In no particular order, like keys() and values(). */
@@ -96,33 +115,36 @@ export class Snapshot implements Iterable<[string, Buffer]> {
 
   // ---- the next state ----
 
-  /** @internal Returns the state after the updates, and the keys that differ from this one. */
+  /** @internal Returns the state after the updates, and the keys that differ from this one, which must be the newest. */
   async updated(id: number, updates: Updates): Promise<[Snapshot, string[]]> {
-    const keys: string[] = [], pacer = new Pacer();
+    const keys: string[] = [], replaced: Updates = new Map(), pacer = new Pacer();
     let { size } = this;
     for (const [key, entry] of updates) {
-      const old = this.entry(key);
-      if (!isSame(old, entry)) keys.push(key);
-      size += Number(Boolean(entry)) - Number(Boolean(old));
       if (pacer.isDue()) await pacer.pause();
+      const old = this.entry(key) ?? null;
+      if (isSame(old, entry)) continue;
+      keys.push(key);
+      replaced.set(key, old);
+      size += Number(Boolean(entry)) - Number(Boolean(old));
     }
-    if (keys.length === 0) return [new Snapshot(id, this.#base, this.#recent, size), keys];
-    if ((this.#recent?.size ?? 0) + keys.length > recentMax(size)) return [new Snapshot(id, await this.#merged(updates)), keys];
-    const recent: Updates = new Map(this.#recent);
-    for (const key of keys) recent.set(key, updates.get(key)!);
-    return [new Snapshot(id, this.#base, recent, size), keys];
+    if (keys.length === 0 && id === this.id) return [this, keys];
+    const uses = this.#uses + keys.length + 1, isShared = uses <= Math.max(size, REPLACED_MIN);
+    const next = isShared ? new Snapshot(id, this.#shared, size, uses) : new Snapshot(id, await this.#copy(), size);
+    if (isShared) [this.#next, this.#replaced] = [next, replaced];
+    for (const key of keys) {
+      if (pacer.isDue()) await pacer.pause();
+      next.#shared.set(key, updates.get(key)!);
+    }
+    return [next, keys];
   }
 
-  async #merged(updates: Updates): Promise<Map<string, Entry>> {
-    const base = new Map<string, Entry>(), pacer = new Pacer();
-    for (const layer of [this.#base, this.#recent ?? [], updates]) {
-      for (const [key, entry] of layer) {
-        if (entry) base.set(key, entry);
-        else base.delete(key);
-        if (pacer.isDue()) await pacer.pause();
-      }
+  async #copy(): Promise<Updates> {
+    const copy: Updates = new Map(), pacer = new Pacer();
+    for (const [key, entry] of this.#shared) {
+      if (pacer.isDue()) await pacer.pause();
+      if (entry) copy.set(key, entry);
     }
-    return base;
+    return copy;
   }
 
   /** @internal As updated(), for a state that has only these entries. It takes ownership of the map. */
