@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, readdirSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { command, library, main, settings, trim, waitFor as waitWithin } from "./node_programs.mjs";
 
@@ -10,6 +10,7 @@ const { ChangeagentError, Client, TimedOut, UsageError } = library;
 const lines = [], client = new Client(settings.api, { log: (line) => lines.push(line) });
 const waitFor = (what, isReached) => waitWithin(what, isReached, 40000);
 const waitForWarning = (pattern) => waitFor(`a warning like ${pattern}`, () => lines.some((line) => pattern.test(line)));
+const fileWarnings = () => lines.filter((line) => line.includes("mirror file"));
 const texts = (map) => Object.fromEntries([...map].map(([key, value]) => [key, value.toString()]));
 const many = (prefix, count, data) => Array.from({ length: count }, (_, n) => ({ key: prefix + n, data }));
 const pathOf = (name) => join(settings.directory, name);
@@ -59,15 +60,19 @@ async function readsLikeAMap() {
 async function saysWhyItHasNoState() {
   const lonely = new Client(settings.unused, { timeout: 50 }), mirror = lonely.mirror("m/");
   await assert.rejects(mirror.waitReady(), TimedOut);
-  await waitFor("an error", () => mirror.error instanceof TimedOut);
+  await waitFor("an error", () => mirror.error instanceof TimedOut && mirror.error.message.includes("no connection"));
   assert.throws(() => mirror.get("m/a"), { code: "E_NOT_READY", message: /no connection/ });
   await lonely.close();
 }
 
-/** Enough changes that states are merged and the file is rewritten. Each put writes the same number to two keys. */
+/** Enough changes that the shared map is copied and the file is rewritten. Each put writes the same number to two keys. */
 async function publishesOnlyWholeStates() {
   const file = pathOf("whole"), mirror = client.mirror("w/", { file }), model = {}, states = [], seen = [];
-  mirror.on("change", (_, snapshot) => seen.push(snapshot));
+  mirror.on("change", (_, snapshot) => {
+    const iterator = snapshot.entries();
+    seen.push({ snapshot, iterator, begun: [iterator.next().value ?? []] });
+    seen[seen.length >> 1].snapshot.get("w/first"); // an old state is read again later
+  });
   for (let round = 0; round < 60; round++) {
     const data = String(round).padEnd(round % 10 ? 1 : 400000), last = { key: "w/last", data };
     const changes = [{ key: "w/first", data }, { key: `w/${(round * 7) % 40}`, data }, { key: `w/${(round * 3) % 41}`, delete: true }, last];
@@ -77,7 +82,8 @@ async function publishesOnlyWholeStates() {
     if (round % 3 === 2) await mirror.waitFor(lastId);
   }
   await mirror.close();
-  for (const snapshot of [...seen, await fromFile("w/", file)]) {
+  for (const { snapshot, iterator, begun } of seen) assert.deepEqual([...begun.filter(([key]) => key), ...iterator], [...snapshot]);
+  for (const snapshot of [...seen.map((one) => one.snapshot), await fromFile("w/", file)]) {
     const state = states.findLast(([id]) => id <= snapshot.id)?.[1] ?? {};
     assert.deepEqual([texts(snapshot), snapshot.size], [state, Object.keys(state).length]);
   }
@@ -103,7 +109,7 @@ async function appendsToItsFile() {
   assert.ok(statSync(file).size < 2 * first.size);
   writeFileSync(file, "records that were never committed", { flag: "a" });
   assert.deepEqual(texts(await fromFile("a/", file)), texts(mirror));
-  assert.deepEqual(lines, []);
+  assert.deepEqual(fileWarnings(), []);
 }
 
 async function ignoresUnusableFiles() {
@@ -137,8 +143,7 @@ async function worker(file) {
 
 /** Whichever process writes the file is killed at some point, and another one takes over. */
 async function sharesAFile() {
-  mkdirSync(pathOf("shared"));
-  const file = pathOf("shared/file"), workers = [0, 1, 2].map(() => fork(process.argv[1], ["worker", file], { stdio: "ignore" }));
+  const file = pathOf("shared"), workers = [0, 1, 2].map(() => fork(process.argv[1], ["worker", file], { stdio: "ignore" }));
   await Promise.all(workers.map((child) => once(child, "message")));
   for (const [round, child] of workers.entries()) {
     const { id } = await client.putMany(many("s/", 200, String(round)));
@@ -149,7 +154,7 @@ async function sharesAFile() {
     });
     child.kill("SIGKILL");
   }
-  assert.deepEqual([lines, readdirSync(pathOf("shared")).includes("file")], [[], true]);
+  assert.deepEqual(fileWarnings(), []);
 }
 
 /** The first trim leaves the deletion known. The second one forgets it, which leads to a reset. */
@@ -199,8 +204,12 @@ async function followsARestore() {
   execFileSync(settings.command, ["node", "backup", pathOf("backup"), "--endpoints", settings.api]);
   await mirror.waitFor((await client.putMany([{ key: "r/0", delete: true }, ...many("r/lost", 20, "x")])).id);
   await save("r/", pathOf("offline"), [{ key: "r/1", data: "lost" }]);
-  const both = new Client([settings.api, settings.restored], { log: () => {} }), running = both.mirror("r/");
+  const both = new Client([settings.api, settings.restored], { log: () => {} }), running = both.mirror("r/", { consumer: "edge" });
+  const follower = both.follow({ checkpoint: true, consumer: "state" }); // without a checkpoint, it reads the log
   await running.waitFor(mirror.id);
+  while ((await follower.next()).value.change?.text() !== "lost");
+  follower.ack();
+  await waitForRow("state", (row) => row.position > mirror.change("r/lost19").id);
   await mirror.close();
   writeFileSync(pathOf("backed-up"), "");
   await waitFor("the restore", () => existsSync(pathOf("done")));
@@ -209,9 +218,62 @@ async function followsARestore() {
     await one.waitFor(id);
     assert.deepEqual(texts(one), { "r/0": "kept", "r/1": "kept", "r/2": "after" });
   }
+  settings.api = settings.restored;
+  await waitForRow("edge", (row) => row.position === id);
+  const events = [];
+  while (events.at(-1) !== "after") events.push((await follower.next()).value.change?.text() ?? "reset");
+  assert.deepEqual(events, ["reset", "kept", "kept", "after"]);
   await both.close();
   assert.deepEqual(texts(await fromFile("r/", pathOf("offline"))), texts(running));
 }
 
+const rowOf = (name) => command("consumer", "list").consumers.find((row) => row.name === name);
+const waitForRow = (name, isReached) => waitFor(`the report of ${name}`, () => isReached(rowOf(name) ?? {}));
+
+async function reportsWhatItsListenersAccept() {
+  const consumer = "edge.".padEnd(128, "x"), { id: first } = await client.put("good", { key: "n/a" });
+  const mirror = client.mirror("n/", { consumer, hold: 3600000 });
+  let finish;
+  mirror.on("change", () => {
+    if (mirror.get("n/a").toString() === "bad") throw new Error(`x${"é".repeat(150)}`);
+  });
+  mirror.on("change", async () => {
+    if (mirror.get("n/a").toString() === "slow") await new Promise((_, reject) => (finish = reject));
+  });
+  await waitForRow(consumer, (row) => row.position >= first && row.prefix === "n/" && row.hold_s === 3600);
+  const { id: bad } = await client.put("bad", { key: "n/a" });
+  await waitForRow(consumer, (row) => row.failed_at >= bad);
+  await mirror.waitFor((await client.put("", { key: "other" })).id);
+  assert.deepEqual([rowOf(consumer).failure, rowOf(consumer).position < bad], [`x${"é".repeat(99)}`, true]);
+  await mirror.waitFor((await client.put("slow", { key: "n/a" })).id);
+  finish("reload failed");
+  await waitForRow(consumer, (row) => row.failure === "reload failed" && row.position < bad);
+  const { id: good } = await client.put("good", { key: "n/a" });
+  await waitForRow(consumer, (row) => row.position >= good && !row.failure);
+
+  const { acked } = rowOf(consumer);
+  await mirror.waitFor((await client.put("", { key: "other" })).id);
+  await mirror.close();
+  assert.equal(rowOf(consumer).acked, acked); // a state without changes is not reported
+  const follower = client.follow({ consumer: "follower.".padEnd(128, "x"), key: "n/a" });
+  assert.equal((await follower.next()).value.id, first);
+}
+
+/** The proxy rejects the first two reports, as a cluster below feature level 5 does, and marks all states as stale. */
+async function retriesItsReports() {
+  const proxied = new Client(settings.proxy, { log: (line) => lines.push(line) }), mirror = proxied.mirror("o/", { consumer: "edge.1" });
+  await waitForWarning(/report of the mirror edge.1 was not stored: the servers are too old/);
+  await mirror.waitFor((await client.put("on", { key: "o/a" })).id);
+  assert.deepEqual([texts(mirror), mirror.error, mirror.age], [{ "o/a": "on" }, undefined, Infinity]);
+  await waitForRow("edge.1", (row) => row.position >= mirror.change("o/a").id);
+  await proxied.close();
+}
+
+async function namesTheUpgrade() {
+  await assert.rejects(client.mirror("o/").waitReady(), { name: "Refused", code: "E_UNSUPPORTED", message: /upgrade/ });
+  await assert.rejects(client.follow({ consumer: "x".repeat(33) }).next(), { name: "Refused" });
+}
+
 await main({ readsLikeAMap, saysWhyItHasNoState, publishesOnlyWholeStates, appendsToItsFile, ignoresUnusableFiles, worker, sharesAFile,
-  catchesUpAfterTrims, savesAFile, keepsTheFileOfAnotherCluster, followsARestore }).finally(() => client.close());
+  catchesUpAfterTrims, savesAFile, keepsTheFileOfAnotherCluster, followsARestore,
+  reportsWhatItsListenersAccept, retriesItsReports, namesTheUpgrade }).finally(() => client.close());

@@ -2,11 +2,17 @@
 import os
 from concurrent.futures import ThreadPoolExecutor
 
-from harness import tool, wait_for
+from harness import ROOT, load_module, tool, wait_for, wait_leader
 from joining import make_node
-from node_keys import current_api
-from node_programs import run_functions
+from node_programs import need_library, plain_node, run_functions
 from restoring import launch, wait_history
+from upgrade import PREVIOUS, feature_level, older_programs, start_with
+
+
+def current_api(sandbox):
+    node = plain_node(sandbox)
+    wait_for("feature level 5", 30, lambda: feature_level(node) >= 5, every=0.05)
+    return node.places()["api"]
 
 
 def run(sandbox, *names, **settings):
@@ -18,6 +24,26 @@ def test_node_mirror_reads_saves_and_survives_trims(sandbox):
     run(sandbox, "readsLikeAMap", "publishesOnlyWholeStates", "appendsToItsFile", "ignoresUnusableFiles",
         "sharesAFile", "saysWhyItHasNoState", api=api, unused="tcp://127.0.0.1:%d" % tool.free_ports(1)[0])
     run(sandbox, "catchesUpAfterTrims", api=api)
+
+
+def test_node_mirror_reports_what_its_listeners_accept(sandbox):
+    api, proxy = current_api(sandbox), load_module("proxy", os.path.join(ROOT, "tests", "conformance", "proxy.py"))
+    front = proxy.Proxy(1, api, sandbox.clusters[0].nodes[0].places()["stream"], tool.free_ports(2))
+    front.faults = proxy.Faults([{"on": "put", "do": "refuse", "count": 2, "fields": {"error": "E_UNSUPPORTED"}},
+                                 {"on": "watch_page", "do": "set", "fields": {"stale": True}}])
+    try:
+        run(sandbox, "reportsWhatItsListenersAccept", "retriesItsReports", api=api, proxy=front.api)
+    finally:
+        front.close()
+
+
+def test_node_mirror_names_the_upgrade_of_older_servers(sandbox):
+    need_library()
+    nodes = sandbox.cluster(count=1, start=False).nodes
+    start_with(older_programs(PREVIOUS), nodes)
+    wait_leader(nodes)
+    wait_for("feature level 2", 30, lambda: feature_level(nodes[0]) >= 2, every=0.05)
+    run(sandbox, "namesTheUpgrade", api=nodes[0].places()["api"])
 
 
 def test_node_mirror_keeps_the_file_of_another_cluster(sandbox):
