@@ -530,15 +530,15 @@ MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 /* ---- table_requests.c ------------------------------------------------------------------------ */
 
 request_handler tables_list; /* for the listing of any table of which the api has a copy */
+request_handler consumers_request;
 
-/* ---- consumer_requests.c --------------------------------------------------------------------- */
+/* ---- consumers.c ----------------------------------------------------------------------------- */
 
 static inline bool consumers_has(enum message_type verb)
 {
     return verb == MESSAGE_CONSUMERS || verb == MESSAGE_CONSUMER_PAGE;
 }
 
-request_handler consumers_request;
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 link_handler consumers_on_read;
 

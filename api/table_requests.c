@@ -1,4 +1,4 @@
-/* table_requests.c - replies to the requests that list a table of which the api has a copy. */
+/* table_requests.c - replies to the requests that list a replicated table. */
 #include "api/internal.h"
 
 #include <assert.h>
@@ -38,4 +38,27 @@ void tables_list(struct api *api, const struct frontend_route *route, const stru
     reply_send(api, route, message->request, &reply);
     for (size_t i = 0; i < COUNT_OF(copies); i++)
         bytes_close(&rows[i]);
+}
+
+/* A pending read keeps a copy of `keys`, whose prefix is the name or the pattern. */
+void consumers_request(struct api *api, const struct frontend_route *route,
+                       const struct message *message)
+{
+    const struct message_consumer_page *page = &message->consumer_page;
+    bool is_page = message->type == MESSAGE_CONSUMER_PAGE;
+    const struct message_consumers asked =
+        is_page ? (struct message_consumers){page->consistency, page->max_lag_ms, page->pattern}
+                : message->consumers;
+    struct read_query query;
+    struct refusal refusal = request_consumers(&api->state, &asked, &query);
+    query.keys.prefix = asked.name;
+    if (is_page) {
+        query.keys.after = page->after;
+        query.keys.limit = page->limit;
+        query.wait_for_id = query.read.since = page->change;
+    }
+    if (refusal.err != ERR_NONE)
+        reply_error(api, route, message->request, refusal.err, refusal.detail);
+    else
+        reads_begin(api, route, message->request, message->type, &query);
 }

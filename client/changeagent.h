@@ -458,10 +458,11 @@ struct ca_follow_options {
     const char *const *tags;
     uint32_t tag_count; /* changes with any of these tags, at most 64; "coke/" and a star: all tags
                          * below; 0: all changes */
-    const char *consumer; /* instead of a cursor of your own: the cluster keeps the place under this
-                           * name, 1 to 32 of a-z A-Z 0-9 . _ - ; the above is for the first time */
-    uint32_t hold_s;      /* of a consumer: the log is kept from its place on, and for so long after
-                           * it was last seen, at most 2592000; 0: as it is */
+    const char
+        *consumer;   /* instead of a cursor of your own: the cluster keeps the place under this
+                      * name, 1 to 128 of a-z A-Z 0-9 . _ - ; the above is for the first time */
+    uint32_t hold_s; /* of a consumer: the log is kept from its place on, and for so long after
+                      * it was last seen, at most 2592000; 0: as it is */
     const char *const *all_tags;
     uint32_t all_count; /* of the above only those with all of these, at most 64 */
     const char *const *no_tags;

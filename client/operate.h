@@ -314,7 +314,7 @@ enum ca_consumer_state {
     CA_CONSUMER_UNKNOWN = 0, /* the query names no change */
     CA_CONSUMER_HAS = 1,     /* no change of its prefix lies between its position and that change */
     CA_CONSUMER_BEHIND = 2,
-    CA_CONSUMER_FAILED = 3, /* it does not have the change, and failed on a state that includes it */
+    CA_CONSUMER_FAILED = 3, /* it lacks the change, and failed on a state that includes it */
 };
 
 /* The strings belong to the page. The consumer chose them, so escape them before you print them. */

@@ -1,7 +1,6 @@
 #include "storage/prefix_bounds.h"
 
 #include "storage/index/filter_scan.h"
-#include "storage/read_service.h"
 
 enum { SEARCHES_MAX = 32768, SEARCH_BYTES_MAX = 16 << 20 };
 
@@ -14,11 +13,10 @@ struct prefix_search {
     struct bytes after;
 };
 
-static struct prefix_search *search_of(struct read_service *service, struct span prefix,
+static struct prefix_search *search_of(struct prefix_bounds *bounds, struct span prefix,
                                        uint64_t id)
 {
-    struct prefix_bounds *bounds = &service->bounds;
-    const struct state_buffer *buffer = &service->writer->buffer;
+    const struct state_buffer *buffer = &bounds->service->writer->buffer;
     if (bounds->history != buffer->at.history || bounds->searches.count == SEARCHES_MAX ||
         bounds->searches.texts.size > SEARCH_BYTES_MAX) {
         prefix_bounds_close(bounds);
@@ -99,13 +97,14 @@ void prefix_bounds_close(struct prefix_bounds *bounds)
         bytes_close(&bounds->at[number].after);
     string_table_close(&bounds->searches);
     bytes_free(bounds->at);
-    *bounds = (struct prefix_bounds){0};
+    *bounds = (struct prefix_bounds){.service = bounds->service};
 }
 
-enum err prefix_bounds_find(struct read_service *service, struct span prefix, uint64_t id,
+enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                             uint64_t goal, uint64_t *bound, bool *is_complete)
 {
-    struct prefix_search *search = search_of(service, prefix, id);
+    struct read_service *service = bounds->service;
+    struct prefix_search *search = search_of(bounds, prefix, id);
     for (uint32_t steps = 0;; steps++) {
         *bound = search->bound;
         *is_complete = search->phase == SEARCH_DONE || search->bound <= goal;

@@ -7,13 +7,11 @@
 #ifndef STORAGE_PREFIX_BOUNDS_H
 #define STORAGE_PREFIX_BOUNDS_H
 
-#include "common/string_table.h"
-#include "common/err.h"
+#include "storage/read_service.h"
 
-struct read_service;
-
-/* A zeroed struct is empty. */
+/* To open it, zero it and set `service`. */
 struct prefix_bounds {
+    struct read_service *service; /* borrowed */
     uint64_t history;
     struct string_table searches; /* an id followed by a prefix */
     struct prefix_search *at;     /* by the number of the search */
@@ -27,7 +25,7 @@ void prefix_bounds_close(struct prefix_bounds *bounds);
  * prefix, or is higher than that because trims have removed the evidence. If the timer of the
  * service expires first, *is_complete is false, and the next call continues the search. Returns
  * ERR_CORRUPT or ERR_IO. */
-MUST_USE enum err prefix_bounds_find(struct read_service *service, struct span prefix, uint64_t id,
+MUST_USE enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                      uint64_t goal, uint64_t *bound, bool *is_complete);
 
 #endif

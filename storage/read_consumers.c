@@ -7,6 +7,7 @@ enum { PAGE_BYTES = 1 << 20 };
 
 struct listing {
     struct read_service *service;
+    struct prefix_bounds *bounds;
     const struct message_read_consumer_page *request;
     struct key_prefixes readable;
     struct bytes rows;
@@ -36,7 +37,7 @@ static enum err check_state(const struct listing *listing, const struct consumer
     uint64_t bound = listing->request->change;
     if (id < bound && may_read_prefix(listing, row) &&
         history == listing->service->writer->buffer.at.history)
-        TRY(prefix_bounds_find(listing->service, row->prefix, listing->request->change, id, &bound,
+        TRY(prefix_bounds_find(listing->bounds, row->prefix, listing->request->change, id, &bound,
                                is_complete));
     *reaches = id >= bound;
     return ERR_NONE;
@@ -103,13 +104,17 @@ static enum err list(struct listing *listing)
     return ERR_NONE;
 }
 
-bool read_consumers(struct read_service *service, uint32_t neighbour,
+bool read_consumers(struct prefix_bounds *bounds, uint32_t neighbour,
                     const struct message_read_consumer_page *request)
 {
+    struct read_service *service = bounds->service;
     struct message message = {.type = MESSAGE_CONSUMER_PAGE_READ};
     struct message_consumer_page_read *reply = &message.consumer_page_read;
-    struct listing listing = {
-        .service = service, .request = request, .readable.list = request->prefixes, .reply = reply};
+    struct listing listing = {.service = service,
+                              .bounds = bounds,
+                              .request = request,
+                              .readable.list = request->prefixes,
+                              .reply = reply};
     uint64_t began_us = read_service_begin(service, request->limit_us);
     enum err err = list(&listing);
     if (err == ERR_NONE)

@@ -2,10 +2,10 @@
 #ifndef STORAGE_READ_CONSUMERS_H
 #define STORAGE_READ_CONSUMERS_H
 
-#include "storage/read_service.h"
+#include "storage/prefix_bounds.h"
 
 /* Replies to one request. Returns true if it met corrupt data. */
-bool read_consumers(struct read_service *service, uint32_t neighbour,
+bool read_consumers(struct prefix_bounds *bounds, uint32_t neighbour,
                     const struct message_read_consumer_page *request);
 
 #endif

@@ -8,7 +8,6 @@ void read_service_close(struct read_service *service)
     bytes_close(&service->buffers.records);
     value_reader_close(&service->values);
     bytes_close(&service->next);
-    prefix_bounds_close(&service->bounds);
 }
 
 static enum err find_tag_start(void *owner, struct span tag, uint64_t *id)

@@ -7,7 +7,6 @@
 
 #include "protocol/net/link.h"
 #include "storage/index/query_count.h"
-#include "storage/prefix_bounds.h"
 #include "storage/state/state_writer.h"
 
 struct read_service {
@@ -18,8 +17,7 @@ struct read_service {
     struct value_reader values;
     struct bytes next;        /* key */
     struct query_timer timer; /* of the present query */
-    struct prefix_bounds bounds;
-    uint64_t reads, rows; /* counters */
+    uint64_t reads, rows;     /* counters */
 };
 
 void read_service_close(struct read_service *service);

@@ -86,6 +86,7 @@ struct state_thread {
     struct maintenance maintenance;
     struct snapshot_service snapshots;
     struct read_service reads;
+    struct prefix_bounds bounds;
     struct removal_service removals;
     uint64_t applied_bytes, applied_entries; /* counters */
     uint64_t fetches;
@@ -342,7 +343,7 @@ static enum err on_read_consumers(void *owner, uint32_t neighbour, const struct 
 {
     struct state_thread *thread = owner;
     TRY(catch_up(thread, message->read_consumer_page.applied_index));
-    if (read_consumers(&thread->reads, neighbour, &message->read_consumer_page))
+    if (read_consumers(&thread->bounds, neighbour, &message->read_consumer_page))
         maintenance_scrub_now(&thread->maintenance, "read_corrupt", 0);
     return ERR_NONE;
 }
@@ -512,6 +513,7 @@ static void state_thread_close(struct state_thread *thread)
     snapshot_service_close(&thread->snapshots);
     segment_set_close(&thread->segments);
     state_writer_close(&thread->writer);
+    prefix_bounds_close(&thread->bounds);
     read_service_close(&thread->reads);
 }
 
@@ -525,6 +527,7 @@ int state_thread_run(void *context)
                                           .segments = &thread->segments,
                                           .link = &thread->link,
                                           .values.segments = &thread->segments};
+    thread->bounds.service = &thread->reads;
     thread->removals.writer = &thread->writer;
     thread->removals.segments = &thread->segments;
     thread->removals.link = &thread->link;

@@ -141,7 +141,8 @@ static void tick(struct ca *ca)
         if (follow->tick != NULL)
             follow->tick(follow, now);
     for (struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next)
-        watch_report_tick(watch->report, now);
+        if (watch->tick != NULL)
+            watch->tick(watch, now);
 }
 
 /* ---- polling --------------------------------------------------------------------------------- */
@@ -233,7 +234,7 @@ static uint32_t longest_wait(const struct ca *ca, uint64_t now)
         bool waits = is_long_polling(ca, watch->request, now);
         long_polls += waits;
         has_timers |= !waits && !watch->has_reported_error;
-        has_timers |= watch_report_is_due(watch->report, now, QUIET_MS);
+        has_timers |= watch->tick != NULL && watch->tick_due_ms < now + QUIET_MS;
     }
     if (ca->request_count > long_polls)
         return ca->born == 0 ? START_MS : TICK_MS;

@@ -165,7 +165,7 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
     struct ca_watch *watch = calloc(1, sizeof *watch);
     if (watch == NULL)
         return client_no_memory(ca);
-    code = watch_report_open(ca, options, watch->prefix, &watch->report);
+    code = watch_report_open(ca, options, watch);
     if (code != CA_OK) {
         free(watch);
         return code;

@@ -28,7 +28,9 @@ struct ca_watch {
     bool was_denied;             /* the last request */
     struct ca_error error;       /* that ended the watch */
     bool has_reported_error;
-    struct watch_report *report; /* NULL unless it is a named consumer */
+    struct watch_report *report;                           /* NULL unless it is a named consumer */
+    void (*tick)(struct ca_watch *watch, uint64_t now_ms); /* of the report; may be NULL */
+    uint64_t tick_due_ms;                                  /* when that has work next */
 };
 
 static inline bool watch_needs_request(const struct ca_watch *watch, uint64_t now_ms)

@@ -129,6 +129,20 @@ static void send_report(struct watch_report *report, uint64_t now_ms)
     requests_start(report->ca, request, on_sent, report);
 }
 
+static uint64_t due_ms(const struct watch_report *report)
+{
+    if (report->version == 0)
+        return UINT64_MAX;
+    return max_u64(report->not_before_ms, report->version > report->stored ? 0 : report->idle_ms);
+}
+
+static void tick(struct ca_watch *watch, uint64_t now_ms)
+{
+    if (watch->report->request == NULL && now_ms >= due_ms(watch->report))
+        send_report(watch->report, now_ms);
+    watch->tick_due_ms = due_ms(watch->report);
+}
+
 /* ---- what the program says ------------------------------------------------------------------- */
 
 /* Cuts the text at a character boundary, and replaces bytes that are not UTF-8. */
@@ -148,18 +162,18 @@ static void copy_reason(char to[CONSUMER_FAILURE_MAX + 1], const char *reason)
     to[used] = '\0';
 }
 
-static void set_failure(struct watch_report *report, const char *failure)
+static void set_failure(struct ca_watch *watch, const char *failure)
 {
+    struct watch_report *report = watch->report;
     if (report->is_new_state || strcmp(report->failure, failure) != 0)
         report->version++;
     report->is_new_state = false;
     span_to_string(report->failure, sizeof report->failure, SPAN_TEXT(failure));
     if (is_error(&report->rejection, ERR_HISTORY) && report->version > report->sending)
         report->not_before_ms = 0;
-    if (watch_report_is_due(report, clock_now_ms(), 0)) {
-        send_report(report, clock_now_ms());
+    tick(watch, clock_now_ms());
+    if (report->request != NULL)
         client_poll(report->ca, 0);
-    }
 }
 
 static void on_synced(struct watch_report *report, const struct ca_watch_event *event)
@@ -178,9 +192,8 @@ static void on_synced(struct watch_report *report, const struct ca_watch_event *
 /* ---- public ---------------------------------------------------------------------------------- */
 
 enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
-                               const char *prefix, struct watch_report **opened)
+                               struct ca_watch *watch)
 {
-    *opened = NULL;
     if (options == NULL || options->consumer == NULL)
         return CA_OK;
     if (!consumer_reports_is_name(SPAN_TEXT(options->consumer)))
@@ -192,9 +205,10 @@ enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *opt
     struct watch_report *report = calloc(1, sizeof *report);
     if (report == NULL)
         return client_no_memory(ca);
-    *report = (struct watch_report){.ca = ca, .prefix = prefix, .hold_s = options->hold_s};
+    *report = (struct watch_report){.ca = ca, .prefix = watch->prefix, .hold_s = options->hold_s};
     span_to_string(report->name, sizeof report->name, SPAN_TEXT(options->consumer));
-    *opened = report;
+    watch->report = report;
+    watch->tick = tick;
     return CA_OK;
 }
 
@@ -217,20 +231,6 @@ void watch_report_note(struct watch_report *report, const struct ca_watch_event 
     report->was_reset |= event->kind == CA_WATCH_RESET;
 }
 
-void watch_report_tick(struct watch_report *report, uint64_t now_ms)
-{
-    if (watch_report_is_due(report, now_ms, 0))
-        send_report(report, now_ms);
-}
-
-bool watch_report_is_due(const struct watch_report *report, uint64_t now_ms, uint32_t wait_ms)
-{
-    uint64_t until_ms = now_ms + wait_ms;
-    return report != NULL && report->version > 0 && report->request == NULL &&
-           until_ms >= report->not_before_ms &&
-           (report->version > report->stored || until_ms >= report->idle_ms);
-}
-
 void ca_watch_ack(struct ca_watch *watch)
 {
     struct watch_report *report = watch->report;
@@ -241,7 +241,7 @@ void ca_watch_ack(struct ca_watch *watch)
     report->used = report->synced;
     report->has_used = true;
     report->is_reset_state = false;
-    set_failure(report, "");
+    set_failure(watch, "");
 }
 
 void ca_watch_fail(struct ca_watch *watch, const char *reason)
@@ -252,7 +252,7 @@ void ca_watch_fail(struct ca_watch *watch, const char *reason)
         return;
     copy_reason(failure, reason);
     report->failed = report->synced;
-    set_failure(report, failure);
+    set_failure(watch, failure);
 }
 
 enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms)
@@ -265,7 +265,7 @@ enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms)
         report->not_before_ms = 0;
     while (report->version > report->stored) {
         uint64_t now_ms = clock_now_ms();
-        watch_report_tick(report, now_ms);
+        tick(watch, now_ms);
         if (report->rejection.code != CA_OK)
             return client_fail_as(watch->ca, &report->rejection);
         if (now_ms >= end_ms)

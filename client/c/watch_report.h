@@ -10,21 +10,15 @@
 
 struct watch_report;
 
-/* Sets *report to NULL if the options name no consumer. `prefix` is borrowed until the report is
- * closed. Returns CA_USAGE or CA_NOMEM. */
+/* Sets watch->report and watch->tick if the options name a consumer. Returns CA_USAGE or CA_NOMEM.
+ */
 enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
-                               const char *prefix, struct watch_report **report);
+                               struct ca_watch *watch);
 
 /* The functions below accept NULL. */
 void watch_report_close(struct watch_report *report);
 
 /* To be called for each event that the program receives. */
 void watch_report_note(struct watch_report *report, const struct ca_watch_event *event);
-
-/* Sends a report if one is due. */
-void watch_report_tick(struct watch_report *report, uint64_t now_ms);
-
-/* True if a report is due within `wait_ms`. */
-bool watch_report_is_due(const struct watch_report *report, uint64_t now_ms, uint32_t wait_ms);
 
 #endif

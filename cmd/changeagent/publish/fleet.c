@@ -31,23 +31,16 @@ static const struct ca_consumer_info *consumer_at(const struct fleet *fleet, siz
 
 enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern)
 {
-    struct ca_consumer_query query = {.pattern = pattern, .change = fleet->change};
-    struct ca_consumer_page page;
-    do {
-        enum ca_code code = ca_consumer_page(ca, &query, &page);
-        if (code != CA_OK)
-            return code;
-        bytes_append(&fleet->pages, &page, sizeof page);
-        /* Log time stands still while nothing is written. */
-        uint64_t now_ns = max_u64(page.now, clock_wall_ns(NULL));
-        for (uint32_t i = 0; i < page.count; i++) {
-            const struct ca_consumer_info *info = &page.at[i];
-            if (rollout_add(&fleet->rollout, state_of(fleet, info), info->acked, now_ns))
-                bytes_append(&fleet->consumers, info, sizeof *info);
-            query.after = info->name;
-        }
-    } while (!page.at_end);
-    return CA_OK;
+    enum ca_code code = consumer_list_read(&fleet->list, ca, pattern, fleet->change);
+    const struct ca_consumer_page *all = &fleet->list.all;
+    /* Log time stands still while nothing is written. */
+    uint64_t now_ns = max_u64(all->now, clock_wall_ns(NULL));
+    for (uint32_t i = 0; code == CA_OK && i < all->count; i++) {
+        const struct ca_consumer_info *info = &all->at[i];
+        if (rollout_add(&fleet->rollout, state_of(fleet, info), info->acked, now_ns))
+            bytes_append(&fleet->consumers, info, sizeof *info);
+    }
+    return code;
 }
 
 /* ---- printing -------------------------------------------------------------------------------- */
@@ -146,9 +139,6 @@ void fleet_print(const struct fleet *fleet, FILE *file, enum output output)
 
 void fleet_close(struct fleet *fleet)
 {
-    struct ca_consumer_page *pages = (void *)fleet->pages.data;
-    for (size_t i = 0; i < fleet->pages.size / sizeof *pages; i++)
-        ca_consumer_page_close(&pages[i]);
-    bytes_close(&fleet->pages);
+    consumer_list_close(&fleet->list);
     bytes_close(&fleet->consumers);
 }

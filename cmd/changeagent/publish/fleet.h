@@ -4,6 +4,7 @@
 
 #include "client/operate.h"
 #include "cmd/changeagent/args.h"
+#include "cmd/changeagent/consumer_list.h"
 #include "common/bytes.h"
 #include "common/rollout.h"
 
@@ -13,8 +14,8 @@
 struct fleet {
     uint64_t change;
     struct rollout rollout;
-    struct bytes pages;     /* struct ca_consumer_page */
-    struct bytes consumers; /* those that are counted; they borrow from the pages */
+    struct consumer_list list;
+    struct bytes consumers; /* those that are counted; they borrow from the list */
 };
 
 /* Reads all consumers whose names match `pattern`, which may be NULL. Returns an error of

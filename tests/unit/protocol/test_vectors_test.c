@@ -1,7 +1,7 @@
 /* test_vectors_test.c - the hex lines for authors of clients are what our own code writes. */
 #include "common/text.h"
 #include "protocol/log/change.h"
-#include "protocol/tables/consumers.h"
+#include "protocol/tables/consumer_reports.h"
 #include "protocol/log/cursor.h"
 #include "protocol/export/dump_format.h"
 #include "tests/kit/test.h"

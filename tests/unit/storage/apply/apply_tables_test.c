@@ -11,18 +11,23 @@
 
 static struct bench bench;
 
-/* A cluster of this feature level with 9 changes. */
-static void open_at_level(uint64_t level)
+static void set_level(uint64_t txid, uint64_t level)
 {
     SCOPED(bytes) body = {0};
-    bench_open(&bench, 1);
-    CHECK(run(&bench, kit_bootstrap(&bench.kit)) == ERR_NONE);
     struct entry entry = {.kind = ENTRY_SETTINGS, .born = bench.apply.at.ts};
     wire_pack_map(&body, 1);
     wire_pack_counter(&body, "cluster.feature_level", level);
     entry.body = bytes_span(&body);
-    kit_txid(99, entry.txid);
-    CHECK(run(&bench, kit_append(&bench.kit, &entry)) == ERR_NONE);
+    kit_txid(txid, entry.txid);
+    CHECK(run(&bench, kit_append(&bench.kit, &entry)) == ERR_NONE && bench.effect.err == ERR_NONE);
+}
+
+/* A cluster of this feature level with 9 changes. */
+static void open_at_level(uint64_t level)
+{
+    bench_open(&bench, 1);
+    CHECK(run(&bench, kit_bootstrap(&bench.kit)) == ERR_NONE);
+    set_level(99, level);
     put(&bench, 1, 9, "a", "x");
 }
 
@@ -172,6 +177,19 @@ TEST(a_client_that_is_no_operator_has_its_own_consumers)
     CHECK(bench.apply.tables.consumers.count == 3);
 }
 
+TEST(consumers_keep_their_holds_when_the_feature_level_rises_to_5)
+{
+    static const char long_name[] = "123456789012345678901234567890123";
+    const struct apply_tables *tables = &bench.apply.tables;
+    open_at_level(4);
+    CHECK(place(2, "a", 6, 60, 0) == ERR_NONE && place(3, long_name, 7, 0, 0) == ERR_BAD_REQUEST);
+    set_level(98, 5);
+    CHECK(tables->consumers.count == 0 && tables->consumer_updates.size > 0);
+    CHECK(tables->changed[APPLY_TABLE_CONSUMERS] == bench.apply.at.index);
+    CHECK(cut(8, false) == 1 && tables->consumer_updates.size == 0 && cut(7, false) == 7);
+    CHECK(place(4, long_name, 7, 0, 0) == ERR_NONE && tables->consumer_set.count == 2);
+}
+
 TEST(the_log_is_kept_for_the_lowest_of_all_holds)
 {
     open_at_level(2);
@@ -221,17 +239,6 @@ TEST(a_revoked_key_writes_nothing_more)
     CHECK(put_by(9, 8, ENTRY_CERTIFIED) == ERR_NONE);
 }
 
-static void set_level(uint64_t txid, uint64_t level)
-{
-    SCOPED(bytes) body = {0};
-    struct entry entry = {.kind = ENTRY_SETTINGS, .born = bench.apply.at.ts};
-    wire_pack_map(&body, 1);
-    wire_pack_counter(&body, "cluster.feature_level", level);
-    entry.body = bytes_span(&body);
-    kit_txid(txid, entry.txid);
-    CHECK(run(&bench, kit_append(&bench.kit, &entry)) == ERR_NONE && bench.effect.err == ERR_NONE);
-}
-
 TEST(from_feature_level_4_on_log_time_drops_no_revocation)
 {
     const struct revocations *table = &bench.apply.tables.revocations;
@@ -266,7 +273,8 @@ TEST(a_table_reads_back_from_its_bytes)
 
 #define F(name) T_FIXTURE(name, NULL, tear_down)
 
-TEST_MAIN(F(a_record_has_an_outcome_and_changes_no_id),
+TEST_MAIN(F(consumers_keep_their_holds_when_the_feature_level_rises_to_5),
+          F(a_record_has_an_outcome_and_changes_no_id),
           F(below_feature_level_2_such_an_entry_stops_the_node), F(a_cut_does_not_pass_a_live_hold),
           F(the_limit_in_bytes_goes_before_a_hold),
           F(servers_of_level_1_do_not_know_that_a_cut_was_made_by_bytes),

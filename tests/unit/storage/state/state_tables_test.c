@@ -96,6 +96,36 @@ TEST(a_damaged_table_is_noticed)
     CHECK(state_check_step(&check, &state, &done) == ERR_CORRUPT);
 }
 
+/* Stores or removes a consumer, and writes it. Returns the number of rows that SQLite has changed.
+ */
+static int write_consumer(const char *name, bool removes)
+{
+    SCOPED(bytes) updates = {0};
+    const struct consumer_row row = {.name = SPAN_TEXT(name), .failure = SPAN_TEXT("no")};
+    int before = sqlite3_total_changes(state.store.db);
+    consumer_set_store(&tables.consumer_set, &row);
+    CHECK(!removes || consumer_set_remove(&tables.consumer_set, row.name) == ERR_NONE);
+    consumer_set_encode_update(&tables.consumer_set, row.name, &updates);
+    CHECK(state_buffer_update_consumers(&buffer, bytes_span(&updates)) == ERR_NONE);
+    CHECK(state_buffer_write(&buffer, &state, 0) == ERR_NONE);
+    state_buffer_clear(&buffer);
+    return sqlite3_total_changes(state.store.db) - before;
+}
+
+TEST(only_the_changed_consumers_are_written_and_a_lost_one_is_noticed)
+{
+    int changes = write_consumer("a", false);
+    CHECK(write_consumer("b", false) == changes && write_consumer("c", false) == changes);
+    CHECK(write_consumer("b", true) == changes);
+    uint64_t checksum = tables.consumer_set.checksum;
+    CHECK(state_tables_read(&state.store, &tables) == ERR_NONE);
+    CHECK(tables.consumer_set.count == 2 && tables.consumer_set.checksum == checksum);
+    CHECK(store_run(&state.store, "DELETE FROM consumers WHERE name = x'63'") == ERR_NONE);
+    CHECK(state_tables_read(&state.store, &tables) == ERR_CORRUPT);
+    apply_tables_close(&tables);
+}
+
 #define F(name) T_FIXTURE(name, set_up, tear_down)
 
-TEST_MAIN(F(a_table_is_written_with_the_mark_after_it_has_changed), F(a_damaged_table_is_noticed))
+TEST_MAIN(F(only_the_changed_consumers_are_written_and_a_lost_one_is_noticed),
+          F(a_table_is_written_with_the_mark_after_it_has_changed), F(a_damaged_table_is_noticed))

@@ -1,4 +1,4 @@
-/* consumer_requests.c - the requests for named consumers, and how many a client may add.
+/* consumers.c - what storage is asked about named consumers, and how many a client may add.
  *
  * The consumers change too often for a copy here, so storage lists them. */
 #include "api/internal.h"
@@ -14,29 +14,6 @@ static struct span owner_of(struct api *api, const struct frontend_route *route)
     if (limits != NULL && !limits->read.all)
         return limits->name;
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
-}
-
-/* A pending read keeps a copy of `keys`, whose prefix is the name or the pattern. */
-void consumers_request(struct api *api, const struct frontend_route *route,
-                       const struct message *message)
-{
-    const struct message_consumer_page *page = &message->consumer_page;
-    bool is_page = message->type == MESSAGE_CONSUMER_PAGE;
-    const struct message_consumers asked =
-        is_page ? (struct message_consumers){page->consistency, page->max_lag_ms, page->pattern}
-                : message->consumers;
-    struct read_query query;
-    struct refusal refusal = request_consumers(&api->state, &asked, &query);
-    query.keys.prefix = asked.name;
-    if (is_page) {
-        query.keys.after = page->after;
-        query.keys.limit = page->limit;
-        query.wait_for_id = query.read.since = page->change;
-    }
-    if (refusal.err != ERR_NONE)
-        reply_error(api, route, message->request, refusal.err, refusal.detail);
-    else
-        reads_begin(api, route, message->request, message->type, &query);
 }
 
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message)

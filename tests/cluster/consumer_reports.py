@@ -1,0 +1,245 @@
+"""Watchers as named consumers: their reports, who has a change, who sees them, and where they are stored."""
+import json
+import os
+import subprocess
+
+import harness
+import msgpack
+import zmq
+from harness import ask_until, check, context, run_tool, wait_for, wait_leader
+from key_permissions import expect_denied, expect_done, sign, start
+from keys_kit import Model, expect, request, set_settings, trim, try_put
+from large_values import verify
+from membership import add_node, words_to_add
+from restoring import backup, restored
+from retention import segments
+from upgrade import PREVIOUS, feature_level, older_programs, start_with
+
+
+def wait_level(node):
+    wait_for("feature level 5", 60, lambda: feature_level(node) >= 5, every=0.02)
+    return node
+
+
+def one_node(sandbox):
+    return wait_level(wait_leader(sandbox.cluster(1).nodes))
+
+
+def try_report(node, name, **fields):
+    history = ask_until(node.places()["api"], "hello", "hello_is")["history"]
+    return try_put(node, dict(name=name, history=history, **fields), consumer=True)
+
+
+def report(node, name, **fields):
+    expect_done(try_report(node, name, **fields))
+
+
+def rows_of(node, **fields):
+    rows, page = [], {"at_end": False}
+    while not page["at_end"]:
+        page = expect(node, "consumer_page", after=rows[-1]["name"] if rows else "", consistency="linearizable",
+                      **fields)
+        rows += page["consumers"]
+    return rows
+
+
+def check_states(node, change, **expected):
+    found = {row["name"]: row["state"] for row in rows_of(node, change=change, limit=2)}
+    check({name: found.get(name) for name in expected} == expected, "for change %d: %r" % (change, found))
+
+
+def listed(node, *words):
+    code, out, error = run_tool(node, "consumer", "list", *words)
+    check(code == 0, "consumer list: %s" % error)
+    return out
+
+
+def test_a_watcher_has_a_change_unless_its_prefix_changed_in_between(sandbox):
+    node, model = one_node(sandbox), Model()
+    for key, value in ("a/1", b"x"), ("a/2", b"x"), ("b/1", b"x"), ("a/2", None), ("b/1", b"y"), ("", b"x"):
+        model.put(node, [(key, value)])
+    report(node, "early", prefix="a/", position=2)
+    report(node, "current", prefix="a/", position=4)
+    report(node, "broken", prefix="a/", position=2, failure="no", failed_at=4)
+    report(node, "new", prefix="a/", failure="no", failed_at=1)
+    report(node, "all", prefix="", position=5)
+    report(node, "follower", position=5)
+    check_states(node, 3, early="has", current="has", broken="has", new="behind", all="has", follower="has")
+    at_end = dict(early="behind", current="has", broken="failed", new="behind", all="has", follower="behind")
+    check_states(node, 6, **at_end)
+    check(request(node, "consumer_page", change=7)["error"] == "E_AHEAD", "a change that does not exist")
+
+    for _ in range(2):
+        model.put(node, [("", b"x")])
+    check(trim(node) == 8, "the trim")
+    report(node, "old", prefix="b/", position=3)
+    check_states(node, 8, old="behind", **at_end)
+    check(run_tool(node, "consumer", "remove", "follower")[0] == 0, "remove")
+    check("is at change" not in run_tool(node, "doctor")[1], "doctor takes a watcher for a follower")
+
+    model.put(node, [("a/2", b"z")])  # hides the deletion, which is trimmed
+    check_states(node, 7, early="behind")
+    check_states(node, 9, current="behind", all="behind")
+
+
+def test_a_forgotten_deletion_leaves_a_watcher_behind(sandbox):
+    node, model = one_node(sandbox), Model()
+    model.put(node, [("a/1", b"x"), ("a/2", b"x")])
+    cursor = expect(node, "watch_keys", prefix="a/")["cursor"]
+    report(node, "away", prefix="a/", position=2)
+    for change in ("a/2", None), ("", b"x"), ("", b"x"):
+        model.put(node, [change])
+    trim(node)
+    set_settings(node, deleted_s=1)
+    wait_for("a forgotten deletion", 60, lambda: expect(node, "watch_keys", prefix="a/", cursor=cursor)["reset"])
+    check_states(node, 5, away="behind")
+
+
+def report_many(node, names, **fields):
+    """Pipelines the reports, and repeats those that fail."""
+    hello = ask_until(node.places()["api"], "hello", "hello_is")
+    with context.socket(zmq.DEALER) as client:
+        client.linger, client.rcvtimeo = 0, 60000
+        client.connect(node.places()["api"])
+        for first in range(0, len(names), 500):
+            part = names[first:first + 500]
+            for number, name in enumerate(part, 1):
+                body = msgpack.packb(dict(name=name, history=hello["history"], **fields))
+                client.send(msgpack.packb({"verb": "put", "req": number, "consumer": True, "txid": os.urandom(16),
+                                           "born": hello["born"], "body": body}))
+            for reply in [msgpack.unpackb(client.recv()) for _ in part]:
+                if reply["verb"] != "put_done":
+                    report(node, part[reply["req"] - 1], **fields)
+
+
+def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
+    cluster, model, count = sandbox.cluster(1), Model(), 10000 if sandbox.long else 1200
+    node = wait_level(wait_leader(cluster.nodes))
+    model.put(node, [("a/1", b"x")])
+    report(node, "gone", position=1)
+    report(node, "zoo", position=1)
+    report(node, "x" * 128, prefix="a/", failure="\x1b[2J\nno", failed_at=1)
+    expect_done(try_put(node, {"name": "gone"}, consumer=True))
+    report_many(node, ["edge.%d" % number for number in range(count - 2)], prefix="a/", position=1)
+    if sandbox.long:
+        check(try_report(node, "more", position=1)["error"] == "E_LIMIT", "there are more than 10000")
+    rows = rows_of(node)
+    check(len(rows) == count and len(rows_of(node, pattern="e*.1?")) == 10, "%d rows" % len(rows))
+    unpaged = expect(node, "consumers")["consumers"]
+    check(len(unpaged) == 1024 and unpaged[-1]["name"] == "zoo", "an older follower does not find its position")
+    check(len(json.loads(listed(node, "-o", "json"))["consumers"]) == count, "the command lists others")
+    check(listed(node, "x*").endswith(" a/  failed at 1: .[2J.no\n"), listed(node, "x*"))
+
+    node.stop()
+    check(verify(node.data) == 0, "verify finds damage")
+    cluster.up()
+    check(rows_of(node) == rows, "the rows differ after a restart")
+    for _ in range(3):
+        model.put(node, [("", b"x")])
+    query = {"pattern": "edge.7", "change": 4}
+    check(rows_of(node, **query)[0]["state"] == "has", "before the restore")
+    directory = os.path.join(sandbox.dir, "backup")
+    backup(node, directory)
+    if sandbox.long:
+        model.fill_segment(node)
+        model.put(node, [("", b"in the second segment")])
+        trim(node)
+        wait_for("the deletion of a segment", 60, lambda: len(segments(node)) == 1)
+        newcomer = add_node(cluster)
+        check(run_tool(node, "member", *words_to_add(newcomer), "--block", "40000")[0] == 0, "it is not added")
+        check(rows_of(newcomer) == rows, "the rows differ after a snapshot")
+    new = restored(sandbox, cluster, directory)
+    check(rows_of(new) == rows, "the rows differ after a restore")
+    check(rows_of(new, **query)[0]["state"] == "behind", "it may be using changes that were lost")
+    report(new, "edge.7", prefix="a/", position=1)
+    check(rows_of(new, **query)[0]["state"] == "has", "after its report")
+
+
+def test_a_certificate_limits_the_number_of_consumers_and_who_sees_them(sandbox):
+    node = start(sandbox)
+    wait_for("feature level 5", 60, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 5)
+    history = node.operator.ask("hello", certificate=node.operator.fields["certificate"])["history"]
+
+    def send(client, name, **fields):
+        return client.write(dict(name=name, history=history, **fields), consumer=True)
+
+    def names(client):
+        return [row["name"] for row in client.ask("consumer_page", consistency="linearizable")["consumers"]]
+
+    edge = sign(node, "edge", "--read-keys", "a/", "--limit", "consumers=66")
+    web = sign(node, "web", "--read-keys", "a/b/", "--read-keys", "c/")
+    for client, name, prefix, limit in (edge, "edge", "a/", 66), (web, "web", "a/b/", 64):
+        for number in range(limit):
+            expect_done(send(client, "%s.%02d" % (name, number), prefix=prefix))
+        check(send(client, name, prefix=prefix).get("error") == "E_LIMIT", "%s has more than %d" % (name, limit))
+    expect_done(send(node.operator, "web.extra", prefix="c/"))
+    expect_done(send(node.operator, "follower", position=0))
+    expect_denied(send(web, "web.00", prefix="a/"), "--read-keys")
+    expect_denied(send(web, "edge.00", prefix="c/"))
+    check(names(web) == ["web.%02d" % number for number in range(64)] + ["web.extra"], "%r" % names(web))
+    check(len(names(edge)) == 130 and len(names(node.operator)) == 132, "%r" % names(edge))
+
+
+class NamedWatch:
+    def __init__(self, sandbox, node, name, prefix):
+        program = os.path.join(os.path.dirname(harness.LOAD), "report_client")
+        self.process = sandbox.run([program, node.places()["api"], name, prefix, "0"], stdin=subprocess.PIPE,
+                                   stdout=subprocess.PIPE)
+
+    def run(self, *commands):
+        for command in commands:
+            self.process.stdin.write(command + b"\n")
+            self.process.stdin.flush()
+            answer = self.process.stdout.readline().strip()
+            check(answer == b"ok", "%r: %r" % (command, answer))
+
+
+def test_a_c_watch_reports_states_and_failures_but_not_idle_events(sandbox):
+    node, model = one_node(sandbox), Model()
+    model.put(node, [("a/1", b"x")])
+    watch = NamedWatch(sandbox, node, "w" * 128, "a/")
+    watch.run(b"next 1", b"ack", b"flush")
+    first = rows_of(node)
+    check((first[0]["prefix"], first[0]["position"]) == ("a/", 1), "%r" % first)
+    watch.run(b"ack", b"flush")
+    if sandbox.long:
+        model.put(node, [("", b"x")])
+        watch.run(b"next 2", b"ack", b"flush")
+    check(rows_of(node) == first, "an idle watch has reported")
+    broken = model.put(node, [("a/1", b"y")])
+    watch.run(b"next %d" % broken, b"fail \xff" + "é".encode() * 150, b"flush")
+    row = rows_of(node, change=broken)[0]
+    check((row["state"], row["failed_at"], row["failure"]) == ("failed", broken, "?" + "é" * 99), "%r" % row)
+    fixed = model.put(node, [("a/1", b"z")])
+    watch.run(b"next %d" % fixed, b"ack")
+    watch.process.stdin.write(b"next 1000\n")  # the report is sent while the program waits for an event
+    watch.process.stdin.flush()
+    wait_for("the report", 60, lambda: rows_of(node)[0]["position"] == fixed, every=0.05)
+    check("failure" not in rows_of(node)[0], "the failure has stayed")
+
+
+def test_positions_move_to_feature_level_5_and_long_names_wait_for_it(sandbox):
+    cluster = sandbox.cluster(2, start=False)
+    old, new = cluster.nodes
+    start_with(older_programs(PREVIOUS), [old])
+    start_with(harness.tool.BIN, [new])
+    wait_leader(cluster.nodes)
+    wait_for("feature level 2", 60, lambda: feature_level(new) == 2)
+    Model().put(new, [("a", b"1"), ("b", b"2")])
+    report(new, "billing", position=1, hold_s=600)
+    for name, fields in ("n" * 33, {"position": 1}), ("edge", {"prefix": ""}):
+        check(try_report(new, name, **fields)["error"] == "E_UNSUPPORTED", "%s below level 5" % name)
+    rows = rows_of(new)
+    for node in old, new:
+        wait_for("the list", 60, lambda node=node: "billing" in listed(node, "bill*"), every=0.05)
+        check("billing" not in listed(node, "x*"), "the pattern is ignored")
+    old.stop()
+    old.start()
+    check(rows_of(wait_level(old)) == rows == rows_of(wait_level(new)), "the rows have changed")
+    for expected in 1, 2:
+        code, out, error = run_tool(new, "follow", "--consumer", "n" * 128, "--count", "1", "-o", "ndjson")
+        check(code == 0 and json.loads(out)["id"] == expected, "follow: %s %s" % (out, error))
+    rows = rows_of(new)
+    new.stop()
+    new.start()
+    check(rows_of(new) == rows and len(rows) == 2, "the rows differ after a restart")

@@ -1,0 +1,160 @@
+/* Reports of consumers from feature level 5 on: positions, prefixes, failures and limits. */
+#include "protocol/tables/consumer_reports.h"
+
+#include "tests/kit/test.h"
+
+#include <stdio.h>
+
+#define NONE CONSUMER_UNCHANGED
+
+static struct consumer_set set, copy; /* the copy only receives the updates */
+static struct table_context at_log;
+static uint32_t alike_max;
+
+static int set_up(void **state)
+{
+    at_log = (struct table_context){.ts = 100, .first_id = 10, .last_id = 1000, .history = 0xabc};
+    alike_max = CONSUMER_SET_MAX;
+    return 0;
+}
+
+static int tear_down(void **state)
+{
+    consumer_set_close(&set);
+    consumer_set_close(&copy);
+    return 0;
+}
+
+static enum err apply(const struct consumer_report *report)
+{
+    SCOPED(bytes) body = {0};
+    SCOPED(bytes) updates = {0};
+    struct consumer_update update;
+    consumer_reports_encode(report, &body);
+    enum err err = consumer_reports_apply(&set, bytes_span(&body), &at_log, alike_max, &updates);
+    CHECK((updates.size > 0) == (err == ERR_NONE) && updates.size < 1500);
+    for (struct span rest = bytes_span(&updates); consumer_set_next_update(&rest, &update);)
+        CHECK(consumer_set_apply_update(&copy, &update) == ERR_NONE);
+    CHECK(copy.count == set.count && copy.checksum == set.checksum);
+    return err;
+}
+
+static struct consumer_report report_of(const char *name, const char *prefix, uint64_t position)
+{
+    return (struct consumer_report){
+        .name = SPAN_TEXT(name),
+        .history = SPAN_TEXT(at_log.history == 0xabc ? "0000000000000abc" : "0000000000000def"),
+        .position = position,
+        .hold_s = NONE,
+        .prefix = prefix != NULL ? SPAN_TEXT(prefix) : (struct span){0}};
+}
+
+static enum err report(const char *name, const char *prefix, uint64_t position)
+{
+    const struct consumer_report body = report_of(name, prefix, position);
+    return apply(&body);
+}
+
+static enum err report_failure(const char *prefix, const char *failure, uint64_t failed_at)
+{
+    struct consumer_report body = report_of("a", prefix, NONE);
+    body.failure = SPAN_TEXT(failure);
+    body.failed_at = failed_at;
+    return apply(&body);
+}
+
+static const struct consumer_row *row(void)
+{
+    return consumer_set_find(&copy, SPAN_TEXT("a"));
+}
+
+TEST(a_position_goes_back_only_if_moved_or_for_another_prefix_or_history)
+{
+    CHECK(report("a", "x/", 50) == ERR_NONE && report("a", "x/", 40) == ERR_NONE);
+    CHECK(report("a", "x/", NONE) == ERR_NONE && row()->position == 50);
+    struct consumer_report moved = report_of("a", "x/", 30);
+    moved.move = true;
+    CHECK(apply(&moved) == ERR_NONE && row()->position == 30);
+    CHECK(report("a", "", NONE) == ERR_NONE && row()->position == 0 && row()->has_prefix);
+    CHECK(report("a", "", 30) == ERR_NONE);
+    at_log.history = 0xdef;
+    CHECK(apply(&moved) == ERR_HISTORY);
+    CHECK(report("a", "", NONE) == ERR_NONE && row()->history == 0xabc);
+    CHECK(report("a", "", 20) == ERR_NONE && row()->position == 20 && row()->history == 0xdef);
+}
+
+TEST(only_a_watcher_may_be_older_than_the_log)
+{
+    CHECK(report("a", NULL, 8) == ERR_TRUNCATED && report("a", NULL, 9) == ERR_NONE);
+    CHECK(report("b", "", 8) == ERR_NONE && report("b", "", 1001) == ERR_AHEAD);
+    CHECK(report("a", NULL, NONE) == ERR_BAD_REQUEST && set.count == 2);
+}
+
+TEST(a_failure_stays_until_the_next_report_of_the_watcher)
+{
+    CHECK(report("a", "x/", 50) == ERR_NONE && report_failure("x/", "no", 60) == ERR_NONE);
+    CHECK(report("a", NULL, 0) == ERR_NONE); /* as `consumer set --for` does */
+    CHECK(row()->position == 50 && row()->failed_at == 60 && span_is(row()->failure, "no"));
+    CHECK(report("a", "x/", NONE) == ERR_NONE && row()->failure.size == 0 && row()->failed_at == 0);
+    CHECK(report_failure("x/", "no", 1001) == ERR_AHEAD);
+    CHECK(report_failure(NULL, "no", 60) == ERR_BAD_REQUEST);
+    CHECK(report_failure("x/", "\xff", 60) == ERR_BAD_REQUEST);
+}
+
+TEST(strings_have_their_limits)
+{
+    char text[CONSUMER_PREFIX_MAX + 2] = {0};
+    const char *end = text + sizeof text - 1;
+    memset(text, 'x', sizeof text - 1);
+    CHECK(report(end - 128, end - 1024, 20) == ERR_NONE);
+    CHECK(report(end - 129, "", 20) == ERR_BAD_REQUEST && report("a b", "", 20) == ERR_BAD_REQUEST);
+    CHECK(report("a", end - 1025, 20) == ERR_LIMIT);
+    CHECK(report_failure("", end - 201, 20) == ERR_LIMIT);
+    CHECK(report_failure("", end - 200, 20) == ERR_NONE);
+}
+
+TEST(the_limit_of_a_client_counts_its_name_and_those_below_it)
+{
+    CHECK(report("a-1", "", 0) == ERR_NONE && report("ab", "", 0) == ERR_NONE);
+    at_log.owner = SPAN_TEXT("a");
+    alike_max = 3;
+    CHECK(report("a", "", 0) == ERR_NONE && report("a.1", "", 0) == ERR_NONE);
+    CHECK(report("a.2.3", "", 0) == ERR_NONE && report("a.4", "", 0) == ERR_LIMIT);
+    CHECK(report("a.1", "", 20) == ERR_NONE && report("ab", "", 20) == ERR_DENIED);
+    const struct consumer_report removal = {.name = SPAN_TEXT("a.1")};
+    CHECK(apply(&removal) == ERR_NONE && apply(&removal) == ERR_NOT_FOUND);
+    struct consumer_report holding = report_of("a.4", "", 20);
+    holding.hold_s = 60;
+    CHECK(apply(&holding) == ERR_DENIED && report("a.4", "", 0) == ERR_NONE);
+}
+
+TEST(the_set_has_10000_rows_in_order)
+{
+    char name[16];
+    for (uint32_t i = 0; i < CONSUMER_SET_MAX; i++) {
+        snprintf(name, sizeof name, "c%u", i * 37 % CONSUMER_SET_MAX);
+        CHECK(report(name, "", 20) == ERR_NONE);
+    }
+    for (uint32_t i = 1; i < CONSUMER_SET_MAX; i++)
+        CHECK(span_compare(set.at[i - 1]->name, set.at[i]->name) < 0);
+    CHECK(report("more", "", 20) == ERR_LIMIT && report("c5", "", 21) == ERR_NONE);
+}
+
+TEST(a_hold_lasts_for_its_time_unless_its_changes_are_trimmed)
+{
+    struct consumer_report holding = report_of("a", "", 20);
+    holding.hold_s = 1;
+    CHECK(apply(&holding) == ERR_NONE && report("b", "", 15) == ERR_NONE);
+    CHECK(consumer_set_first_needed(&set, 99 + TABLE_NS_PER_S, 10) == 21);
+    CHECK(consumer_set_first_needed(&set, 100 + TABLE_NS_PER_S, 10) == 0);
+    CHECK(consumer_set_first_needed(&set, 100, 22) == 0);
+}
+
+#define F(name) T_FIXTURE(name, set_up, tear_down)
+
+TEST_MAIN(F(a_position_goes_back_only_if_moved_or_for_another_prefix_or_history),
+          F(only_a_watcher_may_be_older_than_the_log),
+          F(a_failure_stays_until_the_next_report_of_the_watcher), F(strings_have_their_limits),
+          F(the_limit_of_a_client_counts_its_name_and_those_below_it),
+          F(the_set_has_10000_rows_in_order),
+          F(a_hold_lasts_for_its_time_unless_its_changes_are_trimmed))
