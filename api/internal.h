@@ -532,7 +532,7 @@ MUST_USE enum err checkpoints_on_feed(struct api *api, struct span saved);
 request_handler tables_list; /* for the listing of any table of which the api has a copy */
 request_handler consumers_request;
 
-/* ---- consumers.c ----------------------------------------------------------------------------- */
+/* ---- consumer_reads.c ------------------------------------------------------------------------ */
 
 static inline bool consumers_has(enum message_type verb)
 {

@@ -1,4 +1,4 @@
-/* consumers.c - what storage is asked about named consumers, and how many a client may add.
+/* consumer_reads.c - asks storage for named consumers; and how many of them a client may add.
  *
  * The consumers change too often for a copy here, so storage lists them. */
 #include "api/internal.h"
