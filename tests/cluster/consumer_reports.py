@@ -9,6 +9,7 @@ import zmq
 from harness import ask_until, check, context, run_tool, wait_for, wait_leader
 from key_permissions import expect_denied, expect_done, sign, start
 from keys_kit import Model, expect, request, set_settings, trim, try_put
+from keys_watch import rows_of_keys
 from large_values import verify
 from membership import add_node, words_to_add
 from restoring import backup, restored
@@ -85,13 +86,13 @@ def test_a_watcher_has_a_change_unless_its_prefix_changed_in_between(sandbox):
 def test_a_forgotten_deletion_leaves_a_watcher_behind(sandbox):
     node, model = one_node(sandbox), Model()
     model.put(node, [("a/1", b"x"), ("a/2", b"x")])
-    cursor = expect(node, "watch_keys", prefix="a/")["cursor"]
     report(node, "away", prefix="a/", position=2)
     for change in ("a/2", None), ("", b"x"), ("", b"x"):
         model.put(node, [change])
     trim(node)
+    wait_for("the rows of both keys", 60, lambda: rows_of_keys(node) == 2, every=0.1)
     set_settings(node, deleted_s=1)
-    wait_for("a forgotten deletion", 60, lambda: expect(node, "watch_keys", prefix="a/", cursor=cursor)["reset"])
+    wait_for("the removal of the deleted key's row", 60, lambda: rows_of_keys(node) == 1, every=0.1)
     check_states(node, 5, away="behind")
 
 
