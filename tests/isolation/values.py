@@ -218,6 +218,8 @@ FIELDS = {
     **each("key after", among_keys),
     "prefix": among_prefixes,
     "watch_keys.resume": Draw.resume,
+    "watch_keys.push": among(False),  # otherwise the number of replies depends on the load
+    "allow_stale": among(True),
     **each("consumers.name consumer_page.after", Draw.consumer),
     "consumer_page.pattern": lambda draw: draw.one("*", "*.?", draw.consumer() + "*"),
     "consumer_page.change": Draw.id,
