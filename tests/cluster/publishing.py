@@ -61,6 +61,9 @@ def test_publish_then_sync_reproduces_a_tree(sandbox):
     (source / "empty").chmod(0o700)
     (source / "a0").unlink()
     write_files(source, {"a0/was a file": "9"})
+    shell.fails(1, "tree/a0 would be both a file and a directory", "publish", source, "tree/")
+    other = write_files(sandbox.dir + "/other", {"a": "was a directory"})
+    shell.fails(1, "tree/a would be both a file and a directory", "publish", other, "tree/")
     check(publish(shell, source, "tree/", "--delete") == last + 4, "more than the difference was written")
     shell.run("sync", "tree/", live, "--once")
     shutil.rmtree(source / ".git")
@@ -148,6 +151,13 @@ def test_publish_keeps_an_edit_that_follows_its_diff(sandbox):
     edit = shell.put("t/z", "meanwhile")
     _, err = process.communicate(timeout=60)
     check(process.returncode == 10 and b"run the command again" in err and head(shell) == edit, err)
+
+    write_files(source, {"b": "old"})
+    process = sandbox.run(shell.argv + ["publish", source, "t/"], stdout=subprocess.PIPE, stderr=subprocess.PIPE)
+    process.stdout.read(1)
+    write_files(source, {"a": "newer", "b": "newer"})
+    _, err = process.communicate(timeout=60)
+    check(process.returncode == 1 and b"source/a changed while" in err and head(shell) == edit, err)
 
 
 def test_publish_splits_a_large_change_only_on_request(sandbox):

@@ -78,6 +78,13 @@ def test_rollout_exit_codes(sandbox):
         report(shell, name, position=change)
     check(waiting.wait(60) == 0, "--expect did not wait")
 
+    source = write_files(sandbox.dir + "/source", {"a": "2"})
+    for prefix in "t/", "mistyped/":
+        publish(shell, source, prefix, "--wait-for", "new.*")
+        check(("none of these consumers follows" in shell.err) == (prefix != "t/"), shell.err)
+    shell.run("publish", source, "t/", "--wait-for", "nobody", code=3)
+    check("rollback" not in shell.err, "it suggests a rollback although nothing has failed")
+
 
 def test_publish_and_its_wait_need_only_permissions_for_the_prefix(sandbox):
     node = Node(sandbox)

@@ -4,6 +4,7 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/json_out.h"
+#include "common/text.h"
 #include "common/time_text.h"
 
 #include <inttypes.h>
@@ -41,6 +42,16 @@ enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern)
             bytes_append(&fleet->consumers, info, sizeof *info);
     }
     return code;
+}
+
+bool fleet_follows(const struct fleet *fleet, const char *prefix)
+{
+    const struct ca_consumer_info *info;
+    for (size_t slot = 0; (info = consumer_at(fleet, slot)) != NULL; slot++)
+        if (info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
+            string_starts_with(info->prefix, prefix))
+            return true;
+    return false;
 }
 
 /* ---- printing -------------------------------------------------------------------------------- */

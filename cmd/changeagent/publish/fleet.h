@@ -22,6 +22,9 @@ struct fleet {
  * ca_consumer_page. */
 enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern);
 
+/* Returns true if at least one consumer can receive keys that begin with `prefix`. */
+bool fleet_follows(const struct fleet *fleet, const char *prefix);
+
 /* A table has a summary, the consumers that have failed, and those that are behind. JSON has all
  * consumers. */
 void fleet_print(const struct fleet *fleet, FILE *file, enum output output);

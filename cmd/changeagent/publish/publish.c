@@ -127,11 +127,19 @@ static void plan_file(struct publish *publish, const struct source_file *file,
 static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN(row->key.data, row->key.size);
-    if (publish->args->removes)
+    size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
+    if (publish->args->removes) {
         add_difference(publish, &(struct difference){key, row, NULL, DIFFERENCE_DATA});
-    else if (++publish->kept_count <= KEPT_KEYS_SHOWN)
+    } else if (conflict_size > 0) {
+        print_stderr("publish: %.*s would be both a file and a directory, which sync rejects; "
+                     "delete the key %.*s, or give --delete",
+                     (int)conflict_size, (const char *)key.data, (int)key.size,
+                     (const char *)key.data);
+        publish->has_bad_file = true;
+    } else if (++publish->kept_count <= KEPT_KEYS_SHOWN) {
         print_stderr("publish: keeping %.*s, which has no file; --delete would delete it",
                      (int)key.size, (const char *)key.data);
+    }
 }
 
 /* Merges the files with the keys, collects the changes, and shows them. */
@@ -181,6 +189,17 @@ static bool check_limits(const struct publish *publish)
     return false;
 }
 
+/* Otherwise the put could mix the files of two checkouts, or contain half of a file. */
+static bool check_unmodified(const struct publish *publish)
+{
+    const struct source_file *file = source_tree_find_modified(&publish->tree);
+    if (file != NULL)
+        print_stderr("publish: nothing was written, because %s changed while the directory was "
+                     "read; run the command again",
+                     file->path);
+    return file == NULL;
+}
+
 static int prepare(struct publish *publish)
 {
     struct differences *keys = &publish->keys;
@@ -200,9 +219,11 @@ static int prepare(struct publish *publish)
     if (publish->kept_count > KEPT_KEYS_SHOWN)
         print_stderr("publish: keeping %" PRIu64 " more keys that have no file",
                      publish->kept_count - KEPT_KEYS_SHOWN);
-    if (publish->has_bad_file)
+    if (publish->has_bad_file) {
         print_stderr("publish: nothing was written");
-    return !publish->has_bad_file && check_limits(publish) ? EXIT_OK : EXIT_REFUSED;
+        return EXIT_REFUSED;
+    }
+    return check_limits(publish) && check_unmodified(publish) ? EXIT_OK : EXIT_REFUSED;
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
@@ -262,12 +283,16 @@ static int wait_for_consumers(const struct publish *publish, struct rollout_wait
 {
     bool is_table = publish->args->output == OUTPUT_TABLE;
     wait->change = publish->id;
+    wait->prefix = publish->prefix;
     int exit = rollout_wait_run(wait, publish->ca, is_table ? stderr : stdout,
                                 is_table ? OUTPUT_TABLE : OUTPUT_NDJSON);
     if (exit != EXIT_OK)
         print_stderr("publish: the rollout is not confirmed, but change %" PRIu64
-                     " remains in the cluster; publish a correction, or use changeagent rollback",
-                     publish->id);
+                     " remains in the cluster; %s",
+                     publish->id,
+                     exit == EXIT_REFUSED
+                         ? "if it is wrong, publish a correction, or use changeagent rollback"
+                         : "follow it with changeagent rollout");
     return exit;
 }
 

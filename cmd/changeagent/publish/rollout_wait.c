@@ -30,6 +30,10 @@ static int report(const struct rollout_wait *wait, const struct fleet *fleet, FI
     if (result == ROLLOUT_NO_CONSUMERS && fleet->rollout.ignored == 0)
         print_stderr("no consumer matches '%s'; see: changeagent consumer list",
                      wait->pattern != NULL ? wait->pattern : "*");
+    if (result == ROLLOUT_COMPLETE && wait->prefix != NULL && !fleet_follows(fleet, wait->prefix))
+        print_stderr("warning: none of these consumers follows %s, so the change has no effect on "
+                     "them; check the prefix with: changeagent consumer list",
+                     wait->prefix);
     return exit_codes[result];
 }
 

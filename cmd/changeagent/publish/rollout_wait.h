@@ -9,6 +9,7 @@
 struct rollout_wait {
     uint64_t change;
     const char *pattern; /* NULL: all consumers */
+    const char *prefix;  /* of the change; NULL if it is not known */
     uint64_t wait_s;     /* 0: ask once */
     uint64_t expected, seen_within_s;
 };

@@ -74,7 +74,7 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
         tree->files = bytes_resize(tree->files, tree->capacity, sizeof *tree->files);
     }
     tree->files[tree->count++] = (struct source_file){string_copy(walk->key), string_copy(path),
-                                                      (status->st_mode & S_IXUSR) != 0};
+                                                      (status->st_mode & S_IXUSR) != 0, *status};
 }
 
 static void list_directory(struct walk *walk, const struct level *level);
@@ -148,6 +148,31 @@ static int compare_files(const void *one, const void *other)
     return strcmp(((const struct source_file *)one)->key, ((const struct source_file *)other)->key);
 }
 
+/* Returns the first key that is not less than `key`, or an empty span. */
+static struct span seek(const struct source_tree *tree, struct span key)
+{
+    size_t low = 0, high = tree->count;
+    while (low < high) {
+        size_t middle = low + (high - low) / 2;
+        if (span_compare(SPAN_TEXT(tree->files[middle].key), key) < 0)
+            low = middle + 1;
+        else
+            high = middle;
+    }
+    return SPAN_TEXT(low < tree->count ? tree->files[low].key : "");
+}
+
+/* The change time is of no use here, because a new hard link sets it too. */
+static bool is_modified(const struct source_file *file)
+{
+    const struct stat *listed = &file->status;
+    struct stat now;
+    return lstat(file->path, &now) != 0 || now.st_ino != listed->st_ino ||
+           now.st_mode != listed->st_mode || now.st_size != listed->st_size ||
+           now.st_mtim.tv_sec != listed->st_mtim.tv_sec ||
+           now.st_mtim.tv_nsec != listed->st_mtim.tv_nsec;
+}
+
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix)
 {
     struct walk walk = {.tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
@@ -171,4 +196,25 @@ void source_tree_close(struct source_tree *tree)
     }
     bytes_free(tree->files);
     *tree = (struct source_tree){0};
+}
+
+const struct source_file *source_tree_find_modified(const struct source_tree *tree)
+{
+    for (size_t i = 0; i < tree->count; i++)
+        if (is_modified(&tree->files[i]))
+            return &tree->files[i];
+    return NULL;
+}
+
+size_t source_tree_find_conflict(const struct source_tree *tree, struct span key)
+{
+    SCOPED(bytes) directory = {0};
+    for (size_t size = 1; size < key.size; size++)
+        if (key.data[size] == '/' &&
+            span_equal(seek(tree, SPAN(key.data, size)), SPAN(key.data, size)))
+            return size;
+    bytes_append_span(&directory, key);
+    bytes_append(&directory, "/", 1);
+    return span_starts_with(seek(tree, bytes_span(&directory)), bytes_span(&directory)) ? key.size
+                                                                                        : 0;
 }

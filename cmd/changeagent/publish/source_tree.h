@@ -7,10 +7,13 @@
 
 #include "common/bytes.h"
 
+#include <sys/stat.h>
+
 struct source_file {
     char *key;
     char *path; /* absolute, without symbolic links */
     bool is_executable;
+    struct stat status; /* when it was listed */
 };
 
 struct source_tree {
@@ -22,5 +25,12 @@ struct source_tree {
  * false. An empty directory only causes a warning. */
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix);
 void source_tree_close(struct source_tree *tree);
+
+/* Returns a file that was modified, replaced or removed since it was listed, or NULL. */
+const struct source_file *source_tree_find_modified(const struct source_tree *tree);
+
+/* Returns the length of a name that would be both a file and a directory if `key` were kept next
+ * to the files, or 0. That name is the start of `key`. */
+size_t source_tree_find_conflict(const struct source_tree *tree, struct span key);
 
 #endif
