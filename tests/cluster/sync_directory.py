@@ -1,6 +1,7 @@
 """`changeagent sync` into a directory: files, modes, versions, the check and the reload."""
 import os
 import shutil
+import signal
 
 from harness import check, tool, wait_for
 from keys_kit import expect, try_put
@@ -146,6 +147,32 @@ def test_sync_protects_foreign_paths_and_a_version_that_has_files(sandbox):
     put(model, node, {"b": b"2"})
     target.once()
     check(target.files() == {"b": b"2"}, "it does not start over")
+    target.sqlite = True
+    check("not created by sync" in target.once(code=1) and modes(target.state, ".") == [0o755], "--sqlite on DIR")
+
+
+def test_sync_repairs_what_is_edited_or_removed_while_it_runs(sandbox):
+    _, node, model = one_node(sandbox)
+    put(model, node, {"a": b"1", "d/b": b"2"})
+    live, database = Target(sandbox, node, "live").start(), Target(sandbox, node, "db", sqlite=True).start()
+
+    def wait_repaired(data=None):
+        if data or not sandbox.long:  # without a change, it looks only every 5 s
+            put(model, node, {"a": data or b"again"})
+        for target in live, database:
+            target.wait_files(files_at(model))
+    wait_repaired(b"1")
+    with open(os.path.join(live.path, "d/b"), "w") as file:
+        file.write("3")
+    wait_repaired(b"after an edit")
+    for path in live.path, database.path:
+        os.unlink(path)
+    wait_repaired()
+    for path in live.state, database.state, database.path:
+        os.rename(path, path + ".removed")
+    wait_repaired()
+    for target in live, database:
+        check("another sync" in target.once(code=1), "the lock is lost")
 
 
 def test_sync_reports_a_failed_check_and_a_position_only_after_the_reload(sandbox):
@@ -202,6 +229,8 @@ def test_sync_repeats_an_interrupted_reload_even_offline(sandbox):
     for _ in range(2):
         target.once("--reload", NOTE_RELOAD, "--timeout", "100", code=4)
     check(reloads(sandbox) == ["1 1"] * 3 and target.files() == {"a": b"1"}, "%r" % reloads(sandbox))
+    target.start("--consumer", "edge.").wait_log(node.places()["api"])
+    target.wait_log("ends in a dot")
 
 
 def test_sync_kills_a_slow_command_but_not_a_service_that_it_started(sandbox):
@@ -212,6 +241,14 @@ def test_sync_kills_a_slow_command_but_not_a_service_that_it_started(sandbox):
     check("check: timed out after 1 s" in said and target.read() is None, said)
     pid = read_text(os.path.join(sandbox.dir, "pid")).strip()
     wait_for("the end of its child", 60, lambda: not pid or not tool.start_time(int(pid)))
+    target.start("--check", "sleep 100 & echo $! > new; mv new hangup; wait",
+                 preexec_fn=lambda: signal.signal(signal.SIGHUP, signal.SIG_DFL))
+    pid = wait_for("the check", 60, lambda: read_text(os.path.join(sandbox.dir, "hangup")))
+    target.process.send_signal(signal.SIGHUP)
+    check(target.process.wait(60) == 0, "SIGHUP is not handled")
+    wait_for("the end of its child", 60, lambda: not tool.start_time(int(pid)))
+    said = target.once("--check", 'mv "$CHANGEAGENT_DIR" moved', code=1)
+    check("has removed" in said and target.read() is None, said)
     target.start("--once", "--reload", "timeout 60 sh -c 'until [ -e go ]; do sleep 0.02; done; echo still here' &")
     check(target.process.wait(60) == 0, "it waits for the service")
     touch(sandbox, "go")

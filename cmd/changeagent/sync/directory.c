@@ -1,17 +1,25 @@
 #include "cmd/changeagent/sync/directory.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "common/clock.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 static enum err try_candidate(struct directory *directory, struct local_copy *copy,
                               struct version *candidate, struct failure *failure)
 {
     const char *live = directory->live.path[0] != '\0' ? directory->live.path : NULL;
     TRY(version_set_begin(directory->state, candidate, directory->reload.command != NULL, failure));
-    TRY(version_tree_build(copy, &directory->modes, live, candidate->path));
+    TRY(version_tree_build(copy, &directory->modes, live, directory->verified_ns, candidate->path));
+    uint64_t built_ns = clock_wall_ns(NULL);
     TRY(hook_run(&directory->check, candidate->path, candidate->id, failure));
-    return version_set_switch(directory->state, failure);
+    if (access(candidate->path, F_OK) != 0)
+        return failure_set(failure, ERR_REJECTED,
+                           "check: it has removed $CHANGEAGENT_DIR, which it may only read");
+    TRY(version_set_switch(directory->state, failure));
+    directory->verified_ns = built_ns;
+    return ERR_NONE;
 }
 
 static enum err replace_live(struct directory *directory, struct local_copy *copy, uint64_t id,
@@ -26,6 +34,9 @@ static enum err replace_live(struct directory *directory, struct local_copy *cop
     TRY(err);
     directory->live = candidate;
     print_stderr("sync: switched %s to change %" PRIu64, directory->state->target, id);
+    if (candidate.files == 0 && !directory->allow_empty)
+        print_stderr("sync: warning: the directory is empty, because no key begins with '%s'",
+                     copy->options.prefix);
     return ERR_NONE;
 }
 
@@ -36,6 +47,8 @@ enum err directory_update(struct directory *directory, struct local_copy *copy, 
     TRY(version_set_read_live(directory->state, &live, failure));
     if (strcmp(live.path, directory->live.path) != 0)
         copy->all_changed = true;
+    if (copy->all_changed)
+        directory->verified_ns = clock_wall_ns(NULL);
     directory->live = live;
     bool differs = live.path[0] == '\0' || live.files != copy->rows;
     if (!differs)
@@ -43,6 +56,14 @@ enum err directory_update(struct directory *directory, struct local_copy *copy, 
     if (differs)
         TRY(replace_live(directory, copy, id, failure));
     return local_copy_forget_changed(copy);
+}
+
+bool directory_is_intact(const struct directory *directory)
+{
+    struct version live;
+    struct failure unused;
+    return version_set_read_live(directory->state, &live, &unused) == ERR_NONE &&
+           strcmp(live.path, directory->live.path) == 0 && access(live.path, F_OK) == 0;
 }
 
 bool directory_needs_reload(const struct directory *directory)

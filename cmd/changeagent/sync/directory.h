@@ -12,7 +12,8 @@ struct directory {
     struct file_modes modes;
     struct hook check, reload;
     bool allow_empty;
-    struct version live; /* as of the last call */
+    struct version live;  /* as of the last call */
+    uint64_t verified_ns; /* wall time at which all its files were known to equal their keys */
 };
 
 /* Switches to a new version if the copy, which is at change `id`, differs from the live one.
@@ -20,6 +21,9 @@ struct directory {
  * after a stop signal; or another error, which may be temporary. */
 MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
                                    uint64_t id, struct failure *failure);
+
+/* Returns false if another program has removed or replaced the link or the live version. */
+bool directory_is_intact(const struct directory *directory);
 
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);

@@ -92,6 +92,11 @@ static enum err reject_foreign(const char *path, struct failure *failure)
                        "%s was not created by sync; remove it, or choose another path", path);
 }
 
+static enum err report_removed(const char *path, struct failure *failure)
+{
+    return failure_set(failure, ERR_IO, "another program has removed %s", path);
+}
+
 static enum err read_about(struct local_copy *copy, struct failure *failure)
 {
     sqlite3_stmt *about;
@@ -120,8 +125,7 @@ static enum err open_existing(struct local_copy *copy, const struct stat *info,
                               struct failure *failure)
 {
     const struct local_copy_options *options = &copy->options;
-    if (!S_ISREG(info->st_mode))
-        return reject_foreign(copy->options.path, failure);
+    TRY(local_copy_check_path(options->path, failure));
     TRY(connect_to(copy, options->path, failure));
     TRY(read_about(copy, failure));
     if ((info->st_mode & ALLPERMS) != options->mode && chmod(options->path, options->mode) != 0)
@@ -198,10 +202,18 @@ static enum err publish_draft(struct local_copy *copy)
     span_to_string(directory, sizeof directory, SPAN_TEXT(options.path));
     if (rename(draft, options.path) != 0 || !file_sync(dirname(directory)))
         return failure_set_errno(failure, "create", options.path);
-    return local_copy_open(copy, &options, failure);
+    TRY(local_copy_open(copy, &options, failure));
+    return copy->is_draft ? report_removed(options.path, failure) : ERR_NONE;
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
+
+enum err local_copy_check_path(const char *path, struct failure *failure)
+{
+    struct stat info;
+    return lstat(path, &info) != 0 || S_ISREG(info.st_mode) ? ERR_NONE
+                                                            : reject_foreign(path, failure);
+}
 
 enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
                          struct failure *failure)
@@ -220,6 +232,16 @@ void local_copy_close(struct local_copy *copy)
     bytes_close(&copy->tags);
     bytes_close(&copy->headers);
     *copy = (struct local_copy){0};
+}
+
+enum err local_copy_check_files(struct local_copy *copy)
+{
+    const struct local_copy_options *options = &copy->options;
+    int has_moved = 0;
+    (void)sqlite3_file_control(copy->database.db, "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
+    if (!has_moved && state_dir_is_intact(options->state))
+        return ERR_NONE;
+    return report_removed(has_moved ? options->path : options->state->path, copy->database.failure);
 }
 
 enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event)

@@ -37,10 +37,16 @@ struct local_copy {
     bool all_changed;
 };
 
+/* Returns ERR_DENIED if something other than a regular file has this path. */
+MUST_USE enum err local_copy_check_path(const char *path, struct failure *failure);
+
 /* Also returns ERR_DENIED if the file was not created by `sync`, or ERR_VERSION. */
 MUST_USE enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
                                   struct failure *failure);
 void local_copy_close(struct local_copy *copy);
+
+/* Returns ERR_IO if the file or the state directory was removed or replaced. */
+MUST_USE enum err local_copy_check_files(struct local_copy *copy);
 
 /* Collects a reset or a change. */
 MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event);

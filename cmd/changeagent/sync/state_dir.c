@@ -18,10 +18,10 @@ enum {
     WALK_FDS_MAX = 64,
 };
 
-static enum err create(const struct state_dir *state, mode_t mode, struct failure *failure)
+static enum err create(const struct state_dir *state, struct failure *failure)
 {
     struct stat info;
-    if (mkdir(state->path, mode) == 0 ? !file_sync(state->parent) : errno != EEXIST)
+    if (mkdir(state->path, state->mode) == 0 ? !file_sync(state->parent) : errno != EEXIST)
         return failure_set_errno(failure, "create", state->path);
     if (lstat(state->path, &info) != 0)
         return failure_set_errno(failure, "read", state->path);
@@ -41,7 +41,8 @@ static enum err lock(struct state_dir *state, struct failure *failure)
     state->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
     if (state->lock_fd < 0)
         return failure_set_errno(failure, "open", path);
-    if (fcntl(state->lock_fd, F_SETLK, &whole) == 0)
+    state->is_locked = fcntl(state->lock_fd, F_SETLK, &whole) == 0;
+    if (state->is_locked)
         return ERR_NONE;
     if (errno != EAGAIN && errno != EACCES)
         return failure_set_errno(failure, "lock", path);
@@ -84,11 +85,12 @@ enum err state_dir_locate(struct state_dir *state, const char *target, struct fa
     return ERR_NONE;
 }
 
-enum err state_dir_open(struct state_dir *state, mode_t mode, struct failure *failure)
+enum err state_dir_open(struct state_dir *state, struct failure *failure)
 {
-    TRY(create(state, mode, failure));
+    state_dir_close(state);
+    TRY(create(state, failure));
     TRY(lock(state, failure));
-    if (!set_mode(state->path, mode))
+    if (!set_mode(state->path, state->mode))
         return failure_set_errno(failure, "set the mode of", state->path);
     if (!state_dir_remove(state->temporary) || mkdir(state->temporary, 0700) != 0)
         return failure_set_errno(failure, "create", state->temporary);
@@ -100,6 +102,17 @@ void state_dir_close(struct state_dir *state)
     if (state->lock_fd > 0)
         close(state->lock_fd);
     state->lock_fd = 0;
+    state->is_locked = false;
+}
+
+bool state_dir_is_intact(const struct state_dir *state)
+{
+    char path[PATH_MAX];
+    struct stat held, named;
+    return state->is_locked && fstat(state->lock_fd, &held) == 0 &&
+           stat(path_join(path, sizeof path, state->path, "lock"), &named) == 0 &&
+           held.st_dev == named.st_dev && held.st_ino == named.st_ino &&
+           access(state->temporary, F_OK) == 0;
 }
 
 bool state_dir_remove(const char *path)

@@ -14,17 +14,23 @@
 struct state_dir {
     char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
     const char *name; /* the last component of `path` */
+    mode_t mode;
     int lock_fd;
+    bool is_locked;
 };
 
 /* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */
 MUST_USE enum err state_dir_locate(struct state_dir *state, const char *target,
                                    struct failure *failure);
 
-/* Creates the directory if necessary, and locks it. Returns ERR_LOCKED if another process has the
- * lock, ERR_DENIED if the directory belongs to another user, or ERR_IO. */
-MUST_USE enum err state_dir_open(struct state_dir *state, mode_t mode, struct failure *failure);
+/* Creates the directory with its `mode` if necessary, and locks it. It may be called again if the
+ * directory is not intact. Returns ERR_LOCKED if another process has the lock, ERR_DENIED if the
+ * directory belongs to another user, or ERR_IO. */
+MUST_USE enum err state_dir_open(struct state_dir *state, struct failure *failure);
 void state_dir_close(struct state_dir *state);
+
+/* Returns false if it is not open, or if it or its lock was removed. */
+bool state_dir_is_intact(const struct state_dir *state);
 
 /* Removes a file or a tree without following symbolic links or entering other file systems. A path
  * that does not exist is no error. Returns false with errno set. */

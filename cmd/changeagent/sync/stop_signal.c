@@ -24,6 +24,8 @@ bool stop_signal_install(void)
     (void)signal(SIGCHLD, SIG_DFL);
     (void)signal(SIGPIPE, SIG_IGN);
     wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
+    if (signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup(1) stays in effect */
+        (void)sigaction(SIGHUP, &action, NULL);
     return wake_fd >= 0 && sigaction(SIGTERM, &action, NULL) == 0 &&
            sigaction(SIGINT, &action, NULL) == 0;
 }

@@ -1,4 +1,4 @@
-/* stop_signal.h - notes SIGTERM and SIGINT, so that `sync` can stop between two steps. */
+/* stop_signal.h - notes SIGTERM, SIGINT and SIGHUP, so that `sync` can stop between two steps. */
 #ifndef CMD_CHANGEAGENT_SYNC_STOP_SIGNAL_H
 #define CMD_CHANGEAGENT_SYNC_STOP_SIGNAL_H
 

@@ -57,10 +57,13 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     if (!stop_signal_install())
         return failure_set_errno(failure, "handle", "signals");
     TRY(state_dir_locate(state, args->sqlite != NULL ? args->sqlite : args->words[1], failure));
-    if (args->sqlite != NULL)
-        return state_dir_open(state, S_IRWXU, failure);
+    state->mode = args->sqlite != NULL ? S_IRWXU : directory->modes.directory;
+    if (args->sqlite != NULL) {
+        TRY(local_copy_check_path(state->target, failure));
+        return state_dir_open(state, failure);
+    }
     TRY(version_set_read_live(state, &directory->live, failure));
-    TRY(state_dir_open(state, directory->modes.directory, failure));
+    TRY(state_dir_open(state, failure));
     version_set_discard(state);
     return version_set_read_live(state, &directory->live, failure);
 }
@@ -86,6 +89,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
     path_join(private_copy, sizeof private_copy, state.path, "keys.db");
     const struct sync_options options = {
         .ca = ca,
+        .state = &state,
         .watch = {.prefix = args->words[0],
                   .consumer = args->consumer,
                   .hold_s = (uint32_t)settings->hold_s},
@@ -107,7 +111,12 @@ int verb_sync(const struct args *args)
     int exit = read_settings(args, &settings);
     if (exit != EXIT_OK)
         return exit;
-    if (args_open(args, NULL, &ca) != CA_OK)
+    /* sh does not set $HOSTNAME, and machines that share a name count as one in a rollout. */
+    if (args->consumer != NULL && args->consumer[strlen(args->consumer) - 1] == '.')
+        print_stderr("sync: warning: the consumer name '%s' ends in a dot; if the host name is "
+                     "missing, use $(hostname)",
+                     args->consumer);
+    if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
         return EXIT_USAGE;
     exit = run(args, &settings, ca);
     ca_close(ca);

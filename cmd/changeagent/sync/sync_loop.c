@@ -93,13 +93,27 @@ static void drop_copy(struct sync_loop *loop, enum err err)
         loop->exit = EXIT_SYSTEM;
 }
 
+static enum err open_copy(struct sync_loop *loop)
+{
+    struct state_dir *state = loop->options->state;
+    enum err err = state_dir_is_intact(state) ? ERR_NONE : state_dir_open(state, &loop->failure);
+    if (err == ERR_LOCKED || err == ERR_DENIED) {
+        print_stderr("sync: %s", loop->failure.text);
+        loop->exit = EXIT_REFUSED;
+        return err;
+    }
+    if (err == ERR_NONE)
+        err = local_copy_open(&loop->copy, &loop->options->copy, &loop->failure);
+    if (err != ERR_NONE)
+        drop_copy(loop, err);
+    return err;
+}
+
 static void restart(struct sync_loop *loop)
 {
     struct ca_watch_options watch = loop->options->watch;
     loop->restart.due_ms = 0;
-    enum err err = local_copy_open(&loop->copy, &loop->options->copy, &loop->failure);
-    if (err != ERR_NONE)
-        drop_copy(loop, err);
+    enum err err = open_copy(loop);
     if (loop->exit != RUNNING || (err != ERR_NONE && loop->watch != NULL))
         return;
     ca_watch_close(loop->watch);
@@ -141,13 +155,15 @@ static enum err store_state(struct sync_loop *loop, const struct ca_watch_event 
 {
     bool is_new = loop->copy.has_staged || !loop->is_synced;
     bool has_moved = strcmp(loop->copy.cursor, event->cursor) != 0;
+    TRY(local_copy_check_files(&loop->copy));
     if (loop->copy.has_staged || (has_moved && (is_new || clock_now_ms() >= loop->save_ms))) {
         TRY(commit(loop, event->cursor));
         loop->save_ms = clock_now_ms() + CURSOR_SAVE_MS;
     }
     if (loop->options->directory == NULL)
         loop->restart = (struct task){0};
-    else if (is_new)
+    else if (is_new ||
+             (!has_failed(&loop->update) && !directory_is_intact(loop->options->directory)))
         schedule_update(loop);
     return ERR_NONE;
 }

@@ -7,6 +7,7 @@
 
 struct sync_options {
     struct ca *ca;
+    struct state_dir *state;       /* open; it is opened again if it is removed */
     struct ca_watch_options watch; /* without a cursor */
     struct local_copy_options copy;
     struct directory *directory; /* NULL with --sqlite */

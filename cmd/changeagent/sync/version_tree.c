@@ -12,6 +12,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+/* The time of a file comes from a clock that lags by up to one tick of the kernel. */
+enum { FILE_TIME_LAG_NS = 20000000 };
+
 /* Each query returns keys in byte order, and whether they have changed. */
 static const char all_keys_sql[] = "SELECT key, 1 FROM changes ORDER BY key";
 static const char marked_keys_sql[] = "SELECT key, key IN changed FROM changes ORDER BY key";
@@ -29,6 +32,7 @@ struct pass {
     const struct file_modes *modes;
     size_t prefix_size;
     sqlite3_stmt *keys, *content;
+    uint64_t verified_ns;
     int live_fd, new_fd;
     struct flush_list written;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
@@ -201,6 +205,18 @@ static bool link_live_file(const struct pass *pass)
     return linkat(pass->live_fd, pass->name, pass->new_fd, pass->name, 0) == 0;
 }
 
+static bool is_live_file_untouched(const struct pass *pass)
+{
+    struct stat info;
+    if (fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    uint64_t modified_ns =
+        (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
+    return modified_ns + FILE_TIME_LAG_NS < pass->verified_ns &&
+           (info.st_mode == (S_IFREG | pass->modes->plain) ||
+            info.st_mode == (S_IFREG | pass->modes->executable));
+}
+
 /* If a link fails, for example because the live file was removed, the file is written again. */
 static enum err add_file(struct pass *pass)
 {
@@ -209,7 +225,7 @@ static enum err add_file(struct pass *pass)
         return reject_key(pass, pass->problem, pass->key);
     TRY(create_directories(pass));
     bool has_live = pass->live_fd >= 0, has_changed = sqlite3_column_int(pass->keys, 1) != 0;
-    if (has_live && !has_changed && link_live_file(pass))
+    if (has_live && !has_changed && is_live_file_untouched(pass) && link_live_file(pass))
         return ERR_NONE;
     TRY(read_content(pass, &content));
     if (!content.exists)
@@ -240,9 +256,9 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
 }
 
 enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
-                            const char *live, const char *path)
+                            const char *live, uint64_t verified_ns, const char *path)
 {
-    SCOPED(pass) pass = {0};
+    SCOPED(pass) pass = {.verified_ns = verified_ns};
     TRY(pass_open(&pass, copy, modes, live, marked_keys_sql));
     if (mkdir(path, modes->directory) == 0)
         pass.new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);

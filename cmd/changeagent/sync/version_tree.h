@@ -18,9 +18,10 @@ MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct fil
                                        const char *live, bool *differs);
 
 /* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
- * be NULL, become hard links. The umask must be 0. Returns ERR_REJECTED if a key cannot be a file,
- * and otherwise the same errors; the caller then removes the tree. */
+ * be NULL, become hard links. The file of an unchanged key is compared only if it was modified
+ * after `verified_ns`. The umask must be 0. Returns ERR_REJECTED if a key cannot be a file, and
+ * otherwise the same errors; the caller then removes the tree. */
 MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
-                                     const char *live, const char *path);
+                                     const char *live, uint64_t verified_ns, const char *path);
 
 #endif
