@@ -28,29 +28,36 @@ static bool is_listed(const struct listing *listing, const struct consumer_row *
            consumer_listing_matches(request->pattern, row->name);
 }
 
-/* Sets *reaches if the state at `id` includes the requested change. Below the change, that needs a
+/* Sets *reaches if the state at `id` includes `change`. Below the change, that needs a
  * prefix that the client may read, because the answer reveals when it has changed. It also needs a
  * report in this history: after a restore, the consumer may be using changes that were lost. */
 static enum err check_state(const struct listing *listing, const struct consumer_row *row,
-                            uint64_t id, uint64_t history, bool *reaches, bool *is_complete)
+                            uint64_t change, uint64_t id, uint64_t history, bool *reaches,
+                            bool *is_complete)
 {
-    uint64_t bound = listing->request->change;
+    uint64_t bound = change;
     if (id < bound && may_read_prefix(listing, row) &&
         history == listing->service->writer->buffer.at.history)
-        TRY(prefix_bounds_find(listing->bounds, row->prefix, listing->request->change, id, &bound,
-                               is_complete));
+        TRY(prefix_bounds_find(listing->bounds, row->prefix, change, id, &bound, is_complete));
     *reaches = id >= bound;
     return ERR_NONE;
 }
 
-/* *state is NULL if the time was too short to decide. */
+/* *state is NULL if the time was too short to decide. A consumer that has failed on the very state
+ * of its position has lost that state, as a reinstalled machine does. */
 static enum err decide(const struct listing *listing, const struct consumer_row *row,
                        const char **state)
 {
-    bool has, has_failed = false, is_complete = true;
-    TRY(check_state(listing, row, row->position, row->history, &has, &is_complete));
+    uint64_t change = listing->request->change;
+    bool has, has_lost = false, has_failed = false, is_complete = true;
+    TRY(check_state(listing, row, change, row->position, row->history, &has, &is_complete));
+    if (has && is_complete && row->failure.size > 0 && row->failure_history == row->history &&
+        row->failed_at <= listing->service->writer->buffer.at.last_id)
+        TRY(check_state(listing, row, row->failed_at, row->position, row->history, &has_lost,
+                        &is_complete));
+    has = has && !has_lost;
     if (!has && is_complete && row->failure.size > 0)
-        TRY(check_state(listing, row, row->failed_at, row->failure_history, &has_failed,
+        TRY(check_state(listing, row, change, row->failed_at, row->failure_history, &has_failed,
                         &is_complete));
     *state = !is_complete ? NULL : has ? "has" : has_failed ? "failed" : "behind";
     return ERR_NONE;

@@ -135,8 +135,9 @@ static const struct column columns[] = {
 static const struct table_error errors[] = {
     {ERR_LIMIT, "there are 1024 consumers already, or 64 that are called the same up to the first "
                 "point, the maximum; `consumer list` shows which has been silent longest"},
-    {ERR_DENIED, "name, hold_s: a client that is no operator has the consumer of its own name and "
-                 "those below it (NAME.more), and does not hold the log"},
+    {ERR_DENIED,
+     "a client may use only the consumer named like its certificate and those that begin "
+     "with that name and a dot (NAME.more); only an operator may set a hold (hold_s, --for)"},
     {ERR_AHEAD, "position: no change has this id yet"},
     {ERR_TRUNCATED, "position: the changes behind it were removed; start from a checkpoint, or "
                     "move the place to first_id - 1"},
