@@ -117,6 +117,15 @@ def test_python_mirror_with_asyncio(sandbox):
             check(mirror["f/a"] == b"1" and await calls.get() == ({"f/a"}, b"1"), "the put")
             errors = await asyncio.gather(mirror.wait_for(1000, 0.05), return_exceptions=True)
             check(isinstance(errors[0], changeagent.TimedOut), repr(errors))
+
+            async def wait_in_callback(keys):
+                try:
+                    await mirror.wait_for(1000)
+                except changeagent.UsageError as error:
+                    await calls.put(error.detail)
+
+            mirror.on_change(wait_in_callback, initial=True)
+            check("does not advance" in await calls.get(), "a callback that waits for its own mirror")
             mirror.on_change(lambda keys: calls.put_nowait(None) or asyncio.Event().wait(), initial=True)
             await calls.get()  # close() must end the callback that is waiting
         check(mirror.error.name == "E_CLOSED", "it is not closed")
@@ -161,7 +170,7 @@ def test_python_mirror_ignores_unusable_files(sandbox):
     with changeagent.Client(Server(sandbox).api) as client:
         client.put("other", key="f/z")
         mirror = client.mirror("f/", file=path)
-        error = raised(changeagent.Refused, lambda: mirror.wait_for(1000, 60))
+        error = raised(changeagent.Refused, lambda: mirror.wait_for(1, 60))  # the file has an id above that
         check(error.name == mirror.error.name == "E_HISTORY" and path in error.detail and mirror == state, str(error))
     check(stored(path) == state, "the file of another cluster was changed")
 
@@ -208,9 +217,28 @@ def test_python_mirror_continues_after_trims_and_restores(sandbox):
         mirror.wait_for(client.put_many([Change("lost", "f/b"), Change("lost", "f/d")]).id, 60)
         mirror.on_change(calls.put, initial=True)
         calls.get(timeout=60)
+        with client.mirror("f/", file=path + ".lost") as lost:
+            lost.wait_for(mirror.id, 60)
         restore_in_place(sandbox, server.node, backup)
         check(calls.get(timeout=60) == {"f/b", "f/d"} and mirror == kept, "after a restore: %r" % dict(mirror))
     check(stored(path) == kept, "the file after a restore")
+    with changeagent.Client(server.api) as client:
+        put = client.put("new", key="f/e")
+        mirror = client.mirror("f/", file=path + ".lost")
+        mirror.wait_for(put.id, 60)
+        check(put.id <= lost.id and mirror.get("f/e") == b"new", "an id of the lost history has ended the wait")
+
+
+def test_python_mirror_with_a_callback_that_does_not_return(sandbox):
+    server, gate = Server(sandbox), threading.Event()
+    changeagent._updater.STUCK_MS, changeagent._updater.JOIN_S = 0, 0.1
+    with changeagent.Client(server.api) as client:
+        mirror = client.mirror("f/", file=os.path.join(sandbox.dir, "cache"))
+        mirror.on_change(lambda keys: gate.wait(), initial=True)
+        wait_for("the reason", 30, lambda: "on_change" in str(mirror.error))
+    wait_for("the end of the thread for the file", 30,
+             lambda: "changeagent-mirror-file" not in [thread.name for thread in threading.enumerate()])
+    gate.set()
 
 
 def test_python_mirror_continues_after_fork_and_stops_when_dropped(sandbox):

@@ -3,19 +3,19 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
-import copy
 import inspect
+import math
 import os
 import sys
 import threading
 import weakref
 from types import TracebackType
-from typing import (TYPE_CHECKING, Any, FrozenSet, ItemsView, Iterator, KeysView, List, Mapping, Optional, Type,
-                    TypeVar, Union, ValuesView)
+from typing import (TYPE_CHECKING, Any, FrozenSet, ItemsView, Iterator, KeysView, List, Mapping, Optional, Tuple,
+                    Type, TypeVar, Union, ValuesView)
 
 from ._calls import check_consumer
-from ._codec import KEY_BYTES_MAX, check_number, check_text
-from ._engine import Engine
+from ._codec import KEY_BYTES_MAX, check_number, check_text, cursor_parse
+from ._engine import NEVER, Engine
 from ._options import Access
 from ._report import Consumer
 from ._sockets import clock_ms
@@ -28,6 +28,7 @@ Path = Union[str, "os.PathLike[str]"]
 C = TypeVar("C", bound=Callback)
 M = TypeVar("M", bound="_Mirror")
 READS = ("get", "__getitem__", "__contains__")
+IN_CALLBACK = "wait_for: the mirror does not advance while on_change runs; wait in another %s"
 POLL_S = 0.1  # while a callback waits for its event loop
 
 
@@ -49,13 +50,13 @@ class _Mirror(Mapping[str, bytes]):
     """What Mirror and AsyncMirror have in common."""
 
     # Once there is a state, the slots in READS hold the methods of its dictionary, so a read runs no Python code.
-    __slots__ = ("_updater", "_state", "__weakref__", *READS)
+    __slots__ = ("_updater", "_state", "_engine", "__weakref__", *READS)
 
     if TYPE_CHECKING:
         def __getitem__(self, key: str) -> bytes: ...
 
-    def __init__(self, updater: Updater) -> None:
-        self._updater, self._state = updater, updater.state
+    def __init__(self, updater: Updater, engine: Engine) -> None:
+        self._updater, self._state, self._engine = updater, updater.state, engine
         for name in READS:
             setattr(self, name, self._first_read(name))
         weakref.finalize(self, setattr, updater, "is_stopped", True).atexit = False
@@ -106,7 +107,7 @@ class _Mirror(Mapping[str, bytes]):
     @property
     def error(self) -> Optional[Error]:
         """Why the mirror is not being updated, or None."""
-        return copy.copy(self._updater.error)
+        return self._updater.reason()
 
     def _wrap(self, callback: Callback) -> Callback:
         if inspect.iscoroutinefunction(callback):
@@ -124,12 +125,24 @@ class _Mirror(Mapping[str, bytes]):
         self._updater.add_callback(self._wrap(callback), initial)
         return callback
 
-    def _has_reached(self, id: int) -> bool:
+    def _plan_wait(self, id: int) -> Tuple[int, float]:
+        """Returns the id up to which the mirror should hurry, and the earliest confirmation that counts.
+
+        Ids from before a restore, or of another cluster, cannot be compared. If the client knows another log than the
+        mirror, either of them may be out of date, so a node must confirm the state first."""
+        check_number("id", id)
+        cursor, engine = cursor_parse(self._state.cursor), self._engine
+        if id and cursor and engine.history and (engine.cluster, engine.history) != (cursor.cluster, cursor.history):
+            return NEVER, clock_ms()
+        return id, -math.inf
+
+    def _has_reached(self, id: int, confirmed_ms: float) -> bool:
         """Raises an error that waiting would not end."""
-        error = self.error
+        error, state = self.error, self._state
         is_foreign = error is not None and error.name == "E_HISTORY"  # its ids are those of another cluster
-        if self._state.cursor and self._state.id >= id and not (id and is_foreign):
-            return True
+        with State.lock:
+            if state.cursor and state.id >= id and state.confirmed_ms >= confirmed_ms and not (id and is_foreign):
+                return True
         if isinstance(error, (Refused, UsageError)):
             raise error
         return False
@@ -166,14 +179,15 @@ class Mirror(_Mirror):
     def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
         """Waits until the mirror includes the change with this id, such as that of a put. Raises like wait_ready()."""
         seconds, woken = _check_timeout(timeout), threading.Event()
-        if self._has_reached(check_number("id", id)):
+        hurry_id, confirmed_ms = self._plan_wait(id)
+        if self._has_reached(id, confirmed_ms):
             return
         if self._updater.is_own_thread():
-            raise UsageError("wait_for: the mirror does not advance while on_change runs; wait in another thread")
+            raise UsageError(IN_CALLBACK % "thread")
         end_ms = None if seconds is None else clock_ms() + seconds * 1000
         try:
-            self._updater.add_waiter(woken.set, id)
-            while not self._has_reached(id):
+            self._updater.add_waiter(woken.set, hurry_id)
+            while not self._has_reached(id, confirmed_ms):
                 if not woken.wait(None if end_ms is None else (end_ms - clock_ms()) / 1000):
                     raise self._timed_out(id)
                 woken.clear()
@@ -205,6 +219,7 @@ class AsyncMirror(_Mirror):
             raise UsageError("on_change: register the callback in the event loop that should run it") from None
 
         async def call(keys: FrozenSet[str]) -> None:
+            updater.task = asyncio.current_task()
             result = callback(keys)
             if inspect.isawaitable(result):
                 await result
@@ -228,8 +243,11 @@ class AsyncMirror(_Mirror):
     async def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
         """See Mirror.wait_for."""
         seconds, loop, woken = _check_timeout(timeout), asyncio.get_running_loop(), asyncio.Event()
-        if self._has_reached(check_number("id", id)):
+        hurry_id, confirmed_ms = self._plan_wait(id)
+        if self._has_reached(id, confirmed_ms):
             return
+        if self._updater.task is not None and self._updater.task is asyncio.current_task():
+            raise UsageError(IN_CALLBACK % "task")
 
         def wake() -> None:
             try:
@@ -238,12 +256,12 @@ class AsyncMirror(_Mirror):
                 pass  # the loop is closed
 
         async def reach() -> None:
-            while not self._has_reached(id):
+            while not self._has_reached(id, confirmed_ms):
                 await woken.wait()
                 woken.clear()
 
         try:
-            self._updater.add_waiter(wake, id)
+            self._updater.add_waiter(wake, hurry_id)
             await asyncio.wait_for(reach(), seconds)
         except asyncio.TimeoutError:
             raise self._timed_out(id) from None
@@ -283,7 +301,7 @@ class Mirrors:
         origin = Origin([node.endpoint for node in engine.nodes], engine.timeout_ms, engine.patience_ms, self._access)
         updater = Updater(origin, check_text("prefix", prefix, KEY_BYTES_MAX),
                           None if file is None else _check_path(file), Consumer(name, prefix, hold_s) if name else None)
-        mirror = kind(updater)
+        mirror = kind(updater, engine)
         updater.start()
         with State.lock:
             self._open = [mirror, *(other for other in self._open if not other._updater.is_stopped)]

@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import atexit
 import contextlib
+import copy
 import logging
 import os
 import threading
@@ -31,6 +32,7 @@ Callback = Callable[[FrozenSet[str]], object]
 TICK_MS = 1000       # how often it checks that a node replies, and that the mirror is still referenced
 HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
 POLL_MS = 100        # between two such requests to a node that has not reached the id
+STUCK_MS = 10000     # a callback that runs longer is the reason why the mirror is not updated
 RETRY_S = 5          # after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
 FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
@@ -61,6 +63,8 @@ class Updater:
         self._waiters: Dict[Callable[[], object], Tuple[int, int]] = {}  # the id, and when to ask for it
         self._untold: Optional[Tuple[List[Callback], FrozenSet[str]]] = None  # the calls for the current state
         self._failure = ""                               # of the callbacks, for the current state
+        self.task: object = None                         # the asyncio task of the callback that is running
+        self._call_ms = NEVER                            # when the callback that is running began
         self._threads: List[threading.Thread] = []
         self._session: Optional[Session] = None
         self._waiter, self._stop = Waiter(), threading.Event()
@@ -83,6 +87,12 @@ class Updater:
 
     def is_own_thread(self) -> bool:
         return threading.current_thread() in self._threads
+
+    def reason(self) -> Optional[Error]:
+        """Why the mirror is not being updated, or None."""
+        if clock_ms() - self._call_ms >= STUCK_MS:
+            return TimedOut("E_TIMEOUT", "a callback of on_change has not returned, and the next state waits for it")
+        return copy.copy(self.error)
 
     def add_callback(self, callback: Callback, initial: bool) -> None:
         (self._newcomers if initial else self._callbacks).append(callback)
@@ -113,12 +123,15 @@ class Updater:
         if not self.is_own_thread():
             for thread in self._threads:
                 thread.join(JOIN_S)
+                if self._saver is not None:
+                    self._saver.stop()  # the first thread cannot do that while a callback blocks it
 
     def after_fork(self) -> None:
         """The child continues from the state that it has inherited."""
         if self.is_own_thread():  # a callback has forked, and would do so again
             self._callbacks, self._newcomers, self._untold = self._callbacks + self._newcomers, [], None
         self._session, self._waiters, self._waiter, self._stop = None, {}, Waiter(), threading.Event()
+        self._call_ms = NEVER
         if self._saver is not None:
             self._saver.after_fork()
         if not self.is_stopped:
@@ -133,6 +146,7 @@ class Updater:
 
     def _call(self, callback: Callback, keys: FrozenSet[str]) -> str:
         """Returns its failure, which is empty if it succeeded."""
+        self._call_ms = clock_ms()
         try:
             callback(keys)
         except Abandoned:
@@ -141,6 +155,8 @@ class Updater:
             logging.getLogger("changeagent").exception("on_change of mirror %r failed at change %d", self.prefix,
                                                        self.state.id)
             return describe_failure(error)
+        finally:
+            self._call_ms, self.task = NEVER, None
         return ""
 
     def _has_newcomers(self) -> bool:
