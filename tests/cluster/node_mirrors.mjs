@@ -2,7 +2,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, fork } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, readFileSync, statSync, utimesSync, writeFileSync } from "node:fs";
+import { existsSync, lstatSync, mkdirSync, readFileSync, statSync, symlinkSync, utimesSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import { command, library, main, settings, trim, waitFor as waitWithin } from "./node_programs.mjs";
 
@@ -44,6 +44,7 @@ async function readsLikeAMap() {
   const before = mirror.snapshot();
   await mirror.waitFor((await client.putMany([{ key: "m/a", delete: true }, { key: "m/b", data: "2" }, { key: "m/c", delete: true }])).id);
   await mirror.waitFor((await client.put("", { key: "m0" })).id);
+  assert.equal(mirror.get("m/b").buffer.byteLength, 1); // a part of Node's pool would keep all of the pool
   assert.deepEqual([texts(before), texts(mirror)], [{ "m/a": "1", "m/é": "" }, { "m/b": "2", "m/é": "" }]);
   assert.deepEqual(events, [[["m/a", "m/é"], true], [["m/a", "m/b"], true]]);
 
@@ -133,6 +134,32 @@ async function ignoresUnusableFiles() {
   mkdirSync(pathOf("missing"));
   await waitFor("the file", () => existsSync(later));
   assert.deepEqual(texts(await fromFile("u/", later)), texts(mirror));
+}
+
+async function followsASymlink() {
+  const link = pathOf("link");
+  symlinkSync("target", link);
+  for (const data of ["creates the target", "replaces it"]) {
+    await save("p/", link, [{ key: "p/a", data }]);
+    assert.deepEqual([lstatSync(link).isSymbolicLink(), texts(await fromFile("p/", pathOf("target")))], [true, { "p/a": data }]);
+  }
+}
+
+async function leavesSpecialFilesAlone() {
+  const file = pathOf("pipe");
+  execFileSync("mkfifo", [file]);
+  await save("q/", file, [{ key: "q/a" }]);
+  await waitForWarning(/cannot write the mirror file .*not a regular file/);
+  assert.ok(statSync(file).isFIFO());
+}
+
+/** As on a machine that starts without a network, and whose clock has no battery. */
+async function doesNotTrustATimeInTheFuture() {
+  const file = pathOf("future"), { now } = Date;
+  await save("f/", file, [{ key: "f/a" }]);
+  Date.now = () => now() - 86400000;
+  const { ready, age } = await fromFile("f/", file).finally(() => (Date.now = now));
+  assert.deepEqual([ready, age], [true, Infinity]);
 }
 
 async function worker(file) {
@@ -264,7 +291,7 @@ async function retriesItsReports() {
   const proxied = new Client(settings.proxy, { log: (line) => lines.push(line) }), mirror = proxied.mirror("o/", { consumer: "edge.1" });
   await waitForWarning(/report of the mirror edge.1 was not stored: the servers are too old/);
   await mirror.waitFor((await client.put("on", { key: "o/a" })).id);
-  assert.deepEqual([texts(mirror), mirror.error, mirror.age], [{ "o/a": "on" }, undefined, Infinity]);
+  assert.deepEqual([texts(mirror), mirror.error?.code, mirror.age], [{ "o/a": "on" }, "E_NO_LEADER", Infinity]);
   await waitForRow("edge.1", (row) => row.position >= mirror.change("o/a").id);
   await proxied.close();
 }
@@ -275,5 +302,6 @@ async function namesTheUpgrade() {
 }
 
 await main({ readsLikeAMap, saysWhyItHasNoState, publishesOnlyWholeStates, appendsToItsFile, ignoresUnusableFiles, worker, sharesAFile,
+  followsASymlink, leavesSpecialFilesAlone, doesNotTrustATimeInTheFuture,
   catchesUpAfterTrims, savesAFile, keepsTheFileOfAnotherCluster, followsARestore,
   reportsWhatItsListenersAccept, retriesItsReports, namesTheUpgrade }).finally(() => client.close());

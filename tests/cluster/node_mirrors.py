@@ -22,7 +22,8 @@ def run(sandbox, *names, **settings):
 def test_node_mirror_reads_saves_and_survives_trims(sandbox):
     api = current_api(sandbox)
     run(sandbox, "readsLikeAMap", "publishesOnlyWholeStates", "appendsToItsFile", "ignoresUnusableFiles",
-        "sharesAFile", "saysWhyItHasNoState", api=api, unused="tcp://127.0.0.1:%d" % tool.free_ports(1)[0])
+        "sharesAFile", "saysWhyItHasNoState", "followsASymlink", "leavesSpecialFilesAlone",
+        "doesNotTrustATimeInTheFuture", api=api, unused="tcp://127.0.0.1:%d" % tool.free_ports(1)[0])
     run(sandbox, "catchesUpAfterTrims", api=api)
 
 

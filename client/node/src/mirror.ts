@@ -6,7 +6,7 @@ import { inspect } from "node:util";
 import { checkMs, type MirrorStart, type WaitOptions } from "./calls.js";
 import type { Client } from "./client.js";
 import { checkNames, checkNumber, historyOf, positionOf } from "./codec.js";
-import { ChangeagentError, Refused, TimedOut, UsageError } from "./errors.js";
+import { ChangeagentError, NoLeader, Refused, TimedOut, UsageError } from "./errors.js";
 import { MirrorFile, type SavedState } from "./mirror_file.js";
 import { Reporter } from "./reporter.js";
 import { Snapshot, toEntry, type Entry, type Updates } from "./snapshot.js";
@@ -18,6 +18,7 @@ const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
 /** A change outside of the prefix does not wake a watch, so after this time waitFor() asks for the position. */
 const REFRESH_MS = 250;
 const TIMER_MAX_MS = 2 ** 31 - 1;
+const STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes";
 
 export interface MirrorEvents {
   /** A new state is published. `keys` were written or deleted; for the first state, these are all keys. */
@@ -239,7 +240,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       } else if (event.type === "change") {
         const { change } = event;
         if (isReset && change.delete) updates.delete(change.key!);
-        else updates.set(change.key!, change.delete ? null : toEntry(change));
+        else updates.set(change.key!, change.delete ? null : toEntry(change, isReset));
         continue;
       }
       updates = new Map();
@@ -253,7 +254,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     if (this.#closing.signal.aborted) return;
     this.#snapshot = snapshot;
     this.#cursor = cursor;
-    if (!stale) [this.#confirmed, this.#confirmedMs] = now;
+    if (stale) this.#error = new NoLeader("E_NO_LEADER", STALE);
+    else [this.#confirmed, this.#confirmedMs] = now;
     this.#file?.save({ snapshot, cursor, confirmed: this.#confirmed }, keys);
     if (keys.length > 0 || isFirst) this.#notify(keys, snapshot);
     this.#wake();

@@ -3,9 +3,9 @@
  * A process writes only to a file that it has created itself and renamed into place; it then appends the keys that change.
  * The other processes read the header, and replace the file only if it falls behind their own state. */
 import { createHash, type Hash } from "node:crypto";
-import { readFileSync } from "node:fs";
+import { readFileSync, readlinkSync, realpathSync, statSync, type Stats } from "node:fs";
 import { open, rename, rm, stat, type FileHandle } from "node:fs/promises";
-import { dirname } from "node:path";
+import { dirname, resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { historyOf } from "./codec.js";
 import type { Log } from "./engine.js";
@@ -22,12 +22,30 @@ const GRACE_MS = 400, CONFIRMED_SLACK_MS = 6000;
 const GROWTH_BYTES = 64 << 10;
 /** If more keys than this have changed in one state, rewriting the file is about as fast as appending them. */
 const APPEND_KEYS_MAX = 20000;
+/** A confirmation that is further in the future has an unknown age. */
+const CLOCK_SLACK_MS = 5000;
+const SYMLINKS_MAX = 40;
 
 export interface SavedState {
   readonly snapshot: Snapshot;
   readonly cursor: string;
   /** As in the header. */
   readonly confirmed: number;
+}
+
+/** A rename would replace the symlink itself. Unlike realpath(), this also works if the target does not exist yet. */
+function followSymlinks(path: string): string {
+  try {
+    for (let count = 0; count < SYMLINKS_MAX; count++) path = resolve(realpathSync(dirname(path)), readlinkSync(path));
+  } catch {
+    // It is not a symlink.
+  }
+  return path;
+}
+
+/** Opening a pipe would block, and a device must not be replaced. */
+function checkRegular(stats: Stats | undefined): void {
+  if (stats && !stats.isFile()) throw new Error("it is not a regular file");
 }
 
 /** A file that this process has created. */
@@ -69,6 +87,7 @@ class OwnFile {
 }
 
 export class MirrorFile {
+  readonly path: string;
   readonly #prefix: Buffer;
   readonly #closing = new AbortController();
   #own: OwnFile | undefined;
@@ -82,7 +101,8 @@ export class MirrorFile {
   /** The header of the file that load() has rejected. It proves nothing about the records. */
   #rejected: Header | undefined;
 
-  constructor(readonly path: string, prefix: string, private readonly warn: Log) {
+  constructor(path: string, prefix: string, private readonly warn: Log) {
+    this.path = followSymlinks(path);
     this.#prefix = sha256(prefix);
   }
 
@@ -100,13 +120,15 @@ export class MirrorFile {
   /** Returns a string with the reason if the file cannot be used. */
   #read(): SavedState | string | undefined {
     try {
+      checkRegular(statSync(this.path));
       const bytes = readFileSync(this.path), header = (this.#rejected = decodeHeader(bytes));
       if (header && !header.prefix.equals(this.#prefix)) return "it belongs to another prefix";
       const entries = header && decodeRecords(bytes, header);
       if (!header || !entries) return "it is corrupt, or was not written by this library";
       this.#rejected = undefined;
       this.#changedAt = header.id;
-      return { snapshot: new Snapshot(header.id, entries), cursor: header.cursor, confirmed: header.confirmed };
+      const confirmed = header.confirmed > Date.now() + CLOCK_SLACK_MS ? 0 : header.confirmed;
+      return { snapshot: new Snapshot(header.id, entries), cursor: header.cursor, confirmed };
     } catch (error) {
       return (error as NodeJS.ErrnoException).code === "ENOENT" ? undefined : (error as Error).message;
     }
@@ -160,6 +182,7 @@ export class MirrorFile {
       await this.#own.append([...keys].map((key) => [key, state.snapshot.entry(key)]), state);
       return;
     }
+    checkRegular(await stat(this.path).catch(() => undefined));
     const isFirst = this.#isFirstWrite;
     this.#isFirstWrite = false;
     if (isFirst) await removeAbandoned(this.path);

@@ -18,15 +18,18 @@ export interface Entry {
 /** New entries by key; null deletes the key. */
 export type Updates = Map<string, Entry | null>;
 
-/** @internal */
-export function toEntry({ id, ts, type, tags, ctype, headers, hash, writer, data }: Change): Entry {
+/** @internal A small buffer from Node's pool keeps the whole pool in memory, so only the values of a scan, which fill the
+ * pool together, may use it. */
+export function toEntry({ id, ts, type, tags, ctype, headers, hash, writer, data }: Change, isFromScan: boolean): Entry {
   const fields: Fields = { id, ts, hash };
   if (type) fields.type = type;
   if (tags.length > 0) fields.tags = tags;
   if (ctype) fields.ctype = ctype;
   if (Object.keys(headers).length > 0) fields.headers = headers;
   if (writer.length > 0) fields.writer = writer;
-  return { data: Buffer.from(data), fields: encode(fields).toString("latin1") };
+  const copy = isFromScan ? Buffer.allocUnsafe(data.length) : Buffer.allocUnsafeSlow(data.length);
+  copy.set(data);
+  return { data: copy, fields: encode(fields).toString("latin1") };
 }
 
 function isSame(one: Entry | null | undefined, other: Entry | null | undefined): boolean {
