@@ -22,6 +22,12 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
         watch->error = *error;
 }
 
+/* The first reply to a request has no `since`. If it arrives twice, its id may be in the past. */
+static bool is_next_page(const struct watch_step *step, const struct message_watch_page *reply)
+{
+    return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
+}
+
 /* Returns false if the page is not used. If one before it was lost, the next request repeats both.
  */
 static bool accept_page(struct ca *ca, struct client_request *request,
@@ -30,7 +36,7 @@ static bool accept_page(struct ca *ca, struct client_request *request,
     struct ca_watch *watch = request->owner;
     struct watch_step *step = &watch->step;
     struct ca_page *page;
-    if (watch->error.code != CA_OK || (reply->since != 0 && reply->since != step->id))
+    if (watch->error.code != CA_OK || !is_next_page(step, reply))
         return false;
     enum err err = bytes_reserve(&watch->received, sizeof(struct ca_page *)) == NULL
                        ? ERR_NOMEM

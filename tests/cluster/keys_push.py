@@ -1,9 +1,14 @@
 """Watches that get several replies to one request."""
+import json
+import os
+import subprocess
+
 import msgpack
 import zmq
-from harness import check, context, status, wait_for
+from harness import check, context, status, tool, wait_for
 from keys_kit import Watcher, trim
 from keys_watch import one_node
+from python_kit import Server, changeagent
 
 
 def start_poll(node, client, **fields):
@@ -55,3 +60,18 @@ def test_pushing_ends_with_the_bytes_or_the_time_of_the_request(sandbox):
             page = receive(client)
             check(page["changes"] == [] and page["since"] == last, "%r" % page)
         check(page["synced"] and not page["more"], "%r" % page)
+
+
+def test_pushed_pages_that_arrive_twice_do_not_move_a_watch_back(sandbox):
+    server = Server(sandbox)
+    front = server.proxy({"on": "watch_page", "do": "duplicate", "ms": 30})
+    watch = sandbox.run([os.path.join(tool.BIN, "changeagent"), "watch", "a/", "-o", "ndjson", "-e", front.api],
+                        stdout=subprocess.PIPE)
+    synced = (event["synced"] for event in map(json.loads, watch.stdout) if "synced" in event)
+    ids = [next(synced)]
+    with changeagent.Client(server.api) as client:
+        for _ in range(100):
+            last = client.put("", key="a/key").id
+            while ids[-1] < last:
+                ids.append(next(synced))
+    check(ids == sorted(ids), "%r" % ids)
