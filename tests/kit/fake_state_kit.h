@@ -34,6 +34,7 @@ struct fake {
     atomic_int record_size;
     struct consumers consumers; /* read by the test when the node is idle */
     atomic_int places_seen;
+    atomic_bool accepts_reports; /* also those that need feature level 5, without storing them */
     struct {
         char name[64];
         bool all;

@@ -68,7 +68,7 @@ static inline bool reply_put(struct fake *fake, const struct message_put *put,
                                           .history = 0xa1};
         enum err err = table_apply(&consumers_table, &fake->consumers, put->body, &log);
         reply->type = MESSAGE_PUT_DONE;
-        if (err != ERR_NONE)
+        if (err != ERR_NONE && !atomic_load(&fake->accepts_reports))
             fill_failed(err, reply);
         return true;
     }
