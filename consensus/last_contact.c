@@ -10,6 +10,8 @@
 #include <limits.h>
 #include <unistd.h>
 
+static const char file_name[] = "identity/last-contact";
+
 enum { SAVE_MS = 1000, NS_PER_MS = 1000000 };
 
 /* The content of the file. */
@@ -27,7 +29,7 @@ static uint64_t checksum_of(const struct record *record)
 static int open_file(const struct last_contact *contact, int flags)
 {
     char path[PATH_MAX];
-    path_join(path, sizeof path, contact->data, "identity/last-contact");
+    path_join(path, sizeof path, contact->data, file_name);
     return open(path, flags | O_CLOEXEC, 0600);
 }
 
@@ -46,6 +48,18 @@ static void save(struct last_contact *contact, uint64_t now_ms)
     contact->has_warned = !is_saved;
     contact->fd = contact->fd > 0 ? contact->fd : 0;
     contact->saved_ms = contact->at_ms;
+}
+
+/* A voter does not update the file, so after a restart it would report the time of its promotion.
+ */
+static void discard(struct last_contact *contact)
+{
+    char path[PATH_MAX];
+    if (contact->fd > 0)
+        close(contact->fd);
+    contact->fd = 0;
+    contact->committed = (struct raft_commit_point){0};
+    unlink(path_join(path, sizeof path, contact->data, file_name));
 }
 
 void last_contact_open(struct last_contact *contact, const char *data, uint64_t now_ms)
@@ -80,6 +94,8 @@ void last_contact_update(struct last_contact *contact, const struct raft_status 
         contact->age_ms = 0;
         contact->at_ms = status->role == ROLE_LEADER ? now_ms : status->leader_heard_ms;
     }
+    if (status->is_voter && status->leader != 0 && contact->committed.index != 0)
+        discard(contact);
     const struct raft_commit_point *committed = &status->replica_commit;
     bool is_outdated = contact->at_ms >= contact->saved_ms + (status->leader != 0 ? SAVE_MS : 1);
     if (committed->index == 0 || !contact->is_known ||

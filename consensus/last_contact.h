@@ -3,7 +3,7 @@
  * A replica also keeps that time and its commit point in DATA/identity/last-contact, because it may
  * restart while no leader can tell it either. The file is never synced: an older or missing record
  * only makes the replica look older than it is. Voters do not write it, so their consensus process
- * never waits for a disk. */
+ * never waits for a disk; a replica that is promoted removes it. */
 #ifndef CONSENSUS_LAST_CONTACT_H
 #define CONSENSUS_LAST_CONTACT_H
 

@@ -196,7 +196,7 @@ struct raft_status {
     uint64_t leader_heard_ms;                /* when a leader's last message arrived */
     uint64_t contact_ms;                     /* not set by the core: see leader_is */
     struct raft_commit_point replica_commit; /* zero unless this node is a replica */
-    bool drained;
+    bool drained, is_voter;
     uint64_t disk; /* a state of DISK_IS */
     bool has_cluster;
     bool has_validators; /* applied here */

@@ -190,6 +190,7 @@ void raft_status(const struct raft *raft, struct raft_status *status)
         .applied_index = raft->applied,
         .feature_level = raft->feature_level,
         .drained = raft->drained,
+        .is_voter = core_votes(raft),
         .disk = raft->disk,
         .incoming_received = raft->incoming_offset,
         .incoming_size = raft->incoming_size,
