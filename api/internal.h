@@ -183,6 +183,7 @@ struct api {
     uint64_t revoked_until;   /* see revocation_floor.h */
     uint64_t stale_since_ms;  /* of a replica; 0: it is not stale */
     uint64_t stale_commit;    /* the commit index that a replica knew when it last had no leader */
+    uint64_t regained_commit; /* the commit index of the leader that ended that time */
     uint64_t heard_age_ms;    /* contact_ms of leader_is, at log_now_ms; 0: not known */
     uint64_t contact_ms;      /* when a leader was last known */
     uint64_t behind_since_ms; /* 0: all that the leader committed is applied */

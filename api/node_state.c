@@ -13,6 +13,7 @@ static void update_replica(struct api *api, uint64_t now)
     struct node_state *state = &api->state;
     bool was_cut_off = state->is_cut_off;
     state->is_stale = state->is_replica && (!state->synced || state->leader == 0 ||
+                                            state->applied_index < api->regained_commit ||
                                             state->behind_ms > REQUEST_BEHIND_MS);
     if (!state->is_stale)
         api->stale_since_ms = 0;
@@ -52,6 +53,8 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
         writes_flush(api); /* with the epoch that they were proposed in */
     /* Before the new commit index is known: up to the old one, all may be applied by now. */
     node_state_update(api);
+    if (state->leader == 0 && is->leader != 0)
+        api->regained_commit = is->leader_commit;
     state->consensus_up = true;
     state->epoch = is->epoch;
     state->term = is->term;

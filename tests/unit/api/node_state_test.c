@@ -71,5 +71,28 @@ TEST(a_reply_has_the_history_and_the_time_of_the_feed)
     CHECK(tested.state.ts == 90 && tested.state.hash[0] == 1);
 }
 
+static bool is_stale_after(uint64_t leader, uint64_t leader_commit, uint64_t applied_index)
+{
+    const struct message message = {.type = MESSAGE_LEADER_IS,
+                                    .leader_is = {.role = SPAN_TEXT("replica"),
+                                                  .leader = leader,
+                                                  .leader_commit = leader_commit}};
+    tested.state.applied_index = applied_index;
+    CHECK(node_state_on_leader(&tested, 0, &message) == ERR_NONE);
+    return tested.state.is_stale;
+}
+
+TEST(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up)
+{
+    tested.state = (struct node_state){0};
+    tested.watching = true;
+    tested.base.loop.now_ms = 1;
+    CHECK(!is_stale_after(1, 10, 10) && !is_stale_after(1, 11, 10));
+    CHECK(is_stale_after(0, 11, 11));
+    CHECK(is_stale_after(1, 500, 11) && is_stale_after(1, 501, 499));
+    CHECK(!is_stale_after(1, 502, 500));
+}
+
 TEST_MAIN(T(the_hash_for_an_abort_is_read_at_the_index_of_the_feed),
-          T(a_reply_has_the_history_and_the_time_of_the_feed))
+          T(a_reply_has_the_history_and_the_time_of_the_feed),
+          T(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up))
