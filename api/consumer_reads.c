@@ -3,7 +3,7 @@
  * The consumers change too often for a copy here, so storage lists them. */
 #include "api/internal.h"
 
-#include "protocol/tables/consumer_set.h"
+#include "protocol/tables/consumer_listing.h"
 
 /* The name of a client that is no operator; empty: it may see all. */
 static struct span owner_of(struct api *api, const struct frontend_route *route)
@@ -54,23 +54,69 @@ static void answer(struct api *api, enum message_type verb,
     }
 }
 
-enum err consumers_on_read(void *owner, uint32_t neighbour, const struct message *message)
+/* A follower of an earlier release reads the whole list in this way. If it did not find its row, it
+ * would start as a new consumer. */
+static bool may_look_for_position(const struct pending_read *pending)
 {
-    struct api *api = owner;
-    const struct message_consumer_page_read *read = &message->consumer_page_read;
-    struct pending_read *pending = pending_reads_find(&api->pending_reads, read->ticket);
+    return pending->verb == MESSAGE_CONSUMERS && pending->query.linearizable &&
+           pending->query.max_lag_ms == 0;
+}
+
+static void finish(struct api *api, struct pending_read *pending,
+                   const struct message_consumer_page_read *read)
+{
     struct message reply;
-    if (pending == NULL || pending->state != PENDING_READ_STORAGE || !consumers_has(pending->verb))
-        return ERR_NONE;
-    cpu_limits_end_query(api, pending, read->cpu_us, 0, read->rows.size);
     if (read->error.size > 0)
         answer_failed(&api->state, err_by_name((const char *)read->error.data, read->error.size),
                       NULL, &reply);
+    else if (!read->at_end && may_look_for_position(pending))
+        answer_failed(&api->state, ERR_LIMIT,
+                      "the positions of more than 1024 followers do not fit into one reply; "
+                      "upgrade this client, or remove consumers",
+                      &reply);
     else
         answer(api, pending->verb, read, &reply);
     reply_send(api, &pending->route, pending->request, &reply);
     pending_reads_remove(&api->pending_reads, pending);
+}
+
+static struct pending_read *find_read(struct api *api, uint64_t ticket)
+{
+    struct pending_read *pending = pending_reads_find(&api->pending_reads, ticket);
+    bool is_waiting = pending != NULL && pending->state == PENDING_READ_STORAGE;
+    return is_waiting && consumers_has(pending->verb) ? pending : NULL;
+}
+
+enum err consumers_on_read(void *owner, uint32_t neighbour, const struct message *message)
+{
+    const struct message_consumer_page_read *read = &message->consumer_page_read;
+    struct pending_read *pending = find_read(owner, read->ticket);
+    if (pending == NULL)
+        return ERR_NONE;
+    cpu_limits_end_query(owner, pending, read->cpu_us, 0, read->rows.size);
+    finish(owner, pending, read);
     return ERR_NONE;
+}
+
+enum err consumers_on_table(void *owner, uint32_t neighbour, const struct message *message)
+{
+    SCOPED(consumer_set) set = {0};
+    SCOPED(bytes) rows = {0};
+    struct pending_read *pending = find_read(owner, message->consumers_read.ticket);
+    if (pending == NULL)
+        return ERR_NONE;
+    struct consumers *table = bytes_zeroed(1, sizeof *table);
+    enum err err = table_load(&consumers_table, table, message->consumers_read.consumers);
+    if (err == ERR_NONE) {
+        struct message_consumer_page_read read = {.at_end = true};
+        consumer_set_import(&set, table);
+        read.count = consumer_listing_encode_unpaged(&set, owner_of(owner, &pending->route),
+                                                     pending->query.keys.prefix, &rows);
+        read.rows = bytes_span(&rows);
+        finish(owner, pending, &read);
+    }
+    bytes_free(table);
+    return err;
 }
 
 void consumers_set_limit(struct api *api, const struct frontend_route *route, struct entry *entry)

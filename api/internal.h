@@ -542,6 +542,7 @@ static inline bool consumers_has(enum message_type verb)
 
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 link_handler consumers_on_read;
+link_handler consumers_on_table; /* from storage of an earlier release */
 
 /* Writes the sender's limit of consumers into an ENTRY_CONSUMER, so that all nodes apply the same.
  */

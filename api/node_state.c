@@ -180,6 +180,7 @@ enum err node_state_on_watching(void *owner, uint32_t neighbour, const struct me
     if (is->hash.size == HASH_SIZE)
         memcpy(state->hash, is->hash.data, HASH_SIZE);
     state->storage_up = true;
+    state->has_consumer_pages = is->has_consumer_pages;
     api->watching = true;
     node_state_update(api);
     writes_request_outcomes(api);

@@ -9,6 +9,7 @@
 
 struct node_state {
     bool storage_up, consensus_up;
+    bool has_consumer_pages; /* storage of an earlier release does not */
     bool disk_low, disk_full;
     bool removed; /* from the cluster: entries written from now on never arrive here */
     bool synced;  /* has applied the first commit index that a leader reported */

@@ -305,7 +305,8 @@ struct ca_consumers {
 };
 
 /* Lists at most 1024 consumers that this client may see, and none whose name does not fit; use
- * ca_consumer_page to get all. CA_REFUSED with E_UNKNOWN_VERB: the node is too old. */
+ * ca_consumer_page to get all. CA_REFUSED with E_UNKNOWN_VERB: the node is too old; with
+ * E_LIMIT: the handle is linearizable, and there are more than 1024 followers. */
 enum ca_code ca_consumers(struct ca *ca, struct ca_consumers *consumers);
 void ca_consumers_close(struct ca_consumers *consumers);
 

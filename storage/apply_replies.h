@@ -10,6 +10,10 @@ MUST_USE enum err apply_replies_send(const struct apply *apply, struct state_sou
                                      const struct message *request, struct link *link,
                                      uint32_t neighbour);
 
+/* Replies to READ_CONSUMERS, unless a follower would not find its position in the reply. */
+void apply_replies_send_consumers(const struct apply *apply, const struct message *request,
+                                  struct link *link, uint32_t neighbour);
+
 /* Replies before the state is loaded: no outcome is known, and KEY_TAGS gets no reply. */
 void apply_replies_send_empty(const struct message *request, struct link *link, uint32_t neighbour);
 

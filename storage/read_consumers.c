@@ -108,6 +108,8 @@ static enum err list(struct listing *listing)
         return fill_page(listing, set);
     listing->reply->count =
         consumer_listing_encode_unpaged(set, request->owner, request->pattern, &listing->rows);
+    listing->reply->at_end =
+        request->pattern.size > 0 || consumer_listing_fits_older_rows(set, request->owner);
     return ERR_NONE;
 }
 

@@ -28,6 +28,7 @@ static void send_watching(struct watchers *watchers, uint32_t neighbour,
         .hash = SPAN(at->hash, HASH_SIZE),
         .outcome_floor = at->outcome_floor,
         .settings = SPAN(settings, settings_size),
+        .has_consumer_pages = true,
     };
 #define SAVE_FROM_MARK(NAME, name, flag) \
     message.watching.name = table_save(&name##_table, &at->name);

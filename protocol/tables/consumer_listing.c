@@ -22,23 +22,25 @@ static bool is_in_unpaged(const struct consumer_row *row, struct span owner)
     return row->name.size <= UNPAGED_NAME_MAX && consumers_is_owned(row->name, owner);
 }
 
-static uint32_t room_for_watchers(const struct consumer_set *set, struct span owner)
+static uint32_t count_older_rows(const struct consumer_set *set, struct span owner)
 {
-    uint32_t room = CONSUMERS_MAX;
-    for (uint32_t slot = 0; slot < set->count && room > 0; slot++)
-        room -= !set->at[slot]->has_prefix && is_in_unpaged(set->at[slot], owner);
-    return room;
+    uint32_t count = 0;
+    for (uint32_t slot = 0; slot < set->count; slot++)
+        count += consumer_set_is_older_row(set->at[slot]) && is_in_unpaged(set->at[slot], owner);
+    return count;
 }
 
 static uint32_t encode_all(const struct consumer_set *set, struct span owner, struct bytes *out)
 {
-    uint32_t count = 0, room = room_for_watchers(set, owner);
+    uint32_t count = 0;
+    uint64_t room = CONSUMERS_MAX - min_u64(count_older_rows(set, owner), CONSUMERS_MAX);
     for (uint32_t slot = 0; slot < set->count && count < CONSUMERS_MAX; slot++) {
         const struct consumer_row *row = set->at[slot];
-        if (!is_in_unpaged(row, owner) || (row->has_prefix && room == 0))
+        bool needs_room = !consumer_set_is_older_row(row);
+        if (!is_in_unpaged(row, owner) || (needs_room && room == 0))
             continue;
         encode_position(row, 0, out);
-        room -= row->has_prefix;
+        room -= needs_room;
         count++;
     }
     return count;
@@ -102,4 +104,9 @@ uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct 
         return 0;
     encode_position(row, 0, out);
     return 1;
+}
+
+bool consumer_listing_fits_older_rows(const struct consumer_set *set, struct span owner)
+{
+    return count_older_rows(set, owner) <= CONSUMERS_MAX;
 }

@@ -17,9 +17,12 @@ void consumer_listing_encode(const struct consumer_row *row, const char *state, 
 
 /* Appends the rows of `consumers_are`, without the header of their array, and returns their number.
  * With a name, that is at most one row. Otherwise these are the consumers of `owner` whose names
- * fit into struct ca_consumer, at most CONSUMERS_MAX; watchers are left out first, because a
- * follower of an earlier release looks for its position in this list. */
+ * fit into struct ca_consumer, at most CONSUMERS_MAX. Watchers and long names are left out
+ * first, because a follower of an earlier release looks for its position in this list. */
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
                                          struct span name, struct bytes *out);
+
+/* Returns false if that list leaves out a row that such a follower may be looking for. */
+bool consumer_listing_fits_older_rows(const struct consumer_set *set, struct span owner);
 
 #endif

@@ -140,6 +140,27 @@ void consumer_set_import(struct consumer_set *set, const struct consumers *table
     }
 }
 
+bool consumer_set_is_older_row(const struct consumer_row *row)
+{
+    return !row->has_prefix && row->name.size <= CONSUMER_NAME_MAX;
+}
+
+bool consumer_set_export(const struct consumer_set *set, struct consumers *table)
+{
+    for (uint32_t slot = 0; slot < set->count; slot++) {
+        const struct consumer_row *row = set->at[slot];
+        if (!consumer_set_is_older_row(row))
+            continue;
+        if (table->count == CONSUMERS_MAX)
+            return false;
+        struct consumer *old = &table->at[table->count++];
+        *old = (struct consumer){
+            .position = row->position, .acked = row->acked, .hold_s = row->hold_s};
+        memcpy(old->name, row->name.data, row->name.size);
+    }
+    return true;
+}
+
 uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id)
 {
     uint64_t floor = 0;

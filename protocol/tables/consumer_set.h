@@ -48,6 +48,12 @@ MUST_USE enum err consumer_set_remove(struct consumer_set *set, struct span name
 /* Stores the rows of a table of an earlier feature level. */
 void consumer_set_import(struct consumer_set *set, const struct consumers *table);
 
+/* True if a follower of an earlier release can have stored this row. */
+bool consumer_set_is_older_row(const struct consumer_row *row);
+
+/* Copies those rows into an empty table. Returns false if they do not fit. */
+bool consumer_set_export(const struct consumer_set *set, struct consumers *table);
+
 /* The first change that a consumer holds at log time `ts`, or 0. */
 uint64_t consumer_set_first_needed(const struct consumer_set *set, uint64_t ts, uint64_t first_id);
 

@@ -1,12 +1,14 @@
 """Watchers as named consumers: their reports, who has a change, who sees them, and where they are stored."""
 import json
 import os
+import shutil
+import signal
 import subprocess
 
 import harness
 import msgpack
 import zmq
-from harness import ask_until, check, context, run_tool, wait_for, wait_leader
+from harness import ask_until, check, context, run_tool, tool, wait_for, wait_leader
 from key_permissions import expect_denied, expect_done, sign, start
 from keys_kit import Model, expect, request, set_settings, trim, try_put
 from keys_watch import rows_of_keys
@@ -159,6 +161,65 @@ def test_many_consumers_survive_a_restart_a_snapshot_and_a_restore(sandbox):
     check(rows_of(new, **query)[0]["state"] == "has", "after its report")
 
 
+def test_an_older_follower_fails_if_its_position_may_not_be_in_the_list(sandbox):
+    program = os.path.join(older_programs(PREVIOUS), "changeagent")
+    node = one_node(sandbox)
+
+    def run_older(*words):
+        return subprocess.run([program, *words, "-o", "ndjson", "--endpoints", node.places()["api"]],
+                              capture_output=True, text=True, check=False, timeout=60)
+    Model().put(node, [("a", b"1"), ("b", b"2")])
+    report(node, "zoo", position=1)
+    report(node, "a" * 33, position=1)
+    report_many(node, ["f%d" % number for number in range(1023)], position=1)
+    done = run_older("follow", "--consumer", "zoo", "--count", "1")
+    check(done.returncode == 0 and json.loads(done.stdout)["id"] == 2, "1024 followers: %r" % done)
+    report(node, "more", position=1)
+    done = run_older("follow", "--consumer", "zoo", "--count", "1")
+    check(done.returncode != 0 and done.stdout == "" and "upgrade" in done.stderr, "1025 followers: %r" % done)
+    check(run_older("consumer", "list").returncode == 0, "the older command does not list them")
+
+
+def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_release(sandbox):
+    """The programs are replaced under a running node, and some of its processes restart."""
+    older, programs = older_programs(PREVIOUS), os.path.join(sandbox.dir, "bin")
+    os.mkdir(programs)
+    shutil.copy(os.path.join(older, "changeagentd"), programs)
+    node = sandbox.cluster(1, start=False).nodes[0]
+
+    def install(source):
+        for name in os.listdir(older):
+            if name.startswith("changeagent-"):
+                os.symlink(os.path.join(source, name), os.path.join(programs, "next"))
+                os.rename(os.path.join(programs, "next"), os.path.join(programs, name))
+
+    def restart(name):
+        process = node.processes()[name]
+        tool.send_signal(process, signal.SIGKILL)
+        wait_for("a new " + name, 60, lambda: node.processes().get(name, process) != process, every=0.02)
+        wait_leader([node], 60)
+
+    def check_follower(expected):
+        code, out, error = run_tool(node, "follow", "--consumer", "billing", "--count", "1", "-o", "ndjson")
+        check(code == 0 and json.loads(out)["id"] == expected, "change %d: %s %s" % (expected, out, error))
+        check("billing" in listed(node), "the list")
+
+    for name, expected in ("api", 2), ("storage", 3):
+        node.stop()
+        install(older)
+        start_with(programs, [node])
+        wait_for("feature level 2", 60, lambda: feature_level(node) == 2, every=0.02)
+        if name == "api":
+            Model().put(node, [(key, b"x") for key in "abcd"])
+            report(node, "billing", position=1)
+        install(tool.BIN)
+        restart(name)
+        check_follower(expected)
+    restart("consensus")
+    wait_for("feature level 5", 60, lambda: "event=feature_level level=5" in harness.log_of(node), every=0.02)
+    check_follower(4)
+
+
 def test_a_certificate_limits_the_number_of_consumers_and_who_sees_them(sandbox):
     node = start(sandbox)
     wait_for("feature level 5", 60, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 5)
@@ -226,7 +287,7 @@ def test_positions_move_to_feature_level_5_and_long_names_wait_for_it(sandbox):
     cluster = sandbox.cluster(2, start=False)
     old, new = cluster.nodes
     start_with(older_programs(PREVIOUS), [old])
-    start_with(harness.tool.BIN, [new])
+    start_with(tool.BIN, [new])
     wait_leader(cluster.nodes)
     wait_for("feature level 2", 60, lambda: feature_level(new) == 2)
     Model().put(new, [("a", b"1"), ("b", b"2")])
