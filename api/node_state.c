@@ -12,15 +12,17 @@ static void update_replica(struct api *api, uint64_t now)
 {
     struct node_state *state = &api->state;
     bool was_cut_off = state->is_cut_off;
-    state->is_stale = state->is_replica && (!state->synced || state->leader == 0 ||
-                                            state->applied_index < api->regained_commit ||
-                                            state->behind_ms > REQUEST_BEHIND_MS);
+    state->is_stale =
+        state->is_replica &&
+        (!state->synced || state->leader == 0 || state->removed ||
+         state->applied_index < api->regained_commit || state->behind_ms > REQUEST_BEHIND_MS);
     if (!state->is_stale)
         api->stale_since_ms = 0;
     else if (api->stale_since_ms == 0)
         api->stale_since_ms = now;
     state->serves_stale = state->is_stale && now >= api->stale_since_ms + REQUEST_BEHIND_MS &&
-                          state->founded && state->applied_index >= api->stale_commit;
+                          state->founded && !state->removed &&
+                          state->applied_index >= api->stale_commit;
     state->is_cut_off =
         state->is_replica && state->leader == 0 && now >= api->contact_ms + REQUEST_BEHIND_MS;
     if (state->is_cut_off && !was_cut_off)
@@ -75,7 +77,7 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     admin_set_drained(api, is->drained);
     span_to_string(state->role, sizeof state->role, is->role);
     state->removed = strcmp(state->role, "removed") == 0;
-    if (strcmp(state->role, "unknown") != 0)
+    if (strcmp(state->role, "unknown") != 0 && !state->removed)
         state->is_replica = strcmp(state->role, "replica") == 0;
     if (is->leader == 0)
         api->stale_commit = is->commit_index;

@@ -93,6 +93,17 @@ TEST(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up)
     CHECK(!is_stale_after(1, 502, 500));
 }
 
+TEST(a_replica_that_was_removed_is_stale)
+{
+    const struct message message = {.type = MESSAGE_LEADER_IS,
+                                    .leader_is = {.role = SPAN_TEXT("removed"), .leader = 1}};
+    tested.state = (struct node_state){0};
+    tested.watching = true;
+    CHECK(!is_stale_after(1, 10, 10));
+    CHECK(node_state_on_leader(&tested, 0, &message) == ERR_NONE && tested.state.is_stale);
+}
+
 TEST_MAIN(T(the_hash_for_an_abort_is_read_at_the_index_of_the_feed),
           T(a_reply_has_the_history_and_the_time_of_the_feed),
-          T(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up))
+          T(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up),
+          T(a_replica_that_was_removed_is_stale))
