@@ -134,7 +134,7 @@ class WriteOracle:
             raise Fault("write failed with an unjustified %s" % answer.error, describe(attempt))
 
     def check_reason(self, attempt, attempts, validator):
-        """A rejection ends all attempts of a name that are in flight, and only the rejected one has the reason."""
+        """A rejection ends all attempts of a name that are in flight. They get its reason, or a note about it."""
         write, answer = attempt.write, attempt.answer
         reasons = validator.reasons_for(write.drafts) if validator else []
         if any(reason in answer.detail for reason in reasons):
@@ -142,7 +142,8 @@ class WriteOracle:
         rivals = [other.write for other in attempts if other is not attempt and write.name is other.write.name]
         may_have_retried = answer.is_late or UNKNOWN in attempt.excuses  # a lost connection causes a retry too
         rivals = (rivals if write.name else []) + ([write] if may_have_retried else [])
-        if "another attempt" not in answer.detail or not any(validator.reasons_for(one.drafts) for one in rivals):
+        of_rivals = [reason for one in rivals for reason in validator.reasons_for(one.drafts)] if validator else []
+        if not of_rivals or not any(text in answer.detail for text in ["another attempt"] + of_rivals):
             raise Fault("rejected without the reason", "the validator said %s; %s" % (reasons, describe(attempt)))
 
     def is_justified(self, write, answer):
