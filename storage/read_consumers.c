@@ -43,8 +43,8 @@ static enum err check_state(const struct listing *listing, const struct consumer
     return ERR_NONE;
 }
 
-/* *state is NULL if the time was too short to decide. A consumer that has failed on the very state
- * of its position has lost that state, as a reinstalled machine does. */
+/* *state is NULL if the time was too short to decide. If a consumer fails on the same state as that
+ * of its position, it no longer has that state: it was reinstalled, for example. */
 static enum err decide(const struct listing *listing, const struct consumer_row *row,
                        const char **state)
 {
