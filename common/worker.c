@@ -70,8 +70,7 @@ static void wait_for_room(struct queue *queue)
 {
     uint64_t end_us = clock_now_us() + FULL_WAIT_US;
     struct timespec end = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
-    if (pthread_cond_clockwait(&queue->not_full, &queue->lock, CLOCK_MONOTONIC, &end) == 0)
-        return;
+    (void)pthread_cond_clockwait(&queue->not_full, &queue->lock, CLOCK_MONOTONIC, &end);
     pthread_mutex_unlock(&queue->lock);
     show_alive();
     pthread_mutex_lock(&queue->lock);
@@ -120,6 +119,15 @@ void queue_set_held(struct queue *queue, size_t bytes)
     if (bytes < queue->held)
         pthread_cond_signal(&queue->not_full);
     queue->held = bytes;
+    pthread_mutex_unlock(&queue->lock);
+}
+
+void queue_set_limit(struct queue *queue, size_t bytes_max)
+{
+    pthread_mutex_lock(&queue->lock);
+    if (bytes_max > queue->bytes_max)
+        pthread_cond_signal(&queue->not_full);
+    queue->bytes_max = bytes_max;
     pthread_mutex_unlock(&queue->lock);
 }
 

@@ -35,6 +35,9 @@ void queue_set_waiting(struct queue *queue, bool waiting);
 /* Called by the reader: `bytes` of the items it has taken still count toward the limit. */
 void queue_set_held(struct queue *queue, size_t bytes);
 
+/* Called by the reader: replaces bytes_max. */
+void queue_set_limit(struct queue *queue, size_t bytes_max);
+
 /* Appends an item and wakes the reader. Never blocks, so that two threads that write to each other
  * cannot deadlock. */
 void queue_push_now(struct queue *queue, void *item, size_t bytes);
