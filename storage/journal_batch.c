@@ -34,12 +34,12 @@ void journal_batch_close(struct journal_batch *batch)
 }
 
 enum err journal_batch_add(struct journal_batch *batch, struct journal *journal,
-                           struct span records)
+                           struct span records, struct span prev_hash)
 {
     uint64_t first = entry_index_of(records), last;
     uint8_t hash[HASH_SIZE];
     TRY(hash_before(batch, journal, first, hash));
-    TRY(journal_check(records, first, journal->ballot->term, hash, &last));
+    TRY(journal_check(records, prev_hash, first, journal->ballot->term, hash, &last));
     if (batch->records.size == 0)
         batch->first = first;
     bytes_append_span(&batch->records, records);

@@ -19,7 +19,7 @@ void journal_batch_close(struct journal_batch *batch);
 /* Checks records and appends them. They must follow the last one of the batch, or the last one of
  * the journal if the batch is empty. Errors: journal_hash_at, journal_check. */
 MUST_USE enum err journal_batch_add(struct journal_batch *batch, struct journal *journal,
-                                    struct span records);
+                                    struct span records, struct span prev_hash);
 
 /* Where the record with this index, which is in the batch, begins. */
 size_t journal_batch_offset(const struct journal_batch *batch, uint64_t index);

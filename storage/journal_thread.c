@@ -145,21 +145,23 @@ static enum err write_batch(struct journal_thread *thread)
         journal_batch_clear(batch);
     if (err == ERR_NOSPACE && thread->reported_space != thread->space.state)
         report_space(thread);
+    if (err == ERR_NONE)
+        journal_checkpoint(&thread->journal);
     return err;
 }
 
 /* Records that replace others end the batch before them; if it has to wait for space, it is
  * truncated in memory instead. */
-static enum err add_to_batch(struct journal_thread *thread, struct span records)
+static enum err add_to_batch(struct journal_thread *thread, const struct message_store *store)
 {
     struct journal_batch *batch = &thread->batch;
-    uint64_t first = entry_index_of(records);
+    uint64_t first = entry_index_of(store->entries);
     if (first == 0)
         return ERR_GAP;
     if (batch->records.size > 0 && first != batch->last + 1 && write_batch(thread) != ERR_NONE &&
         batch->records.size > 0)
         TRY(journal_batch_truncate(batch, first));
-    return journal_batch_add(batch, &thread->journal, records);
+    return journal_batch_add(batch, &thread->journal, store->entries, store->prev_hash);
 }
 
 static void flush(void *owner)
@@ -267,7 +269,7 @@ static enum err on_store(void *owner, uint32_t neighbour, const struct message *
     TRY(check_sender(thread, neighbour, store->life));
     if (store->entries.size < ENTRY_HEADER_SIZE)
         return ERR_BAD_MESSAGE;
-    TRY(add_to_batch(thread, store->entries));
+    TRY(add_to_batch(thread, store));
     thread->reply_due = true;
     thread->ticket = store->ticket;
     thread->term = store->term;

@@ -92,8 +92,9 @@ static void emit_store(struct raft *raft)
                                            &raft->store_scratch, &last);
     struct store_mark mark = {++raft->ticket, raft->term, last, raft->now_ms};
     raft->stores[(raft->store_first + raft->store_count++) % RAFT_STORES_MAX] = mark;
-    raft->emitted = last;
     struct message *message = core_storage_message(raft, MESSAGE_STORE);
+    message->store.prev_hash = raft_log_hash(&raft->log, raft->emitted);
+    raft->emitted = last;
     message->store.life = raft->life;
     message->store.ticket = mark.ticket;
     message->store.term = mark.term;

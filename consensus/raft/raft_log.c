@@ -261,6 +261,13 @@ struct span raft_log_record(const struct raft_log *log, uint64_t index)
     return SPAN(slot_at(log, index)->at, slot_at(log, index)->size);
 }
 
+struct span raft_log_hash(const struct raft_log *log, uint64_t index)
+{
+    if (index == 0 || index < log->held || index > log->last)
+        return (struct span){0};
+    return SPAN(entry_hash_of(raft_log_record(log, index)), HASH_SIZE);
+}
+
 struct span raft_log_records(const struct raft_log *log, uint64_t first, uint64_t bytes_max,
                              struct bytes *scratch, uint64_t *last)
 {

@@ -290,9 +290,9 @@ static void send_append(struct raft *raft, uint32_t slot, uint64_t prev, uint64_
     append->commit_index = raft->commit;
     append->entries = entries;
     append->quiet = entries.size == 0 && !peer->heartbeat_due;
-    if (raft->commit >= raft->log.held && raft->commit > 0)
-        append->commit_hash =
-            SPAN(entry_hash_of(raft_log_record(&raft->log, raft->commit)), HASH_SIZE);
+    append->commit_hash = raft_log_hash(&raft->log, raft->commit);
+    if (entries.size > 0 && prev_term == raft->term) /* older entries were stamped elsewhere */
+        append->prev_hash = raft_log_hash(&raft->log, prev);
     peer->next = last + 1;
     if (peer->heartbeat_due) {
         append->log_now = cluster_clock_log_time(raft);

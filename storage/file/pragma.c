@@ -69,16 +69,6 @@ static enum err set_layout(sqlite3 *db, const struct schema *schema)
     return set_pragma(db, "PRAGMA auto_vacuum = INCREMENTAL", "PRAGMA auto_vacuum", "2");
 }
 
-/* The WAL grows to the same number of bytes, whatever the page size of the file is. */
-static enum err set_checkpoint_size(sqlite3 *db, const struct schema *schema)
-{
-    char text[32];
-    TRY(pragma_query(db, "PRAGMA page_size", text, sizeof text));
-    int64_t page_size = strtoll(text, NULL, 10);
-    int64_t bytes = (int64_t)schema->checkpoint_pages * schema->page_size;
-    return page_size > 0 ? set_number(db, "wal_autocheckpoint", bytes / page_size) : ERR_IO;
-}
-
 /* ---- public, in header order ---------------------------------------------------------------- */
 
 enum err pragma_set_common(sqlite3 *db)
@@ -112,8 +102,7 @@ enum err pragma_set_writer(sqlite3 *db, const struct schema *schema)
     TRY(set_all(db, &keep_deleted, 1));
     TRY(set_all(db, &journal[schema->no_wal], 1));
     TRY(set_all(db, &sync[schema->sync], 1));
-    TRY(set_number(db, "cache_size", -(int64_t)schema->cache_kib));
-    return set_checkpoint_size(db, schema);
+    return pragma_set_cache(db, schema->cache_kib);
 }
 
 enum err pragma_set_reader(sqlite3 *db, int64_t cache_kib)
@@ -123,6 +112,11 @@ enum err pragma_set_reader(sqlite3 *db, int64_t cache_kib)
         {"PRAGMA wal_autocheckpoint = 0", "PRAGMA wal_autocheckpoint", "0"},
     };
     TRY(set_all(db, pragmas, COUNT_OF(pragmas)));
+    return pragma_set_cache(db, cache_kib);
+}
+
+enum err pragma_set_cache(sqlite3 *db, int64_t cache_kib)
+{
     return set_number(db, "cache_size", -cache_kib);
 }
 
@@ -131,6 +125,14 @@ enum err pragma_set_exclusive(sqlite3 *db)
     static const struct pragma exclusive = {"PRAGMA locking_mode = EXCLUSIVE",
                                             "PRAGMA locking_mode", "exclusive"};
     return set_all(db, &exclusive, 1);
+}
+
+enum err pragma_page_size(sqlite3 *db, uint32_t *page_size)
+{
+    char text[32];
+    TRY(pragma_query(db, "PRAGMA page_size", text, sizeof text));
+    *page_size = (uint32_t)strtoul(text, NULL, 10);
+    return *page_size > 0 ? ERR_NONE : ERR_IO;
 }
 
 enum err pragma_query(sqlite3 *db, const char *sql, char *value, size_t capacity)

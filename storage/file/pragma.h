@@ -12,8 +12,12 @@ MUST_USE enum err pragma_set_common(sqlite3 *db);
 MUST_USE enum err pragma_set_writer(sqlite3 *db, const struct schema *schema);
 MUST_USE enum err pragma_set_reader(sqlite3 *db, int64_t cache_kib);
 
+MUST_USE enum err pragma_set_cache(sqlite3 *db, int64_t cache_kib);
+
 /* No other connection may open the file: the index of its WAL is in memory, not in a -shm. */
 MUST_USE enum err pragma_set_exclusive(sqlite3 *db);
+
+MUST_USE enum err pragma_page_size(sqlite3 *db, uint32_t *page_size);
 
 /* Runs one pragma; `value` becomes its result as text. */
 MUST_USE enum err pragma_query(sqlite3 *db, const char *sql, char *value, size_t capacity);

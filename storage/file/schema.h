@@ -25,7 +25,7 @@ struct schema {
     enum schema_sync sync;
     uint32_t page_size; /* of a new file; an existing one keeps its own */
     uint32_t cache_kib;
-    uint32_t checkpoint_pages; /* of page_size: wal_autocheckpoint; 0: only by store_checkpoint */
+    uint32_t checkpoint_pages; /* of page_size: a commit then checkpoints the WAL; 0: never */
     uint32_t readers_wait_ms;  /* so long that checkpoint waits for readers; 0: not at all */
     bool exclusive;            /* one connection ever: no -shm file */
     bool auto_vacuum;          /* a new file can release free pages (incremental_vacuum) */

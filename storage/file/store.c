@@ -169,20 +169,31 @@ static enum err checkpoint(struct store *store, int mode)
     return store_check(store, result);
 }
 
-/* In place of SQLite's own checkpoint after a commit, which copies only what no reader may need:
+/* In place of a passive checkpoint, which copies only what no reader may need:
  * beside readers that follow each other without a pause, the WAL would never begin anew. A busy
  * handler would not do, as it waits for a lock that the next reader takes again. */
-static int restart_long_wal(void *owner, sqlite3 *db, const char *name, int frames)
+static void restart_wal(struct store *store)
 {
-    const struct schema *schema = ((const struct store *)owner)->schema;
-    if (frames < (int)schema->checkpoint_pages)
-        return SQLITE_OK;
-    for (uint32_t waited_ms = 0; waited_ms < schema->readers_wait_ms; waited_ms++) {
-        if (sqlite3_wal_checkpoint_v2(db, name, SQLITE_CHECKPOINT_RESTART, NULL, NULL) !=
+    for (uint32_t waited_ms = 0; waited_ms < store->schema->readers_wait_ms; waited_ms++) {
+        if (sqlite3_wal_checkpoint_v2(store->db, "main", SQLITE_CHECKPOINT_RESTART, NULL, NULL) !=
             SQLITE_BUSY)
             break;
         usleep(1000);
     }
+}
+
+/* The WAL grows to the same number of bytes, whatever the page size of the file is. */
+static int on_commit(void *owner, sqlite3 *db, const char *name, int frames)
+{
+    struct store *store = owner;
+    uint64_t bytes_max = (uint64_t)store->schema->checkpoint_pages * store->schema->page_size;
+    store->wal_bytes = (uint64_t)frames * store->page_size;
+    if (bytes_max == 0 || store->wal_bytes < bytes_max)
+        return SQLITE_OK;
+    if (store->schema->readers_wait_ms > 0)
+        restart_wal(store);
+    else
+        store_checkpoint_early(store, bytes_max);
     return SQLITE_OK; /* the commit stands, whatever became of the checkpoint */
 }
 
@@ -217,8 +228,8 @@ enum err store_open(struct store *store, const char *path, const struct schema *
     TRY(pragma_set_common(store->db));
     TRY(schema_admit(store->db, schema));
     TRY(pragma_set_writer(store->db, schema));
-    if (schema->readers_wait_ms > 0)
-        (void)sqlite3_wal_hook(store->db, restart_long_wal, store);
+    TRY(pragma_page_size(store->db, &store->page_size));
+    (void)sqlite3_wal_hook(store->db, on_commit, store);
     TRY(schema_migrate(store->db, schema));
     TRY(prepare_transactions(store));
     return sync_parent(path);
@@ -332,6 +343,20 @@ enum err store_has_table(struct store *store, const char *name, bool *found)
         err = store_step(store, find, found);
     sqlite3_finalize(find);
     return err;
+}
+
+enum err store_set_extra_cache(struct store *store, uint32_t pages)
+{
+    return pragma_set_cache(store->db,
+                            store->schema->cache_kib + (int64_t)pages * store->page_size / 1024);
+}
+
+void store_checkpoint_early(struct store *store, uint64_t bytes)
+{
+    if (store->wal_bytes < bytes)
+        return;
+    store->wal_bytes = 0;
+    (void)sqlite3_wal_checkpoint_v2(store->db, "main", SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
 }
 
 enum err store_checkpoint(struct store *store)

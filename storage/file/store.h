@@ -17,6 +17,8 @@ struct store {
     const struct schema *schema;
     char *path;
     sqlite3_stmt *begin, *commit;
+    uint32_t page_size;   /* of the file; only in the writer */
+    uint64_t wal_bytes;   /* after the last commit; 0 after store_checkpoint_early */
     bool writes;          /* false: a reader */
     bool outcome_unknown; /* a COMMIT failed (S5) */
     bool has_torn_wal;    /* frames of a COMMIT that found no room are to be removed */
@@ -67,6 +69,14 @@ MUST_USE enum err store_run(struct store *store, const char *sql);
 
 /* Finds out whether the file has a table with this name. Errors: store_step. */
 MUST_USE enum err store_has_table(struct store *store, const char *name, bool *found);
+
+/* Lets the cache of the writer hold this many pages more than its schema specifies. */
+MUST_USE enum err store_set_extra_cache(struct store *store, uint32_t pages);
+
+/* Copies as much of the WAL as the readers allow, if it has reached `bytes`. A commit does this
+ * too, at the size in the schema, but then its caller has to wait. A failure is not reported, since
+ * the WAL remains valid. */
+void store_checkpoint_early(struct store *store, uint64_t bytes);
 
 /* Copies the whole WAL into the database file and syncs it, which makes all commits durable. For
  * the writer only. ERR_BUSY: a reader still needs the WAL; try again later. */

@@ -336,8 +336,8 @@ void journal_close(struct journal *journal)
     *journal = (struct journal){0};
 }
 
-enum err journal_check(struct span records, uint64_t first, uint64_t term_max,
-                       uint8_t hash[HASH_SIZE], uint64_t *last)
+enum err journal_check(struct span records, struct span prev_hash, uint64_t first,
+                       uint64_t term_max, uint8_t hash[HASH_SIZE], uint64_t *last)
 {
     struct span rest = records, record;
     *last = first - 1;
@@ -348,7 +348,7 @@ enum err journal_check(struct span records, uint64_t first, uint64_t term_max,
             return ERR_BAD_REQUEST;
         if (!entry_is_intact(record))
             return ERR_CORRUPT;
-        if (record.data == records.data && !entry_follows(record, hash))
+        if (record.data == records.data && !entry_continues(record, prev_hash, hash))
             return ERR_CORRUPT;
         memcpy(hash, entry_hash_of(record), HASH_SIZE);
         (*last)++;
@@ -369,6 +369,16 @@ enum err journal_write(struct journal *journal, struct span records, size_t *tak
     }
     *taken = records.size - rest.size;
     return ERR_NONE;
+}
+
+/* The size depends on the file's name, which is random, so that the nodes of a cluster do not all
+ * pause after the same entry. */
+void journal_checkpoint(struct journal *journal)
+{
+    enum { WAL_BYTES_MIN = 3 << 20, WAL_BYTES_SPREAD = 2 << 20 };
+    struct segment *segment = journal_newest(journal);
+    uint32_t spread = hash_crc32c(0, SPAN_TEXT(name_of(segment))) % WAL_BYTES_SPREAD;
+    store_checkpoint_early(&segment->store, WAL_BYTES_MIN + spread);
 }
 
 enum err journal_hand_over(struct journal *journal, uint64_t index)

@@ -65,13 +65,13 @@ MUST_USE enum err journal_read(struct journal *journal, uint64_t from, size_t by
 MUST_USE enum err journal_hash_at(struct journal *journal, uint64_t index, uint8_t hash[HASH_SIZE]);
 
 /* Checks that `records` are complete and intact, begin at index `first`, have no gap and no term
- * above `term_max`, and that the first one follows `hash`. Then `hash` becomes the hash of the last
- * one, and *last its index. The hashes of the others are not computed: consensus has verified them,
- * and the checksum of each record shows that it has not changed since.
+ * above `term_max`, and that the first one follows `hash` (entry_continues). Then `hash` becomes
+ * the hash of the last one, and *last its index. The hashes of the others are not computed:
+ * consensus has verified them, and the checksum of each record shows that it has not changed since.
  * ERR_BAD_MESSAGE, ERR_GAP, ERR_CORRUPT.  ERR_BAD_REQUEST: a term is above `term_max`.  After an
  * error, `hash` is undefined. */
-MUST_USE enum err journal_check(struct span records, uint64_t first, uint64_t term_max,
-                                uint8_t hash[HASH_SIZE], uint64_t *last);
+MUST_USE enum err journal_check(struct span records, struct span prev_hash, uint64_t first,
+                                uint64_t term_max, uint8_t hash[HASH_SIZE], uint64_t *last);
 
 /* Makes the first part of checked records durable, in one transaction of one segment. An entry that
  * exists under another term is replaced, with all after it. *taken: the size of that part; call
@@ -81,6 +81,10 @@ MUST_USE enum err journal_check(struct span records, uint64_t first, uint64_t te
  * ERR_IO, ERR_CORRUPT: the outcome is unknown; the process ends (S5). */
 MUST_USE enum err journal_write(struct journal *journal, struct span records, size_t *taken,
                                 uint64_t *first);
+
+/* Checkpoints the WAL of the newest segment if it is long. This takes milliseconds, so the caller
+ * first passes on what it has written. */
+void journal_checkpoint(struct journal *journal);
 
 /* Entries up to `index` are applied and durable in state.db: hands full segments up to there, with
  * their writing connections, to the state thread. */

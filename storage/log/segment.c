@@ -17,7 +17,7 @@ static const char *const steps[] = {
     " term INTEGER NOT NULL, hash BLOB NOT NULL, configs BLOB NOT NULL, crc INTEGER NOT NULL)",
 };
 
-enum { CHECKPOINT_BYTES = 1000 * SEGMENT_PAGE_SIZE };
+enum { CHECKPOINT_BYTES = 2000 * SEGMENT_PAGE_SIZE };
 
 #define SCHEMA(size)                                                                        \
     {                                                                                       \

@@ -33,7 +33,7 @@ static enum err commit(struct journal *journal, struct span records)
     uint8_t hash[HASH_SIZE];
     uint64_t last, first;
     memcpy(hash, journal->last_hash, HASH_SIZE);
-    TRY(journal_check(records, journal->last_index + 1, 1, hash, &last));
+    TRY(journal_check(records, (struct span){0}, journal->last_index + 1, 1, hash, &last));
     while (records.size > 0) {
         size_t taken;
         TRY(journal_write(journal, records, &taken, &first));

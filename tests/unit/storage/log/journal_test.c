@@ -1,4 +1,5 @@
 /* journal_test.c - the log on disk: append, replace, roll, restart, crash points. */
+#include "storage/file/disk_space.h"
 #include "storage/file/pragma.h"
 #include "tests/kit/journal_kit.h"
 
@@ -11,6 +12,23 @@ TEST(what_was_appended_is_there_after_a_restart)
     check_end(bench, 100);
     CHECK(bench->recovery.found.may_vote);
     CHECK(bench->recovery.found.last_index == 100);
+    bench_drop(bench);
+}
+
+TEST(a_long_wal_is_checkpointed_after_the_write_and_not_inside_it)
+{
+    struct bench *bench = bench_make();
+    struct store *store = &journal_newest(&bench->journal)->store;
+    append(bench, 2, 1, MiB(1));
+    journal_checkpoint(&bench->journal);
+    append(bench, 3, 1, MiB(1));
+    CHECK(disk_space_of_file(store->path, "") < MiB(1));
+    journal_checkpoint(&bench->journal);
+    CHECK(disk_space_of_file(store->path, "") > MiB(5));
+    append(bench, 1, 1, 50);
+    CHECK(store->wal_bytes < KiB(64)); /* the WAL has begun again */
+    bench_reopen(bench);
+    check_end(bench, 6);
     bench_drop(bench);
 }
 
@@ -64,23 +82,42 @@ TEST(only_whole_records_that_follow_are_accepted)
     struct kit kit = {.next = 1};
     struct bytes records = {0};
     uint8_t hash[HASH_SIZE] = {0};
+    const struct span none = {0};
     uint64_t last;
     kit_add_many(&kit, 3, 4, 20, &records);
-    CHECK(journal_check(bytes_span(&records), 1, 4, hash, &last) == ERR_NONE);
+    CHECK(journal_check(bytes_span(&records), none, 1, 4, hash, &last) == ERR_NONE);
     CHECK(last == 3);
     CHECK(memcmp(hash, kit.hash, HASH_SIZE) == 0);
     memset(hash, 0, HASH_SIZE);
-    CHECK(journal_check(bytes_span(&records), 2, 4, hash, &last) == ERR_GAP);
-    CHECK(journal_check(bytes_span(&records), 1, 3, hash, &last) == ERR_BAD_REQUEST);
+    CHECK(journal_check(bytes_span(&records), none, 2, 4, hash, &last) == ERR_GAP);
+    CHECK(journal_check(bytes_span(&records), none, 1, 3, hash, &last) == ERR_BAD_REQUEST);
     hash[0] = 1;
-    CHECK(journal_check(bytes_span(&records), 1, 4, hash, &last) == ERR_CORRUPT);
+    CHECK(journal_check(bytes_span(&records), none, 1, 4, hash, &last) == ERR_CORRUPT);
     hash[0] = 0;
-    CHECK(journal_check(SPAN(records.data, records.size - 1), 1, 4, hash, &last) ==
+    CHECK(journal_check(SPAN(records.data, records.size - 1), none, 1, 4, hash, &last) ==
           ERR_BAD_MESSAGE);
     memset(hash, 0, HASH_SIZE);
     records.data[ENTRY_HEADER_SIZE] ^= 1;
-    CHECK(journal_check(bytes_span(&records), 1, 4, hash, &last) == ERR_CORRUPT);
+    CHECK(journal_check(bytes_span(&records), none, 1, 4, hash, &last) == ERR_CORRUPT);
     bytes_close(&records);
+}
+
+TEST(the_hash_that_the_sender_names_must_be_the_own_one)
+{
+    struct kit kit = {.next = 1};
+    SCOPED(bytes) records = {0};
+    uint8_t hash[HASH_SIZE] = {0}, named[HASH_SIZE] = {1};
+    struct span prev_hash = SPAN(named, HASH_SIZE);
+    uint64_t last;
+    kit_add_many(&kit, 3, 4, 20, &records);
+    CHECK(journal_check(bytes_span(&records), prev_hash, 1, 4, hash, &last) == ERR_CORRUPT);
+    named[0] = 0;
+    CHECK(journal_check(bytes_span(&records), SPAN(named, 8), 1, 4, hash, &last) == ERR_CORRUPT);
+    CHECK(journal_check(bytes_span(&records), prev_hash, 1, 4, hash, &last) == ERR_NONE);
+    CHECK(last == 3 && memcmp(hash, kit.hash, HASH_SIZE) == 0);
+    memset(hash, 0, HASH_SIZE);
+    records.data[ENTRY_HEADER_SIZE] ^= 1;
+    CHECK(journal_check(bytes_span(&records), prev_hash, 1, 4, hash, &last) == ERR_CORRUPT);
 }
 
 TEST(a_full_file_is_followed_by_the_next)
@@ -285,4 +322,6 @@ TEST_MAIN(T(what_was_appended_is_there_after_a_restart),
           T(a_prepared_file_is_removed_and_a_named_one_is_kept), T(what_is_applied_is_never_cut),
           T(a_full_file_below_the_applied_index_is_handed_over),
           T(the_last_two_configurations_are_found), T(the_tail_ends_at_the_last_entry),
-          T(large_pages_are_used_only_when_they_are_allowed))
+          T(large_pages_are_used_only_when_they_are_allowed),
+          T(a_long_wal_is_checkpointed_after_the_write_and_not_inside_it),
+          T(the_hash_that_the_sender_names_must_be_the_own_one))

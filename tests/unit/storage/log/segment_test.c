@@ -259,7 +259,7 @@ TEST(a_file_with_large_pages_is_reopened_and_salvaged)
 
     CHECK(segment_open(&next, path) == ERR_NONE);
     CHECK(pragma_number(&next, "PRAGMA page_size") == SEGMENT_LARGE_PAGE_SIZE);
-    CHECK(pragma_number(&next, "PRAGMA wal_autocheckpoint") == 250);
+    CHECK(next.store.page_size == SEGMENT_LARGE_PAGE_SIZE);
     fill(&kit, &next, 1, 100000);
     CHECK(segment_seal(&next) == ERR_NONE);
 
