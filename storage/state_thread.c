@@ -16,6 +16,7 @@
 #include "storage/read_watch.h"
 #include "storage/removal_service.h"
 #include "storage/snapshot_service.h"
+#include "storage/state/flush_pace.h"
 #include "storage/state/state_writer.h"
 
 #include <assert.h>
@@ -71,7 +72,7 @@ static enum err state_replies_repair(struct maintenance *maintenance, struct seg
 
 /* ---- the state of the thread ----------------------------------------------------------------- */
 
-enum { TICK_MS = 200 };
+enum { TICK_MS = 200, PACE_MS = 20 };
 
 /* Requests wait for the work of this thread. So for this long after one, it does not yield the
  * processor to other threads, which could each keep it for milliseconds. */
@@ -83,6 +84,8 @@ struct state_thread {
     struct link link;
     struct state_writer writer;
     struct flush_thread flusher;
+    struct flush_pace pace;
+    uint32_t pace_timer;
     uint32_t steps_due; /* of other work, before the next flush */
     struct segment_set segments;
     struct maintenance maintenance;
@@ -120,6 +123,20 @@ static void hold_unwritten(struct state_thread *thread)
     queue_set_held(&thread->context->queues->state, has_no_room ? 0 : bytes);
 }
 
+/* Sets the limit of the queue, and continues to raise it while a job is running. */
+static void pace_writes(void *owner)
+{
+    struct state_thread *thread = owner;
+    size_t limit = FLUSH_PACE_ALL_BYTES;
+    if (state_writer_is_busy(&thread->writer)) {
+        if (thread->writer.job.is_cold)
+            flush_pace_set_cold(&thread->pace);
+        limit = flush_pace_limit(&thread->pace, clock_now_ms());
+        loop_move_timer(&thread->loop, thread->pace_timer, PACE_MS);
+    }
+    queue_set_limit(&thread->context->queues->state, limit);
+}
+
 /* ---- background work ------------------------------------------------------------------------- */
 
 static uint32_t waiting_files(struct state_thread *thread)
@@ -132,6 +149,8 @@ static void begin_flush(struct state_thread *thread)
 {
     thread->steps_due = maintenance_steps(waiting_files(thread), thread->writer.buffer.bytes);
     state_writer_begin_flush(&thread->writer, &thread->segments, clock_now_ms());
+    flush_pace_begin(&thread->pace, clock_now_ms());
+    pace_writes(thread);
     hold_unwritten(thread);
     flush_thread_start(&thread->flusher);
 }
@@ -140,6 +159,8 @@ static enum err end_job(struct state_thread *thread)
 {
     uint64_t checkpoints = thread->writer.checkpoints;
     flush_thread_join(&thread->flusher);
+    if (thread->writer.job.kind == STATE_JOB_FLUSH)
+        flush_pace_end(&thread->pace, clock_now_ms());
     TRY(state_writer_end(&thread->writer, clock_now_ms()));
     report_written(thread);
     if (thread->writer.checkpoints != checkpoints)
@@ -164,6 +185,7 @@ static enum err do_work(struct state_thread *thread, bool *worked)
         return ERR_NONE;
     if (maintenance_checkpoint_due(&thread->segments, &thread->writer, now_ms)) {
         state_writer_begin_checkpoint(&thread->writer);
+        pace_writes(thread);
         flush_thread_start(&thread->flusher);
         return ERR_NONE;
     }
@@ -184,6 +206,7 @@ static enum err on_applied(struct state_thread *thread, const struct work_item *
     struct state_buffer *buffer = &thread->writer.buffer;
     if (!buffer->dirty)
         thread->writer.flushed_ms = thread->loop.now_ms;
+    thread->writer.added_ms = thread->loop.now_ms;
     TRY(applied_item_take(item, buffer));
     TRY(state_writer_add_effects(&thread->writer, &thread->segments, blob_span(item->effects)));
     TRY(segment_set_cut(&thread->segments, buffer->at.first_id, buffer->at.cut_hash));
@@ -505,6 +528,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
     worker_on_yield(link_show_alive, &thread->link);
     loop_add_fd(&thread->loop, queue_fd(&context->queues->state), on_queue, thread);
     loop_add_timer(&thread->loop, TICK_MS, TICK_MS, on_tick, thread);
+    thread->pace_timer = loop_add_timer(&thread->loop, PACE_MS, 0, pace_writes, thread);
     return ERR_NONE;
 }
 

@@ -9,6 +9,7 @@
 #include "storage/journal_thread.h"
 #include "storage/log/segment.h"
 #include "storage/recovery.h"
+#include "storage/state/flush_pace.h"
 #include "storage/state/state_buffer.h"
 #include "storage/state_thread.h"
 
@@ -21,12 +22,11 @@
 enum {
     THREADS = 3,
     JOURNAL_QUEUE_BYTES = 1 << 20,
-    APPLY_QUEUE_BYTES = 32 << 20,
-    STATE_QUEUE_BYTES = 48 << 20,
+    APPLY_QUEUE_BYTES = 24 << 20,
     MIB = 1 << 20,
 };
 
-_Static_assert(STATE_QUEUE_BYTES >= STATE_BUFFER_ROWS * WORK_KEY_BYTES + STATE_BUFFER_BYTES,
+_Static_assert(FLUSH_PACE_ALL_BYTES >= STATE_BUFFER_ROWS * WORK_KEY_BYTES + STATE_BUFFER_BYTES,
                "a buffer that makes the apply thread wait is full, and so is flushed");
 
 struct storage;
@@ -159,7 +159,7 @@ static enum err open_queues(struct storage *storage)
 {
     TRY(queue_open(&storage->queues.journal, JOURNAL_QUEUE_BYTES));
     TRY(queue_open(&storage->queues.apply, APPLY_QUEUE_BYTES));
-    return queue_open(&storage->queues.state, STATE_QUEUE_BYTES);
+    return queue_open(&storage->queues.state, FLUSH_PACE_ALL_BYTES);
 }
 
 static enum err open_signals(struct storage *storage)

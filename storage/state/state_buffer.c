@@ -65,6 +65,18 @@ static enum err write_rows(const struct state_buffer *buffer, struct state *stat
     return write_configs(buffer, state);
 }
 
+static enum err write_transaction(const struct state_buffer *buffer, struct state *state,
+                                  uint64_t keep_index)
+{
+    TRY(state_begin(state));
+    enum err err = write_rows(buffer, state);
+    if (err == ERR_NONE)
+        err = state_commit(state, &buffer->at, keep_index);
+    if (err != ERR_NONE)
+        state_rollback(state);
+    return err;
+}
+
 void state_buffer_clear(struct state_buffer *buffer)
 {
     bytes_clear(&buffer->outcomes);
@@ -194,16 +206,14 @@ void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *froze
     buffer->collection.older = &frozen->collection;
 }
 
+/* Each key may modify a page, and SQLite keeps those in its cache. Without room for them, it would
+ * read the upper levels of its trees again for every key. */
 enum err state_buffer_write(const struct state_buffer *buffer, struct state *state,
                             uint64_t keep_index)
 {
-    TRY(state_begin(state));
-    enum err err = write_rows(buffer, state);
-    if (err == ERR_NONE)
-        err = state_commit(state, &buffer->at, keep_index);
-    if (err != ERR_NONE)
-        state_rollback(state);
-    return err;
+    TRY(store_set_extra_cache(&state->store, buffer->collection.keys.count));
+    enum err err = write_transaction(buffer, state, keep_index);
+    return err != ERR_NONE ? err : store_set_extra_cache(&state->store, 0);
 }
 
 /* Uses that state.db has already, because a write has just ended, are not counted twice. */

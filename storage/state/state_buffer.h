@@ -12,12 +12,15 @@
 #include "storage/apply/effect_changes.h"
 
 /* The buffer is full with so many rows of tags and keys, bytes of outcomes, or bytes of bodies. It
- * is written after so many milliseconds at the latest. */
+ * is written after STATE_BUFFER_MS. While changes continue to arrive without a pause, it waits
+ * longer, because more of them then share a row or a page. */
 enum {
     STATE_BUFFER_ROWS = 8192,
     STATE_BUFFER_OUTCOMES = 1 << 20,
     STATE_BUFFER_BYTES = 16 << 20,
-    STATE_BUFFER_MS = 500
+    STATE_BUFFER_MS = 500,
+    STATE_BUFFER_GROWING_MS = 2000,
+    STATE_BUFFER_PAUSE_MS = 50,
 };
 
 struct state_buffer {

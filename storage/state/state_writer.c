@@ -5,6 +5,7 @@
 #include "storage/state/state_damage.h"
 #include "storage/file/disk_space.h"
 #include "storage/state/index_rebuild.h"
+#include "storage/state/key_prefetch.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -146,8 +147,10 @@ static bool is_dirty(const struct state_writer *writer)
 
 bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms)
 {
+    bool is_growing = now_ms - writer->added_ms < STATE_BUFFER_PAUSE_MS;
+    uint64_t wait_ms = is_growing ? STATE_BUFFER_GROWING_MS : STATE_BUFFER_MS;
     bool due = state_buffer_is_full(&writer->buffer) ||
-               (is_dirty(writer) && now_ms - writer->flushed_ms >= STATE_BUFFER_MS);
+               (is_dirty(writer) && now_ms - writer->flushed_ms >= wait_ms);
     return due && has_free_space(writer);
 }
 
@@ -178,12 +181,20 @@ static enum err run_checkpoint(struct state *state, struct state_job *job)
     return log_values_first(&state->store, &job->first_ref);
 }
 
+static enum err run_flush(struct state_writer *writer)
+{
+    const struct string_table *names = &writer->frozen.collection.keys;
+    writer->job.is_cold = key_prefetch_is_needed(&writer->state.keys, names);
+    if (writer->job.is_cold)
+        key_prefetch(&writer->state.store, names);
+    return state_buffer_write(&writer->frozen, &writer->state, writer->job.keep_index);
+}
+
 void state_writer_run(struct state_writer *writer)
 {
     struct state_job *job = &writer->job;
-    job->err = job->kind == STATE_JOB_FLUSH
-                   ? state_buffer_write(&writer->frozen, &writer->state, job->keep_index)
-                   : run_checkpoint(&writer->state, job);
+    job->err =
+        job->kind == STATE_JOB_FLUSH ? run_flush(writer) : run_checkpoint(&writer->state, job);
 }
 
 static enum err end_flush(struct state_writer *writer, enum err err)
@@ -222,6 +233,7 @@ enum err state_writer_end(struct state_writer *writer, uint64_t now_ms)
     enum err err = job->kind == STATE_JOB_FLUSH ? end_flush(writer, job->err)
                                                 : end_checkpoint(writer, job->err, now_ms);
     job->kind = STATE_JOB_NONE;
+    job->is_cold = false;
     return state_damage_on_corrupt(writer->state.store.path, err);
 }
 

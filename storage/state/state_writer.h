@@ -24,7 +24,8 @@ enum {
 
 struct state_job {
     enum { STATE_JOB_NONE, STATE_JOB_FLUSH, STATE_JOB_CHECKPOINT } kind;
-    uint64_t keep_index; /* of a flush */
+    uint64_t keep_index;  /* of a flush */
+    _Atomic bool is_cold; /* the flush reads from the disk; may be read while the job runs */
     /* the results */
     enum err err;
     struct apply_mark mark; /* of a checkpoint */
@@ -45,6 +46,7 @@ struct state_writer {
     bool has_copied;                    /* values wait for a checkpoint */
     bool has_shrunk;                    /* the next checkpoint truncates the file */
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
+    uint64_t added_ms;                  /* when the buffer last grew; the caller sets it */
     uint64_t not_before_ms;             /* of the next checkpoint */
     struct apply_mark written_at, durable_at;
     uint64_t flushes, checkpoints; /* counters */

@@ -1,0 +1,32 @@
+#include "storage/state/flush_pace.h"
+
+void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms)
+{
+    pace->begun_ms = now_ms;
+    pace->was_cold = pace->is_cold;
+    pace->is_cold = false;
+}
+
+void flush_pace_end(struct flush_pace *pace, uint64_t now_ms)
+{
+    pace->previous_ms = now_ms - pace->begun_ms;
+}
+
+void flush_pace_set_cold(struct flush_pace *pace)
+{
+    enum { COLD_MS = 4000 };
+    if (!pace->is_cold && !pace->was_cold && pace->previous_ms < COLD_MS)
+        pace->previous_ms = COLD_MS;
+    pace->is_cold = true;
+}
+
+/* A flush that takes as long as the previous one releases two thirds of the room, which is about a
+ * full buffer. */
+size_t flush_pace_limit(const struct flush_pace *pace, uint64_t now_ms)
+{
+    const uint64_t paced_bytes = FLUSH_PACE_ALL_BYTES - FLUSH_PACE_FIRST_BYTES;
+    uint64_t half_ms = pace->previous_ms / 2;
+    if (half_ms == 0)
+        return FLUSH_PACE_ALL_BYTES;
+    return FLUSH_PACE_ALL_BYTES - paced_bytes * half_ms / (half_ms + now_ms - pace->begun_ms);
+}

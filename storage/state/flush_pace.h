@@ -1,0 +1,35 @@
+/* flush_pace.h - PURE: how much may wait for the next flush of state.db.
+ *
+ * A flush of scattered keys can take seconds. If all the room were available as soon as it begins,
+ * fast writers would fill it immediately, and then all writes would stop until the flush ends. So
+ * the room is released gradually, at a rate that follows from the duration of the previous flush.
+ * The rate falls if this flush takes longer, but never reaches zero. */
+#ifndef STORAGE_STATE_FLUSH_PACE_H
+#define STORAGE_STATE_FLUSH_PACE_H
+
+#include <stdbool.h>
+#include <stddef.h>
+#include <stdint.h>
+
+/* In bytes as the state thread's queue counts them (work_item.h). The first part is available
+ * immediately, so moderate loads are never delayed. */
+enum { FLUSH_PACE_FIRST_BYTES = 4 << 20, FLUSH_PACE_ALL_BYTES = 48 << 20 };
+
+/* Zeroed, it has seen no flush. */
+struct flush_pace {
+    uint64_t begun_ms;      /* of the latest flush */
+    uint64_t previous_ms;   /* how long the last complete one took */
+    bool is_cold, was_cold; /* the latest flush reads from the disk; the one before it did */
+};
+
+void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms);
+void flush_pace_end(struct flush_pace *pace, uint64_t now_ms);
+
+/* The running flush has to read its pages from the disk. If the previous one did not, its duration
+ * says nothing, and a long one is assumed. */
+void flush_pace_set_cold(struct flush_pace *pace);
+
+/* Returns the bytes that may wait while a flush, or a checkpoint after it, is running. */
+size_t flush_pace_limit(const struct flush_pace *pace, uint64_t now_ms);
+
+#endif
