@@ -28,6 +28,17 @@ def load_tool(name):
 tool = load_tool("cluster")
 
 
+def use_release_build():
+    if "CHANGEAGENT_BIN" in os.environ:
+        return
+    folder = os.path.join("build", "release", "bin")
+    names = ["changeagent", "changeagentd"] + [
+        "changeagent-" + child for child in ("api", "consensus", "discovery", "storage")]
+    subprocess.run(["make", "-s", "-C", ROOT, "-j%d" % (os.cpu_count() or 1), "VARIANT=release"] +
+                   [os.path.join(folder, name) for name in names], check=True, stdout=sys.stderr)
+    tool.BIN = os.path.join(ROOT, folder)
+
+
 def fetch(url):
     try:
         with urllib.request.urlopen(url, timeout=2) as answer:
