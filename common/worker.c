@@ -176,6 +176,14 @@ size_t queue_load(struct queue *queue)
     return bytes;
 }
 
+bool queue_is_full(struct queue *queue)
+{
+    pthread_mutex_lock(&queue->lock);
+    bool is_full = queue->bytes + queue->held >= queue->bytes_max;
+    pthread_mutex_unlock(&queue->lock);
+    return is_full;
+}
+
 size_t queue_count(struct queue *queue)
 {
     pthread_mutex_lock(&queue->lock);

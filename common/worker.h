@@ -44,7 +44,8 @@ void queue_push_now(struct queue *queue, void *item, size_t bytes);
 
 void *queue_pop(struct queue *queue); /* NULL: empty */
 size_t queue_bytes(struct queue *queue);
-size_t queue_load(struct queue *queue); /* its bytes, and those that the reader holds */
+size_t queue_load(struct queue *queue);  /* its bytes, and those that the reader holds */
+bool queue_is_full(struct queue *queue); /* queue_push_no_wake would block */
 size_t queue_count(struct queue *queue);
 int queue_fd(const struct queue *queue); /* for loop_add_fd */
 

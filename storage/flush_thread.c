@@ -3,12 +3,13 @@
 #include "storage/file/io_yield.h"
 #include "storage/log/work_item.h"
 
-/* With so much waiting for the next flush, this one stops yielding the processor. */
+/* With so much waiting for the next flush, or while the apply thread waits for room, this one stops
+ * yielding the processor. */
 #define URGENT_BYTES MiB(16)
 
 static void update_urgency(void *owner)
 {
-    worker_set_urgent(queue_load(owner) > URGENT_BYTES);
+    worker_set_urgent(queue_load(owner) > URGENT_BYTES || queue_is_full(owner));
 }
 
 static void run_job(struct flush_thread *thread)

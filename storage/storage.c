@@ -22,7 +22,7 @@
 enum {
     THREADS = 3,
     JOURNAL_QUEUE_BYTES = 1 << 20,
-    APPLY_QUEUE_BYTES = 24 << 20,
+    APPLY_QUEUE_BYTES = 32 << 20, /* RAFT_WAITING_BYTES, so that a leader's journal never waits */
     MIB = 1 << 20,
 };
 

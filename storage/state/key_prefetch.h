@@ -13,8 +13,8 @@
 /* Looks up a sample of `names`. Returns true if many of these lookups had to wait. */
 bool key_prefetch_is_needed(struct state_keys *keys, const struct string_table *names);
 
-/* Looks up all of `names` in the file of `store`, and returns when that is done. Errors are not
- * reported, because the flush reads the same pages. */
+/* Looks up all of `names` in the file of `store`, and returns when that is done. Errors are logged
+ * but not returned, because the flush reads the same pages. */
 void key_prefetch(const struct store *store, const struct string_table *names);
 
 #endif

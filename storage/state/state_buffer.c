@@ -88,7 +88,7 @@ void state_buffer_clear(struct state_buffer *buffer)
     memset(buffer->is_changed, 0, sizeof buffer->is_changed);
     buffer->rows = 0;
     buffer->bytes = 0;
-    buffer->dirty = false;
+    buffer->dirty = buffer->has_ttl = false;
 }
 
 void state_buffer_open(struct state_buffer *buffer, const uint8_t key[HASH_KEY_SIZE],
@@ -138,6 +138,7 @@ void state_buffer_add_change(struct state_buffer *buffer, const struct effect_ch
     struct expiry expiry = expiry_of(change, changes->id, changes->ts);
     bool counts = buffer->at.ttl_from_id != 0 && changes->id >= buffer->at.ttl_from_id;
     entry->ttl_s = counts ? expiry.ttl_s : 0;
+    buffer->has_ttl = buffer->has_ttl || entry->ttl_s != 0;
     entry->ts = change->removes ? changes->effect->ts : expiry.due_ts;
     buffer->rows++;
 }

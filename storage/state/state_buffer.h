@@ -39,6 +39,7 @@ struct state_buffer {
     uint64_t newest;                    /* log index of the newest outcome */
     uint32_t rows;                      /* of tags and keys */
     size_t bytes;                       /* of the bodies of all changes */
+    bool has_ttl;                       /* a key expires, which only state.db can report */
     bool dirty;                         /* something was added since the last write */
     const struct state_buffer *older;   /* what is being written; may be NULL */
     struct past_base past;              /* the caller sets it before a write */

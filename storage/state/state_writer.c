@@ -148,7 +148,8 @@ static bool is_dirty(const struct state_writer *writer)
 bool state_writer_flush_due(const struct state_writer *writer, uint64_t now_ms)
 {
     bool is_growing = now_ms - writer->added_ms < STATE_BUFFER_PAUSE_MS;
-    uint64_t wait_ms = is_growing ? STATE_BUFFER_GROWING_MS : STATE_BUFFER_MS;
+    bool may_wait = is_growing && !writer->buffer.has_ttl;
+    uint64_t wait_ms = may_wait ? STATE_BUFFER_GROWING_MS : STATE_BUFFER_MS;
     bool due = state_buffer_is_full(&writer->buffer) ||
                (is_dirty(writer) && now_ms - writer->flushed_ms >= wait_ms);
     return due && has_free_space(writer);

@@ -38,6 +38,7 @@ TEST(it_shows_life_also_if_it_is_woken_again_and_again_in_vain)
         sched_yield();
     }
     CHECK(writer.has_shown_life && queue_count(&writer.queue) == 0);
+    CHECK(queue_is_full(&writer.queue));
     queue_set_limit(&writer.queue, (size_t)ITEM_BYTES + 1);
     worker_join(&worker);
     CHECK(queue_pop(&writer.queue) == &writer);
