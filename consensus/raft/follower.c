@@ -44,7 +44,7 @@ static bool is_valid(const struct message *message, uint64_t *last)
     return rest.size == 0;
 }
 
-static bool append_entry(struct raft *raft, struct span record, struct span prev_hash)
+static bool append_entry(struct raft *raft, struct span record)
 {
     uint64_t index = entry_index_of(record);
     if (index <= raft->log.last) {
@@ -59,7 +59,7 @@ static bool append_entry(struct raft *raft, struct span record, struct span prev
         }
         core_truncate(raft, index - 1);
     }
-    if (raft->log.has_hash && !entry_continues(record, prev_hash, raft->log.last_hash)) {
+    if (raft->log.has_hash && !entry_follows(record, raft->log.last_hash)) {
         core_fatal(raft, "log index %llu does not follow the entry before it: the hashes differ",
                    (unsigned long long)index);
         return false;
@@ -72,15 +72,12 @@ static bool append_entry(struct raft *raft, struct span record, struct span prev
     return !raft->failed;
 }
 
-static bool append_entries(struct raft *raft, const struct message_append *append)
+static bool append_entries(struct raft *raft, struct span rest)
 {
-    struct span rest = append->entries, prev_hash = append->prev_hash, record;
-    while (entry_next(&rest, &record)) {
-        if (!append_entry(raft, record, prev_hash))
+    struct span record;
+    while (entry_next(&rest, &record))
+        if (!append_entry(raft, record))
             return false;
-        if (prev_hash.size > 0)
-            prev_hash = SPAN(entry_hash_of(record), HASH_SIZE);
-    }
     active_config_refresh(raft);
     return true;
 }
@@ -222,7 +219,7 @@ void follower_on_append(struct raft *raft, const struct raft_input *in)
             reject_append(raft, conflict_hint(raft, append));
         return;
     }
-    if (!append_entries(raft, append))
+    if (!append_entries(raft, append->entries))
         return;
     if (raft->verified < last)
         raft->verified = last;

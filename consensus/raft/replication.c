@@ -291,8 +291,6 @@ static void send_append(struct raft *raft, uint32_t slot, uint64_t prev, uint64_
     append->entries = entries;
     append->quiet = entries.size == 0 && !peer->heartbeat_due;
     append->commit_hash = raft_log_hash(&raft->log, raft->commit);
-    if (entries.size > 0 && prev_term == raft->term) /* older entries were stamped elsewhere */
-        append->prev_hash = raft_log_hash(&raft->log, prev);
     peer->next = last + 1;
     if (peer->heartbeat_due) {
         append->log_now = cluster_clock_log_time(raft);

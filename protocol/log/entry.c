@@ -150,9 +150,3 @@ bool entry_follows(struct span record, const uint8_t previous_hash[HASH_SIZE])
     log_hash(record, previous_hash, hash);
     return memcmp(hash, record.data + HASH_AT, HASH_SIZE) == 0;
 }
-
-bool entry_continues(struct span record, struct span sender_hash, const uint8_t own_hash[HASH_SIZE])
-{
-    return sender_hash.size > 0 ? span_equal(sender_hash, SPAN(own_hash, HASH_SIZE))
-                                : entry_follows(record, own_hash);
-}

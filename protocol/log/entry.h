@@ -162,10 +162,4 @@ bool entry_is_intact(struct span record);
 /* True if the log hash continues the chain from the previous one (I7). */
 bool entry_follows(struct span record, const uint8_t previous_hash[HASH_SIZE]);
 
-/* The same for a record whose sender may name the hash that it follows. That hash is compared,
- * which is far cheaper than hashing the body. If `sender_hash` is empty, this is entry_follows().
- */
-bool entry_continues(struct span record, struct span sender_hash,
-                     const uint8_t own_hash[HASH_SIZE]);
-
 #endif

@@ -154,6 +154,12 @@ static enum err journal_truncate(struct journal *journal, uint64_t from)
 
 /* ---- one transaction ----------------------------------------------------------------------- */
 
+static bool follows(struct span record, struct span prev_hash, const uint8_t hash[HASH_SIZE])
+{
+    return prev_hash.size > 0 ? span_equal(prev_hash, SPAN(hash, HASH_SIZE))
+                              : entry_follows(record, hash);
+}
+
 /* Skips records that exist already in the same term. */
 static enum err skip_known(struct journal *journal, struct span *records)
 {
@@ -348,7 +354,7 @@ enum err journal_check(struct span records, struct span prev_hash, uint64_t firs
             return ERR_BAD_REQUEST;
         if (!entry_is_intact(record))
             return ERR_CORRUPT;
-        if (record.data == records.data && !entry_continues(record, prev_hash, hash))
+        if (record.data == records.data && !follows(record, prev_hash, hash))
             return ERR_CORRUPT;
         memcpy(hash, entry_hash_of(record), HASH_SIZE);
         (*last)++;

@@ -65,9 +65,10 @@ MUST_USE enum err journal_read(struct journal *journal, uint64_t from, size_t by
 MUST_USE enum err journal_hash_at(struct journal *journal, uint64_t index, uint8_t hash[HASH_SIZE]);
 
 /* Checks that `records` are complete and intact, begin at index `first`, have no gap and no term
- * above `term_max`, and that the first one follows `hash` (entry_continues). Then `hash` becomes
- * the hash of the last one, and *last its index. The hashes of the others are not computed:
- * consensus has verified them, and the checksum of each record shows that it has not changed since.
+ * above `term_max`, and that the first one follows `hash`. Then `hash` becomes the hash of the last
+ * one, and *last its index. Consensus has verified the hashes, and the checksum of each record
+ * shows that it has not changed since. So it is enough that `prev_hash`, which consensus names,
+ * equals `hash`. If it is empty, the hash of the first record is computed.
  * ERR_BAD_MESSAGE, ERR_GAP, ERR_CORRUPT.  ERR_BAD_REQUEST: a term is above `term_max`.  After an
  * error, `hash` is undefined. */
 MUST_USE enum err journal_check(struct span records, struct span prev_hash, uint64_t first,

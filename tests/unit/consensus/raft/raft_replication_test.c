@@ -187,7 +187,6 @@ TEST(a_leader_commits_with_one_ack_and_tells_at_once)
     CHECK(kit_out(&kit, MESSAGE_STORE, 0) && kit_out(&kit, MESSAGE_APPEND, 1));
     CHECK(kit_out(&kit, MESSAGE_APPEND, 2) == NULL);
     CHECK(span_equal(kit_out(&kit, MESSAGE_STORE, 0)->store.prev_hash, SPAN(kit.hash, HASH_SIZE)));
-    CHECK(kit_out(&kit, MESSAGE_APPEND, 0)->append.prev_hash.size == 0); /* of an earlier term */
     kit_stored(&kit, LIFE, 2);
     CHECK(kit.raft->commit == 0); /* the own disk is one vote like any other */
     answer(&kit, SLOT_2, 1, 2);   /* of an earlier term */

@@ -173,44 +173,6 @@ TEST(an_entry_of_another_chain_is_fatal)
     kit_close(&kit);
 }
 
-/* The append begins with an entry whose index and term the node has already. */
-static uint32_t fatals_after_overlap(bool is_same_entry)
-{
-    struct kit kit;
-    kit_open(&kit);
-    SCOPED(bytes) entries = {0};
-    uint8_t hash_of_1[HASH_SIZE], hash[HASH_SIZE];
-    memcpy(hash_of_1, kit.hash, HASH_SIZE);
-    memcpy(hash, kit.hash, HASH_SIZE);
-    append_at_two(&kit, SLOT_2, 1, ENTRY_NOOP, (struct span){0}, kit.hash);
-    kit_record(&entries, 2, 1, is_same_entry ? ENTRY_NOOP : ENTRY_DATA, (struct span){0}, hash);
-    kit_record(&entries, 3, 1, ENTRY_NOOP, (struct span){0}, hash);
-    struct message append = kit_append(&kit, SLOT_2, 1, bytes_span(&entries));
-    append.append.prev_index = 1;
-    append.append.prev_hash = SPAN(hash_of_1, HASH_SIZE);
-    kit_peer(&kit, SLOT_2, &append);
-    uint32_t fatals = kit_count(&kit, OUTPUT_FATAL);
-    CHECK(kit.raft->log.last == (is_same_entry ? 3 : 2));
-    kit_close(&kit);
-    return fatals;
-}
-
-TEST(another_chain_is_also_fatal_if_the_leader_names_its_hashes)
-{
-    struct kit kit;
-    kit_open(&kit);
-    SCOPED(bytes) entries = {0};
-    uint8_t other[HASH_SIZE] = {1}, hash[HASH_SIZE] = {1};
-    kit_record(&entries, 2, 1, ENTRY_NOOP, (struct span){0}, hash);
-    struct message append = kit_append(&kit, SLOT_2, 1, bytes_span(&entries));
-    append.append.prev_hash = SPAN(other, HASH_SIZE);
-    kit_peer(&kit, SLOT_2, &append);
-    CHECK(kit_count(&kit, OUTPUT_FATAL) == 1);
-    kit_close(&kit);
-    CHECK(fatals_after_overlap(true) == 0);
-    CHECK(fatals_after_overlap(false) == 1);
-}
-
 TEST(a_leader_that_replaces_what_is_committed_is_fatal)
 {
     struct kit kit;
@@ -519,5 +481,4 @@ TEST_MAIN(T(a_vote_of_a_passed_term_is_not_sent), T(a_vote_that_was_lost_with_st
           T(a_candidate_that_is_removed_does_not_count_itself),
           T(a_change_that_could_not_be_committed_is_not_begun),
           T(a_read_is_not_confirmed_by_the_directory_that_was_replaced),
-          T(a_damaged_directory_founds_nothing), T(a_log_that_lacks_what_was_applied_never_votes),
-          T(another_chain_is_also_fatal_if_the_leader_names_its_hashes))
+          T(a_damaged_directory_founds_nothing), T(a_log_that_lacks_what_was_applied_never_votes))
