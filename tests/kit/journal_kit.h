@@ -76,8 +76,10 @@ static inline void append(struct bench *bench, uint32_t count, uint64_t term, si
  */
 static inline void append_bigs(struct bench *bench, uint32_t count)
 {
-    for (uint32_t i = 0; i < count; i++)
+    for (uint32_t i = 0; i < count; i++) {
         append(bench, 1, 1, BIG - ENTRY_HEADER_SIZE);
+        journal_checkpoint(&bench->journal);
+    }
 }
 
 static inline void rewind_to(struct bench *bench, uint64_t index)
