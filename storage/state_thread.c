@@ -149,7 +149,8 @@ static void begin_flush(struct state_thread *thread)
 {
     thread->steps_due = maintenance_steps(waiting_files(thread), thread->writer.buffer.bytes);
     state_writer_begin_flush(&thread->writer, &thread->segments, clock_now_ms());
-    flush_pace_begin(&thread->pace, clock_now_ms());
+    flush_pace_begin(&thread->pace, clock_now_ms(),
+                     thread->segments.applied < thread->context->found->last_index);
     pace_writes(thread);
     hold_unwritten(thread);
     flush_thread_start(&thread->flusher);

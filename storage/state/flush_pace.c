@@ -1,8 +1,9 @@
 #include "storage/state/flush_pace.h"
 
-void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms)
+void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay)
 {
     pace->begun_ms = now_ms;
+    pace->is_replay = is_replay;
     pace->was_cold = pace->is_cold;
     pace->is_cold = false;
 }
@@ -26,7 +27,7 @@ size_t flush_pace_limit(const struct flush_pace *pace, uint64_t now_ms)
 {
     const uint64_t paced_bytes = FLUSH_PACE_ALL_BYTES - FLUSH_PACE_FIRST_BYTES;
     uint64_t half_ms = pace->previous_ms / 2;
-    if (half_ms == 0)
+    if (half_ms == 0 || pace->is_replay)
         return FLUSH_PACE_ALL_BYTES;
     return FLUSH_PACE_ALL_BYTES - paced_bytes * half_ms / (half_ms + now_ms - pace->begun_ms);
 }

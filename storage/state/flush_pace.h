@@ -20,9 +20,12 @@ struct flush_pace {
     uint64_t begun_ms;      /* of the latest flush */
     uint64_t previous_ms;   /* how long the last complete one took */
     bool is_cold, was_cold; /* the latest flush reads from the disk; the one before it did */
+    bool is_replay;
 };
 
-void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms);
+/* `is_replay`: the node is still applying the log that it found at its start. No writer waits for
+ * that, and the node is ready sooner if all the room is available. */
+void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay);
 void flush_pace_end(struct flush_pace *pace, uint64_t now_ms);
 
 /* The running flush has to read its pages from the disk. If the previous one did not, its duration

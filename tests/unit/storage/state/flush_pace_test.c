@@ -9,16 +9,16 @@ enum { BEGUN_MS = 50000 };
 static struct flush_pace after_flush_of(uint64_t duration_ms)
 {
     struct flush_pace pace = {0};
-    flush_pace_begin(&pace, 1000);
+    flush_pace_begin(&pace, 1000, false);
     flush_pace_end(&pace, 1000 + duration_ms);
-    flush_pace_begin(&pace, BEGUN_MS);
+    flush_pace_begin(&pace, BEGUN_MS, false);
     return pace;
 }
 
 TEST(the_first_flush_has_all_the_room)
 {
     struct flush_pace pace = {0};
-    flush_pace_begin(&pace, BEGUN_MS);
+    flush_pace_begin(&pace, BEGUN_MS, false);
     CHECK(flush_pace_limit(&pace, BEGUN_MS) == FLUSH_PACE_ALL_BYTES);
 }
 
@@ -48,12 +48,21 @@ TEST(only_the_first_flush_that_reads_from_the_disk_is_assumed_to_be_slow)
     flush_pace_set_cold(&pace);
     CHECK(flush_pace_limit(&pace, BEGUN_MS + 200) < FLUSH_PACE_ALL_BYTES / 4);
     flush_pace_end(&pace, BEGUN_MS + 200);
-    flush_pace_begin(&pace, BEGUN_MS + 300);
+    flush_pace_begin(&pace, BEGUN_MS + 300, false);
     flush_pace_set_cold(&pace);
     CHECK(flush_pace_limit(&pace, BEGUN_MS + 500) > FLUSH_PACE_ALL_BYTES / 2);
+}
+
+TEST(the_log_that_a_start_finds_is_applied_without_pacing)
+{
+    struct flush_pace pace = after_flush_of(3000);
+    flush_pace_begin(&pace, BEGUN_MS, true);
+    flush_pace_set_cold(&pace);
+    CHECK(flush_pace_limit(&pace, BEGUN_MS) == FLUSH_PACE_ALL_BYTES);
 }
 
 TEST_MAIN(T(the_first_flush_has_all_the_room),
           T(after_a_slow_flush_writes_continue_even_if_the_next_takes_twice_as_long),
           T(a_flush_of_the_usual_duration_releases_most_of_the_room),
-          T(only_the_first_flush_that_reads_from_the_disk_is_assumed_to_be_slow))
+          T(only_the_first_flush_that_reads_from_the_disk_is_assumed_to_be_slow),
+          T(the_log_that_a_start_finds_is_applied_without_pacing))
