@@ -78,7 +78,8 @@ uint64_t raft_log_held_bytes(const struct raft_log *log);
 /* Lends a held record until the log changes. */
 struct span raft_log_record(const struct raft_log *log, uint64_t index);
 
-/* Lends the log hash at `index` until the log changes. It is empty if the record is not held. */
+/* Returns the log hash at `index`, or an empty span if that record is not in memory. The hash is
+ * borrowed until the log changes. */
 struct span raft_log_hash(const struct raft_log *log, uint64_t index);
 
 /* Lends the held records from `first` to `*last` until the log changes: at least one, and no more
