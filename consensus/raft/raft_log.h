@@ -10,7 +10,7 @@
 #include "common/bytes.h"
 #include "common/hash.h"
 
-enum { RAFT_LOG_CHUNK = 4 << 20, RAFT_LOG_RUNS_MAX = 4096 };
+enum { RAFT_LOG_CHUNK = 1 << 20, RAFT_LOG_RUNS_MAX = 4096 };
 
 struct raft_log_chunk;
 

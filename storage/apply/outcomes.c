@@ -28,7 +28,7 @@ static uint32_t position_of(const struct outcomes *outcomes, uint32_t value)
 static void insert(struct outcomes *outcomes, uint32_t position)
 {
     uint32_t mask = outcomes->slot_count - 1;
-    uint64_t fingerprint = outcomes->ring[position].fingerprint;
+    uint64_t fingerprint = outcomes->ring[position];
     uint32_t slot = (uint32_t)fingerprint & mask;
     while (outcomes->slots[slot] != 0)
         slot = (slot + 1) & mask;
@@ -38,8 +38,8 @@ static void insert(struct outcomes *outcomes, uint32_t position)
 /* Positions change, so every slot is written again. */
 static void grow_to(struct outcomes *outcomes, uint32_t size)
 {
-    struct outcome_key *ring = bytes_zeroed(size, sizeof *ring);
-    for (uint64_t row = outcomes->first; row < outcomes->end; row++)
+    uint64_t *ring = bytes_zeroed(size, sizeof *ring);
+    for (uint64_t row = outcomes->times.first; row < outcomes->times.end; row++)
         ring[row & (size - 1)] = outcomes->ring[row & (outcomes->ring_size - 1)];
     bytes_free(outcomes->ring);
     bytes_free(outcomes->slots);
@@ -48,7 +48,7 @@ static void grow_to(struct outcomes *outcomes, uint32_t size)
     outcomes->slot_count = size * 2;
     outcomes->position_bits = (uint32_t)__builtin_ctz(outcomes->slot_count);
     outcomes->slots = bytes_zeroed(outcomes->slot_count, sizeof *outcomes->slots);
-    for (uint64_t row = outcomes->first; row < outcomes->end; row++)
+    for (uint64_t row = outcomes->times.first; row < outcomes->times.end; row++)
         insert(outcomes, (uint32_t)(row & (size - 1)));
 }
 
@@ -66,7 +66,7 @@ static void free_slot(struct outcomes *outcomes, uint32_t hole)
     uint32_t mask = outcomes->slot_count - 1;
     for (uint32_t slot = (hole + 1) & mask; outcomes->slots[slot] != 0; slot = (slot + 1) & mask) {
         uint32_t home =
-            (uint32_t)outcomes->ring[position_of(outcomes, outcomes->slots[slot])].fingerprint &
+            (uint32_t)outcomes->ring[position_of(outcomes, outcomes->slots[slot])] &
             mask;
         if (((slot - home) & mask) >= ((slot - hole) & mask)) {
             outcomes->slots[hole] = outcomes->slots[slot];
@@ -76,9 +76,10 @@ static void free_slot(struct outcomes *outcomes, uint32_t hole)
     outcomes->slots[hole] = 0;
 }
 
-static const struct outcome_key *row_at(const struct outcomes *outcomes, uint64_t row)
+static uint64_t row_of(const struct outcomes *outcomes, uint32_t position)
 {
-    return &outcomes->ring[row & (outcomes->ring_size - 1)];
+    uint64_t first = outcomes->times.first;
+    return first + ((position - first) & (outcomes->ring_size - 1));
 }
 
 void outcomes_prefetch(const struct outcomes *outcomes, uint64_t fingerprint)
@@ -90,14 +91,14 @@ void outcomes_prefetch(const struct outcomes *outcomes, uint64_t fingerprint)
 static void drop_first(struct outcomes *outcomes)
 {
     uint32_t mask = outcomes->slot_count - 1;
-    uint32_t position = (uint32_t)(outcomes->first & (outcomes->ring_size - 1));
-    uint64_t fingerprint = outcomes->ring[position].fingerprint;
+    uint32_t position = (uint32_t)(outcomes->times.first & (outcomes->ring_size - 1));
+    uint64_t fingerprint = outcomes->ring[position];
     uint32_t slot = (uint32_t)fingerprint & mask;
     while (outcomes->slots[slot] != slot_value(outcomes, fingerprint, position))
         slot = (slot + 1) & mask;
     free_slot(outcomes, slot);
-    outcomes->first++;
-    outcomes_prefetch(outcomes, row_at(outcomes, outcomes->first + PREFETCH_ROWS)->fingerprint);
+    outcome_times_drop(&outcomes->times);
+    outcomes_prefetch(outcomes, outcomes->ring[(position + PREFETCH_ROWS) & (outcomes->ring_size - 1)]);
 }
 
 void outcomes_open(struct outcomes *outcomes, const uint8_t key[HASH_KEY_SIZE])
@@ -111,6 +112,7 @@ void outcomes_close(struct outcomes *outcomes)
 {
     bytes_free(outcomes->ring);
     bytes_free(outcomes->slots);
+    outcome_times_close(&outcomes->times);
     *outcomes = (struct outcomes){0};
 }
 
@@ -121,7 +123,7 @@ uint64_t outcomes_fingerprint(const struct outcomes *outcomes, const uint8_t txi
 
 uint64_t outcomes_count(const struct outcomes *outcomes)
 {
-    return outcomes->end - outcomes->first;
+    return outcomes->times.end - outcomes->times.first;
 }
 
 void outcomes_reserve(struct outcomes *outcomes, uint64_t count)
@@ -138,8 +140,9 @@ void outcomes_add(struct outcomes *outcomes, uint64_t fingerprint, uint64_t inde
 {
     if (outcomes_count(outcomes) == outcomes->ring_size)
         grow_to(outcomes, outcomes->ring_size ? next_size(outcomes->ring_size) : ROWS_MIN);
-    uint32_t position = (uint32_t)(outcomes->end++ & (outcomes->ring_size - 1));
-    outcomes->ring[position] = (struct outcome_key){fingerprint, index, ts};
+    uint32_t position = (uint32_t)(outcomes->times.end & (outcomes->ring_size - 1));
+    outcomes->ring[position] = fingerprint;
+    outcome_times_add(&outcomes->times, (struct outcome_time){index, ts});
     insert(outcomes, position);
 }
 
@@ -155,9 +158,11 @@ uint64_t outcomes_expire(struct outcomes *outcomes, uint64_t floor, uint64_t ts)
 {
     assert(outcomes->max > 0);
     floor = max_u64(floor, ts > outcomes->age_ns ? ts - outcomes->age_ns : 0);
-    if (outcomes_count(outcomes) > outcomes->max)
-        floor = max_u64(floor, row_at(outcomes, outcomes->end - outcomes->max - 1)->ts + 1);
-    while (outcomes->first < outcomes->end && row_at(outcomes, outcomes->first)->ts < floor)
+    while (outcomes_count(outcomes) > outcomes->max) {
+        floor = max_u64(floor, outcomes->times.oldest.ts + 1);
+        drop_first(outcomes);
+    }
+    while (outcomes_count(outcomes) > 0 && outcomes->times.oldest.ts < floor)
         drop_first(outcomes);
     return floor;
 }
@@ -175,9 +180,9 @@ bool outcomes_next(const struct outcomes *outcomes, uint64_t fingerprint, uint32
             return false;
         if (value >> bits != wanted)
             continue;
-        const struct outcome_key *row = &outcomes->ring[position_of(outcomes, value)];
-        if (row->fingerprint == fingerprint) {
-            *index = row->index;
+        uint32_t position = position_of(outcomes, value);
+        if (outcomes->ring[position] == fingerprint) {
+            *index = outcome_times_at(&outcomes->times, row_of(outcomes, position)).index;
             ++*cursor;
             return true;
         }

@@ -12,6 +12,7 @@
 
 #include "common/bytes.h"
 #include "common/hash.h"
+#include "storage/apply/outcome_times.h"
 
 enum { OUTCOMES_MAX = 2000000 };
 #define OUTCOMES_AGE_NS (7 * 86400 * UINT64_C(1000000000))
@@ -23,9 +24,9 @@ struct outcome_key {
 struct outcomes {
     uint8_t key[HASH_KEY_SIZE];
     uint64_t max, age_ns; /* the same on every node */
-    struct outcome_key *ring;
+    struct outcome_times times;
+    uint64_t *ring;      /* the fingerprint of row n of `times` is at n % ring_size */
     uint32_t ring_size;  /* a power of two */
-    uint64_t first, end; /* rows first..end - 1 are here; row n is in the ring at n % ring_size */
     uint32_t *slots;     /* hash table: position in the ring and part of the fingerprint; 0: free */
     uint32_t slot_count; /* twice the ring */
     uint32_t position_bits; /* of a slot; the others are of the fingerprint */
