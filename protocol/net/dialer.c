@@ -22,6 +22,12 @@ static void retry_later(struct dialer *dialer)
     wait_in(dialer, DIALER_WAITING, pause_ms);
 }
 
+void dialer_retry_soon(struct dialer *dialer)
+{
+    if (dialer->state == DIALER_WAITING)
+        wait_in(dialer, DIALER_WAITING, dialer->options->retry_ms);
+}
+
 void dialer_hang_up(struct dialer *dialer)
 {
     bool was_up = dialer->state == DIALER_UP;

@@ -66,6 +66,9 @@ MUST_USE enum err dialer_open(struct dialer *dialer, struct loop *loop, const ch
 /* Does not call `down`. With `lingers`, what was flushed is still sent for a short time. */
 void dialer_close(struct dialer *dialer, bool lingers);
 
+/* If the dialer is pausing between two attempts, shortens that pause to the minimum. */
+void dialer_retry_soon(struct dialer *dialer);
+
 /* Ends the connection, calls `down` if it was up, and connects again. */
 void dialer_hang_up(struct dialer *dialer);
 

@@ -43,10 +43,13 @@ static int slot_of_key(const struct peer_link *link, const uint8_t key[KEY_SIZE]
     return -1;
 }
 
+/* A peer that connects has probably just started, and waits for our connection. */
 static bool is_peer_key(void *owner, const uint8_t key[KEY_SIZE])
 {
-    const struct peer_link *link = owner;
+    struct peer_link *link = owner;
     int slot = slot_of_key(link, key);
+    if (slot >= 0)
+        dialer_retry_soon(&link->peers[slot].dialer);
     if (slot >= 0 && link->zap.address[0] != '\0' && link->handlers->called != NULL)
         link->handlers->called(link->owner, (uint32_t)slot, link->zap.address);
     return slot >= 0;

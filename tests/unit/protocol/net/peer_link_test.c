@@ -495,6 +495,21 @@ TEST(a_failed_lookup_is_logged_once)
     close_both(&here, &there);
 }
 
+TEST(a_peer_that_connects_ends_our_pause_between_attempts)
+{
+    enum { HOUR_MS = 3600000 };
+    struct side here = {0}, there = {0};
+    make_keys(&here.keys);
+    make_keys(&there.keys);
+    open_side(&here, "tcp://127.0.0.1:*");
+    open_side(&there, "tcp://127.0.0.1:*");
+    set_peer(&here, THERE, &there);
+    loop_move_timer(&here.loop, here.link.peers[THERE].dialer.timer, HOUR_MS);
+    set_peer(&there, HERE, &here);
+    UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
+    close_both(&here, &there);
+}
+
 TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes_both_ways),
           T(a_reply_goes_back_on_the_connection_of_what_it_answers),
           T(an_end_is_told_and_what_is_said_meanwhile_is_dropped),
@@ -507,4 +522,5 @@ TEST_MAIN(T(who_found_nonsense_at_an_address_comes_back_to_it), T(a_message_goes
           T(a_peer_is_not_given_up_while_our_pings_are_delayed),
           T(a_frozen_peer_is_not_said_to_have_a_wrong_key),
           T(many_connections_do_not_block_a_server_that_is_busy), T(a_name_is_resolved),
-          T(a_failed_lookup_is_logged_once))
+          T(a_failed_lookup_is_logged_once),
+          T(a_peer_that_connects_ends_our_pause_between_attempts))
