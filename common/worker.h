@@ -35,7 +35,7 @@ void queue_set_waiting(struct queue *queue, bool waiting);
 /* Called by the reader: `bytes` of the items it has taken still count toward the limit. */
 void queue_set_held(struct queue *queue, size_t bytes);
 
-/* Called by the reader: replaces bytes_max. */
+/* Replaces bytes_max. */
 void queue_set_limit(struct queue *queue, size_t bytes_max);
 
 /* Appends an item and wakes the reader. Never blocks, so that two threads that write to each other

@@ -270,6 +270,8 @@ static enum err on_store(void *owner, uint32_t neighbour, const struct message *
     if (store->entries.size < ENTRY_HEADER_SIZE)
         return ERR_BAD_MESSAGE;
     TRY(add_to_batch(thread, store));
+    queue_set_limit(&thread->context->queues->apply,
+                    store->is_follower ? JOURNAL_FOLLOWER_AHEAD_BYTES : JOURNAL_LEADER_AHEAD_BYTES);
     thread->reply_due = true;
     thread->ticket = store->ticket;
     thread->term = store->term;

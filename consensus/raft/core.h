@@ -15,7 +15,7 @@ enum {
     RAFT_CONFIGS_MAX = 8,          /* configurations kept, in case the log is truncated */
     RAFT_ENTRIES_LAG_MAX = 131072, /* committed entries that are not applied here yet */
     RAFT_BATCH_BYTES = 1 << 20,    /* of one APPEND; a larger entry goes alone */
-    RAFT_STORE_BYTES = 4 << 20,    /* of one STORE; a larger entry goes alone */
+    RAFT_STORE_BYTES = 1 << 20,    /* of one STORE; a larger entry goes alone */
     RAFT_INFLIGHT_BYTES = 4 << 20, /* sent to one peer and not acknowledged */
     RAFT_WAITING_BYTES = 32 << 20, /* in the leader's log, but not committed or not applied */
     RAFT_TAIL_BYTES = 16 << 20,    /* entries kept in memory */

@@ -99,17 +99,24 @@ static void emit_store(struct raft *raft)
     message->store.ticket = mark.ticket;
     message->store.term = mark.term;
     message->store.entries = entries;
+    message->store.is_follower = raft->role != ROLE_LEADER;
     raft->counters.stores++;
     raft->counters.store_bytes += entries.size;
     if (raft->emitted < raft->log.last)
         raft->dirty = true;
 }
 
+/* A follower needs its tail only if it becomes the leader. */
+static uint64_t tail_bytes(const struct raft *raft)
+{
+    return raft->role == ROLE_LEADER ? raft->tail_bytes : raft->tail_bytes / 2;
+}
+
 void persist_flush(struct raft *raft)
 {
     uint64_t safe = raft->stored < raft->commit ? raft->stored : raft->commit;
     if (safe > 0)
-        raft_log_evict(&raft->log, safe - 1, raft->tail_bytes);
+        raft_log_evict(&raft->log, safe - 1, tail_bytes(raft));
     if (!core_ballot_is_durable(raft))
         return; /* the ballot is written before the first entry of its term */
     emit_store(raft);

@@ -166,9 +166,42 @@ TEST(a_log_cut_at_a_commit_is_noticed_at_once)
     stage_drop(stage);
 }
 
+/* Returns whether the journal would wait for the apply thread after storing one more entry. */
+static bool waits_after_store(struct stage *stage, uint64_t ticket, bool is_follower)
+{
+    SCOPED(bytes) records = {0};
+    struct queue *queue = &stage->queues.apply;
+    kit_add_many(&stage->kit, 1, 1, 100, &records);
+    struct message message = {.type = MESSAGE_STORE};
+    message.store = (struct message_store){.life = LIFE,
+                                           .ticket = ticket,
+                                           .term = 1,
+                                           .entries = bytes_span(&records),
+                                           .is_follower = is_follower};
+    CHECK(link_send(&stage->link, 0, &message) == ERR_NONE);
+    await(stage, &stage->stored_ticket, ticket);
+    check_apply(stage, stage->stored_last, stage->stored_last, bytes_span(&records));
+    queue_set_held(queue, MiB(16));
+    bool waits = queue_is_full(queue);
+    queue_set_held(queue, 0);
+    return waits;
+}
+
+TEST(only_a_follower_waits_for_a_moderate_backlog)
+{
+    struct stage *stage = stage_make();
+    load(stage);
+    vote(stage, 1, 1, LIFE);
+    await(stage, &stage->balloted, 1);
+    CHECK(waits_after_store(stage, 2, true));
+    CHECK(!waits_after_store(stage, 3, false));
+    stage_drop(stage);
+}
+
 TEST_MAIN(T(what_is_stored_is_answered_handed_on_and_loaded_again),
           T(many_stores_of_one_turn_are_answered_by_the_newest),
           T(a_full_file_is_handed_over_when_the_next_one_begins),
           T(another_life_a_gap_and_a_term_above_the_ballot_are_refused),
           T(a_replaced_tail_reaches_view_through_the_same_queue),
-          T(a_log_cut_at_a_commit_is_noticed_at_once))
+          T(a_log_cut_at_a_commit_is_noticed_at_once),
+          T(only_a_follower_waits_for_a_moderate_backlog))

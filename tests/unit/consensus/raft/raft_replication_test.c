@@ -17,6 +17,7 @@ TEST(an_append_is_acknowledged_only_when_it_is_durable)
     kit_peer(&kit, SLOT_2, &append);
     kit_flush(&kit);
     CHECK(kit_out(&kit, MESSAGE_STORE, 0) != NULL && kit_out(&kit, MESSAGE_STORE, 1) == NULL);
+    CHECK(kit_out(&kit, MESSAGE_STORE, 0)->store.is_follower);
     CHECK(kit_out(&kit, MESSAGE_APPENDED, 0) == NULL);
 
     kit_stored(&kit, LIFE + 1, 1); /* another life */
@@ -187,6 +188,7 @@ TEST(a_leader_commits_with_one_ack_and_tells_at_once)
     CHECK(kit_out(&kit, MESSAGE_STORE, 0) && kit_out(&kit, MESSAGE_APPEND, 1));
     CHECK(kit_out(&kit, MESSAGE_APPEND, 2) == NULL);
     CHECK(span_equal(kit_out(&kit, MESSAGE_STORE, 0)->store.prev_hash, SPAN(kit.hash, HASH_SIZE)));
+    CHECK(!kit_out(&kit, MESSAGE_STORE, 0)->store.is_follower);
     kit_stored(&kit, LIFE, 2);
     CHECK(kit.raft->commit == 0); /* the own disk is one vote like any other */
     answer(&kit, SLOT_2, 1, 2);   /* of an earlier term */
