@@ -12,7 +12,7 @@ import time
 
 import msgpack
 import zmq
-from systems import RIVALS, Load, Ours, result_of, tool
+from systems import RIVALS, EtcdForManyKeys, Load, Ours, result_of, tool
 
 FULL_SPEED = 256  # outstanding writes
 ROUND_TRIP_MS = 40
@@ -20,10 +20,10 @@ FOREVER_S = 3600
 
 
 @contextlib.contextmanager
-def clusters(names, *arguments):
+def clusters(names, *arguments, rivals=RIVALS):
     with contextlib.ExitStack() as stack:
         base = stack.enter_context(tempfile.TemporaryDirectory(prefix="changeagent-rivals."))
-        systems = [make(base, *arguments) for make in [Ours] + [RIVALS[name] for name in names]]
+        systems = [make(base, *arguments) for make in [Ours] + [rivals[name] for name in names]]
         for system in systems:
             stack.callback(system.stop)
             system.start()
@@ -103,24 +103,34 @@ def preload(system, options):
 
 
 def restart_seconds(ours, crashes):
-    """From the start of a follower's supervisor until the node is ready."""
+    """From the start of a follower's supervisor until the node is ready. The other nodes share its disk only in this
+    benchmark, so they finish their work first."""
     node = next(node for node in ours.cluster.nodes if node is not ours.leader_node())
     (node.kill if crashes else node.stop)()
+    ours.wait_until_idle()
     begun = time.monotonic()
     node.start()
     tool.wait_for("%s to be ready" % node.name, 120, lambda: (node.status() or {}).get("ready"))
     return round(time.monotonic() - begun, 2)
 
 
+def measure_alone(system, load):
+    """A system goes on writing for seconds after this load, which would slow down the next one."""
+    row = measure(system, load)
+    system.wait_until_idle()
+    return row
+
+
 def many_keys(options):
-    with clusters(only_etcd(options)) as systems:
+    with clusters(only_etcd(options), rivals={"etcd": EtcdForManyKeys}) as systems:
         ours = systems[0]
         ours.set_retention()
         for system in systems:
             preload(system, options)
+            system.wait_until_idle()
         load = Load(64, options.connections, options.size, options.seconds, 1, "overwrite", options.keys)
         yield compare("writes of %d bytes among %d keys, with retention" % (options.size, options.keys), systems,
-                      options, load)
+                      options, load, measure_alone)
         ours.run(load)
         yield {"title": "seconds until a follower with these keys is ready again",
                "ours": {"after_kill": restart_seconds(ours, True), "after_stop": restart_seconds(ours, False)}}

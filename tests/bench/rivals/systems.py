@@ -8,6 +8,7 @@ import signal
 import socket
 import subprocess
 import sys
+import time
 import urllib.request
 
 ROOT = os.path.realpath(os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", "..", ".."))
@@ -90,6 +91,14 @@ class System:
         ticks = sum(int(fields[11]) + int(fields[12]) for fields in with_children(self.pids()).values())
         return ticks / os.sysconf("SC_CLK_TCK")
 
+    def wait_until_idle(self):
+        """Returns when the servers have used almost no processor time, and written nothing, for a second."""
+        def is_idle():
+            cpu, written = self.cpu_seconds(), self.written_bytes()
+            time.sleep(1)
+            return self.cpu_seconds() - cpu < 0.2 and self.written_bytes() - written < 1 << 16
+        tool.wait_for("%s to be idle" % self.name, 600, is_idle)
+
     def peak_memory_bytes(self):
         """Of the largest node: the sum of the peaks of its processes."""
         return 1024 * max(sum_of([pid], "status", "VmHWM") for pid in self.pids())
@@ -138,6 +147,7 @@ class Rival(System):
 
 class Etcd(Rival):
     name, packages, durable = "etcd", ["etcd-server", "libnghttp2-dev"], "synced on a quorum"
+    flags = []
 
     def command(self, number):
         clients, peers = ["http://127.0.0.1:%d" % ports[0] for ports in self.ports], \
@@ -148,7 +158,7 @@ class Etcd(Rival):
                 "--initial-advertise-peer-urls", peers[number],
                 "--initial-cluster", ",".join("n%d=%s" % pair for pair in enumerate(peers)),
                 "--initial-cluster-state", "new", "--quota-backend-bytes", str(8 << 30), "--log-level", "error",
-                "--auto-compaction-mode", "revision", "--auto-compaction-retention", str(RETAINED)]
+                "--auto-compaction-mode", "revision", "--auto-compaction-retention", str(RETAINED)] + self.flags
 
     def leader(self):
         for ports in self.ports:
@@ -158,6 +168,11 @@ class Etcd(Rival):
 
     def is_up(self):
         return self.leader() and all('"true"' in fetch("http://127.0.0.1:%d/health" % ports[0]) for ports in self.ports)
+
+
+class EtcdForManyKeys(Etcd):
+    """By default, etcd 3.4 keeps 100,000 entries in memory. In a preload, these would contain every value."""
+    flags = ["--snapshot-count", "10000"]
 
 
 class Nats(Rival):
