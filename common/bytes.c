@@ -5,7 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
-enum { TRIM_KEEP_BYTES = 1 << 20 };
+enum { TRIM_KEEP_BYTES = 1 << 20, LARGE_BLOCK_BYTES = 1 << 20 };
 
 static _Noreturn void out_of_memory(void)
 {
@@ -102,6 +102,13 @@ void bytes_free(void *memory)
 void bytes_trim_heap(void)
 {
     malloc_trim(TRIM_KEEP_BYTES);
+}
+
+/* Setting one threshold stops glibc from adjusting either of them. */
+void bytes_map_large_blocks(void)
+{
+    (void)mallopt(M_MMAP_THRESHOLD, LARGE_BLOCK_BYTES);
+    (void)mallopt(M_TRIM_THRESHOLD, 4 * LARGE_BLOCK_BYTES);
 }
 
 struct blob *blob_copy(struct span span)

@@ -163,9 +163,11 @@ static enum err publish(struct apply_thread *thread, uint64_t first)
     struct blob *effects = blob_copy(bytes_span(&thread->effects));
     struct work_item *item = applied_item_new(&thread->apply, first, bytes_span(&thread->configs),
                                               bytes_span(&thread->consumers), effects);
+    bool is_replay = first <= thread->context->found->last_index;
+    size_t key_bytes = is_replay ? WORK_REPLAYED_KEY_BYTES : WORK_KEY_BYTES;
     queue_push_no_wake(&thread->context->queues->state, item,
                        effects->size + item->records->size + thread->consumers.size +
-                           slice_keys(thread) * WORK_KEY_BYTES);
+                           slice_keys(thread) * key_bytes);
     thread->published_keys = thread->apply.keys.new_keys;
     enum err err = watchers_publish(&thread->watchers, &thread->apply.at, effects);
     (void)watchers_send(&thread->watchers); /* the rest is sent in the next turns */

@@ -117,7 +117,9 @@ static void report_written(struct state_thread *thread)
 static void hold_unwritten(struct state_thread *thread)
 {
     const struct state_buffer *buffer = &thread->writer.buffer;
-    size_t bytes = buffer->bytes + (size_t)buffer->collection.keys.count * WORK_KEY_BYTES;
+    size_t new_keys = buffer->collection.keys.count - buffer->replayed_keys;
+    size_t bytes = buffer->bytes + new_keys * WORK_KEY_BYTES +
+                   (size_t)buffer->replayed_keys * WORK_REPLAYED_KEY_BYTES;
     bool has_no_room = state_buffer_is_full(buffer) &&
                        !state_writer_flush_due(&thread->writer, thread->loop.now_ms);
     queue_set_held(&thread->context->queues->state, has_no_room ? 0 : bytes);
@@ -210,6 +212,8 @@ static enum err on_applied(struct state_thread *thread, const struct work_item *
     thread->writer.added_ms = thread->loop.now_ms;
     TRY(applied_item_take(item, buffer));
     TRY(state_writer_add_effects(&thread->writer, &thread->segments, blob_span(item->effects)));
+    if (item->first <= thread->context->found->last_index)
+        buffer->replayed_keys = buffer->collection.keys.count;
     TRY(segment_set_cut(&thread->segments, buffer->at.first_id, buffer->at.cut_hash));
     segment_set_advance(&thread->segments, buffer->at.index);
     if (buffer->at.settings.feature_level >= SETTINGS_LEVEL_VALUE_REFS)

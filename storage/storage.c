@@ -22,7 +22,6 @@
 enum {
     THREADS = 3,
     JOURNAL_QUEUE_BYTES = 1 << 20,
-    APPLY_QUEUE_BYTES = 32 << 20, /* RAFT_WAITING_BYTES, so that a leader's journal never waits */
     MIB = 1 << 20,
 };
 
@@ -158,7 +157,7 @@ static void drain_queue(struct queue *queue)
 static enum err open_queues(struct storage *storage)
 {
     TRY(queue_open(&storage->queues.journal, JOURNAL_QUEUE_BYTES));
-    TRY(queue_open(&storage->queues.apply, APPLY_QUEUE_BYTES));
+    TRY(queue_open(&storage->queues.apply, JOURNAL_LEADER_AHEAD_BYTES));
     return queue_open(&storage->queues.state, FLUSH_PACE_ALL_BYTES);
 }
 
@@ -188,6 +187,7 @@ static enum err open_all(struct storage *storage)
 {
     log_info("sqlite", kv_text("version", sqlite3_libversion()),
              kv_text("source", sqlite3_sourceid()));
+    bytes_map_large_blocks();
     io_yield_install();
     TRY(recovery_run(&storage->recovery, storage->base.data));
     TRY(open_queues(storage));

@@ -66,8 +66,7 @@ static void free_slot(struct outcomes *outcomes, uint32_t hole)
     uint32_t mask = outcomes->slot_count - 1;
     for (uint32_t slot = (hole + 1) & mask; outcomes->slots[slot] != 0; slot = (slot + 1) & mask) {
         uint32_t home =
-            (uint32_t)outcomes->ring[position_of(outcomes, outcomes->slots[slot])] &
-            mask;
+            (uint32_t)outcomes->ring[position_of(outcomes, outcomes->slots[slot])] & mask;
         if (((slot - home) & mask) >= ((slot - hole) & mask)) {
             outcomes->slots[hole] = outcomes->slots[slot];
             hole = slot;
@@ -98,7 +97,8 @@ static void drop_first(struct outcomes *outcomes)
         slot = (slot + 1) & mask;
     free_slot(outcomes, slot);
     outcome_times_drop(&outcomes->times);
-    outcomes_prefetch(outcomes, outcomes->ring[(position + PREFETCH_ROWS) & (outcomes->ring_size - 1)]);
+    outcomes_prefetch(outcomes,
+                      outcomes->ring[(position + PREFETCH_ROWS) & (outcomes->ring_size - 1)]);
 }
 
 void outcomes_open(struct outcomes *outcomes, const uint8_t key[HASH_KEY_SIZE])

@@ -29,9 +29,10 @@ struct joined_file {
     sqlite3_file base;
     sqlite3_file *inner; /* follows this struct */
     bool is_wal;
-    bool joins;       /* writes are held back */
-    bool has_shm;     /* a database with a WAL index in shared memory */
-    bool ends_commit; /* the next write is the page of a commit frame */
+    bool joins;                  /* writes are held back */
+    bool has_shm;                /* a database with a WAL index in shared memory */
+    bool ends_commit;            /* the next write is the page of a commit frame */
+    sqlite3_int64 commit_offset; /* of the latest commit frame */
     struct run unwritten;
 };
 
@@ -87,6 +88,11 @@ static int on_write(sqlite3_file *file, const void *data, int size, sqlite3_int6
     bytes_append(&run->bytes, data, (size_t)size);
     joined->ends_commit = joined->is_wal && size == FRAME_HEADER_SIZE &&
                           load_u32((const uint8_t *)data + FRAME_COMMIT_AT) != 0;
+    if (joined->ends_commit) {
+        /* After a spill, SQLite may end a commit by writing the frame headers a second time. */
+        ends_commit = offset == joined->commit_offset;
+        joined->commit_offset = offset;
+    }
     return joined->joins && !ends_commit ? SQLITE_OK : flush(file);
 }
 

@@ -10,8 +10,7 @@
 #define STORAGE_FILE_JOINED_IO_H
 
 /* Returns the name of the VFS. The first call registers it on top of the default one. It is for the
- * only connection that writes to a file, with cache_spill off: after a spill, SQLite may end a
- * commit by rewriting frame headers, and the last of them would be held back. */
+ * only connection that writes to a file. */
 const char *joined_io_vfs(void);
 
 #endif

@@ -120,6 +120,15 @@ enum err pragma_set_cache(sqlite3 *db, int64_t cache_kib)
     return set_number(db, "cache_size", -cache_kib);
 }
 
+/* While spilling is on, SQLite reports its threshold instead of 1. */
+enum err pragma_set_spill(sqlite3 *db, bool spills)
+{
+    char value[32];
+    if (!spills)
+        return set_pragma(db, "PRAGMA cache_spill = OFF", "PRAGMA cache_spill", "0");
+    return pragma_query(db, "PRAGMA cache_spill = ON", value, sizeof value);
+}
+
 enum err pragma_set_exclusive(sqlite3 *db)
 {
     static const struct pragma exclusive = {"PRAGMA locking_mode = EXCLUSIVE",

@@ -13,6 +13,7 @@ MUST_USE enum err pragma_set_writer(sqlite3 *db, const struct schema *schema);
 MUST_USE enum err pragma_set_reader(sqlite3 *db, int64_t cache_kib);
 
 MUST_USE enum err pragma_set_cache(sqlite3 *db, int64_t cache_kib);
+MUST_USE enum err pragma_set_spill(sqlite3 *db, bool spills);
 
 /* No other connection may open the file: the index of its WAL is in memory, not in a -shm. */
 MUST_USE enum err pragma_set_exclusive(sqlite3 *db);

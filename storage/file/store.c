@@ -345,10 +345,11 @@ enum err store_has_table(struct store *store, const char *name, bool *found)
     return err;
 }
 
-enum err store_set_extra_cache(struct store *store, uint32_t pages)
+enum err store_set_spill(struct store *store, int64_t cache_kib)
 {
-    return pragma_set_cache(store->db,
-                            store->schema->cache_kib + (int64_t)pages * store->page_size / 1024);
+    assert(store->schema->no_wal || store->schema->sync != SCHEMA_FULL);
+    TRY(pragma_set_cache(store->db, cache_kib > 0 ? cache_kib : store->schema->cache_kib));
+    return pragma_set_spill(store->db, cache_kib > 0);
 }
 
 void store_checkpoint_early(struct store *store, uint64_t bytes)

@@ -70,8 +70,11 @@ MUST_USE enum err store_run(struct store *store, const char *sql);
 /* Finds out whether the file has a table with this name. Errors: store_step. */
 MUST_USE enum err store_has_table(struct store *store, const char *name, bool *found);
 
-/* Lets the cache of the writer hold this many pages more than its schema specifies. */
-MUST_USE enum err store_set_extra_cache(struct store *store, uint32_t pages);
+/* Sets the size of the writer's cache, and lets a transaction write modified pages to the disk when
+ * that cache is full. Any statement can then fail with ERR_NOSPACE. With 0, the cache has its usual
+ * size again, and all modified pages stay in memory until the commit. Call it between transactions.
+ * It is not for a WAL with SCHEMA_FULL, because wal_scan.h relies on the order of its frames. */
+MUST_USE enum err store_set_spill(struct store *store, int64_t cache_kib);
 
 /* Copies as much of the WAL as the readers allow, if it has reached `bytes`. A commit does this
  * too, at the size in the schema, but then its caller has to wait. A failure is not reported, since

@@ -268,6 +268,7 @@ static enum err write_file(const char *path, const struct segment_index *index,
 {
     SCOPED(store) store = {0};
     TRY(store_open(&store, path, &schema));
+    TRY(store_set_spill(&store, schema.cache_kib));
     TRY(store_begin(&store));
     TRY(write_summary(&store, summary));
     TRY(index_file_write_tables(&store, index));

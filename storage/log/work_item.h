@@ -46,9 +46,11 @@ enum work_kind {
 
 enum { WORK_TABLES_MAX = 8 };
 
-/* A key that was not used lately costs a page of state.db, however small its change is, and SQLite
- * keeps all pages of a transaction in memory. In the state thread's queue it counts as that. */
-enum { WORK_KEY_BYTES = 4096 };
+/* A key that was not used lately costs a page of state.db, however small its change is. In the
+ * state thread's queue it counts as that, which limits how long a flush takes. A key from the log
+ * that a start finds counts only as the memory that it takes, so that the node is ready without
+ * waiting for a flush. */
+enum { WORK_KEY_BYTES = 4096, WORK_REPLAYED_KEY_BYTES = 512 };
 
 struct work_item {
     enum work_kind kind;

@@ -2,6 +2,10 @@
 
 #include "common/log.h"
 
+/* Under full load only a few steps run between two flushes. They must seal a segment long before
+ * the next one is full, because the index of each one stays in memory until then. */
+enum { STEP_SLICES = 16 };
+
 /* SQLite leaves WAL mode only while no other connection has the file open. */
 static enum err leave_wal(struct sealer *sealer, struct segment_handle *handle, uint64_t now_ms)
 {
@@ -71,7 +75,8 @@ static enum err step(struct sealer *sealer, struct segment_set *segments, uint64
         return leave_wal(sealer, handle, now_ms);
     if (!sealer->digest.open)
         return file_digest_begin(&sealer->digest, handle->path, DIGEST_SIZE);
-    TRY(file_digest_step(&sealer->digest, &handle->summary.file, &done));
+    for (uint32_t i = 0; i < STEP_SLICES && !done; i++)
+        TRY(file_digest_step(&sealer->digest, &handle->summary.file, &done));
     if (!done)
         return ERR_NONE;
     file_digest_close(&sealer->digest);

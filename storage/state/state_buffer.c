@@ -86,7 +86,7 @@ void state_buffer_clear(struct state_buffer *buffer)
     string_table_close(&buffer->tags);
     memcpy(buffer->tags.key, buffer->key, HASH_KEY_SIZE);
     memset(buffer->is_changed, 0, sizeof buffer->is_changed);
-    buffer->rows = 0;
+    buffer->rows = buffer->replayed_keys = 0;
     buffer->bytes = 0;
     buffer->dirty = buffer->has_ttl = false;
 }
@@ -207,14 +207,15 @@ void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *froze
     buffer->collection.older = &frozen->collection;
 }
 
-/* Each key may modify a page, and SQLite keeps those in its cache. Without room for them, it would
- * read the upper levels of its trees again for every key. */
+/* Each key may modify a page. Spilling keeps these pages from taking more memory than the cache,
+ * and from displacing the upper levels of the trees, which every key needs. */
 enum err state_buffer_write(const struct state_buffer *buffer, struct state *state,
                             uint64_t keep_index)
 {
-    TRY(store_set_extra_cache(&state->store, buffer->collection.keys.count));
+    TRY(store_set_spill(&state->store, STATE_BUFFER_CACHE_KIB));
     enum err err = write_transaction(buffer, state, keep_index);
-    return err != ERR_NONE ? err : store_set_extra_cache(&state->store, 0);
+    enum err reset = store_set_spill(&state->store, 0);
+    return err != ERR_NONE ? err : reset;
 }
 
 /* Uses that state.db has already, because a write has just ended, are not counted twice. */

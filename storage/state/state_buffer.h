@@ -21,6 +21,7 @@ enum {
     STATE_BUFFER_MS = 500,
     STATE_BUFFER_GROWING_MS = 2000,
     STATE_BUFFER_PAUSE_MS = 50,
+    STATE_BUFFER_CACHE_KIB = 24 << 10, /* of SQLite, while a buffer is written */
 };
 
 struct state_buffer {
@@ -38,6 +39,7 @@ struct state_buffer {
     uint64_t consumers_checksum;        /* of that set after them */
     uint64_t newest;                    /* log index of the newest outcome */
     uint32_t rows;                      /* of tags and keys */
+    uint32_t replayed_keys;             /* keys from the log that the start found */
     size_t bytes;                       /* of the bodies of all changes */
     bool has_ttl;                       /* a key expires, which only state.db can report */
     bool dirty;                         /* something was added since the last write */

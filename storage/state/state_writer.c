@@ -86,6 +86,8 @@ enum err state_writer_open_segments(struct state_writer *writer, struct segment_
         index_rebuild(segments, &writer->state, &writer->written_at, &writer->past.base)));
     past_values_update(&writer->past, segments, writer->written_at.settings.feature_level);
     writer->flushed_ms = clock_now_ms();
+    if (disk_space_of_file(writer->state.store.path, "-wal") >= STATE_WRITER_LONG_WAL_BYTES)
+        return ERR_NONE;
     return state_writer_checkpoint(writer, writer->flushed_ms);
 }
 
@@ -100,7 +102,9 @@ enum err state_writer_finish(struct state_writer *writer, struct segment_set *se
     if (writer->lost || !has_free_space(writer))
         return ERR_NONE;
     TRY(state_writer_flush(writer, segments, now_ms));
-    return state_writer_checkpoint(writer, now_ms);
+    TRY(state_writer_checkpoint(writer, now_ms));
+    (void)!store_empty_wal(&writer->state.store); /* or the next start would copy it again */
+    return ERR_NONE;
 }
 
 void state_writer_close(struct state_writer *writer)
@@ -300,7 +304,8 @@ bool state_writer_checkpoint_due(const struct state_writer *writer, struct segme
     const struct segment_handle *open = segment_set_first_unindexed(segments);
     bool segment_waits =
         open != NULL && open->last <= writer->written && open->last > writer->durable;
-    bool due = segment_waits || now_ms - writer->checkpoint_ms >= STATE_WRITER_CHECKPOINT_MS;
+    bool due = segment_waits || writer->checkpoints == 0 ||
+               now_ms - writer->checkpoint_ms >= STATE_WRITER_CHECKPOINT_MS;
     return due && has_free_space(writer);
 }
 

@@ -19,7 +19,8 @@
 enum {
     STATE_WRITER_CHECKPOINT_MS = 30000,
     STATE_WRITER_RETRY_MS = 100, /* after a reader was in the way of a checkpoint */
-    STATE_WRITER_FULL_MS = 2000  /* after the disk was full */
+    STATE_WRITER_FULL_MS = 2000, /* after the disk was full */
+    STATE_WRITER_LONG_WAL_BYTES = 1 << 20
 };
 
 struct state_job {
@@ -57,8 +58,9 @@ struct state_writer {
  * takes into account. */
 MUST_USE enum err state_writer_open(struct state_writer *writer, const char *home,
                                     const struct recovered *found);
-/* Opens the segments and rebuilds their indexes, so that they agree with the state. ERR_IO: the
- * disk refused, or they disagree; then the next start rebuilds the state. */
+/* Opens the segments and rebuilds their indexes, so that they agree with the state. Then makes the
+ * state durable, unless its WAL is long: that takes seconds, and is left to the first job. ERR_IO:
+ * the disk refused, or they disagree; then the next start rebuilds the state. */
 MUST_USE enum err state_writer_open_segments(struct state_writer *writer,
                                              struct segment_set *segments,
                                              const struct recovered *found);

@@ -254,8 +254,8 @@ static void scan(struct kit_threads *threads, struct message_scan_keys request)
     KIT_WAIT(threads, found.replies > before);
 }
 
-/* Commits one put of the keys k00000, k00001 and so on, from number `first` on. */
-static void put_range(struct kit_threads *threads, struct log_kit *kit, uint32_t first, size_t size)
+/* Returns one put of the keys k00000, k00001 and so on, from number `first` on. */
+static struct span make_range(struct log_kit *kit, uint32_t first, size_t size)
 {
     static const uint8_t data[2000];
     SCOPED(bytes) body = {0};
@@ -267,7 +267,12 @@ static void put_range(struct kit_threads *threads, struct log_kit *kit, uint32_t
             &body,
             &(struct change){.has_key = true, .key = SPAN_TEXT(key), .data = SPAN(data, size)});
     }
-    kit_store(threads, kit_raw(kit, kit->last + 1, 1, bytes_span(&body)));
+    return kit_raw(kit, kit->last + 1, 1, bytes_span(&body));
+}
+
+static void put_range(struct kit_threads *threads, struct log_kit *kit, uint32_t first, size_t size)
+{
+    kit_store(threads, make_range(kit, first, size));
     kit_commit(threads, kit->last, 1);
 }
 
@@ -312,8 +317,38 @@ TEST(during_a_flush_reads_see_all_keys_and_apply_stops_at_its_limit)
     kit_threads_close(&threads);
 }
 
+/* The log has several times as many keys as may otherwise wait for a flush. */
+TEST(a_start_applies_its_log_without_waiting_for_a_flush)
+{
+    enum { STORED_PUTS = 45, STORED_KEYS = STORED_PUTS * PUT_KEYS };
+    struct kit_threads threads;
+    struct log_kit kit = {.term = 1, .ts = 1000};
+    io_yield_install();
+    kit_threads_open(&threads);
+    kit_start(&threads);
+    for (uint32_t put = 0; put < STORED_PUTS; put++)
+        kit_store(&threads, make_range(&kit, put * PUT_KEYS, 200));
+    kit_stop(&threads);
+    kit_start(&threads);
+    atomic_store(&flush_stands, false);
+    atomic_store(&is_flush_held, true);
+    kit_commit(&threads, kit.last, 1);
+    KIT_WAIT(&threads, threads.applied == kit.last && atomic_load(&flush_stands));
+    CHECK(kit_read(&threads, (struct message_read){.limit = 1}, NULL)->last_id == STORED_KEYS);
+    CHECK(!queue_is_full(&threads.queues.state));
+    atomic_store(&is_flush_held, false);
+    kit_stop(&threads);
+    kit_start(&threads);
+    scan(&threads, (struct message_scan_keys){.exact = true, .after = SPAN_TEXT("k44999")});
+    CHECK(found.count == 1 && found.first_id == STORED_KEYS);
+    kit_stop(&threads);
+    kit_close(&kit);
+    kit_threads_close(&threads);
+}
+
 TEST_MAIN(T(during_a_flush_reads_see_all_keys_and_apply_stops_at_its_limit),
           T(behind_a_long_queue_a_read_waits_only_for_its_index),
           T(requests_are_served_while_the_queue_stays_full),
           T(apply_waits_when_many_keys_are_not_written), T(the_same_few_keys_make_nobody_wait),
-          T(apply_that_is_behind_leaves_new_entries_in_the_queue))
+          T(apply_that_is_behind_leaves_new_entries_in_the_queue),
+          T(a_start_applies_its_log_without_waiting_for_a_flush))

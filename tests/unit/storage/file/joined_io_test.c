@@ -6,7 +6,7 @@
 #include <sys/syscall.h>
 #include <unistd.h>
 
-enum { ROWS = 300 }; /* a page each */
+enum { ROWS = 300, SPILLED_ROWS = 40 }; /* a page each */
 
 static const char *const steps[] = {"CREATE TABLE t (id INTEGER PRIMARY KEY, v BLOB)"};
 
@@ -140,6 +140,88 @@ TEST(so_does_a_checkpoint_that_a_reader_cuts_short)
     fail_each_write_of_a_checkpoint(true);
 }
 
+/* The update modifies pages that were spilled, so the commit writes all frame headers again. */
+static enum err add_rows_with_spill(struct store *store)
+{
+    char sql[160];
+    sqlite3_snprintf(sizeof sql, sql,
+                     "WITH n(i) AS (VALUES(1) UNION ALL SELECT i + 1 FROM n WHERE i < %d)"
+                     " INSERT INTO t SELECT i, printf('%%03000d', 0) FROM n",
+                     SPILLED_ROWS);
+    CHECK(store_set_spill(store, 64) == ERR_NONE);
+    CHECK(store_begin(store) == ERR_NONE);
+    enum err err = store_run(store, sql);
+    if (err == ERR_NONE)
+        err = store_run(store, "UPDATE t SET v = printf('%03000d', id)");
+    if (err == ERR_NONE)
+        err = store_commit(store);
+    if (err != ERR_NONE)
+        store_rollback(store);
+    CHECK(store_set_spill(store, 0) == ERR_NONE);
+    return err;
+}
+
+/* The copy has no -shm, so SQLite verifies the checksums of its WAL, as after a crash. */
+static int recovered_rows(const struct kit *kit)
+{
+    struct kit copy = kit_make();
+    for (int i = 0; i < 2; i++) {
+        const char *name = i == 0 ? "t.db" : "t.db-wal";
+        char buffer[4096];
+        FILE *from = fopen(kit_path(kit, name), "rb");
+        FILE *to = fopen(kit_path(&copy, name), "wb");
+        CHECK(from != NULL && to != NULL);
+        for (size_t size = sizeof buffer; size == sizeof buffer;) {
+            size = fread(buffer, 1, sizeof buffer, from);
+            CHECK(fwrite(buffer, 1, size, to) == size);
+        }
+        CHECK(fclose(from) == 0 && fclose(to) == 0);
+    }
+    int rows = intact_rows(&copy);
+    kit_drop(&copy);
+    return rows;
+}
+
+TEST(a_transaction_that_spills_reports_each_failed_write)
+{
+    struct kit kit = kit_make();
+    SCOPED(store) store = {0};
+    open_store(&store, &kit);
+    enum err err = ERR_NOSPACE;
+    long nth = 0;
+    for (; err != ERR_NONE; nth++) {
+        failing_write = nth;
+        err = add_rows_with_spill(&store);
+        CHECK(err == (failing_write < 0 ? ERR_NOSPACE : ERR_NONE));
+        failing_write = -1;
+        CHECK(intact_rows(&kit) == (err == ERR_NONE ? SPILLED_ROWS : 0));
+    }
+    CHECK(nth > SPILLED_ROWS); /* at least one write for each header */
+    CHECK(recovered_rows(&kit) == SPILLED_ROWS);
+    kit_drop(&kit);
+}
+
+static int64_t memory_of_transaction(int64_t spill_kib)
+{
+    struct kit kit = kit_make();
+    SCOPED(store) store = {0};
+    open_store(&store, &kit);
+    CHECK(store_set_spill(&store, spill_kib) == ERR_NONE);
+    sqlite3_memory_highwater(true);
+    int64_t before = sqlite3_memory_used();
+    CHECK(add_rows(&store) == ERR_NONE);
+    int64_t bytes = sqlite3_memory_highwater(false) - before;
+    kit_drop(&kit);
+    return bytes;
+}
+
+TEST(spilling_bounds_the_memory_of_a_transaction)
+{
+    CHECK(memory_of_transaction(64) < memory_of_transaction(0) / 4);
+}
+
 TEST_MAIN(T(a_commit_and_a_checkpoint_make_few_calls), T(a_commit_reports_each_failed_write),
           T(a_checkpoint_reports_each_failed_write),
-          T(so_does_a_checkpoint_that_a_reader_cuts_short))
+          T(so_does_a_checkpoint_that_a_reader_cuts_short),
+          T(a_transaction_that_spills_reports_each_failed_write),
+          T(spilling_bounds_the_memory_of_a_transaction))

@@ -1,6 +1,7 @@
 /* late: state and log at a start, and what is taken in afterwards. */
 #include "storage/state/state_writer.h"
 
+#include "storage/file/disk_space.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_load.h"
 #include "tests/kit/node_kit.h"
@@ -96,5 +97,29 @@ TEST(damage_that_is_met_at_work_is_left_to_the_next_start)
     }
 }
 
+TEST(a_long_wal_is_checkpointed_after_the_start_and_emptied_at_the_end)
+{
+    struct node node;
+    struct recovered_segment segments[PARTS] = {0};
+    struct state_writer writer = {0};
+    node_open(&node, 1);
+    const struct recovered found = node_found(&node, segments);
+    segment_set_close(&node.segments);
+    /* node.state stays open, so its WAL remains as after a crash. */
+    CHECK(store_run(&node.state.store, "CREATE TABLE filler AS SELECT zeroblob(2000000);"
+                                       "DROP TABLE filler") == ERR_NONE);
+    CHECK(state_writer_open(&writer, node.directory, &found) == ERR_NONE);
+    CHECK(state_writer_open_segments(&writer, &node.segments, &found) == ERR_NONE);
+    CHECK(writer.written == found.last_index && writer.durable == 0);
+    CHECK(state_writer_checkpoint_due(&writer, &node.segments, 1));
+    CHECK(state_writer_checkpoint(&writer, 1) == ERR_NONE);
+    CHECK(writer.durable == found.last_index);
+    CHECK(state_writer_finish(&writer, &node.segments, 2) == ERR_NONE);
+    CHECK(disk_space_of_file(node.state_path, "-wal") == 0);
+    state_writer_close(&writer);
+    node_close(&node);
+}
+
 TEST_MAIN(T(a_state_that_disagrees_is_made_anew_by_the_next_start),
-          T(damage_that_is_met_at_work_is_left_to_the_next_start))
+          T(damage_that_is_met_at_work_is_left_to_the_next_start),
+          T(a_long_wal_is_checkpointed_after_the_start_and_emptied_at_the_end))
