@@ -26,7 +26,7 @@ FLAGS_long  := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -f
 FLAGS_san   := $(FLAGS_long) -DSEGMENT_MIB=8
 FLAGS_tsan  := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
 FLAGS_cov   := -O0 --coverage
-FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200
+FLAGS_rig   := $(FLAGS_plain) -DSEGMENT_ENTRIES=200 -DFLUSH_CACHE_KIB=32
 FLAGS_pic   := $(filter-out -fPIE,$(FLAGS_plain)) -fPIC
 FLAGS_release := $(FLAGS_plain) -flto=auto
 

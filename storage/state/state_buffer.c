@@ -212,7 +212,7 @@ void state_buffer_freeze(struct state_buffer *buffer, struct state_buffer *froze
 enum err state_buffer_write(const struct state_buffer *buffer, struct state *state,
                             uint64_t keep_index)
 {
-    TRY(store_set_spill(&state->store, STATE_BUFFER_CACHE_KIB));
+    TRY(store_set_spill(&state->store, FLUSH_CACHE_KIB));
     enum err err = write_transaction(buffer, state, keep_index);
     enum err reset = store_set_spill(&state->store, 0);
     return err != ERR_NONE ? err : reset;

@@ -11,6 +11,11 @@
 #include "storage/state/state_tables.h"
 #include "storage/apply/effect_changes.h"
 
+/* The cache of SQLite while a buffer is written. Tests lower it, so that small flushes spill. */
+#ifndef FLUSH_CACHE_KIB
+#define FLUSH_CACHE_KIB (24 << 10)
+#endif
+
 /* The buffer is full with so many rows of tags and keys, bytes of outcomes, or bytes of bodies. It
  * is written after STATE_BUFFER_MS. While changes continue to arrive without a pause, it waits
  * longer, because more of them then share a row or a page. */
@@ -21,7 +26,6 @@ enum {
     STATE_BUFFER_MS = 500,
     STATE_BUFFER_GROWING_MS = 2000,
     STATE_BUFFER_PAUSE_MS = 50,
-    STATE_BUFFER_CACHE_KIB = 24 << 10, /* of SQLite, while a buffer is written */
 };
 
 struct state_buffer {
