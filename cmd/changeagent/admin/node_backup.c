@@ -22,6 +22,7 @@
 #include <unistd.h>
 
 enum { NAME_MAX_BYTES = 96, PATH_BYTES = 4096, LINE_BYTES = 256 };
+enum { FIRST_SLICE_CALLS = 120 }; /* of 30 s each */
 
 struct backup {
     const char *directory;
@@ -196,13 +197,30 @@ static void remove_directories(const struct backup *backup)
     rmdir(backup->directory);
 }
 
+/* The snapshot of a large node takes longer than the default timeout of a call. */
+static enum ca_code fetch_first_slice(struct ca *ca, const struct args *args, int slot,
+                                      struct ca_slice *slice)
+{
+    for (uint32_t calls = 1;; calls++) {
+        enum ca_code code = ca_backup(ca, slot, NULL, 0, slice);
+        const struct ca_error *error = ca_last_error(ca);
+        if (code == CA_OK || strcmp(error->name, "E_NOT_READY") != 0 || args->timeout_ms > 0 ||
+            calls == FIRST_SLICE_CALLS)
+            return code;
+        if (calls == 1)
+            print_stderr("backup: waiting up to an hour for the node to create its snapshot");
+    }
+}
+
 static int receive(struct backup *backup, struct ca *ca, const struct args *args, int slot)
 {
     struct progress progress = {0};
     do {
         struct ca_slice slice;
-        const uint8_t *id = backup->done > 0 ? backup->first.id : NULL;
-        if (ca_backup(ca, slot, id, backup->done, &slice) != CA_OK)
+        enum ca_code code = backup->done == 0
+                                ? fetch_first_slice(ca, args, slot, &slice)
+                                : ca_backup(ca, slot, backup->first.id, backup->done, &slice);
+        if (code != CA_OK)
             return args_fail(ca_last_error(ca));
         if (backup->done == 0) {
             backup->first = slice;
