@@ -72,8 +72,11 @@ static void observe(sqlite3_context *context, int count, sqlite3_value **values)
     if (old.row.size > 0 && crc_of(key, &old) != (uint32_t)sqlite3_value_int64(values[4]))
         old.row = (struct span){0};
     keys->observer_err = keys->observer.on_replaced(keys->observer.owner, key, &old);
-    if (keys->observer_err != ERR_NONE)
-        sqlite3_result_error_code(context, SQLITE_ABORT);
+    if (keys->observer_err != ERR_NONE) {
+        sqlite3_result_error(context, err_name(keys->observer_err), -1);
+        sqlite3_result_error_code(context,
+                                  keys->observer_err == ERR_NOSPACE ? SQLITE_FULL : SQLITE_ABORT);
+    }
 }
 
 enum err state_keys_open(struct state_keys *keys, struct store *store, bool writes)
