@@ -63,6 +63,17 @@ static void on_watch_page(struct conn *conn, const struct message *reply)
                                                         .push = true}});
 }
 
+/* The result only counts the failures. */
+static void print_first_failure(const struct message_failed *failed)
+{
+    static bool is_printed;
+    if (!is_printed)
+        fprintf(stderr, "rival-load: %.*s: %.*s\n", (int)failed->error.size,
+                (const char *)failed->error.data, (int)failed->detail.size,
+                (const char *)failed->detail.data);
+    is_printed = true;
+}
+
 static void on_reply(struct conn *conn, struct span frame)
 {
     struct ours *ours = conn->own;
@@ -77,6 +88,8 @@ static void on_reply(struct conn *conn, struct span frame)
         require(ERR_BAD_REQUEST); /* a watch has failed */
     else
         load_acked((uint32_t)reply.request - 1, reply.type != MESSAGE_FAILED);
+    if (reply.type == MESSAGE_FAILED)
+        print_first_failure(&reply.failed);
     if (reply.type == MESSAGE_PUT_DONE)
         ours->born = reply.put_done.born;
 }
