@@ -193,7 +193,9 @@ static enum err do_work(struct state_thread *thread, bool *worked)
         return ERR_NONE;
     }
     bool flush_due = state_writer_flush_due(&thread->writer, now_ms);
-    if (!flush_due || thread->steps_due > 0)
+    bool is_snapshot_turn = snapshot_due(&thread->snapshots.snapshot, now_ms) &&
+                            flush_pace_may_pause(&thread->pace, now_ms);
+    if (!flush_due || thread->steps_due > 0 || is_snapshot_turn)
         TRY(do_step(thread, now_ms, worked));
     if (*worked)
         thread->steps_due -= thread->steps_due > 0;

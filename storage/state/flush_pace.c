@@ -10,7 +10,10 @@ void flush_pace_begin(struct flush_pace *pace, uint64_t now_ms, bool is_replay)
 
 void flush_pace_end(struct flush_pace *pace, uint64_t now_ms)
 {
+    enum { PAUSE_MS_MAX = 500 };
     pace->previous_ms = now_ms - pace->begun_ms;
+    uint64_t half_ms = pace->previous_ms / 2;
+    pace->pause_end_ms = now_ms + (half_ms < PAUSE_MS_MAX ? half_ms : PAUSE_MS_MAX);
 }
 
 void flush_pace_set_cold(struct flush_pace *pace)
@@ -19,6 +22,11 @@ void flush_pace_set_cold(struct flush_pace *pace)
     if (!pace->is_cold && !pace->was_cold && pace->previous_ms < COLD_MS)
         pace->previous_ms = COLD_MS;
     pace->is_cold = true;
+}
+
+bool flush_pace_may_pause(const struct flush_pace *pace, uint64_t now_ms)
+{
+    return now_ms < pace->pause_end_ms;
 }
 
 /* A flush that takes as long as the previous one releases two thirds of the room, which is about a
