@@ -275,6 +275,11 @@ def expect_sound(cluster):
         harness.check(done.returncode == 0, "verify of %s: %s" % (node.name, done.stdout[-400:] + done.stderr))
 
 
+def have_room(machines):
+    """Without retention the loads fill the disks, sooner on a machine where cuts take longer."""
+    return all(usage.free > usage.total / 4 for usage in (shutil.disk_usage(each.disk.place) for each in machines))
+
+
 def cluster_life(long, cuts, chance, tally):
     sandbox, machines, failed = harness.Sandbox("powercut", long), [], True
     try:
@@ -283,12 +288,12 @@ def cluster_life(long, cuts, chance, tally):
             records = chance.choice((300, 1500))  # with few, who is away for a while gets a snapshot
             kept = retention.configure(cluster.nodes[0].places()["api"], {"retention.min_records": records})
             harness.check(kept is not None and kept["verb"] == "put_done", "the retention is not set: %r" % kept)
-        while tally.total() < end:
+        while tally.total() < end and have_room(machines):
             load = sandbox.load(cluster.nodes, rate=chance.choice((5, 5, 60, 300, 0)), clients=4,
                                 size=chance.choice((0, 700, 1500)), keys=KEYS)
             large = sandbox.load(cluster.nodes, rate=LARGE_PER_S, clients=2, size=LARGE_BYTES, keys=KEYS)
             round_end = min(end, tally.total() + ROUND)
-            while tally.total() < round_end:
+            while tally.total() < round_end and have_room(machines):
                 load.wait_progress(seconds=40, bytes_more=1000)
                 time.sleep(chance.uniform(0, 0.2))
                 if chance.random() < 0.5:
