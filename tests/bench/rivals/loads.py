@@ -131,6 +131,8 @@ def many_keys(options):
         load = Load(64, options.connections, options.size, options.seconds, 1, "overwrite", options.keys)
         yield compare("writes of %d bytes among %d keys, with retention" % (options.size, options.keys), systems,
                       options, load, measure_alone)
+        for rival in systems[1:]:
+            rival.stop()  # it occupies most of the memory
         ours.run(load)
         yield {"title": "seconds until a follower with these keys is ready again",
                "ours": {"after_kill": restart_seconds(ours, True), "after_stop": restart_seconds(ours, False)}}

@@ -140,6 +140,7 @@ class Rival(System):
         for process in self.processes:
             os.killpg(process.pid, signal.SIGKILL)  # each is a group of its own
             process.wait()
+        self.processes = []
 
     def pids(self):
         return [process.pid for process in self.processes]
