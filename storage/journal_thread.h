@@ -5,8 +5,8 @@
 #ifndef STORAGE_JOURNAL_THREAD_H
 #define STORAGE_JOURNAL_THREAD_H
 
-/* The thread waits while so many bytes are in the queue of the apply thread. A leader accepts no
- * more than that (RAFT_WAITING_BYTES), so its journal never waits. */
+/* Limits of the apply thread's queue. The journal thread waits while that queue is full. A leader
+ * accepts at most RAFT_WAITING_BYTES, which equals its limit, so its journal never waits. */
 enum { JOURNAL_LEADER_AHEAD_BYTES = 32 << 20, JOURNAL_FOLLOWER_AHEAD_BYTES = 4 << 20 };
 
 /* Runs the thread; takes a `struct storage_context` and returns the exit code. */

@@ -10,7 +10,7 @@
 
 static uint32_t calls, unready_calls;
 
-/* In place of the library's: the node is not ready for so many calls, and then has no space. */
+/* Replaces the library function. It fails `unready_calls` times as not ready, then as full. */
 enum ca_code ca_backup(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
                        struct ca_slice *slice)
 {
