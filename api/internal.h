@@ -8,6 +8,7 @@
 
 #include "api/accepted_keys.h"
 #include "api/answer.h"
+#include "api/apply_lag.h"
 #include "api/auth.h"
 #include "api/feed.h"
 #include "api/pending_reads.h"
@@ -175,6 +176,7 @@ struct api {
     uint64_t member_ticket;
     struct ack_all ack_all;
     struct feed feed;
+    struct apply_lag lag;
     struct tag_heads_request tag_heads;
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;
@@ -188,7 +190,6 @@ struct api {
     uint64_t regained_commit; /* the commit index of the leader that ended that time */
     uint64_t heard_age_ms;    /* contact_ms of leader_is, at log_now_ms; 0: not known */
     uint64_t contact_ms;      /* when a leader was last known */
-    uint64_t behind_since_ms; /* 0: all that the leader committed is applied */
     uint64_t synced_at;       /* the first commit index that a leader reported */
     bool watching;            /* storage has reported its state, and sends its feed */
     uint32_t interest;        /* the level that storage was told (interest.c) */

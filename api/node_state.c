@@ -7,6 +7,8 @@
 #include <inttypes.h>
 #include <stdio.h>
 
+_Static_assert((int)APPLY_LAG_EXACT_MS > (int)REQUEST_BEHIND_MS, "the limit can be measured");
+
 /* A replica waits before it gives up, so that an election or a restart goes unnoticed. */
 static void update_replica(struct api *api, uint64_t now)
 {
@@ -37,11 +39,7 @@ void node_state_update(struct api *api)
         api->synced_at = state->leader_commit;
     if (api->synced_at > 0 && api->watching && state->applied_index >= api->synced_at)
         state->synced = true;
-    if (state->applied_index >= state->leader_commit)
-        api->behind_since_ms = 0;
-    else if (api->behind_since_ms == 0)
-        api->behind_since_ms = now;
-    state->behind_ms = api->behind_since_ms > 0 ? now - api->behind_since_ms : 0;
+    state->behind_ms = apply_lag_update(&api->lag, state->applied_index, state->leader_commit, now);
     update_replica(api, now);
 }
 

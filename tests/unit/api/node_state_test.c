@@ -103,7 +103,50 @@ TEST(a_replica_that_was_removed_is_stale)
     CHECK(node_state_on_leader(&tested, 0, &message) == ERR_NONE && tested.state.is_stale);
 }
 
+/* Reports `commit` and `applied` after another 10 ms. */
+static bool is_behind_with(uint64_t commit, uint64_t applied)
+{
+    tested.base.loop.now_ms += 10;
+    tested.state.leader_commit = commit;
+    tested.state.applied_index = applied;
+    node_state_update(&tested);
+    return tested.state.behind_ms > REQUEST_BEHIND_MS;
+}
+
+/* For 20 s, commits one entry every 10 ms and applies each of them `lag_ms` later. Returns for how
+ * long the node was behind. */
+static uint64_t time_behind_with_lag(uint64_t lag_ms)
+{
+    uint64_t behind_ms = 0;
+    CHECK(!is_behind_with(0, 0));
+    for (uint64_t commit = 1; commit <= 2000; commit++)
+        if (is_behind_with(commit, commit > lag_ms / 10 ? commit - lag_ms / 10 : 0))
+            behind_ms += 10;
+    return behind_ms;
+}
+
+TEST(a_node_that_always_has_recent_entries_to_apply_is_not_behind)
+{
+    CHECK(time_behind_with_lag(10) == 0);
+    CHECK(time_behind_with_lag(1800) == 0);
+}
+
+TEST(a_node_with_a_long_lag_stays_behind_while_it_applies_entries)
+{
+    CHECK(time_behind_with_lag(2100) == 17990);
+    CHECK(time_behind_with_lag(9000) == 17990);
+}
+
+TEST(a_node_is_behind_until_it_has_applied_the_old_entries)
+{
+    CHECK(!is_behind_with(0, 0));
+    for (uint64_t passed_ms = 0; passed_ms < 9000; passed_ms += 10)
+        CHECK(is_behind_with(500, 7) == (passed_ms > REQUEST_BEHIND_MS));
+    CHECK(is_behind_with(510, 499));
+    CHECK(!is_behind_with(520, 500));
+}
+
 TEST_MAIN(T(the_hash_for_an_abort_is_read_at_the_index_of_the_feed),
           T(a_reply_has_the_history_and_the_time_of_the_feed),
           T(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up),
-          T(a_replica_that_was_removed_is_stale))
+          T(a_replica_that_was_removed_is_stale), T(a_node_that_always_has_recent_entries_to_apply_is_not_behind), T(a_node_with_a_long_lag_stays_behind_while_it_applies_entries), T(a_node_is_behind_until_it_has_applied_the_old_entries))
