@@ -4,6 +4,7 @@
 #include "common/log.h"
 #include "storage/file/disk_space.h"
 #include "storage/file/generation.h"
+#include "storage/file/read_ahead.h"
 #include "storage/file/small_file.h"
 #include "storage/recovery_log.h"
 #include "storage/recovery_report.h"
@@ -74,6 +75,21 @@ static enum err open_log(struct recovery_report *report)
         recovery->ballot.generation = generation_highest(recovery->data_dir);
     recovery->home = generation_home(recovery->data_dir, recovery->ballot.generation);
     return segment_dir_open(&recovery->dir, recovery->home);
+}
+
+/* The files that a start reads completely. Normally these are the WALs and one or two segments. */
+static void read_ahead(const struct recovery *recovery)
+{
+    uint64_t budget = MiB(256);
+    for (uint32_t i = 0; i < recovery->dir.count; i++) {
+        if (recovery->dir.files[i].indexed)
+            continue;
+        char *path = segment_dir_join(&recovery->dir, recovery->dir.files[i].name);
+        read_ahead_file(path, "-wal", &budget);
+        read_ahead_file(path, "", &budget);
+        bytes_free(path);
+    }
+    read_ahead_file(recovery->home, "/state.db-wal", &budget);
 }
 
 static enum err read_incarnation(struct recovery_report *report)
@@ -272,6 +288,7 @@ enum err recovery_run(struct recovery *recovery, const char *data_dir)
     TRY(open_log(&report));
     check_incarnation(&report);
     TRY(recovery_log_trim(&report));
+    read_ahead(recovery);
     TRY(recovery_log_open(&report));
     TRY(recovery_log_check_writers(&report));
     if (recovery->ballot.term < recovery->last_term)

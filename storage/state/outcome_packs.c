@@ -181,6 +181,26 @@ enum err outcome_packs_walk(struct outcome_packs *packs, uint64_t from,
     return err;
 }
 
+enum err outcome_packs_first(struct outcome_packs *packs, uint64_t *index)
+{
+    sqlite3_stmt *first = NULL;
+    bool row = false;
+    TRY(store_prepare(packs->store, "SELECT first FROM outcomes ORDER BY first LIMIT 1", &first));
+    enum err err = store_step(packs->store, first, &row);
+    *index = row ? column_u64(first, 0) : 0;
+    sqlite3_finalize(first);
+    return err == ERR_NONE && !row ? ERR_NOT_FOUND : err;
+}
+
+enum err outcome_packs_touch(struct outcome_packs *packs, uint64_t from, uint64_t end)
+{
+    bind_u64(packs->touch, 1, from);
+    bind_u64(packs->touch, 2, end);
+    for (bool row = true; row;)
+        TRY(store_step(packs->store, packs->touch, &row));
+    return ERR_NONE;
+}
+
 /* ---- opening --------------------------------------------------------------------------------- */
 
 #define COLUMNS "first, last, ts, rows, crc"
@@ -203,6 +223,8 @@ enum err outcome_packs_open(struct outcome_packs *packs, struct store *store, bo
                       "SELECT " COLUMNS " FROM outcomes WHERE first <= ?1 ORDER BY first DESC"
                       " LIMIT 1",
                       &packs->read));
+    TRY(store_prepare(store, "SELECT rows FROM outcomes WHERE first >= ?1 AND first < ?2",
+                      &packs->touch));
     return store_prepare(store,
                          "SELECT " COLUMNS " FROM outcomes WHERE first >= coalesce((SELECT"
                          " max(first) FROM outcomes WHERE first <= ?1), 0) ORDER BY first",
@@ -213,6 +235,7 @@ void outcome_packs_close(struct outcome_packs *packs)
 {
     sqlite3_finalize(packs->read);
     sqlite3_finalize(packs->walk);
+    sqlite3_finalize(packs->touch);
     sqlite3_finalize(packs->add);
     sqlite3_finalize(packs->oldest);
     sqlite3_finalize(packs->prune);

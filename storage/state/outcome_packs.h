@@ -13,7 +13,7 @@ enum { OUTCOME_PACKS_ROWS = 256 };
 
 struct outcome_packs {
     struct store *store; /* lent */
-    sqlite3_stmt *read, *walk, *add, *oldest, *prune;
+    sqlite3_stmt *read, *walk, *touch, *add, *oldest, *prune;
     struct bytes rows; /* of the pack that is being filled */
     uint64_t first, last, ts;
     uint32_t count;
@@ -45,6 +45,12 @@ MUST_USE enum err outcome_packs_find(struct outcome_packs *packs, uint64_t index
  * ERR_CORRUPT. */
 MUST_USE enum err outcome_packs_walk(struct outcome_packs *packs, uint64_t from,
                                      outcome_packs_on_outcome *each, void *owner);
+
+/* Finds the log index of the oldest outcome. ERR_NOT_FOUND: there is none. */
+MUST_USE enum err outcome_packs_first(struct outcome_packs *packs, uint64_t *index);
+
+/* Reads the pages of the packs that begin at log index `from` or later, but before `end`. */
+MUST_USE enum err outcome_packs_touch(struct outcome_packs *packs, uint64_t from, uint64_t end);
 
 /* Converts a file of version 2, which had a row for each outcome. Called by schema.h. */
 MUST_USE enum err outcome_packs_migrate(sqlite3 *db);

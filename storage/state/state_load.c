@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/worker.h"
+#include "storage/state/prefetch.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_tables.h"
 #include "storage/state/value_ref.h"
@@ -45,12 +46,24 @@ static enum err load_tag(void *owner, struct span tag, const struct state_tag *u
     return ERR_NONE;
 }
 
+/* An error is left to the walk that follows, which reads the same pages. */
+static void prefetch_outcomes(struct state *state, uint64_t last)
+{
+    uint64_t first;
+    if (outcome_packs_first(&state->packs, &first) != ERR_NONE)
+        return;
+    struct prefetch_parts outcomes = prefetch_parts_of_outcomes(&first, last);
+    if (prefetch_is_needed(state, &outcomes))
+        prefetch_run(state, &outcomes);
+}
+
 static enum err load(struct state *state, struct apply *apply)
 {
     struct loading loading = {.apply = apply};
     TRY(state_read_mark(state, &apply->at));
     TRY(state_tables_read(&state->store, &apply->tables));
     apply_update_limits(apply);
+    prefetch_outcomes(state, apply->at.index);
     TRY(state_walk_outcomes(state, 0, load_outcome, &loading));
     add_rows(&loading);
     return state_walk_tags(state, SPAN(NULL, 0), load_tag, apply);

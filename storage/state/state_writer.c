@@ -5,7 +5,7 @@
 #include "storage/state/state_damage.h"
 #include "storage/file/disk_space.h"
 #include "storage/state/index_rebuild.h"
-#include "storage/state/key_prefetch.h"
+#include "storage/state/prefetch.h"
 
 #include <assert.h>
 #include <limits.h>
@@ -188,10 +188,10 @@ static enum err run_checkpoint(struct state *state, struct state_job *job)
 
 static enum err run_flush(struct state_writer *writer)
 {
-    const struct string_table *names = &writer->frozen.collection.keys;
-    writer->job.is_cold = key_prefetch_is_needed(&writer->state.keys, names);
+    struct prefetch_parts keys = prefetch_parts_of_keys(&writer->frozen.collection.keys);
+    writer->job.is_cold = prefetch_is_needed(&writer->state, &keys);
     if (writer->job.is_cold)
-        key_prefetch(&writer->state.store, names);
+        prefetch_run(&writer->state, &keys);
     return state_buffer_write(&writer->frozen, &writer->state, writer->job.keep_index);
 }
 

@@ -1,7 +1,7 @@
 /* recovery_test.c - what a start makes of a directory: whole, wiped, copied, damaged. */
 #include "storage/log/journal.h"
 #include "storage/recovery.h"
-#include "tests/kit/storage_kit.h"
+#include "tests/kit/page_cache_kit.h"
 
 #include <unistd.h>
 
@@ -234,6 +234,17 @@ TEST(a_damaged_record_is_cut_off)
     kit_drop(&kit);
 }
 
+TEST(a_start_reads_the_wal_of_the_state_ahead)
+{
+    struct kit kit = furnished(3);
+    kit_shell("head -c 1M /dev/urandom > %s%s", kit.dir, "/state.db-wal");
+    int fd = open_and_evict(kit_path(&kit, "state.db-wal"));
+    expect_vote(&kit, true, 3);
+    wait_until_cached(fd, MiB(1));
+    close(fd);
+    kit_drop(&kit);
+}
+
 TEST_MAIN(T(an_empty_directory_gets_a_fresh_ballot), T(a_crashed_directory_is_whole),
           T(a_second_storage_is_locked_out), T(a_missing_ballot_is_damage),
           T(a_wiped_voter_is_damage), T(an_unreadable_ballot_is_damage),
@@ -241,4 +252,4 @@ TEST_MAIN(T(an_empty_directory_gets_a_fresh_ballot), T(a_crashed_directory_is_wh
           T(a_missing_wal_is_damage), T(a_missing_wal_of_the_ballot_is_damage),
           T(a_flipped_bit_in_the_wal_is_damage), T(a_log_that_ends_below_its_mark_is_damage),
           T(another_term_at_the_mark_is_damage), T(a_term_below_the_log_is_damage),
-          T(a_damaged_record_is_cut_off))
+          T(a_damaged_record_is_cut_off), T(a_start_reads_the_wal_of_the_state_ahead))

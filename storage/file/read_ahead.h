@@ -1,0 +1,15 @@
+/* read_ahead.h - brings a whole file into the cache of the operating system, in large reads.
+ *
+ * SQLite reads the pages of a table in the order of its tree, which the kernel does not recognize
+ * as sequential if rows have overflow pages. Each page would then cost one wait for the disk. */
+#ifndef STORAGE_FILE_READ_AHEAD_H
+#define STORAGE_FILE_READ_AHEAD_H
+
+#include <stdint.h>
+
+/* Starts to read the file whose name is `path` followed by `suffix`, and may return before that is
+ * done. Stops when *budget, in bytes, is used up. Errors are left to the reads that follow. The
+ * file must not be open in SQLite (S9). */
+void read_ahead_file(const char *path, const char *suffix, uint64_t *budget);
+
+#endif
