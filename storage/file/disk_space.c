@@ -43,13 +43,19 @@ static void set_state(struct disk_space *space, enum disk_space_state state)
            kv_text("state", state_names[state]), kv_u64("free_bytes", space->free_bytes));
 }
 
+/* The disk has enough space only if a write that waits for space would fit. */
+static uint64_t enough_bytes(const struct disk_space *space)
+{
+    return max_u64(space->low_bytes, space->wanted_bytes);
+}
+
 /* Also enlarges a ballast that was created with a lower setting. */
 static void create_ballast(struct disk_space *space)
 {
     struct stat at = {0};
     (void)!stat(space->ballast, &at);
     uint64_t missing = space->ballast_bytes - min_u64(space->ballast_bytes, (uint64_t)at.st_size);
-    if (missing == 0 || space->free_bytes < space->low_bytes + missing)
+    if (missing == 0 || space->free_bytes < enough_bytes(space) + missing)
         return;
     int fd = open(space->ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int cause = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)space->ballast_bytes);
@@ -182,10 +188,12 @@ enum disk_space_state disk_space_check(struct disk_space *space)
     if (!fits(space, 0)) /* the state thread may need the room before it can delete a segment */
         drop_ballast(space);
     create_ballast(space);
-    if (space->free_bytes >= space->low_bytes)
+    if (space->free_bytes >= enough_bytes(space))
         set_state(space, DISK_SPACE_ENOUGH);
-    else if (space->state == DISK_SPACE_ENOUGH || fits(space, space->ballast_bytes / 2))
+    else if (space->state == DISK_SPACE_ENOUGH ||
+             (fits(space, space->ballast_bytes / 2) && space->free_bytes >= space->wanted_bytes))
         set_state(space, DISK_SPACE_LOW); /* again after FULL only with some space to spare */
+    space->wanted_bytes = 0; /* a write that still waits is tried again before the next check */
     return space->state;
 }
 
@@ -196,5 +204,7 @@ bool disk_space_admits(struct disk_space *space, uint64_t bytes)
         drop_ballast(space);
         set_state(space, DISK_SPACE_FULL);
     }
+    if (!fits(space, bytes))
+        space->wanted_bytes = max_u64(space->wanted_bytes, bytes + DISK_SPACE_MARGIN_BYTES);
     return fits(space, bytes);
 }

@@ -19,6 +19,7 @@ struct disk_space {
     char *directory, *ballast, *trial; /* the last one is a file to try a quota */
     uint64_t low_bytes, ballast_bytes;
     uint64_t free_bytes;
+    uint64_t wanted_bytes; /* the free space needed by a write refused since the last check */
     enum disk_space_state state;
     bool has_ballast;
     uint64_t quota_tried_ms;

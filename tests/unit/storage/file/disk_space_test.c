@@ -59,6 +59,22 @@ TEST(a_full_disk_costs_the_ballast_once)
     unmount(&kit);
 }
 
+TEST(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark)
+{
+    struct kit kit = kit_make();
+    struct disk_space space = {0};
+    if (!mount_small(&kit))
+        skip();
+    disk_space_open(&space, kit.dir, MiB(1), MiB(BALLAST_MIB));
+    kit_fill_disk(kit.dir, MiB(30));
+    CHECK(!disk_space_admits(&space, MiB(24)));
+    CHECK(disk_space_check(&space) == DISK_SPACE_FULL && !space.has_ballast);
+    /* The write is not tried again. */
+    CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH && space.has_ballast);
+    disk_space_close(&space);
+    unmount(&kit);
+}
+
 static uint64_t ballast_mib_after_start(const struct kit *kit, uint64_t configured_mib)
 {
     struct disk_space space = {0};
@@ -143,4 +159,5 @@ TEST(a_start_on_a_full_disk_takes_the_ballast_and_only_under_the_lock)
 TEST_MAIN(T(low_is_told_and_ends_by_itself), T(a_full_disk_costs_the_ballast_once),
           T(an_existing_ballast_grows_to_the_configured_size_if_there_is_room),
           T(a_start_on_a_full_disk_takes_the_ballast_and_only_under_the_lock),
-          T(a_journal_on_a_full_disk_loses_nothing))
+          T(a_journal_on_a_full_disk_loses_nothing),
+          T(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark))
