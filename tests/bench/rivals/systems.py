@@ -92,11 +92,13 @@ class System:
         return ticks / os.sysconf("SC_CLK_TCK")
 
     def wait_until_idle(self):
-        """Returns when the servers have used almost no processor time, and written nothing, for a second."""
+        """Returns when the servers have hardly used the processor and the disk for a second. An idle node still
+        scrubs its files slowly."""
         def is_idle():
-            cpu, written = self.cpu_seconds(), self.written_bytes()
+            cpu, written, read = self.cpu_seconds(), self.written_bytes(), self.read_bytes()
             time.sleep(1)
-            return self.cpu_seconds() - cpu < 0.2 and self.written_bytes() - written < 1 << 16
+            return (self.cpu_seconds() - cpu < 0.2 and self.written_bytes() - written < 1 << 16
+                    and self.read_bytes() - read < 1 << 20)
         tool.wait_for("%s to be idle" % self.name, 600, is_idle)
 
     def peak_memory_bytes(self):
@@ -105,6 +107,9 @@ class System:
 
     def written_bytes(self):
         return sum_of(self.pids(), "io", "write_bytes")
+
+    def read_bytes(self):
+        return sum_of(self.pids(), "io", "read_bytes")
 
     def disk_bytes(self):
         return int(subprocess.check_output(["du", "-s", "-B1", self.base]).split()[0])
