@@ -39,7 +39,10 @@ void node_state_update(struct api *api)
         api->synced_at = state->leader_commit;
     if (api->synced_at > 0 && api->watching && state->applied_index >= api->synced_at)
         state->synced = true;
-    state->behind_ms = apply_lag_update(&api->lag, state->applied_index, state->leader_commit, now);
+    struct apply_lag_indexes indexes = {.commit = state->leader_commit,
+                                        .received = state->last_index,
+                                        .applied = state->applied_index};
+    state->behind_ms = apply_lag_update(&api->lag, indexes, now);
     update_replica(api, now);
 }
 

@@ -103,14 +103,20 @@ TEST(a_replica_that_was_removed_is_stale)
     CHECK(node_state_on_leader(&tested, 0, &message) == ERR_NONE && tested.state.is_stale);
 }
 
-/* Reports `commit` and `applied` after another 10 ms. */
-static bool is_behind_with(uint64_t commit, uint64_t applied)
+/* Reports the three indexes after another 10 ms. */
+static bool is_behind_with_log(uint64_t commit, uint64_t received, uint64_t applied)
 {
     tested.base.loop.now_ms += 10;
     tested.state.leader_commit = commit;
+    tested.state.last_index = received;
     tested.state.applied_index = applied;
     node_state_update(&tested);
     return tested.state.behind_ms > REQUEST_BEHIND_MS;
+}
+
+static bool is_behind_with(uint64_t commit, uint64_t applied)
+{
+    return is_behind_with_log(commit, commit, applied);
 }
 
 /* For 20 s, commits one entry every 10 ms and applies each of them `lag_ms` later. Returns for how
@@ -146,10 +152,24 @@ TEST(a_node_is_behind_until_it_has_applied_the_old_entries)
     CHECK(!is_behind_with(520, 500));
 }
 
+/* On a slow link, the commit index is already old when it arrives. */
+TEST(a_node_that_keeps_missing_committed_entries_is_behind)
+{
+    uint64_t commit = 0;
+    CHECK(!is_behind_with(0, 0));
+    for (uint64_t passed_ms = 0; passed_ms < 9000; passed_ms += 10) {
+        commit += 10;
+        CHECK(is_behind_with_log(commit, commit - 5, commit - 5) ==
+              (passed_ms > REQUEST_BEHIND_MS));
+    }
+    CHECK(!is_behind_with_log(commit, commit, commit - 5));
+}
+
 TEST_MAIN(T(the_hash_for_an_abort_is_read_at_the_index_of_the_feed),
           T(a_reply_has_the_history_and_the_time_of_the_feed),
           T(a_replica_whose_leader_returns_is_stale_until_it_has_caught_up),
           T(a_replica_that_was_removed_is_stale),
           T(a_node_that_always_has_recent_entries_to_apply_is_not_behind),
           T(a_node_with_a_long_lag_stays_behind_while_it_applies_entries),
-          T(a_node_is_behind_until_it_has_applied_the_old_entries))
+          T(a_node_is_behind_until_it_has_applied_the_old_entries),
+          T(a_node_that_keeps_missing_committed_entries_is_behind))
