@@ -55,7 +55,9 @@ static void create_ballast(struct disk_space *space)
     struct stat at = {0};
     (void)!stat(space->ballast, &at);
     uint64_t missing = space->ballast_bytes - min_u64(space->ballast_bytes, (uint64_t)at.st_size);
-    if (missing == 0 || space->free_bytes < enough_bytes(space) + missing)
+    /* With less to spare, the next write would release the ballast again. */
+    uint64_t spare = max_u64(enough_bytes(space), 2 * (uint64_t)DISK_SPACE_MARGIN_BYTES);
+    if (missing == 0 || space->free_bytes < spare + missing)
         return;
     int fd = open(space->ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
     int cause = fd < 0 ? errno : posix_fallocate(fd, 0, (off_t)space->ballast_bytes);

@@ -70,7 +70,27 @@ TEST(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark)
     CHECK(!disk_space_admits(&space, MiB(24)));
     CHECK(disk_space_check(&space) == DISK_SPACE_FULL && !space.has_ballast);
     /* The write is not tried again. */
+    CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH);
+    disk_space_close(&space);
+    unmount(&kit);
+}
+
+TEST(a_released_ballast_is_not_created_again_from_its_own_space)
+{
+    struct kit kit = kit_make();
+    struct disk_space space = {0};
+    if (!mount_small(&kit))
+        skip();
+    disk_space_open(&space, kit.dir, MiB(1), MiB(BALLAST_MIB));
+    kit_fill_disk(kit.dir, MiB(MARGIN_MIB + 2));
+    CHECK(disk_space_admits(&space, MiB(4)) && !space.has_ballast);
+    disk_space_check(&space);
+    CHECK(!space.has_ballast);
+    kit_free_disk(kit.dir);
     CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH && space.has_ballast);
+    kit_fill_disk(kit.dir, MiB(MARGIN_MIB - 5));
+    disk_space_check(&space);
+    CHECK(!space.has_ballast);
     disk_space_close(&space);
     unmount(&kit);
 }
@@ -160,4 +180,5 @@ TEST_MAIN(T(low_is_told_and_ends_by_itself), T(a_full_disk_costs_the_ballast_onc
           T(an_existing_ballast_grows_to_the_configured_size_if_there_is_room),
           T(a_start_on_a_full_disk_takes_the_ballast_and_only_under_the_lock),
           T(a_journal_on_a_full_disk_loses_nothing),
-          T(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark))
+          T(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark),
+          T(a_released_ballast_is_not_created_again_from_its_own_space))
