@@ -4,7 +4,7 @@
  * applied everything is no measure of its lag. Instead, the leader's commit index is sampled.
  *
  * On a slow link, that index is already old when it arrives, because it travels with the entries.
- * The lag is therefore at least the time since the node last had received all committed entries. */
+ * The lag is therefore at least the time for which committed entries have been missing here. */
 #ifndef API_APPLY_LAG_H
 #define API_APPLY_LAG_H
 

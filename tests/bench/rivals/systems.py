@@ -98,7 +98,7 @@ class System:
             cpu, written, read = self.cpu_seconds(), self.written_bytes(), self.read_bytes()
             time.sleep(1)
             return (self.cpu_seconds() - cpu < 0.2 and self.written_bytes() - written < 1 << 16
-                    and self.read_bytes() - read < 3 << 19)
+                    and self.read_bytes() - read < 1536 * 1024)
         tool.wait_for("%s to be idle" % self.name, 600, is_idle)
 
     def peak_memory_bytes(self):

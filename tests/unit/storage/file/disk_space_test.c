@@ -66,11 +66,11 @@ TEST(the_disk_stays_full_for_a_write_that_needs_more_than_the_low_mark)
     if (!mount_small(&kit))
         skip();
     disk_space_open(&space, kit.dir, MiB(1), MiB(BALLAST_MIB));
-    kit_fill_disk(kit.dir, MiB(30));
-    CHECK(!disk_space_admits(&space, MiB(24)));
+    kit_fill_disk(kit.dir, MiB(50));
+    CHECK(!disk_space_admits(&space, MiB(44)));
     CHECK(disk_space_check(&space) == DISK_SPACE_FULL && !space.has_ballast);
     /* The write is not tried again. */
-    CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH);
+    CHECK(disk_space_check(&space) == DISK_SPACE_ENOUGH && space.has_ballast);
     disk_space_close(&space);
     unmount(&kit);
 }
