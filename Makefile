@@ -86,9 +86,9 @@ $(OUT)/%.o: %.c
 # What the tests link: the folders of all programs, and the verbs of the command line.
 ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client/c client/config client/sqlite operations checkpointer gateway outbox validator
 $(OUT)/libinternal.a: $(foreach f,$(ARCHIVE_FOLDERS),$(call objects,$(f)))
-	@rm -f $@ && ar rcs $@ $^
+	@mkdir -p $(@D) && rm -f $@ && ar rcs $@ $^
 $(OUT)/libcommands.a: $(call objects,cmd/changeagent)
-	@rm -f $@ && ar rcs $@ $^
+	@mkdir -p $(@D) && rm -f $@ && ar rcs $@ $^
 
 # The console and the schema are compiled in. The assembler reads them, which ccache cannot see.
 $(OUT)/gateway/handlers/page_files.o $(OUT)/outbox/outbox_schema.o: export CCACHE_DISABLE := 1
