@@ -1,5 +1,7 @@
 #include "storage/index/segment_index.h"
 
+#include "common/clock.h"
+
 #include <assert.h>
 
 struct segment_index_list *segment_index_list_at(struct segment_index *index, uint32_t number)
@@ -51,6 +53,7 @@ void segment_index_open(struct segment_index *index, uint64_t first_id,
                         const uint8_t previous_hash[HASH_SIZE])
 {
     assert(index->hashes.size == 0);
+    random_fill(index->tags.key, sizeof index->tags.key);
     index->first_id = first_id;
     index->next_id = first_id;
     bytes_append(&index->hashes, previous_hash, HASH_SIZE);
