@@ -32,7 +32,8 @@ void reply_texts_close(struct reply_texts *texts)
 
 static struct span print_history(const struct node_state *state, struct reply_texts *texts)
 {
-    snprintf(texts->history, sizeof texts->history, "%016llx", (unsigned long long)state->history);
+    uint64_t big_endian = __builtin_bswap64(state->history);
+    hex_encode((const uint8_t *)&big_endian, sizeof big_endian, texts->history);
     bool known = state->founded && node_state_knows_history(state);
     return known ? SPAN_TEXT(texts->history) : (struct span){0};
 }

@@ -59,22 +59,6 @@ uint8_t *bytes_reserve(struct bytes *bytes, size_t more)
     return bytes->data + bytes->size;
 }
 
-void bytes_append(struct bytes *bytes, const void *data, size_t size)
-{
-    if (size == 0)
-        return;
-    uint8_t *end = bytes_reserve(bytes, size);
-    if (end == NULL)
-        return;
-    memcpy(end, data, size);
-    bytes->size += size;
-}
-
-void bytes_append_span(struct bytes *bytes, struct span span)
-{
-    bytes_append(bytes, span.data, span.size);
-}
-
 void *bytes_zeroed(size_t count, size_t size)
 {
     void *memory = calloc(count ? count : 1, size ? size : 1);

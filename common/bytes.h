@@ -91,8 +91,20 @@ void bytes_drop(struct bytes *bytes, size_t *sent);
 /* Ensures space for `more` bytes behind the present ones and lends it. NULL: only from soft bytes,
  * if memory ran out. */
 uint8_t *bytes_reserve(struct bytes *bytes, size_t more);
-void bytes_append(struct bytes *bytes, const void *data, size_t size);
-void bytes_append_span(struct bytes *bytes, struct span span);
+
+/* Inline, because most sizes are small constants, for which the compiler needs no call. */
+static inline void bytes_append(struct bytes *bytes, const void *data, size_t size)
+{
+    if (size == 0 || (bytes->capacity - bytes->size < size && bytes_reserve(bytes, size) == NULL))
+        return;
+    memcpy(bytes->data + bytes->size, data, size);
+    bytes->size += size;
+}
+
+static inline void bytes_append_span(struct bytes *bytes, struct span span)
+{
+    bytes_append(bytes, span.data, span.size);
+}
 
 static inline struct span bytes_span(const struct bytes *bytes)
 {

@@ -275,12 +275,35 @@ static const struct rules request_rules = {REQUEST_KEYS_MAX, true, true};
 
 static bool check(const struct rules *rules, struct span *rest, unsigned depth);
 
+/* Takes the next value if it is an ASCII string of up to 31 bytes, as nearly all map keys and tags
+ * are. It reads whole words, so a string at the very end is left to check(). */
+static inline bool take_short_ascii(struct span *rest)
+{
+    if (rest->size == 0 || (rest->data[0] & 0xe0) != 0xa0)
+        return false;
+    size_t size = rest->data[0] & 0x1f, whole = size & ~(size_t)7;
+    if (rest->size < 1 + whole + 8)
+        return false;
+    uint64_t bits = load_u64(rest->data + 1 + whole) & ((UINT64_C(1) << 8 * (size - whole)) - 1);
+    for (size_t at = 0; at < whole; at += 8)
+        bits |= load_u64(rest->data + 1 + at);
+    if ((bits & 0x8080808080808080u) != 0)
+        return false;
+    *rest = SPAN(rest->data + 1 + size, rest->size - 1 - size);
+    return true;
+}
+
+static inline bool check_item(const struct rules *rules, struct span *rest, unsigned depth)
+{
+    return depth <= WIRE_DEPTH_MAX && (take_short_ascii(rest) || check(rules, rest, depth));
+}
+
 /* What makes a key: its content, or, where a spelling counts, its bytes. */
 static struct span identity_of(const struct rules *rules, struct span whole)
 {
     struct wire_value value;
     struct span rest = whole;
-    if (rules->any_spelling && wire_next(&rest, &value) && value.kind == WIRE_TEXT)
+    if (rules->any_spelling && next(&rest, &value) && value.kind == WIRE_TEXT)
         return value.bytes;
     return whole;
 }
@@ -293,15 +316,25 @@ static int compare(const void *a, const void *b)
     return one->size > 0 ? memcmp(one->data, other->data, one->size) : 0;
 }
 
+/* A key is compared with the earlier ones only if one of them has a similar size and last byte. */
+static bool are_few_unique(const struct span *keys, uint64_t count)
+{
+    uint64_t seen = 0;
+    for (uint64_t i = 0; i < count; i++) {
+        size_t size = keys[i].size;
+        uint64_t bit = UINT64_C(1) << (size > 0 ? (7 * size + keys[i].data[size - 1]) % 64 : 0);
+        for (uint64_t j = 0; (seen & bit) != 0 && j < i; j++)
+            if (span_equal(keys[i], keys[j]))
+                return false;
+        seen |= bit;
+    }
+    return true;
+}
+
 static bool are_unique(struct span *keys, uint64_t count)
 {
-    if (count <= ENTRY_KEYS_MAX) {
-        for (uint64_t i = 1; i < count; i++)
-            for (uint64_t j = 0; j < i; j++)
-                if (span_equal(keys[i], keys[j]))
-                    return false;
-        return true;
-    }
+    if (count <= ENTRY_KEYS_MAX)
+        return are_few_unique(keys, count);
     qsort(keys, count, sizeof *keys, compare);
     for (uint64_t i = 1; i < count; i++)
         if (span_equal(keys[i - 1], keys[i]))
@@ -314,10 +347,10 @@ static bool read_pairs(const struct rules *rules, struct span *rest, unsigned de
 {
     for (uint64_t i = 0; i < pairs; i++) {
         struct span from = *rest;
-        if (!check(rules, rest, depth + 1))
+        if (!check_item(rules, rest, depth + 1))
             return false;
         keys[i] = identity_of(rules, SPAN(from.data, from.size - rest->size));
-        if (!check(rules, rest, depth + 1))
+        if (!check_item(rules, rest, depth + 1))
             return false;
     }
     return are_unique(keys, pairs);
@@ -339,8 +372,7 @@ static bool check_map(const struct rules *rules, struct span *rest, uint64_t pai
 static bool check(const struct rules *rules, struct span *rest, unsigned depth)
 {
     struct wire_value value;
-    if (depth > WIRE_DEPTH_MAX || !wire_next(rest, &value) ||
-        !wire_count_is_possible(&value, rest->size))
+    if (!next(rest, &value) || !wire_count_is_possible(&value, rest->size))
         return false;
     if (value.kind == WIRE_OTHER)
         return rules->takes_ext;
@@ -350,7 +382,7 @@ static bool check(const struct rules *rules, struct span *rest, unsigned depth)
         return check_map(rules, rest, value.number, depth);
     if (value.kind == WIRE_ARRAY)
         for (uint64_t i = 0; i < value.number; i++)
-            if (!check(rules, rest, depth + 1))
+            if (!check_item(rules, rest, depth + 1))
                 return false;
     return true;
 }
