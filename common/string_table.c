@@ -53,8 +53,7 @@ static void append(struct string_table *table, uint64_t hash, struct span text)
         table->capacity = table->capacity ? table->capacity * 2 : 32;
         table->entries = bytes_resize(table->entries, table->capacity, sizeof *table->entries);
     }
-    table->entries[table->count++] =
-        (struct string_table_entry){hash, table->texts.size, (uint32_t)text.size};
+    table->entries[table->count++] = (struct string_table_entry){hash, table->texts.size};
     bytes_append_span(&table->texts, text);
 }
 
@@ -97,7 +96,9 @@ uint32_t string_table_add(struct string_table *table, struct span text)
 struct span string_table_text(const struct string_table *table, uint32_t number)
 {
     assert(number < table->count);
-    return SPAN(table->texts.data + table->entries[number].at, table->entries[number].size);
+    size_t at = table->entries[number].at;
+    size_t end = number + 1 < table->count ? table->entries[number + 1].at : table->texts.size;
+    return SPAN(table->texts.data + at, end - at);
 }
 
 static int compare_strings(const void *a, const void *b, void *table)
@@ -109,5 +110,9 @@ static int compare_strings(const void *a, const void *b, void *table)
 void string_table_sort(const struct string_table *table, uint32_t *numbers, size_t count)
 {
     struct string_table copy = *table; /* qsort_r takes no pointer to const */
-    qsort_r(numbers, count, sizeof *numbers, compare_strings, &copy);
+    size_t sorted = 1;
+    while (sorted < count && compare_strings(&numbers[sorted - 1], &numbers[sorted], &copy) <= 0)
+        sorted++;
+    if (sorted < count)
+        qsort_r(numbers, count, sizeof *numbers, compare_strings, &copy);
 }

@@ -11,8 +11,7 @@ enum { STRING_TABLE_NONE = UINT32_MAX };
 
 struct string_table_entry {
     uint64_t hash; /* keyed, so that clients cannot choose strings that collide */
-    size_t at;     /* in `texts` */
-    uint32_t size;
+    size_t at;     /* in `texts`; the string ends where the next one begins */
 };
 
 /* Zeroed is empty. Set a random key before the first string. */

@@ -11,7 +11,7 @@
 #include "common/bytes.h"
 #include "common/err.h"
 
-enum { APPLY_QUEUE_COMMITTED_MAX = 64, APPLY_QUEUE_FULL_BYTES = 8 << 20 };
+enum { APPLY_QUEUE_COMMITTED_MAX = 64, APPLY_QUEUE_FULL_BYTES = 4 << 20 };
 
 struct apply_queue_committed {
     uint64_t index, term;
