@@ -56,12 +56,25 @@ static struct state_key row_of(const struct collection *collection, uint32_t num
                               SPAN(collection->rows.data + entry->at, entry->size)};
 }
 
-static enum err write_rows(const struct collection *collection, struct state_keys *keys)
+/* In this order, keys that share a page of SQLite's index are written one after the other. The
+ * caller frees the result. */
+static uint32_t *sorted_numbers(const struct collection *collection)
+{
+    uint32_t *numbers = bytes_zeroed(collection->keys.count, sizeof *numbers);
+    for (uint32_t number = 0; number < collection->keys.count; number++)
+        numbers[number] = number;
+    string_table_sort(&collection->keys, numbers, collection->keys.count);
+    return numbers;
+}
+
+static enum err write_rows(const struct collection *collection, const uint32_t *order,
+                           struct state_keys *keys)
 {
     struct span names[STATE_KEYS_BATCH];
     struct state_key rows[STATE_KEYS_BATCH];
     uint32_t count = 0;
-    for (uint32_t number = 0; number < collection->keys.count; number++) {
+    for (uint32_t rank = 0; rank < collection->keys.count; rank++) {
+        uint32_t number = order[rank];
         names[count] = string_table_text(&collection->keys, number);
         rows[count++] = row_of(collection, number);
         if (count < STATE_KEYS_BATCH)
@@ -78,13 +91,18 @@ static enum err write_rows(const struct collection *collection, struct state_key
 enum err collection_write(const struct collection *collection, struct state_keys *keys)
 {
     sqlite3_stmt *add_ref = NULL;
-    enum err err = write_rows(collection, keys);
+    uint32_t *order = sorted_numbers(collection);
+    enum err err = write_rows(collection, order, keys);
+    bytes_free(order);
     for (uint32_t number = 0; number < collection->keys.count && err == ERR_NONE; number++) {
         struct span row = row_of(collection, number).row;
         struct value_ref ref = value_ref_take(&row);
-        if (ref.index != 0)
-            err = log_values_add(keys->store, &add_ref, ref.index,
-                                 string_table_text(&collection->keys, number));
+        if (ref.index == 0)
+            continue;
+        err = log_values_add(keys->store, &add_ref, ref.index,
+                             string_table_text(&collection->keys, number));
+        if (number % YIELD_ROWS == 0)
+            worker_yield();
     }
     sqlite3_finalize(add_ref);
     return err;

@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "common/worker.h"
 #include "storage/state/state_damage.h"
 #include "storage/file/disk_space.h"
 #include "storage/state/index_rebuild.h"
@@ -134,8 +135,11 @@ static enum err add_changes(struct state_writer *writer, struct segment_set *seg
 enum err state_writer_add_effects(struct state_writer *writer, struct segment_set *segments,
                                   struct span effects)
 {
+    enum { YIELD_EFFECTS = 16 };
     struct effect effect;
-    while (effect_next(&effects, &effect)) {
+    for (uint32_t count = 1; effect_next(&effects, &effect); count++) {
+        if (count % YIELD_EFFECTS == 0)
+            worker_yield();
         bool is_new = state_buffer_add_effect(&writer->buffer, &effect);
         if (effect_has_changes(&effect))
             TRY(add_changes(writer, segments, &effect, is_new));
