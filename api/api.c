@@ -270,6 +270,16 @@ static enum err api_check(void *owner)
     return err;
 }
 
+/* Clients choose what these tables contain, and must not be able to cause collisions. */
+static void set_hash_keys(struct api *api)
+{
+    uint8_t *const keys[] = {api->pending_writes.hash_key, api->pending_aborts.hash_key,
+                             api->pending_rejections.hash_key, api->pending_reads.hash_key,
+                             api->feed.hash_key};
+    for (size_t i = 0; i < COUNT_OF(keys); i++)
+        random_fill(keys[i], HASH_KEY_SIZE);
+}
+
 static enum err api_open(void *owner)
 {
     struct api *api = owner;
@@ -280,7 +290,7 @@ static enum err api_open(void *owner)
     node_state_open(api);
     hello_open(api);
     api->write_queues.ticket = random_u64() / 2;
-    random_fill(api->pending_writes.hash_key, sizeof api->pending_writes.hash_key);
+    set_hash_keys(api);
     pending_writes_open(&api->pending_writes);
     pending_writes_open(&api->pending_aborts);
     pending_writes_open(&api->pending_rejections);

@@ -20,11 +20,9 @@ struct feed_topic {
     uint8_t name[]; /* as subscribed: `t` + tag + NUL, `a`, `h` */
 };
 
-static const uint8_t no_key[HASH_KEY_SIZE];
-
 static struct feed_topic **bucket_of(struct feed *feed, struct span name)
 {
-    return &feed->buckets[hash_keyed(no_key, name) % BUCKETS];
+    return &feed->buckets[hash_keyed(feed->hash_key, name) % BUCKETS];
 }
 
 static struct feed_topic *find(struct feed *feed, struct span name)

@@ -18,9 +18,10 @@ struct feed {
     void (*emit)(void *owner, struct span topic, struct span body);
     void *owner;
     struct feed_topic **buckets, *first;
-    uint32_t count, tags; /* all topics; those of tags */
-    bool all, progress;   /* somebody follows `a`, `h` */
-    bool live;            /* the effects that storage sends contain their changes */
+    uint8_t hash_key[HASH_KEY_SIZE]; /* may be set to a secret before the first topic is added */
+    uint32_t count, tags;            /* all topics; those of tags */
+    bool all, progress;              /* somebody follows `a`, `h` */
+    bool live;                       /* the effects that storage sends contain their changes */
     struct bytes body;
 };
 

@@ -50,7 +50,7 @@ static void copy_query(struct pending_read *pending, const struct read_query *qu
 /* The empty term is that of polls without tags. */
 static struct poll_term **bucket_of(struct pending_reads *reads, struct span term)
 {
-    return &reads->buckets[hash_short(term) % PENDING_READS_BUCKETS];
+    return &reads->buckets[hash_keyed(reads->hash_key, term) % PENDING_READS_BUCKETS];
 }
 
 static void count_key_poll(struct pending_reads *reads, const struct pending_read *pending,

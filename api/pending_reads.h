@@ -69,6 +69,7 @@ struct pending_reads {
     struct pending_read *slots[PENDING_READS_MAX];
     /* Long polls by the hashes of their terms: a change looks only at those that it may concern. */
     struct poll_term *buckets[PENDING_READS_BUCKETS];
+    uint8_t hash_key[HASH_KEY_SIZE]; /* may be set to a secret before the first poll is added */
     uint32_t key_polls[CHANGE_KEY_MAX + 1]; /* how many have a key or prefix of each size */
     uint32_t key_poll_count;
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
