@@ -20,7 +20,7 @@
  * whose values are in the log (storage/state/value_ref.h). Keys expire (ttl.h), deletions are
  * forgotten, and a condition can name a prefix.
  * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h). */
-#define SETTINGS_FEATURE_LEVEL 5
+#define SETTINGS_FEATURE_LEVEL 6
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
