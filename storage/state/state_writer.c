@@ -104,8 +104,8 @@ enum err state_writer_finish(struct state_writer *writer, struct segment_set *se
         return ERR_NONE;
     TRY(state_writer_flush(writer, segments, now_ms));
     TRY(state_writer_checkpoint(writer, now_ms));
-    (void)!store_empty_wal(&writer->state.store); /* or the next start would copy it again */
-    return ERR_NONE;
+    /* Otherwise the next start would copy the WAL again. */
+    return store_empty_wal(&writer->state.store) == ERR_IO ? ERR_IO : ERR_NONE;
 }
 
 void state_writer_close(struct state_writer *writer)
