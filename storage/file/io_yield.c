@@ -33,8 +33,12 @@ static bool flush(void)
                                  SYNC_FILE_RANGE_WAIT_BEFORE | SYNC_FILE_RANGE_WRITE |
                                      SYNC_FILE_RANGE_WAIT_AFTER);
     written.bytes = 0;
-    /* Linux reports a failed write once: fsync would not repeat what is returned here. */
-    return result == 0 || errno == ENOSYS;
+    if (result == 0 || errno == ENOSYS)
+        return true;
+    /* Linux reports a failed write once: fsync would not repeat what is returned here. Earlier
+     * writes are lost too, so this must not look like a full disk, after which callers retry. */
+    errno = EIO;
+    return false;
 }
 
 static void note(int fd, off_t at, off_t end)

@@ -159,27 +159,39 @@ static enum err open_alone(struct store *store, const char *path, const struct s
     return finish_reader(store, READER_CACHE_KIB);
 }
 
+/* After a failed sync, Linux treats the lost pages as written, whatever the cause was. SQLite does
+ * not copy them again if an earlier, partial checkpoint wrote them, so the next checkpoint would
+ * discard their only copy. The WAL must stay as it is until the file is opened again. */
 static enum err checkpoint(struct store *store, int mode)
 {
     int frames = -1, moved = -1;
     assert(store->writes);
+    if (store->checkpoint_failed)
+        return ERR_IO;
     int result = sqlite3_wal_checkpoint_v2(store->db, "main", mode, &frames, &moved);
-    if (result == SQLITE_BUSY || (result == SQLITE_OK && frames != moved))
+    if ((result & 0xff) == SQLITE_BUSY || (result == SQLITE_OK && frames != moved))
         return ERR_BUSY;
-    return store_check(store, result);
+    enum err err = store_check(store, result);
+    if (err != ERR_IO && result != SQLITE_IOERR_FSYNC)
+        return err;
+    log_error("wal_checkpoint_failed", kv_text("file", store->path));
+    store->checkpoint_failed = true;
+    (void)sqlite3_db_config(store->db, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, NULL);
+    return ERR_IO;
 }
 
 /* In place of a passive checkpoint, which copies only what no reader may need:
  * beside readers that follow each other without a pause, the WAL would never begin anew. A busy
  * handler would not do, as it waits for a lock that the next reader takes again. */
-static void restart_wal(struct store *store)
+static enum err restart_wal(struct store *store)
 {
     for (uint32_t waited_ms = 0; waited_ms < store->schema->readers_wait_ms; waited_ms++) {
-        if (sqlite3_wal_checkpoint_v2(store->db, "main", SQLITE_CHECKPOINT_RESTART, NULL, NULL) !=
-            SQLITE_BUSY)
-            break;
+        enum err err = checkpoint(store, SQLITE_CHECKPOINT_RESTART);
+        if (err != ERR_BUSY)
+            return err;
         usleep(1000);
     }
+    return ERR_BUSY;
 }
 
 /* The WAL grows to the same number of bytes, whatever the page size of the file is. */
@@ -190,11 +202,12 @@ static int on_commit(void *owner, sqlite3 *db, const char *name, int frames)
     store->wal_bytes = (uint64_t)frames * store->page_size;
     if (bytes_max == 0 || store->wal_bytes < bytes_max)
         return SQLITE_OK;
+    enum err err;
     if (store->schema->readers_wait_ms > 0)
-        restart_wal(store);
+        err = restart_wal(store);
     else
-        store_checkpoint_early(store, bytes_max);
-    return SQLITE_OK; /* the commit stands, whatever became of the checkpoint */
+        err = store_checkpoint_early(store, bytes_max);
+    return err == ERR_IO ? SQLITE_IOERR_FSYNC : SQLITE_OK; /* the result of the COMMIT */
 }
 
 static enum err commit(struct store *store, int *result)
@@ -278,6 +291,8 @@ enum err store_prepare(struct store *store, const char *sql, sqlite3_stmt **stat
 enum err store_begin(struct store *store)
 {
     assert(store->writes);
+    if (store->checkpoint_failed)
+        return ERR_IO;
     assert(!store->outcome_unknown);
     if (store->has_torn_wal)
         TRY(remove_torn_end(store));
@@ -352,12 +367,12 @@ enum err store_set_spill(struct store *store, int64_t cache_kib)
     return pragma_set_spill(store->db, cache_kib > 0);
 }
 
-void store_checkpoint_early(struct store *store, uint64_t bytes)
+enum err store_checkpoint_early(struct store *store, uint64_t bytes)
 {
     if (store->wal_bytes < bytes)
-        return;
+        return ERR_NONE;
     store->wal_bytes = 0;
-    (void)sqlite3_wal_checkpoint_v2(store->db, "main", SQLITE_CHECKPOINT_PASSIVE, NULL, NULL);
+    return checkpoint(store, SQLITE_CHECKPOINT_PASSIVE) == ERR_IO ? ERR_IO : ERR_NONE;
 }
 
 enum err store_checkpoint(struct store *store)

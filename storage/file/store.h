@@ -17,11 +17,12 @@ struct store {
     const struct schema *schema;
     char *path;
     sqlite3_stmt *begin, *commit;
-    uint32_t page_size;   /* of the file; only in the writer */
-    uint64_t wal_bytes;   /* after the last commit; 0 after store_checkpoint_early */
-    bool writes;          /* false: a reader */
-    bool outcome_unknown; /* a COMMIT failed (S5) */
-    bool has_torn_wal;    /* frames of a COMMIT that found no room are to be removed */
+    uint32_t page_size;     /* of the file; only in the writer */
+    uint64_t wal_bytes;     /* after the last commit; 0 after store_checkpoint_early */
+    bool writes;            /* false: a reader */
+    bool outcome_unknown;   /* a COMMIT failed (S5) */
+    bool checkpoint_failed; /* every later transaction and checkpoint fails with ERR_IO */
+    bool has_torn_wal;      /* frames of a COMMIT that found no room are to be removed */
 };
 
 /* Opens the one connection that writes and checkpoints. Creates the file if it does not exist, and
@@ -77,9 +78,9 @@ MUST_USE enum err store_has_table(struct store *store, const char *name, bool *f
 MUST_USE enum err store_set_spill(struct store *store, int64_t cache_kib);
 
 /* Copies as much of the WAL as the readers allow, if it has reached `bytes`. A commit does this
- * too, at the size in the schema, but then its caller has to wait. A failure is not reported, since
- * the WAL remains valid. */
-void store_checkpoint_early(struct store *store, uint64_t bytes);
+ * too, at the size in the schema, but then its caller has to wait. Returns ERR_IO if the disk
+ * failed, which the caller must treat like a failed commit. A full disk is not an error. */
+MUST_USE enum err store_checkpoint_early(struct store *store, uint64_t bytes);
 
 /* Copies the whole WAL into the database file and syncs it, which makes all commits durable. For
  * the writer only. ERR_BUSY: a reader still needs the WAL; try again later. */

@@ -379,12 +379,12 @@ enum err journal_write(struct journal *journal, struct span records, size_t *tak
 
 /* The size depends on the file's name, which is random, so that the nodes of a cluster do not all
  * pause after the same entry. */
-void journal_checkpoint(struct journal *journal)
+enum err journal_checkpoint(struct journal *journal)
 {
     enum { WAL_BYTES_MIN = 3 << 20, WAL_BYTES_SPREAD = 2 << 20 };
     struct segment *segment = journal_newest(journal);
     uint32_t spread = hash_crc32c(0, SPAN_TEXT(name_of(segment))) % WAL_BYTES_SPREAD;
-    store_checkpoint_early(&segment->store, WAL_BYTES_MIN + spread);
+    return store_checkpoint_early(&segment->store, WAL_BYTES_MIN + spread);
 }
 
 enum err journal_hand_over(struct journal *journal, uint64_t index)

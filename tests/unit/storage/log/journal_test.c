@@ -20,10 +20,10 @@ TEST(a_long_wal_is_checkpointed_after_the_write_and_not_inside_it)
     struct bench *bench = bench_make();
     struct store *store = &journal_newest(&bench->journal)->store;
     append(bench, 2, 1, MiB(1));
-    journal_checkpoint(&bench->journal);
+    CHECK(journal_checkpoint(&bench->journal) == ERR_NONE);
     append(bench, 3, 1, MiB(1));
     CHECK(disk_space_of_file(store->path, "") < MiB(1));
-    journal_checkpoint(&bench->journal);
+    CHECK(journal_checkpoint(&bench->journal) == ERR_NONE);
     CHECK(disk_space_of_file(store->path, "") > MiB(5));
     append(bench, 1, 1, 50);
     CHECK(store->wal_bytes < KiB(64)); /* the WAL has begun again */
