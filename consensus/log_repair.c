@@ -24,7 +24,7 @@ static void fill_head(const struct log_repair *repair, uint32_t slot, struct mes
 
 static void send_to_storage(struct log_repair *repair, struct span entries)
 {
-    struct message message = {.type = MESSAGE_MEND, .mend = {entries}};
+    struct message message = {.type = MESSAGE_MEND, .mend.entries = entries};
     repair->due_ms = repair->loop->now_ms + REQUEST_MS;
     link_notify(repair->state_thread, 0, &message);
 }

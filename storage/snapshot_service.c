@@ -67,6 +67,10 @@ static bool is_outdated(const struct snapshot *snapshot, const struct segment_se
 static enum err check_segments(struct snapshot_service *service)
 {
     const struct segment_set *segments = service->segments;
+    if (service->reindexed != segments->reindexed) { /* the snapshot links to the corrupt file */
+        service->reindexed = segments->reindexed;
+        TRY(snapshot_drop(&service->snapshot));
+    }
     if (service->checked == segments->changed)
         return ERR_NONE;
     service->checked = segments->changed;

@@ -17,6 +17,7 @@ struct snapshot_service {
     struct snapshot snapshot;
     struct snapshot_receive incoming;
     uint64_t installing; /* generation that the journal thread was asked to install; 0: none */
+    uint64_t reindexed;  /* segments->reindexed at the last request */
     uint64_t checked;    /* segments->changed when the snapshot was last compared with it */
     struct bytes slice;
 };

@@ -28,3 +28,21 @@ enum err effect_changes_end(const struct effect_changes *changes)
                  changes->links.size == 0;
     return ended && !changes->broken ? ERR_NONE : ERR_CORRUPT;
 }
+
+bool effect_changes_is_body(const struct entry *entry)
+{
+    static const struct change_limits any = {
+        .change_bytes_max = UINT32_MAX,
+        .body_bytes_max = UINT32_MAX,
+        .tags_max = CHANGE_TAGS_MAX,
+        .tag_bytes_max = UINT32_MAX,
+        .changes_max = CHANGES_MAX,
+        .conditional = true,
+        .inherited = true,
+        .feature_level = UINT64_MAX,
+    };
+    enum change_form form = entry->kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT;
+    uint32_t count;
+    return entry_is_write(entry->kind) &&
+           change_body_check(entry->body, form, &any, &count, NULL) == ERR_NONE && count > 0;
+}

@@ -7,6 +7,7 @@
 
 #include "protocol/log/change.h"
 #include "protocol/log/effect.h"
+#include "protocol/log/entry.h"
 
 struct effect_changes {
     uint64_t id, ts;         /* of the present change */
@@ -26,5 +27,9 @@ bool effect_changes_next(struct effect_changes *changes);
 
 /* To be called after the last change. ERR_CORRUPT: ids, links and body differ in number. */
 MUST_USE enum err effect_changes_end(const struct effect_changes *changes);
+
+/* Returns true if the entry is a write whose body is valid under some settings and feature level.
+ */
+bool effect_changes_is_body(const struct entry *entry);
 
 #endif

@@ -3,6 +3,7 @@
 #include "common/log.h"
 #include "common/worker.h"
 #include "storage/file/columns.h"
+#include "storage/file/pragma.h"
 #include "storage/file/store.h"
 #include "storage/index/bloom.h"
 #include "storage/index/segment_index.h"
@@ -361,6 +362,14 @@ static enum err read_summary(struct store *store, struct index_summary *summary)
                                  &summary->times_damaged);
 }
 
+/* The version has no checksum. One that differs from ours in a single bit counts as corrupt. */
+static bool has_flipped_version(struct store *store)
+{
+    char text[32];
+    return pragma_query(store->db, "PRAGMA user_version", text, sizeof text) == ERR_NONE &&
+           __builtin_popcountl(strtoul(text, NULL, 10) ^ schema.version) == 1;
+}
+
 /* ---- public ---------------------------------------------------------------------------------- */
 
 void index_summary_close(struct index_summary *summary)
@@ -401,7 +410,8 @@ enum err index_file_open(const char *segment_path, struct store *store)
     TRY(index_path(segment_path, ".index", path));
     if (access(path, F_OK) != 0)
         return ERR_NOT_FOUND;
-    return store_open_sealed(store, path, &schema);
+    enum err err = store_open_sealed(store, path, &schema);
+    return err == ERR_VERSION && has_flipped_version(store) ? ERR_CORRUPT : err;
 }
 
 enum err index_summary_read(const char *segment_path, struct index_summary *summary)

@@ -68,7 +68,7 @@ static inline bool index_file_has_corrupt_keys(const struct index_summary *summa
     return summary->keys.is_corrupt || (summary->keys.exists && index->lacks_keys);
 }
 
-/* Removes the .index file durably, because it is damaged or its segment is removed. ERR_IO. */
+/* Removes the .index file durably. ERR_IO. */
 MUST_USE enum err index_file_remove(const char *segment_path);
 
 #endif

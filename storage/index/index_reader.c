@@ -324,33 +324,33 @@ static enum err load_keys(struct index_reader *reader, struct segment_index *ind
     return ERR_NONE;
 }
 
-enum err index_reader_load(struct index_reader *reader, struct segment_index *index)
+enum err index_reader_load_runs(struct index_reader *reader, struct segment_index *index)
 {
-    struct bytes runs = {0};
-    bool damaged;
-    index->first_id = reader->first_id;
-    index->next_id = reader->next_id;
-    enum err err =
-        read_all_blocks(reader, "SELECT first, content, crc FROM runs ORDER BY first", &runs);
-    if (err == ERR_NONE)
-        err = read_all_blocks(reader, "SELECT first, content, crc FROM hashes ORDER BY first",
-                              &index->hashes);
-    if (err == ERR_NONE)
-        err = index_file_read_times(&reader->store, index->next_id - index->first_id, &index->times,
-                                    &damaged);
+    SCOPED(bytes) runs = {0};
+    TRY(read_all_blocks(reader, "SELECT first, content, crc FROM runs ORDER BY first", &runs));
     index->run_count = index->run_capacity = (uint32_t)(runs.size / sizeof *index->runs);
     index->runs = bytes_resize(NULL, index->run_count + 1, sizeof *index->runs);
     if (runs.size > 0)
         memcpy(index->runs, runs.data, index->run_count * sizeof *index->runs);
-    bytes_close(&runs);
+    return (index->run_count > 0) == (reader->next_id > reader->first_id) ? ERR_NONE : ERR_CORRUPT;
+}
+
+enum err index_reader_load(struct index_reader *reader, struct segment_index *index)
+{
+    bool damaged;
+    index->first_id = reader->first_id;
+    index->next_id = reader->next_id;
+    TRY(index_reader_load_runs(reader, index));
+    TRY(read_all_blocks(reader, "SELECT first, content, crc FROM hashes ORDER BY first",
+                        &index->hashes));
+    enum err err = index_file_read_times(&reader->store, index->next_id - index->first_id,
+                                         &index->times, &damaged);
     for (uint64_t rank = 0; err == ERR_NONE && rank < reader->tag_count; rank++)
         err = load_tag(reader, rank, index);
     TRY(err);
     TRY(load_keys(reader, index));
     uint64_t hashes = index->next_id - index->first_id + 1;
-    bool is_intact = index->hashes.size == hashes * HASH_SIZE &&
-                     (index->run_count > 0) == (index->next_id > index->first_id);
-    return is_intact ? ERR_NONE : ERR_CORRUPT;
+    return index->hashes.size == hashes * HASH_SIZE ? ERR_NONE : ERR_CORRUPT;
 }
 
 enum err index_file_load(const char *segment_path, struct segment_index *index)

@@ -62,6 +62,9 @@ MUST_USE enum err index_reader_prefix_is_used(struct index_reader *reader, struc
 MUST_USE enum err index_reader_tag_at(struct index_reader *reader, uint64_t rank,
                                       struct bytes *offsets);
 
+/* Reads only the runs into an empty index. Returns ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err index_reader_load_runs(struct index_reader *reader, struct segment_index *index);
+
 /* Reads the whole file into an empty index, and so checks all of it. ERR_CORRUPT. */
 MUST_USE enum err index_reader_load(struct index_reader *reader, struct segment_index *index);
 

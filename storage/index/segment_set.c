@@ -67,12 +67,12 @@ static enum err open_summary(struct segment_handle *handle, const struct recover
         return ERR_NONE;
     }
     index_summary_close(&handle->summary);
-    /* The index can always be built from the segment, so a damaged one, or one of an old version,
-     * is dropped. */
-    if (err != ERR_NONE && err != ERR_NOT_FOUND && err != ERR_CORRUPT && err != ERR_GAP)
+    /* The file helps to rebuild the index, and stays until the sealer replaces it. A corrupt name
+     * in its schema shows as ERR_IO. */
+    if (err == ERR_VERSION || err == ERR_NOMEM)
         return err;
     log_warn("index_dropped", kv_text("segment", handle->path), kv_err(err));
-    return index_file_remove(handle->path);
+    return ERR_NONE;
 }
 
 /* Of the segments with an open reader (or .index file), the one that was used longest ago; NULL if
@@ -395,6 +395,12 @@ void segment_set_mark_indexed(struct segment_handle *handle)
 {
     handle->indexed = true;
     free_index(&handle->index);
+}
+
+void segment_set_drop_memory_indexes(struct segment_set *segments)
+{
+    for (uint32_t slot = 0; slot < segments->count; slot++)
+        free_index(&segments->handles[slot]->index);
 }
 
 struct segment_index *segment_set_memory_index(struct segment_set *segments,

@@ -24,6 +24,8 @@ struct segment_handle {
     uint64_t first, last;         /* log indexes; last is UINT64_MAX in the newest segment */
     bool sealed;                  /* the file has left WAL mode */
     bool damaged;                 /* the file differs from what was sealed; see segment_repair.h */
+    bool index_damaged;           /* the .index file is corrupt, and is to be rebuilt */
+    bool runs_saved;              /* saved_runs.h was checked for it since its last scrub */
     bool indexed;                 /* it has an .index file, and `summary` is read from it */
     uint64_t bytes;               /* size on disk, once it is final and known; else 0 */
     struct index_summary summary; /* if indexed */
@@ -44,11 +46,12 @@ struct segment_set {
     uint8_t last_hash[HASH_SIZE]; /* change hash at last_id */
     uint8_t cut_hash[HASH_SIZE];  /* change hash at first_id - 1 */
     uint64_t lru_clock;
-    uint64_t dropped; /* counter: segments that were removed */
-    uint64_t changed; /* counter: segments that were found damaged or were replaced */
+    uint64_t dropped;   /* counter: segments that were removed */
+    uint64_t changed;   /* counter: segments that were found damaged or were replaced */
+    uint64_t reindexed; /* counter: corrupt .index files that were replaced */
 };
 
-/* Takes the segments that recovery found. A damaged .index file is removed; the sealer writes a new
+/* Takes the segments that recovery found. A damaged .index file is ignored; the sealer writes a new
  * one. ERR_VERSION, ERR_IO. */
 MUST_USE enum err segment_set_open(struct segment_set *segments, const struct recovered *found);
 void segment_set_close(struct segment_set *segments);
@@ -145,6 +148,9 @@ void segment_set_release(struct segment_handle *handle);
 
 /* Takes the writing connection of a segment from the journal. False: there is no such segment. */
 bool segment_set_take_writer(struct segment_set *segments, struct segment *segment);
+
+/* Frees the indexes in memory, so that a rebuild can start again. */
+void segment_set_drop_memory_indexes(struct segment_set *segments);
 
 /* Lends the index in memory of a segment that has no .index file; creates it where missing. */
 struct segment_index *segment_set_memory_index(struct segment_set *segments,

@@ -46,8 +46,8 @@ static enum err rewrite_index(struct segment_handle *handle)
     return err == ERR_NOSPACE ? ERR_NONE : err;
 }
 
-/* A sealed segment is repaired while it is read. The other kinds of damage are repaired by the next
- * start: it rebuilds an index, or the state; a log that is damaged where it is still written is cut
+/* A sealed segment and its index are repaired while the node runs. For other damage, the next
+ * start rebuilds the state; a log that is damaged where it is still written is cut
  * before the damage, and the node gets another incarnation (I18). */
 static enum err handle_damage(enum scrub_damage damage, struct segment_set *segments,
                               struct segment_handle *handle, struct state_writer *writer)
@@ -59,14 +59,15 @@ static enum err handle_damage(enum scrub_damage damage, struct segment_set *segm
         segments->changed++;
         return ERR_NONE;
     case SCRUB_INDEX_DAMAGED:
-        log_error("index_damaged", kv_text("path", handle->path));
-        TRY(index_file_remove(handle->path)); /* its segment was just found intact */
-        return ERR_IO;
+        handle->index_damaged = true;
+        return ERR_NONE;
     case SCRUB_TIMES_DAMAGED:
         log_error("index_times_damaged", kv_text("path", handle->path));
+        segments->reindexed++;
         return rewrite_index(handle);
     case SCRUB_KEYS_DAMAGED:
         log_error("index_keys_damaged", kv_text("path", handle->path));
+        segments->reindexed++;
         return rewrite_index(handle);
     case SCRUB_LOG_DAMAGED:
         log_error("log_damaged", kv_text("path", handle->path), kv_u64("first", handle->first));
@@ -138,7 +139,10 @@ static enum err shrink(struct maintenance *maintenance, struct state_writer *wri
 enum err maintenance_work(struct maintenance *maintenance, struct segment_set *segments,
                           struct state_writer *writer, uint64_t now_ms, bool *worked)
 {
+    struct segment_handle *handle = index_repair_next(&maintenance->indexes, segments, now_ms);
     *worked = true;
+    if (handle != NULL)
+        return index_repair_step(&maintenance->indexes, segments, handle, &writer->state);
     if (trimmed_tags_due(&writer->trimmed, segments))
         return state_writer_record_trim(writer, segments);
     if (segment_purge_due(&maintenance->purge, segments, writer, now_ms))

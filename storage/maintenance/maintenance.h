@@ -6,6 +6,7 @@
 #ifndef STORAGE_MAINTENANCE_MAINTENANCE_H
 #define STORAGE_MAINTENANCE_MAINTENANCE_H
 
+#include "storage/maintenance/index_repair.h"
 #include "storage/maintenance/key_reindex.h"
 #include "storage/maintenance/scrub.h"
 #include "storage/maintenance/sealer.h"
@@ -40,6 +41,7 @@ struct maintenance {
     struct sealer sealer;
     struct scrub scrub;
     struct segment_repair repair;
+    struct index_repair indexes;
     struct segment_purge purge;
     struct key_reindex reindex;
     uint64_t removed_id; /* the rows of deletions up to this id are removed */

@@ -65,10 +65,10 @@ static enum err check_index(const struct segment_handle *handle, enum scrub_dama
         err = index_summary_read(handle->path, &summary);
     bool has_corrupt_keys = index_file_has_corrupt_keys(&summary, &index);
     segment_index_close(&index);
-    if (err == ERR_CORRUPT || err == ERR_NOT_FOUND)
-        *damage = SCRUB_INDEX_DAMAGED;
-    else if (err != ERR_NONE)
+    if (err == ERR_NOMEM)
         return err;
+    if (err != ERR_NONE) /* a corrupt header or schema can cause any error */
+        *damage = SCRUB_INDEX_DAMAGED;
     else if (summary.times_damaged)
         *damage = SCRUB_TIMES_DAMAGED;
     else if (has_corrupt_keys)
@@ -88,6 +88,7 @@ static enum err check_file(struct scrub *scrub, struct segment_handle *handle,
         *damage = SCRUB_SEGMENT_DAMAGED;
     else
         TRY(check_index(handle, damage));
+    handle->runs_saved = false;
     leave_segment(scrub, handle);
     return ERR_NONE;
 }

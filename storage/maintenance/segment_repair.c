@@ -252,31 +252,15 @@ static enum err replace_file(struct segment_repair *repair, struct segment_handl
     return rename(repair->copy_path, handle->path) == 0 ? ERR_NONE : ERR_IO;
 }
 
-/* The index is damaged as well: the next start rebuilds it from the segment, which is intact now.
- */
-static enum err drop_index(struct segment_handle *handle)
-{
-    log_error("index_damaged", kv_text("path", handle->path));
-    TRY(index_file_remove(handle->path)); /* it syncs the directory */
-    return ERR_IO;
-}
-
 static enum err replace(struct segment_repair *repair, struct segment_handle *handle)
 {
-    struct segment_index index = {0};
-    enum err loaded = index_file_load(handle->path, &index), err = loaded;
-    bool lost = loaded == ERR_CORRUPT || loaded == ERR_NOT_FOUND;
-    if (loaded == ERR_NONE || lost)
-        err = replace_file(repair, handle);
-    if (err == ERR_NONE && lost)
-        err = drop_index(handle);
-    if (err == ERR_NONE) {
-        handle->summary.file = repair->summary.file;
-        bytes_clear(&handle->summary.bloom);
-        err = index_file_write(handle->path, &index, &handle->summary); /* syncs the directory */
-    }
-    segment_index_close(&index);
-    return err;
+    SCOPED(segment_index) index = {0};
+    TRY(replace_file(repair, handle));
+    handle->summary.file = repair->summary.file;
+    handle->index_damaged = index_file_load(handle->path, &index) != ERR_NONE;
+    if (handle->index_damaged)
+        return ERR_NONE;
+    return index_file_write(handle->path, &index, &handle->summary); /* syncs the directory */
 }
 
 static enum err finish(struct segment_repair *repair, struct segment_set *segments,

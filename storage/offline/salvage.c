@@ -9,7 +9,7 @@
 #include "storage/offline/salvage_dump.h"
 #include "storage/offline/salvage_file.h"
 #include "storage/offline/salvage_records.h"
-#include "storage/offline/salvage_scan.h"
+#include "storage/log/salvage_scan.h"
 
 #include <dirent.h>
 #include <errno.h>

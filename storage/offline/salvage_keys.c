@@ -1,7 +1,7 @@
 #include "storage/offline/salvage_keys.h"
 
 #include "protocol/log/change.h"
-#include "storage/offline/salvage_scan.h"
+#include "storage/log/salvage_scan.h"
 #include "storage/state/state_keys.h"
 #include "storage/state/value_ref.h"
 

@@ -90,7 +90,7 @@ static void take_effects(struct verify *verify, uint64_t index)
 /* Computes the state again, to compare it with state.db and the indexes. */
 static void apply_record(struct verify *verify, const char *file, struct span record)
 {
-    struct apply_source source = {find_outcome, verify, NULL, NULL};
+    struct apply_source source = {.outcome = find_outcome, .owner = verify};
     struct entry entry;
     bytes_clear(&verify->effects);
     enum err err = entry_decode(record, &entry);

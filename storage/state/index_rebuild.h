@@ -1,7 +1,8 @@
-/* index_rebuild.h - rebuilds the indexes in memory when a node starts.
+/* index_rebuild.h - rebuilds indexes from the log.
  *
- * It reads the segments without an .index file up to the applied index. state.db says which entries
- * took effect, the log has their changes, and the hash chain shows that both agree. */
+ * The log has the changes, but does not say which entries took effect. That is known from the
+ * outcomes, from saved_runs.h, or from the corrupt file (index_remains.h). As a last resort, it is
+ * guessed. In each case the hash chain proves the result. */
 #ifndef STORAGE_STATE_INDEX_REBUILD_H
 #define STORAGE_STATE_INDEX_REBUILD_H
 
@@ -9,10 +10,15 @@
 #include "storage/state/past_values.h"
 #include "storage/state/state.h"
 
-/* `at` is the mark of `state`. `base` may be NULL; then trimmed changes are left out.
+/* Builds the indexes of all segments without a usable .index file, in memory, when a node starts.
+ * `at` is the mark of `state`. `base` may be NULL; then trimmed changes are left out.
  * ERR_CORRUPT: state.db and the log disagree; the state has to be rebuilt from entry 1.
  * ERR_IO:      the disk refused. */
 MUST_USE enum err index_rebuild(struct segment_set *segments, struct state *state,
                                 const struct apply_mark *at, const struct past_base *base);
+
+/* Replaces the corrupt .index file of an intact segment, whose summary is in memory. Returns
+ * ERR_CORRUPT if it cannot be rebuilt, ERR_NOSPACE or ERR_IO; the old file then stays. */
+MUST_USE enum err index_rebuild_file(struct segment_handle *handle, struct state *state);
 
 #endif

@@ -30,7 +30,7 @@ static inline enum err kit_on_repair_at(void *owner, uint32_t neighbour,
 /* Gives the state thread records (or none), and takes what it wants. */
 static inline void send_entries(struct kit_threads *threads, struct span entries)
 {
-    struct message message = {.type = MESSAGE_MEND, .mend = {entries}};
+    struct message message = {.type = MESSAGE_MEND, .mend.entries = entries};
     uint64_t before = repair_replies;
     CHECK(link_send(&threads->to_state, 0, &message) == ERR_NONE);
     KIT_WAIT(threads, repair_replies > before);

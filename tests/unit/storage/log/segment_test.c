@@ -1,7 +1,7 @@
 /* segment_test.c - one file of the log. */
 #include "storage/file/pragma.h"
 #include "storage/log/segment.h"
-#include "storage/offline/salvage_scan.h"
+#include "storage/log/salvage_scan.h"
 #include "tests/kit/storage_kit.h"
 
 static struct segment *make(struct kit *kit, uint32_t rows)

@@ -1,4 +1,4 @@
-#include "storage/offline/salvage_scan.h"
+#include "storage/log/salvage_scan.h"
 
 #include "protocol/log/entry.h"
 #include "storage/log/segment.h"

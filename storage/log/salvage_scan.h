@@ -3,8 +3,8 @@
  *
  * A log record has a checksum, so only intact ones are reported. How they are put together is in
  * salvage.h. */
-#ifndef STORAGE_OFFLINE_SALVAGE_SCAN_H
-#define STORAGE_OFFLINE_SALVAGE_SCAN_H
+#ifndef STORAGE_LOG_SALVAGE_SCAN_H
+#define STORAGE_LOG_SALVAGE_SCAN_H
 
 #include "common/bytes.h"
 
@@ -25,7 +25,8 @@ void salvage_scan_pages(struct span file, struct span wal, salvage_scan_on_recor
  * is put together in another way. `in_place`: as above. */
 typedef bool salvage_scan_on_row(void *owner, struct span payload, bool in_place);
 
-/* Finds every row in the pages of state.db and its -wal, also older versions. */
+/* Finds every row in the pages of an .index file, or of state.db and its -wal, also older versions.
+ */
 void salvage_scan_rows(struct span file, struct span wal, salvage_scan_on_row *each, void *owner);
 
 /* A value in a row: a number that is not negative, or bytes. */

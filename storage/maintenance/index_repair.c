@@ -1,0 +1,69 @@
+#include "storage/maintenance/index_repair.h"
+
+#include "common/clock.h"
+#include "common/log.h"
+#include "storage/file/disk_space.h"
+#include "storage/state/index_rebuild.h"
+#include "storage/state/saved_runs.h"
+
+/* Reads wait during a step, so it is followed by a pause that is this many times as long. */
+enum { PAUSE_FACTOR = 4 };
+
+static enum err rebuild(struct segment_set *segments, struct segment_handle *handle,
+                        struct state *state)
+{
+    log_error("index_damaged", kv_text("path", handle->path));
+    handle->index_damaged = false;
+    enum err err = index_rebuild_file(handle, state);
+    if (err != ERR_NONE) {
+        log_error("index_not_repaired", kv_text("path", handle->path), kv_err(err));
+        return err;
+    }
+    log_info("index_repaired", kv_text("path", handle->path));
+    handle->runs_saved = false;
+    segments->reindexed++;
+    return ERR_NONE;
+}
+
+static enum err save_runs(const struct segment_set *segments, struct segment_handle *handle,
+                          struct store *store)
+{
+    SCOPED(index_reader) reader = {0};
+    SCOPED(segment_index) index = {0};
+    uint64_t last;
+    handle->runs_saved = true;
+    enum err err = saved_runs_read(store, handle->first, &last, NULL);
+    if (err != ERR_NOT_FOUND)
+        return err;
+    if (!disk_space_is_free(store->path, DISK_SPACE_MARGIN_BYTES))
+        return ERR_NOSPACE;
+    if (index_reader_open(&reader, handle->path, &handle->summary) != ERR_NONE ||
+        index_reader_load_runs(&reader, &index) != ERR_NONE) {
+        handle->index_damaged = true;
+        return ERR_NONE;
+    }
+    return saved_runs_write(store, handle->first, handle->last, &index,
+                            segments->handles[0]->first);
+}
+
+struct segment_handle *index_repair_next(const struct index_repair *repair,
+                                         const struct segment_set *segments, uint64_t now_ms)
+{
+    for (uint32_t slot = 0; slot < segments->count && now_ms >= repair->not_before_ms; slot++) {
+        struct segment_handle *handle = segments->handles[slot];
+        if (handle->index_damaged ? !handle->damaged : handle->indexed && !handle->runs_saved)
+            return handle;
+    }
+    return NULL;
+}
+
+enum err index_repair_step(struct index_repair *repair, struct segment_set *segments,
+                           struct segment_handle *handle, struct state *state)
+{
+    uint64_t begin_ms = clock_now_ms();
+    enum err err = handle->index_damaged ? rebuild(segments, handle, state)
+                                         : save_runs(segments, handle, &state->store);
+    uint64_t end_ms = clock_now_ms();
+    repair->not_before_ms = end_ms + PAUSE_FACTOR * (end_ms - begin_ms);
+    return err == ERR_CORRUPT || err == ERR_NOSPACE ? ERR_NONE : err;
+}

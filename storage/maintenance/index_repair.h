@@ -1,0 +1,22 @@
+/* index_repair.h - rebuilds corrupt .index files while the node runs, and saves the runs of intact
+ * ones in state.db, so that even a file that is lost completely can be rebuilt. */
+#ifndef STORAGE_MAINTENANCE_INDEX_REPAIR_H
+#define STORAGE_MAINTENANCE_INDEX_REPAIR_H
+
+#include "storage/index/segment_set.h"
+#include "storage/state/state.h"
+
+struct index_repair {
+    uint64_t not_before_ms;
+};
+
+/* Returns the segment that needs a step now, or NULL. */
+struct segment_handle *index_repair_next(const struct index_repair *repair,
+                                         const struct segment_set *segments, uint64_t now_ms);
+
+/* What fails because of corruption or a full disk is tried again after the next scrub of the
+ * segment. Returns ERR_IO if the disk failed. */
+MUST_USE enum err index_repair_step(struct index_repair *repair, struct segment_set *segments,
+                                    struct segment_handle *handle, struct state *state);
+
+#endif

@@ -1,0 +1,23 @@
+/* saved_runs.h - a copy in state.db of the runs of each .index file.
+ *
+ * The runs say which log entries took effect, and with which ids. They are the only part of an
+ * index that the segment cannot supply once its outcomes have expired. The SQL table `saved_runs`
+ * has one row for each segment. Apply does not read it, and earlier releases ignore it. */
+#ifndef STORAGE_STATE_SAVED_RUNS_H
+#define STORAGE_STATE_SAVED_RUNS_H
+
+#include "storage/file/store.h"
+#include "storage/index/segment_index.h"
+
+/* Stores the runs of the segment with the log entries first..last, and removes the rows before log
+ * index `oldest`, in a transaction of its own. Returns the errors of store.h. */
+MUST_USE enum err saved_runs_write(struct store *store, uint64_t first, uint64_t last,
+                                   const struct segment_index *index, uint64_t oldest);
+
+/* Finds the segment that contains a log index. Sets *last to its last entry, and appends each
+ * struct segment_index_run to `runs` unless that is NULL. Returns ERR_NOT_FOUND if the row is
+ * missing or corrupt, or ERR_IO. */
+MUST_USE enum err saved_runs_read(struct store *store, uint64_t index, uint64_t *last,
+                                  struct bytes *runs);
+
+#endif
