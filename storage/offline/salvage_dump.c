@@ -64,7 +64,8 @@ static uint64_t write_kept(struct salvage_dump *dump, uint64_t after, uint64_t b
         struct change change;
         if (change_row_decode(row, &position.id, &position.ts, &position.hash, &change) !=
                 ERR_NONE ||
-            was_without_id(dump, position.ts))
+            was_without_id(dump, position.ts) ||
+            salvage_ids_is_forgotten(dump->ids, change.key, position.id))
             continue;
         write_change(dump, &position, &change);
         count++;
@@ -232,26 +233,15 @@ static void write_without_id(struct salvage_dump *dump, uint64_t ts, const struc
 /* Writes the changes of an entry that apply cannot take. */
 static void write_entry(struct salvage_dump *dump, const struct entry *entry)
 {
-    enum change_form format = entry->kind == ENTRY_IMPORT ? CHANGE_IMPORT : CHANGE_PUT;
-    const struct change_limits any = {
-        .change_bytes_max = UINT32_MAX,
-        .body_bytes_max = UINT32_MAX,
-        .tags_max = CHANGE_TAGS_MAX,
-        .tag_bytes_max = UINT32_MAX,
-        .changes_max = CHANGES_MAX,
-        .conditional = true,
-        .inherited = true,
-    };
     struct change_walk walk;
     struct change change;
-    uint64_t id = 0;
-    uint32_t count;
+    uint64_t id = last_id(dump) + 1;
     enum salvage_id_result result = salvage_ids_find(dump->ids, entry->index, &id);
-    bool is_body = change_body_check(entry->body, format, &any, &count, NULL) == ERR_NONE;
+    bool is_body = effect_changes_is_body(entry);
     bool is_late = entry->deadline != 0 && entry->ts > entry->deadline;
-    bool is_stale = result == SALVAGE_ID_UNKNOWN &&
-                    change_body_terms(entry->body).inherit.size > 0 &&
-                    salvage_ids_lacks_outcome(dump->ids, entry);
+    bool is_stale = result == SALVAGE_ID_UNKNOWN && salvage_ids_lacks_outcome(dump->ids, entry) &&
+                    (change_body_terms(entry->body).inherit.size > 0 ||
+                     salvage_ids_has_intact_state(dump->ids));
     /* An entry with ids took effect even if its txid was seen: the earlier copy was stale. */
     if (!is_body || is_late || is_stale || result == SALVAGE_ID_NO_EFFECT ||
         (is_duplicate(dump, entry) && result != SALVAGE_ID_FOUND)) {
@@ -260,6 +250,8 @@ static void write_entry(struct salvage_dump *dump, const struct entry *entry)
     }
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change)) {
+        change.writer = change_writer(entry->writer);
+        change.unchecked = (entry->flags & ENTRY_UNCHECKED) != 0;
         if (result == SALVAGE_ID_FOUND)
             write_by_ids(dump, id++, change_ts(&change, entry->ts), &change);
         else

@@ -1,6 +1,8 @@
 #include "storage/offline/salvage_ids.h"
 
 #include "common/text.h"
+#include "storage/state/saved_runs.h"
+#include "storage/state/state_check.h"
 
 #include <stdio.h>
 #include <unistd.h>
@@ -12,6 +14,12 @@ static void drop_index(struct salvage_ids *ids)
     ids->loaded = 0;
 }
 
+static void add_remains(struct salvage_ids *ids, const char *segment_path)
+{
+    if (index_remains_read(&ids->remains, segment_path) == ERR_NONE)
+        bytes_close(&ids->remains.hashes); /* only the runs are used */
+}
+
 void salvage_ids_close(struct salvage_ids *ids)
 {
     drop_index(ids);
@@ -20,6 +28,8 @@ void salvage_ids_close(struct salvage_ids *ids)
         index_summary_close(&ids->indexes[i].summary);
     }
     bytes_free(ids->indexes);
+    index_remains_close(&ids->remains);
+    index_remains_close(&ids->saved);
     state_close(&ids->state);
     bytes_free(ids->home);
     *ids = (struct salvage_ids){0};
@@ -30,27 +40,28 @@ void salvage_ids_add_index(struct salvage_ids *ids, const char *segment_path)
     struct index_summary summary = {0};
     if (index_summary_read(segment_path, &summary) != ERR_NONE) {
         index_summary_close(&summary);
+        add_remains(ids, segment_path);
         return;
     }
     ids->indexes = bytes_resize(ids->indexes, ids->count + 1, sizeof *ids->indexes);
-    ids->indexes[ids->count++] = (struct salvage_index){string_copy(segment_path), summary};
+    ids->indexes[ids->count++] = (struct salvage_index){string_copy(segment_path), summary, false};
 }
 
 void salvage_ids_add_state(struct salvage_ids *ids, const char *home)
 {
-    struct state state = {0};
     struct apply_mark mark;
+    struct past_values past = {0};
     char path[4096];
     snprintf(path, sizeof path, "%s/state.db", home);
-    bool fine = access(path, F_OK) == 0 && state_open_reader(&state, path) == ERR_NONE &&
-                state_read_mark(&state, &mark) == ERR_NONE && mark.index > ids->mark.index;
-    if (!fine) {
-        state_close(&state);
+    if (state_file_mark(path, &mark) != ERR_NONE || mark.index <= ids->mark.index)
         return;
-    }
     state_close(&ids->state);
     bytes_free(ids->home);
-    ids->state = state;
+    ids->home = NULL;
+    if (state_open_reader(&ids->state, path) != ERR_NONE)
+        return;
+    if (past_values_open(&past, &ids->state.tables) == ERR_NONE)
+        ids->base = past.base;
     ids->mark = mark;
     ids->home = string_copy(home);
 }
@@ -66,6 +77,8 @@ static enum err load_index(const struct salvage_index *file, struct segment_inde
 
 static bool load(struct salvage_ids *ids, uint32_t slot)
 {
+    if (ids->indexes[slot].is_corrupt)
+        return false;
     if (ids->loaded == slot + 1)
         return true;
     drop_index(ids);
@@ -73,8 +86,8 @@ static bool load(struct salvage_ids *ids, uint32_t slot)
     if (load_index(&ids->indexes[slot], &ids->index) == ERR_NONE)
         return true;
     drop_index(ids);
-    ids->indexes[slot].summary.last_index = 0; /* all but the summary is damaged: never try again */
-    ids->indexes[slot].summary.next_id = ids->indexes[slot].summary.first_id;
+    add_remains(ids, ids->indexes[slot].path);
+    ids->indexes[slot].is_corrupt = true;
     return false;
 }
 
@@ -95,6 +108,29 @@ static enum salvage_id_result find_run(const struct segment_index *index, uint64
     return SALVAGE_ID_FOUND;
 }
 
+static bool load_saved(struct salvage_ids *ids, uint64_t log_index)
+{
+    if (ids->saved_first <= log_index && log_index <= ids->saved_last)
+        return true;
+    index_remains_close(&ids->saved);
+    ids->saved_first = log_index;
+    ids->saved_last = 0;
+    return ids->home != NULL && saved_runs_read(&ids->state.store, log_index, &ids->saved_last,
+                                                &ids->saved.runs) == ERR_NONE;
+}
+
+/* For an entry that has neither an intact index nor an outcome. *id is the next id of the dump. */
+static enum salvage_id_result find_old(struct salvage_ids *ids, uint64_t log_index, uint64_t *id)
+{
+    bool is_saved = load_saved(ids, log_index);
+    struct segment_index_run run =
+        index_remains_next_run(is_saved ? &ids->saved : &ids->remains, log_index);
+    if (run.index != log_index)
+        return is_saved || run.id == *id ? SALVAGE_ID_NO_EFFECT : SALVAGE_ID_UNKNOWN;
+    *id = run.id;
+    return SALVAGE_ID_FOUND;
+}
+
 enum salvage_id_result salvage_ids_find(struct salvage_ids *ids, uint64_t log_index, uint64_t *id)
 {
     struct outcome outcome;
@@ -106,7 +142,7 @@ enum salvage_id_result salvage_ids_find(struct salvage_ids *ids, uint64_t log_in
     }
     if (ids->home == NULL || log_index > ids->mark.index ||
         state_find_outcome(&ids->state, log_index, &outcome) != ERR_NONE)
-        return SALVAGE_ID_UNKNOWN;
+        return find_old(ids, log_index, id);
     *id = outcome.first_id;
     return outcome.err == ERR_NONE ? SALVAGE_ID_FOUND : SALVAGE_ID_NO_EFFECT;
 }
@@ -119,6 +155,22 @@ bool salvage_ids_lacks_outcome(struct salvage_ids *ids, const struct entry *entr
            state_find_outcome(&ids->state, entry->index, &outcome) == ERR_NOT_FOUND;
 }
 
+bool salvage_ids_has_intact_state(struct salvage_ids *ids)
+{
+    if (!ids->is_state_checked && ids->home != NULL)
+        ids->is_state_intact = state_check_file(ids->state.store.path) == ERR_NONE;
+    ids->is_state_checked = true;
+    return ids->is_state_intact;
+}
+
+bool salvage_ids_is_forgotten(struct salvage_ids *ids, struct span key, uint64_t id)
+{
+    struct state_key row;
+    return ids->home != NULL && id <= ids->mark.forgotten_id &&
+           state_keys_read(&ids->state.keys, key, &row) == ERR_NONE && row.id == 0 &&
+           salvage_ids_has_intact_state(ids);
+}
+
 bool salvage_ids_hash(struct salvage_ids *ids, uint64_t id, uint8_t hash[HASH_SIZE])
 {
     if (id == 0) {
@@ -127,14 +179,22 @@ bool salvage_ids_hash(struct salvage_ids *ids, uint64_t id, uint8_t hash[HASH_SI
     }
     for (uint32_t slot = 0; slot < ids->count; slot++) {
         const struct index_summary *summary = &ids->indexes[slot].summary;
+        if (id + 1 == summary->first_id || id + 1 == summary->next_id) {
+            memcpy(hash, id < summary->first_id ? summary->first_hash : summary->last_hash,
+                   HASH_SIZE);
+            return true;
+        }
         bool has_hash = summary->first_id <= id + 1 && id < summary->next_id;
         if (has_hash && load(ids, slot)) {
             memcpy(hash, segment_index_hash(&ids->index, id), HASH_SIZE);
             return true;
         }
     }
-    if (ids->home == NULL || id != ids->mark.last_id)
-        return false;
-    memcpy(hash, ids->mark.hash, HASH_SIZE);
-    return true;
+    const uint8_t *known = id == ids->mark.last_id        ? ids->mark.hash
+                           : id + 1 == ids->mark.first_id ? ids->mark.cut_hash
+                           : id + 1 == ids->base.next_id  ? ids->base.hash
+                                                          : NULL;
+    if (known != NULL)
+        memcpy(hash, known, HASH_SIZE);
+    return known != NULL;
 }
