@@ -201,7 +201,7 @@ static enum err on_written(struct apply_thread *thread, const struct work_item *
 {
     thread->ready = true;
     pending_outcomes_drop(&thread->source.pending, item->index);
-    recent_keys_written(&thread->apply.keys, item->index);
+    apply_release_written(&thread->apply, item->index);
     thread->durable_index = item->last;
     thread->is_reported = false;
     return ERR_NONE;

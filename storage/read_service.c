@@ -10,13 +10,19 @@ void read_service_close(struct read_service *service)
     bytes_close(&service->next);
 }
 
+/* Any tag may have been used up to this id, even if state.db says otherwise. */
+static uint64_t forgotten_tags_id(const struct read_service *service)
+{
+    return service->writer->buffer.at.tags.forgotten_id;
+}
+
 static enum err find_tag_start(void *owner, struct span tag, uint64_t *id)
 {
     struct read_service *service = owner;
     struct state_tag tag_state;
     TRY(state_buffer_find_tag(&service->writer->buffer, state_writer_readable(service->writer), tag,
                               &tag_state));
-    *id = tag_state.first;
+    *id = forgotten_tags_id(service) > 0 ? 1 : tag_state.first;
     return ERR_NONE;
 }
 
@@ -34,6 +40,9 @@ static enum err prove_unmatched(void *owner, const struct filter *filter, uint64
                                 uint64_t *clear_to)
 {
     struct state_writer *writer = ((struct read_service *)owner)->writer;
+    *clear_to = since;
+    if (since < forgotten_tags_id(owner))
+        return ERR_NONE;
     return trimmed_tags_prove(&writer->trimmed, &state_writer_readable(writer)->store, filter,
                               since, clear_to);
 }
@@ -173,7 +182,7 @@ enum err read_service_tag_heads(struct read_service *service, uint32_t neighbour
     for (uint32_t i = 0; i < request->tags.count; i++) {
         TRY(state_buffer_find_tag(&service->writer->buffer, state_writer_readable(service->writer),
                                   request->tags.at[i], &tag_state));
-        heads[i] = tag_state.last;
+        heads[i] = max_u64(tag_state.last, forgotten_tags_id(service));
     }
     struct message reply = {.type = MESSAGE_TAG_HEADS_ARE};
     reply.tag_heads_are.ticket = request->ticket;

@@ -78,6 +78,7 @@ static enum err scan_keys(struct step *step)
     if (position->phase == WATCH_DIFFERENCE) {
         page.select = select_changed;
         page.owner = position;
+        page.deletions_above = position->since;
         page.shows_deletions = true;
     }
     TRY(read_service_scan_page(step->service, &page));

@@ -13,7 +13,8 @@
 
 enum {
     CONDITIONS_MAX = 64,
-    CONDITIONS_PREFIX_KEYS_MAX = 20000, /* under all prefixes of one put, with deleted keys */
+    /* Below feature level 6: the keys under all prefixes of one put, including deleted ones. */
+    CONDITIONS_PREFIX_KEYS_MAX = 20000,
 };
 
 struct condition {

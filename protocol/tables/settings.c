@@ -27,9 +27,11 @@ static uint64_t *value_at(struct settings *settings, uint32_t row)
 /* Older servers reject a setting that they do not know, and a state that contains one. */
 static uint32_t count_at_level(const struct settings *settings)
 {
-    return settings->feature_level >= SETTINGS_LEVEL_KEYS
-               ? SETTINGS_COUNT
-               : offsetof(struct settings, deleted_s) / sizeof(uint64_t);
+    if (settings->feature_level < SETTINGS_LEVEL_KEYS)
+        return offsetof(struct settings, deleted_s) / sizeof(uint64_t);
+    if (settings->feature_level < SETTINGS_LEVEL_TAG_RETENTION)
+        return offsetof(struct settings, tags_s) / sizeof(uint64_t);
+    return SETTINGS_COUNT;
 }
 
 static bool is_allowed(const struct row *row, uint64_t value)

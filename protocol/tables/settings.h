@@ -19,7 +19,9 @@
  * the clocks, and revocations are kept accordingly (revocation_floor.h). A snapshot may have rows
  * whose values are in the log (storage/state/value_ref.h). Keys expire (ttl.h), deletions are
  * forgotten, and a condition can name a prefix.
- * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h). */
+ * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h).
+ * Level 6: a condition on a prefix covers any number of keys, tags can be forgotten, and a snapshot
+ * may have the table of storage/state/tombstones.h. */
 #define SETTINGS_FEATURE_LEVEL 6
 
 enum {
@@ -30,6 +32,9 @@ enum {
     SETTINGS_LEVEL_VALUE_REFS = 4,
     SETTINGS_LEVEL_CONSUMER_SET = 5,
     SETTINGS_LEVEL_PREFIX_BOUND = 5, /* a condition on a prefix fails for an id above the head */
+    SETTINGS_LEVEL_LARGE_PREFIXES = 6,
+    SETTINGS_LEVEL_TAG_RETENTION = 6,
+    SETTINGS_LEVEL_TOMBSTONES = 6,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 
@@ -58,11 +63,14 @@ enum {
     X(tags, "limits.tags", 64, 0, 64, 0, "limits.tags: must be at most 64",                      \
       "maximum number of tags of a change")                                                      \
     X(feature_level, "cluster.feature_level", 1, 1, SETTINGS_FEATURE_LEVEL, 0,                   \
-      "cluster.feature_level: cannot be lowered, and at most what this version supports (4)",    \
+      "cluster.feature_level: cannot be lowered, and at most what this version supports",        \
       "feature level that every server must support; it can only be raised")                     \
     X(deleted_s, "retention.deleted_s", 2592000, 1, 3153600000, 0,                               \
       "retention.deleted_s: must be 1 to 3153600000 seconds, and needs cluster.feature_level 4", \
-      "seconds that a trimmed deletion is remembered, so that a watch can resume")
+      "seconds that a trimmed deletion is remembered, so that a watch can resume")               \
+    X(tags_s, "retention.tags_s", 0, 0, 3153600000, 0,                                           \
+      "retention.tags_s: must be at most 3153600000 seconds, and needs cluster.feature_level 6", \
+      "seconds that a tag is remembered after its last change was trimmed; 0: forever")
 
 struct settings {
 #define SETTINGS_FIELD(field, name, preset, min, max, zero, rule, sentence) uint64_t field;

@@ -3,6 +3,7 @@
 #include "protocol/tables/revocation_floor.h"
 #include "storage/apply/apply_conditions.h"
 #include "storage/apply/apply_inheritance.h"
+#include "storage/apply/apply_tags.h"
 #include "storage/apply/retention.h"
 
 #include <assert.h>
@@ -48,67 +49,55 @@ static void apply_cut(struct apply *apply, const struct entry *entry)
 
 /* ---- entries --------------------------------------------------------------------------------- */
 
-/* The number of a tag; apply->heads has a place for it. */
-static uint32_t tag_number(struct apply *apply, struct span tag)
-{
-    uint32_t number = string_table_add(&apply->tags, tag);
-    if (number >= apply->heads_capacity) {
-        uint32_t capacity = apply->heads_capacity ? apply->heads_capacity * 2 : 64;
-        apply->heads = bytes_resize(apply->heads, capacity, sizeof *apply->heads);
-        memset(apply->heads + apply->heads_capacity, 0,
-               (capacity - apply->heads_capacity) * sizeof *apply->heads);
-        apply->heads_capacity = capacity;
-    }
-    return number;
-}
-
 /* Gives a change its id and its hash. Appends the hash, and the previous change of each tag, to
  * `links`. */
-static void apply_change(struct apply *apply, const struct change *change, uint64_t ts,
-                         struct bytes *links)
+static enum err apply_change(struct apply *apply, const struct apply_source *source,
+                             const struct change *change, uint64_t ts, struct bytes *links)
 {
     uint64_t id = ++apply->at.last_id;
     uint64_t previous[CHANGE_TAGS_MAX];
-    uint32_t numbers[CHANGE_TAGS_MAX];
     assert(change->tags.count <= CHANGE_TAGS_MAX);
     apply->at.change_ts = change_ts(change, ts);
     change_hash(apply->at.hash, id, apply->at.change_ts, change, apply->at.hash);
-    for (uint32_t i = 0; i < change->tags.count; i++) {
-        uint32_t number = numbers[i] = tag_number(apply, change->tags.at[i]);
-        previous[i] = apply->heads[number];
-        apply->heads[number] = id;
-    }
-    if (change->has_key) /* at any feature level: it may rise before state.db has the key */
+    for (uint32_t i = 0; i < change->tags.count; i++)
+        TRY(apply_tags_use(apply, source, change->tags.at[i], &previous[i]));
+    if (change->key.size > 0) { /* at any feature level: it may rise before state.db has the key */
         recent_keys_add(&apply->keys, change->key, (struct key_version){id, change->removes},
-                        (struct recent_tags){numbers, change->tags.count}, apply->at.index + 1);
+                        &change->tags, apply->at.index + 1);
+        key_ranges_add(&apply->ranges, change->key, id);
+    }
     effect_link_append(links, apply->at.hash, previous, (uint16_t)change->tags.count);
+    return ERR_NONE;
 }
 
-static void apply_all(struct apply *apply, const struct entry *entry, struct bytes *links)
+static enum err apply_all(struct apply *apply, const struct apply_source *source,
+                          const struct entry *entry, struct bytes *links)
 {
     struct change_walk walk;
     struct change change;
     change_walk_begin(&walk, entry->body);
     while (change_walk_next(&walk, &change))
-        apply_change(apply, &change, entry->ts, links);
+        TRY(apply_change(apply, source, &change, entry->ts, links));
+    return ERR_NONE;
 }
 
-static void apply_changes(struct apply *apply, const struct entry *entry, uint32_t count,
-                          const struct change *last, struct effect *effect, struct bytes *effects)
+static enum err apply_changes(struct apply *apply, const struct apply_source *source,
+                              const struct entry *entry, uint32_t count, const struct change *last,
+                              struct effect *effect, struct bytes *effects)
 {
-    struct bytes links = {0};
+    SCOPED(bytes) links = {0};
     effect->first_id = apply->at.last_id + 1;
     effect->change_count = (uint16_t)count;
     effect->body = entry->body;
     if (count == 1)
-        apply_change(apply, last, entry->ts, &links);
+        TRY(apply_change(apply, source, last, entry->ts, &links));
     else
-        apply_all(apply, entry, &links);
+        TRY(apply_all(apply, source, entry, &links));
     effect->last_id = apply->at.last_id;
     assert(effect->last_id - effect->first_id + 1 == count);
     effect->links = bytes_span(&links);
     effect_encode(effect, effects);
-    bytes_close(&links);
+    return ERR_NONE;
 }
 
 /* Imported changes continue the log by id and by hash. Their times do not go back and are not later
@@ -201,7 +190,7 @@ static enum err apply_write(struct apply *apply, const struct entry *entry,
     if (effect->err == ERR_NONE && apply->limits.conditional && entry->kind == ENTRY_DATA)
         TRY(apply_conditions_check(apply, entry, source, effect));
     if (effect->err == ERR_NONE)
-        apply_changes(apply, entry, count, &last, effect, effects);
+        TRY(apply_changes(apply, source, entry, count, &last, effect, effects));
     else
         effect_encode(effect, effects);
     if (effect->err != EFFECT_STALE)
@@ -423,7 +412,8 @@ void apply_open(struct apply *apply, const uint8_t key[HASH_KEY_SIZE])
     apply->at = apply_empty_mark();
     apply_update_limits(apply);
     outcomes_open(&apply->outcomes, key);
-    memcpy(apply->tags.key, key, HASH_KEY_SIZE);
+    memcpy(apply->hash_key, key, HASH_KEY_SIZE);
+    recent_keys_open(&apply->tags, key);
     recent_keys_open(&apply->keys, key);
 }
 
@@ -432,8 +422,8 @@ void apply_close(struct apply *apply)
     apply_tables_close(&apply->tables);
     outcomes_close(&apply->outcomes);
     recent_keys_close(&apply->keys);
-    string_table_close(&apply->tags);
-    bytes_free(apply->heads);
+    recent_keys_close(&apply->tags);
+    key_ranges_close(&apply->ranges);
     *apply = (struct apply){0};
 }
 
@@ -447,10 +437,10 @@ void apply_update_limits(struct apply *apply)
     apply->limits = settings_limits(&apply->at.settings);
 }
 
-void apply_set_head(struct apply *apply, struct span tag, uint64_t id)
+void apply_release_written(struct apply *apply, uint64_t index)
 {
-    uint32_t number = tag_number(apply, tag); /* may reallocate heads */
-    apply->heads[number] = id;
+    recent_keys_written(&apply->keys, index);
+    recent_keys_written(&apply->tags, index);
 }
 
 enum err apply_entry(struct apply *apply, const struct entry *entry,
@@ -493,5 +483,6 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
     apply->at.index = entry->index;
     apply->at.term = entry->term;
     apply->at.ts = entry->ts;
+    apply_tags_forget(&apply->at);
     return ERR_NONE;
 }

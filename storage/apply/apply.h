@@ -15,9 +15,16 @@
 #include "protocol/log/entry.h"
 #include "protocol/tables/registry.h"
 #include "storage/apply/apply_tables.h"
+#include "storage/apply/key_ranges.h"
 #include "storage/apply/outcomes.h"
 #include "storage/apply/pending_outcomes.h"
 #include "storage/apply/recent_keys.h"
+
+/* See apply_tags.h. All are 0 until retention.tags_s is set. */
+struct tag_retention {
+    uint64_t forgotten_id;           /* a tag without a change above this id counts as unused */
+    uint64_t trimmed_id, trimmed_ts; /* the log was trimmed up to this id at this log time */
+};
 
 /* The replicated state at one log index, but for what grows with the log: outcomes, tags and keys
  * have tables of their own. */
@@ -39,6 +46,7 @@ struct apply_mark {
     uint64_t forgotten_id; /* deletions up to this id count as if their keys had never existed */
     uint64_t ttl_from_id;  /* the first change whose TTL counts */
     bool is_expiry_paused; /* by a load or a new history, until the next ordinary put */
+    struct tag_retention tags;
     struct settings settings;
     MARK_TABLES(TABLE_MEMBER)
     uint64_t settings_index; /* of the entry that last changed the settings or these tables, or 0 */
@@ -56,10 +64,9 @@ struct apply {
     struct apply_tables tables;
     struct change_limits limits; /* from at.settings, by apply_update_limits() */
     struct outcomes outcomes;
-    struct recent_keys keys;
-    struct string_table tags;
-    uint64_t *heads; /* newest change id of each tag, by the number of the tag */
-    uint32_t heads_capacity;
+    struct recent_keys keys, tags;
+    struct key_ranges ranges;
+    uint8_t hash_key[HASH_KEY_SIZE];
     struct apply_prefetched prefetched[2]; /* by the last bit of the log index */
 };
 
@@ -72,9 +79,11 @@ struct apply_source {
     /* Reads the newest change of a key that is not in apply->keys, as state_load_key() does. NULL:
      * all keys ever used are in apply->keys. */
     enum err (*key)(void *owner, struct span key, struct key_version *version, struct texts *tags);
-    /* Visits the stored keys with a prefix, also those that are in apply->keys. NULL if `key` is.
+    /* It also visits keys that are in apply->keys. NULL if `key` is. */
+    key_walk *walk;
+    /* Reads the newest change of a tag that is not in apply->tags, or 0. NULL: all tags are there.
      */
-    enum err (*walk)(void *owner, struct span prefix, key_visitor *visit, void *visitor);
+    enum err (*tag)(void *owner, struct span tag, uint64_t *id);
 };
 
 static inline bool apply_is_forgotten(const struct apply_mark *at, struct key_version version)
@@ -92,8 +101,8 @@ struct apply_mark apply_empty_mark(void);
 /* To be called after `at` was loaded or its settings changed. */
 void apply_update_limits(struct apply *apply);
 
-/* Sets the newest change id of a tag, while the state is loaded. */
-void apply_set_head(struct apply *apply, struct span tag, uint64_t id);
+/* Releases keys and tags from memory. The source has all of them up to the entry at `index`. */
+void apply_release_written(struct apply *apply, uint64_t index);
 
 /* Applies the entry that follows apply->at.index. A request of a client appends one effect to
  * `effects`; a repeated one appends the first outcome again, with the log index that it had, and

@@ -1,6 +1,7 @@
 #include "storage/apply/apply_conditions.h"
 
 #include "protocol/log/conditions.h"
+#include "storage/apply/apply_tags.h"
 
 /* ---- a key or a tag -------------------------------------------------------------------------- */
 
@@ -9,34 +10,29 @@ static enum err find_newest(const struct apply *apply, const struct apply_source
                             const struct condition *condition, uint64_t *id)
 {
     struct key_version newest = {0};
-    if (condition->is_tag) {
-        uint32_t number = string_table_find(&apply->tags, condition->name);
-        *id = number != STRING_TABLE_NONE ? apply->heads[number] : 0;
-        return ERR_NONE;
-    }
+    if (condition->is_tag)
+        return apply_tags_find(apply, source, condition->name, id);
     if (!recent_keys_find(&apply->keys, condition->name, &newest) && source->key != NULL)
         TRY(source->key(source->owner, condition->name, &newest, NULL));
     *id = newest.removed ? 0 : newest.id;
     return ERR_NONE;
 }
 
-/* ---- a prefix -------------------------------------------------------------------------------- */
+/* ---- the limit on keys, below SETTINGS_LEVEL_LARGE_PREFIXES ---------------------------------- */
 
 /* Nodes differ in which keys are in memory, and in which forgotten deletions still have a row. So
  * the result must not depend on the order of the keys, and forgotten deletions do not count. */
 struct prefix_walk {
     const struct apply *apply;
-    uint64_t newest;
+    struct span prefix;
     uint32_t key_count; /* of all prefixes of the put */
 };
 
 static bool add_key(void *owner, struct span key, struct key_version version)
 {
     struct prefix_walk *walk = owner;
-    if (!apply_is_forgotten(&walk->apply->at, version)) {
-        walk->newest = max_u64(walk->newest, version.id);
+    if (!apply_is_forgotten(&walk->apply->at, version))
         walk->key_count++;
-    }
     return walk->key_count <= CONDITIONS_PREFIX_KEYS_MAX;
 }
 
@@ -44,20 +40,21 @@ static bool add_stored_key(void *owner, struct span key, struct key_version vers
 {
     const struct prefix_walk *walk = owner;
     struct key_version newer;
+    if (!span_starts_with(key, walk->prefix))
+        return false;
     return recent_keys_find(&walk->apply->keys, key, &newer) || add_key(owner, key, version);
 }
 
-/* A forgotten deletion may have been under the prefix, so `newest` is at least forgotten_id. */
-static enum err walk_prefix(const struct apply_source *source, struct span prefix,
-                            struct prefix_walk *walk)
+static enum err count_keys(const struct apply_source *source, struct span prefix,
+                           struct prefix_walk *walk)
 {
-    walk->newest = walk->apply->at.forgotten_id;
+    walk->prefix = prefix;
     recent_keys_walk(&walk->apply->keys, prefix, add_key, walk);
     return source->walk != NULL ? source->walk(source->owner, prefix, add_stored_key, walk)
                                 : ERR_NONE;
 }
 
-/* ---- the put --------------------------------------------------------------------------------- */
+/* ---- a prefix -------------------------------------------------------------------------------- */
 
 /* An id above the head would accept changes that the client cannot have seen. */
 static bool is_above_head(const struct apply_mark *at, uint64_t id)
@@ -65,27 +62,47 @@ static bool is_above_head(const struct apply_mark *at, uint64_t id)
     return id > at->last_id && at->settings.feature_level >= SETTINGS_LEVEL_PREFIX_BOUND;
 }
 
-static enum err check_condition(const struct apply_source *source,
+/* *id is exact only if the condition fails. A forgotten deletion may have been under the prefix, so
+ * it is at least forgotten_id. */
+static enum err find_newest_in_prefix(struct apply *apply, const struct apply_source *source,
+                                      const struct condition *condition, uint64_t *id)
+{
+    uint64_t accepted_id = is_above_head(&apply->at, condition->id) ? 0 : condition->id;
+    const struct key_search search = {.prefix = condition->name,
+                                      .above = max_u64(accepted_id, apply->at.forgotten_id),
+                                      .last_id = apply->at.last_id,
+                                      .recent = &apply->keys,
+                                      .walk = source->walk,
+                                      .owner = source->owner};
+    TRY(key_ranges_search(&apply->ranges, &search, id));
+    *id = max_u64(*id, apply->at.forgotten_id);
+    return ERR_NONE;
+}
+
+/* ---- the put --------------------------------------------------------------------------------- */
+
+static enum err check_condition(struct apply *apply, const struct apply_source *source,
                                 const struct condition *condition, struct prefix_walk *walk,
                                 enum err *unmet, uint64_t *found)
 {
     if (!condition->is_prefix) {
-        TRY(find_newest(walk->apply, source, condition, found));
+        TRY(find_newest(apply, source, condition, found));
         *unmet = *found == condition->id ? ERR_NONE : ERR_PRECONDITION;
         return ERR_NONE;
     }
-    TRY(walk_prefix(source, condition->name, walk));
-    *found = walk->newest;
-    if (walk->key_count > CONDITIONS_PREFIX_KEYS_MAX)
+    if (apply->at.settings.feature_level < SETTINGS_LEVEL_LARGE_PREFIXES)
+        TRY(count_keys(source, condition->name, walk));
+    if (walk->key_count > CONDITIONS_PREFIX_KEYS_MAX) {
         *unmet = ERR_LIMIT;
-    else if (*found > condition->id || is_above_head(&walk->apply->at, condition->id))
-        *unmet = ERR_PRECONDITION;
-    else
-        *unmet = ERR_NONE;
+        return ERR_NONE;
+    }
+    TRY(find_newest_in_prefix(apply, source, condition, found));
+    bool fails = *found > condition->id || is_above_head(&apply->at, condition->id);
+    *unmet = fails ? ERR_PRECONDITION : ERR_NONE;
     return ERR_NONE;
 }
 
-enum err apply_conditions_check(const struct apply *apply, const struct entry *entry,
+enum err apply_conditions_check(struct apply *apply, const struct entry *entry,
                                 const struct apply_source *source, struct effect *effect)
 {
     struct change_terms terms = change_body_terms(entry->body);
@@ -101,8 +118,8 @@ enum err apply_conditions_check(const struct apply *apply, const struct entry *e
     conditions_begin(&walk, terms.expect);
     for (uint16_t number = 1; effect->err == ERR_NONE && conditions_next(&walk, &condition);
          number++) {
-        uint64_t found;
-        TRY(check_condition(source, &condition, &prefixes, &effect->err, &found));
+        uint64_t found = 0;
+        TRY(check_condition(apply, source, &condition, &prefixes, &effect->err, &found));
         if (effect->err == ERR_PRECONDITION || effect->err == ERR_LIMIT)
             effect->change_count = number;
         if (effect->err == ERR_PRECONDITION)

@@ -9,16 +9,12 @@
 static enum err find_tags(const struct apply *apply, const struct apply_source *source,
                           struct span key, struct texts *tags)
 {
-    struct recent_tags recent;
     struct key_version version = {0};
     tags->count = 0;
-    if (recent_keys_find(&apply->keys, key, &version) &&
-        recent_keys_find_tags(&apply->keys, key, &recent)) {
-        for (; tags->count < recent.count; tags->count++)
-            tags->at[tags->count] = string_table_text(&apply->tags, recent.numbers[tags->count]);
-    } else if (source->key != NULL) {
+    if (recent_keys_find(&apply->keys, key, &version))
+        recent_keys_find_tags(&apply->keys, key, tags);
+    else if (source->key != NULL)
         TRY(source->key(source->owner, key, &version, tags));
-    }
     if (apply_is_forgotten(&apply->at, version))
         tags->count = 0;
     return ERR_NONE;
@@ -53,7 +49,7 @@ static enum err check_changes(const struct apply *apply, struct span body,
     SCOPED(key_tags) earlier = {0};
     struct change_walk walk;
     struct change change;
-    key_tags_open(&earlier, apply->tags.key);
+    key_tags_open(&earlier, apply->hash_key);
     change_walk_begin(&walk, body);
     for (uint32_t i = 0; effect->err == ERR_NONE && change_walk_next(&walk, &change); i++) {
         if (inheritance_has_heir(inheritance, i))

@@ -2,20 +2,23 @@
 
 /* Reuses the room of the key's previous tags, so that rewriting a key takes no more memory. */
 static void set_tags(struct recent_generation *generation, struct recent_key *key,
-                     struct recent_tags tags)
+                     const struct texts *tags)
 {
-    if (tags.count > key->tag_capacity) {
-        key->tags_at = generation->tag_count;
-        key->tag_capacity = tags.count;
-        generation->tag_count += tags.count;
+    uint32_t size = 0;
+    key->tag_count = tags != NULL ? tags->count : 0;
+    for (uint32_t i = 0; i < key->tag_count; i++)
+        size += sizeof(uint16_t) + tags->at[i].size;
+    if (size > key->tags_capacity) {
+        key->tags_at = generation->tags.size;
+        key->tags_capacity = size;
+        bytes_reserve(&generation->tags, size);
+        generation->tags.size += size;
     }
-    if (generation->tag_count > generation->tag_capacity) {
-        generation->tag_capacity = 2 * generation->tag_count;
-        generation->tags =
-            bytes_resize(generation->tags, generation->tag_capacity, sizeof *generation->tags);
+    for (size_t i = 0, at = key->tags_at; i < key->tag_count; i++) {
+        save_u16(generation->tags.data + at, (uint16_t)tags->at[i].size);
+        memcpy(generation->tags.data + at + sizeof(uint16_t), tags->at[i].data, tags->at[i].size);
+        at += sizeof(uint16_t) + tags->at[i].size;
     }
-    for (key->tag_count = 0; key->tag_count < tags.count; key->tag_count++)
-        generation->tags[key->tags_at + key->tag_count] = tags.numbers[key->tag_count];
 }
 
 /* Returns the youngest generation that has the key, or NULL. */
@@ -42,13 +45,13 @@ void recent_keys_close(struct recent_keys *recent)
     for (size_t i = 0; i < COUNT_OF(recent->generations); i++) {
         string_table_close(&recent->generations[i].names);
         bytes_free(recent->generations[i].keys);
-        bytes_free(recent->generations[i].tags);
+        bytes_close(&recent->generations[i].tags);
     }
     *recent = (struct recent_keys){0};
 }
 
 void recent_keys_add(struct recent_keys *recent, struct span key, struct key_version version,
-                     struct recent_tags tags, uint64_t index)
+                     const struct texts *tags, uint64_t index)
 {
     struct recent_generation *young = &recent->generations[0];
     uint32_t known = young->names.count, number = string_table_add(&young->names, key);
@@ -61,6 +64,8 @@ void recent_keys_add(struct recent_keys *recent, struct span key, struct key_ver
     }
     if (number == known)
         young->keys[number] = (struct recent_key){0};
+    if (known == 0)
+        young->first_id = version.id;
     young->keys[number].version = version;
     set_tags(young, &young->keys[number], tags);
     young->last_index = index;
@@ -76,8 +81,7 @@ bool recent_keys_find(const struct recent_keys *recent, struct span key,
     return generation != NULL;
 }
 
-bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
-                           struct recent_tags *tags)
+bool recent_keys_find_tags(const struct recent_keys *recent, struct span key, struct texts *tags)
 {
     uint32_t number;
     const struct recent_generation *generation = find(recent, key, &number);
@@ -85,7 +89,11 @@ bool recent_keys_find_tags(const struct recent_keys *recent, struct span key,
         return false;
     const struct recent_key *found = &generation->keys[number];
     tags->count = found->tag_count;
-    tags->numbers = tags->count > 0 ? generation->tags + found->tags_at : NULL;
+    for (size_t i = 0, at = found->tags_at; i < tags->count; i++) {
+        const uint8_t *tag = generation->tags.data + at;
+        tags->at[i] = SPAN(tag + sizeof(uint16_t), load_u16(tag));
+        at += sizeof(uint16_t) + tags->at[i].size;
+    }
     return true;
 }
 
@@ -103,6 +111,14 @@ void recent_keys_walk(const struct recent_keys *recent, struct span prefix, key_
     }
 }
 
+uint64_t recent_keys_stored_id(const struct recent_keys *recent, uint64_t last_id)
+{
+    for (size_t i = 0; i < COUNT_OF(recent->generations); i++)
+        if (recent->generations[i].names.count > 0)
+            last_id = min_u64(last_id, recent->generations[i].first_id - 1);
+    return last_id;
+}
+
 void recent_keys_written(struct recent_keys *recent, uint64_t index)
 {
     struct recent_generation *generations = recent->generations;
@@ -110,7 +126,8 @@ void recent_keys_written(struct recent_keys *recent, uint64_t index)
         return;
     struct recent_generation emptied = generations[1];
     string_table_clear(&emptied.names);
-    emptied.last_index = emptied.tag_count = 0;
+    bytes_clear(&emptied.tags);
+    emptied.last_index = 0;
     generations[1] = generations[0];
     generations[0] = emptied;
 }

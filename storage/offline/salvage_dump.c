@@ -130,10 +130,16 @@ static enum err find_key(void *owner, struct span key, struct key_version *versi
     return state_load_key(&dump->ids->state, key, version, tags);
 }
 
-static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+static enum err walk_keys(void *owner, struct span from, key_visitor *visit, void *visitor)
 {
     struct salvage_dump *dump = owner;
-    return state_load_prefix(&dump->ids->state, prefix, visit, visitor);
+    return state_load_keys(&dump->ids->state, from, visit, visitor);
+}
+
+static enum err find_tag(void *owner, struct span tag, uint64_t *id)
+{
+    struct salvage_dump *dump = owner;
+    return state_load_tag(&dump->ids->state, tag, id);
 }
 
 static void write_effect(struct salvage_dump *dump, const struct effect *effect)
@@ -163,7 +169,8 @@ static void take_effects(struct salvage_dump *dump, uint64_t index)
 static bool apply_record(struct salvage_dump *dump, const struct entry *entry)
 {
     struct apply_source source = {find_outcome, dump, dump->from_state ? find_key : NULL,
-                                  dump->from_state ? walk_keys : NULL};
+                                  dump->from_state ? walk_keys : NULL,
+                                  dump->from_state ? find_tag : NULL};
     bytes_clear(&dump->effects);
     if (apply_entry(&dump->apply, entry, &source, &dump->effects) != ERR_NONE)
         return false;

@@ -172,8 +172,11 @@ static void sort_pending_keys(struct merge *merge, const struct collection_page 
 static enum err merge_begin(struct merge *merge, const struct collection_page *page)
 {
     bool skips = span_compare(page->after, page->prefix) >= 0;
+    bool needs_deletions = page->select != NULL || page->shows_deletions;
+    const struct state_keys_skip skip = {.deletions_to =
+                                             needs_deletions ? page->deletions_above : UINT64_MAX};
     sort_pending_keys(merge, page);
-    TRY(state_keys_scan_begin(merge->keys, skips ? page->after : page->prefix));
+    TRY(state_keys_scan_begin(merge->keys, skips ? page->after : page->prefix, skip));
     TRY(state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row));
     if (merge->stored_key.size > 0 && span_compare(merge->stored_key, page->after) <= 0)
         return state_keys_scan_next(merge->keys, &merge->stored_key, &merge->stored_row);

@@ -75,6 +75,7 @@ struct collection_page {
     /* May be NULL. It can replace the newest row of each key; one with id 0 is left out. */
     enum err (*select)(void *owner, struct span key, struct state_key *row);
     void *owner;
+    uint64_t deletions_above; /* `select` needs no deletion up to this id */
     bool shows_deletions;
     /* The result, with the rows in *rows. *next is the last key with the prefix that was read, or
      * else `after`; a client must not learn any other key from it. */

@@ -2,6 +2,7 @@
 
 #include "common/worker.h"
 #include "storage/file/columns.h"
+#include "storage/state/tombstones.h"
 
 enum { DELAY_SHARE = 8 }; /* of retention.deleted_s */
 
@@ -25,7 +26,7 @@ static enum err remove_listed(struct key_tables *tables, uint64_t forgotten_id, 
         if (count % YIELD_ROWS == 0)
             worker_yield();
     }
-    return ERR_NONE;
+    return tombstones_remove(tables->store, *done ? forgotten_id : row.id);
 }
 
 static enum err find_end_of_keys(struct store *store, uint64_t *rowid)

@@ -16,6 +16,8 @@ static uint32_t tag_crc(struct span tag, const struct state_tag *use)
 }
 
 #define TAG_COLUMNS "first, last, count, crc"
+#define NEXT_TAG(side) \
+    "SELECT * FROM (SELECT tag, " TAG_COLUMNS " FROM tags WHERE tag " side " LIMIT 1)"
 
 /* Reads TAG_COLUMNS; the first of them is column `at`. */
 static enum err read_tag_row(sqlite3_stmt *row, int at, struct span tag, struct state_tag *out)
@@ -29,6 +31,9 @@ static enum err prepare_reads(struct state *state)
 {
     struct store *store = &state->store;
     TRY(store_prepare(store, "SELECT content, crc FROM mark", &state->read_mark));
+    TRY(store_prepare(
+        store, NEXT_TAG(">= ?1 ORDER BY tag") " UNION ALL " NEXT_TAG("< ?1 ORDER BY tag DESC"),
+        &state->read_tags_around));
     return store_prepare(store, "SELECT " TAG_COLUMNS " FROM tags WHERE tag = ?1",
                          &state->read_tag);
 }
@@ -74,8 +79,9 @@ enum err state_open_reader(struct state *state, const char *path)
 
 void state_close(struct state *state)
 {
-    sqlite3_stmt *statements[] = {state->read_mark,  state->write_mark, state->read_tag,
-                                  state->change_tag, state->add_tag,    state->add_config};
+    sqlite3_stmt *statements[] = {state->read_mark,       state->write_mark, state->read_tag,
+                                  state->change_tag,      state->add_tag,    state->add_config,
+                                  state->read_tags_around};
     for (size_t i = 0; i < COUNT_OF(statements); i++)
         sqlite3_finalize(statements[i]);
     outcome_packs_close(&state->packs);
@@ -134,6 +140,7 @@ void state_rollback(struct state *state)
 {
     outcome_packs_drop(&state->packs);
     key_tables_forget(&state->tables);
+    key_reader_close(&state->keys.tombstones); /* the transaction may have created its table */
     store_rollback(&state->store);
 }
 
@@ -189,6 +196,25 @@ enum err state_find_tag(struct state *state, struct span tag, struct state_tag *
     enum err err = read_tag_row(state->read_tag, 0, tag, out);
     sqlite3_reset(state->read_tag);
     return err;
+}
+
+/* If a corrupt tag has led the search to a wrong position, it is next to that position. */
+enum err state_find_tag_checked(struct state *state, struct span tag, struct state_tag *out)
+{
+    sqlite3_stmt *read = state->read_tags_around;
+    bind_blob(read, 1, tag);
+    for (;;) {
+        bool row;
+        *out = (struct state_tag){0};
+        TRY(store_step(&state->store, read, &row));
+        if (!row)
+            return ERR_NONE;
+        enum err err = read_tag_row(read, 1, column_blob(read, 0), out);
+        if (err != ERR_NONE || span_equal(column_blob(read, 0), tag)) {
+            sqlite3_reset(read);
+            return err;
+        }
+    }
 }
 
 enum err state_walk_outcomes(struct state *state, uint64_t from, state_each_outcome *each,

@@ -24,7 +24,8 @@ struct state {
     struct state_keys keys;
     struct key_tables tables;
     struct outcome_packs packs;
-    sqlite3_stmt *read_mark, *write_mark, *read_tag, *change_tag, *add_tag, *add_config;
+    sqlite3_stmt *read_mark, *write_mark, *read_tag, *read_tags_around, *change_tag, *add_tag,
+        *add_config;
 };
 
 /* The use of one tag. */
@@ -71,6 +72,10 @@ MUST_USE enum err state_find_outcome(struct state *state, uint64_t index, struct
 
 /* Finds the use of a tag; zeros if it was never used. ERR_CORRUPT. */
 MUST_USE enum err state_find_tag(struct state *state, struct span tag, struct state_tag *out);
+
+/* The same, but also returns ERR_CORRUPT if a corrupt row may hide the tag. */
+MUST_USE enum err state_find_tag_checked(struct state *state, struct span tag,
+                                         struct state_tag *out);
 
 /* Calls `each` for all outcomes from log index `from` on, or for all tags above `after` in the
  * order of their bytes. Ends with the first error of `each`. ERR_CORRUPT. */

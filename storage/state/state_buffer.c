@@ -4,6 +4,7 @@
 #include "storage/apply/expiry.h"
 #include "storage/state/key_flush.h"
 #include "storage/state/state_consumers.h"
+#include "storage/state/tombstones.h"
 
 enum { YIELD_OUTCOMES = 256 }; /* they share one row (outcome_packs.h) */
 
@@ -61,6 +62,8 @@ static enum err write_rows(const struct state_buffer *buffer, struct state *stat
         TRY(key_flush(&buffer->collection, &buffer->past, state));
     else
         TRY(collection_write(&buffer->collection, &state->keys));
+    if (buffer->at.settings.feature_level >= SETTINGS_LEVEL_TOMBSTONES)
+        TRY(tombstones_update(state, &buffer->collection));
     TRY(write_tables(buffer, state));
     return write_configs(buffer, state);
 }
@@ -235,7 +238,7 @@ static void add_waiting_uses(const struct state_buffer *buffer, struct span tag,
 enum err state_buffer_find_tag(const struct state_buffer *buffer, struct state *state,
                                struct span tag, struct state_tag *out)
 {
-    TRY(state_find_tag(state, tag, out));
+    TRY(state_find_tag_checked(state, tag, out));
     if (buffer->older != NULL)
         add_waiting_uses(buffer->older, tag, out);
     add_waiting_uses(buffer, tag, out);

@@ -106,22 +106,31 @@ static enum err walk_keys(struct slice *slice, sqlite3_stmt *walk,
 
 /* One for a file in use, and one for a file at rest. Both walk backwards: new rows are mostly added
  * at the end, and a forward walk would follow them for ever. */
-static const char *const keys_sql[] = {
-    "SELECT k.rowid, k.rowid IS (SELECT i.rowid FROM keys AS i WHERE i.key = k.key),"
-    " k.key, k.id, k.removed, k.row, k.crc FROM keys AS k WHERE k.rowid < ?1 ORDER BY k.rowid DESC",
-    "SELECT rowid, 1, key, id, removed, row, crc FROM keys WHERE rowid < ?1 ORDER BY rowid DESC",
-};
-static const char *const key_index_sql[] = {
-    "SELECT i.rowid, i.key IS t.key, i.key FROM keys AS i LEFT JOIN keys AS t ON t.rowid = i.rowid"
-    " WHERE i.key < ?1 ORDER BY i.key DESC",
-    "SELECT rowid, 1, key FROM keys WHERE key < ?1 ORDER BY key DESC",
+#define ROWS_IN_USE(table)                                                                 \
+    "SELECT k.rowid, k.rowid IS (SELECT i.rowid FROM " table " AS i WHERE i.key = k.key)," \
+    " k.key, k.id, k.removed, k.row, k.crc FROM " table " AS k WHERE k.rowid < ?1"         \
+    " ORDER BY k.rowid DESC"
+#define ROWS_AT_REST(table)                                                       \
+    "SELECT rowid, 1, key, id, removed, row, crc FROM " table " WHERE rowid < ?1" \
+    " ORDER BY rowid DESC"
+#define INDEX_IN_USE(table)                                                              \
+    "SELECT i.rowid, i.key IS t.key, i.key FROM " table " AS i LEFT JOIN " table " AS t" \
+    " ON t.rowid = i.rowid WHERE i.key < ?1 ORDER BY i.key DESC"
+#define INDEX_AT_REST(table) "SELECT rowid, 1, key FROM " table " WHERE key < ?1 ORDER BY key DESC"
+
+static const char *const walks[][2] = {
+    [STATE_CHECK_KEYS] = {ROWS_IN_USE("keys"), ROWS_AT_REST("keys")},
+    [STATE_CHECK_KEY_INDEX] = {INDEX_IN_USE("keys"), INDEX_AT_REST("keys")},
+    [STATE_CHECK_TOMBSTONES] = {ROWS_IN_USE("tombstones"), ROWS_AT_REST("tombstones")},
+    [STATE_CHECK_TOMBSTONE_INDEX] = {INDEX_IN_USE("tombstones"), INDEX_AT_REST("tombstones")},
 };
 
 static enum err read_keys(struct slice *slice, struct state *state)
 {
     sqlite3_stmt *walk = NULL;
     uint64_t rowid = slice->check->rowid;
-    enum err err = store_prepare(slice->store, keys_sql[slice->check->at_rest], &walk);
+    enum err err =
+        store_prepare(slice->store, walks[slice->check->phase][slice->check->at_rest], &walk);
     if (err == ERR_NONE) {
         bind_u64(walk, 1, rowid != 0 ? rowid : INT64_MAX);
         err = walk_keys(slice, walk, check_key);
@@ -137,13 +146,24 @@ static enum err read_key_index(struct slice *slice, struct state *state)
     static const uint8_t above_all[] = {0xff}; /* no UTF-8 text has this byte */
     sqlite3_stmt *walk = NULL;
     struct span from = bytes_span(&slice->check->text);
-    enum err err = store_prepare(slice->store, key_index_sql[slice->check->at_rest], &walk);
+    enum err err =
+        store_prepare(slice->store, walks[slice->check->phase][slice->check->at_rest], &walk);
     if (err == ERR_NONE) {
         bind_blob(walk, 1, from.size > 0 ? from : SPAN(above_all, sizeof above_all));
         err = walk_keys(slice, walk, check_key_index);
     }
     sqlite3_finalize(walk);
     return err;
+}
+
+static enum err read_tombstones(struct slice *slice, struct state *state)
+{
+    bool exist;
+    TRY(store_has_table(slice->store, "tombstones", &exist));
+    if (!exist)
+        return ERR_NONE;
+    return slice->check->phase == STATE_CHECK_TOMBSTONES ? read_keys(slice, state)
+                                                         : read_key_index(slice, state);
 }
 
 static enum err read_value_refs(struct slice *slice, struct state *state)
@@ -178,6 +198,8 @@ static read_slice *const phases[] = {
     [STATE_CHECK_TAGS] = read_tags,
     [STATE_CHECK_KEYS] = read_keys,
     [STATE_CHECK_KEY_INDEX] = read_key_index,
+    [STATE_CHECK_TOMBSTONES] = read_tombstones,
+    [STATE_CHECK_TOMBSTONE_INDEX] = read_tombstones,
     [STATE_CHECK_VALUE_REFS] = read_value_refs,
     [STATE_CHECK_KEY_TABLES] = read_key_tables,
 };

@@ -13,6 +13,8 @@ enum state_check_phase {
     STATE_CHECK_TAGS,
     STATE_CHECK_KEYS,       /* the rows of the collection, in the order of the file */
     STATE_CHECK_KEY_INDEX,  /* its keys, in the order of their index */
+    STATE_CHECK_TOMBSTONES, /* the same two for the table of tombstones.h */
+    STATE_CHECK_TOMBSTONE_INDEX,
     STATE_CHECK_VALUE_REFS, /* the list of values that are in the log (log_values.h) */
     STATE_CHECK_KEY_TABLES, /* those of key_tables.h; `index` is the number of the table */
 };

@@ -1,46 +1,10 @@
 #include "storage/state/state_keys.h"
 
-#include "common/hash.h"
 #include "storage/file/columns.h"
-
-static uint32_t crc_of(struct span key, const struct state_key *row)
-{
-    uint64_t numbers[] = {row->id, row->removed};
-    uint32_t crc = hash_crc32c(0, SPAN(numbers, sizeof numbers));
-    return hash_crc32c(hash_crc32c(crc, key), row->row);
-}
 
 bool state_keys_is_intact(struct span key, const struct state_key *row, uint32_t crc)
 {
-    return crc_of(key, row) == crc && row->id > 0;
-}
-
-/* Reads the columns id, removed, row and crc; the first of them is column `at`. */
-static enum err read_row(sqlite3_stmt *from, int at, struct span key, struct state_key *row)
-{
-    row->id = column_u64(from, at);
-    row->removed = column_u64(from, at + 1) != 0;
-    row->row = column_blob(from, at + 2);
-    uint32_t crc = (uint32_t)column_u64(from, at + 3);
-    return state_keys_is_intact(key, row, crc) ? ERR_NONE : ERR_CORRUPT;
-}
-
-/* Compares the key next to ?1 in SQLite's index, on one side, with the key in its row. */
-#define IS_INTACT(side)                                                                       \
-    "coalesce((SELECT i.key IS t.key FROM keys AS i LEFT JOIN keys AS t ON t.rowid = i.rowid" \
-    " WHERE i.key " side " LIMIT 1), 1)"
-
-static enum err prepare_reads(struct state_keys *keys)
-{
-    struct store *store = keys->store;
-    TRY(store_prepare(store, "SELECT id, removed, row, crc FROM keys WHERE key = ?1", &keys->read));
-    TRY(store_prepare(store,
-                      "SELECT key, id, removed, row, crc FROM keys WHERE key >= ?1 ORDER BY key",
-                      &keys->scan));
-    return store_prepare(
-        store,
-        "SELECT " IS_INTACT("< ?1 ORDER BY i.key DESC") " AND " IS_INTACT(">= ?1 ORDER BY i.key"),
-        &keys->neighbours);
+    return key_reader_crc(key, row) == crc && row->id > 0;
 }
 
 /* Changes the row in its place: a REPLACE would write SQLite's index of the keys too. */
@@ -69,7 +33,7 @@ static void observe(sqlite3_context *context, int count, sqlite3_value **values)
     struct span key = blob_of(values[0]);
     struct state_key old = {(uint64_t)sqlite3_value_int64(values[1]),
                             sqlite3_value_int(values[2]) != 0, blob_of(values[3])};
-    if (old.row.size > 0 && crc_of(key, &old) != (uint32_t)sqlite3_value_int64(values[4]))
+    if (old.row.size > 0 && key_reader_crc(key, &old) != (uint32_t)sqlite3_value_int64(values[4]))
         old.row = (struct span){0};
     keys->observer_err = keys->observer.on_replaced(keys->observer.owner, key, &old);
     if (keys->observer_err != ERR_NONE) {
@@ -90,17 +54,18 @@ enum err state_keys_open(struct state_keys *keys, struct store *store, bool writ
         TRY(store_prepare(store, UPSERT(ROW), &keys->put));
         TRY(store_prepare(store, UPSERT(TWICE(TWICE(TWICE(TWICE(TWICE(ROW)))))), &keys->put_batch));
     }
-    return prepare_reads(keys);
+    TRY(store_prepare(store, "SELECT 1 FROM sqlite_schema WHERE name = 'tombstones'",
+                      &keys->has_tombstones));
+    return key_reader_open(&keys->rows, store, KEY_TABLE_KEYS);
 }
 
 void state_keys_close(struct state_keys *keys)
 {
     sqlite3_finalize(keys->put);
     sqlite3_finalize(keys->put_batch);
-    sqlite3_finalize(keys->read);
-    sqlite3_finalize(keys->scan);
-    sqlite3_finalize(keys->neighbours);
-    bytes_close(&keys->found);
+    sqlite3_finalize(keys->has_tombstones);
+    key_reader_close(&keys->rows);
+    key_reader_close(&keys->tombstones);
     *keys = (struct state_keys){0};
 }
 
@@ -112,7 +77,7 @@ static enum err put_rows(struct state_keys *keys, sqlite3_stmt *put, const struc
         bind_u64(put, COLUMNS * i + 2, rows[i].id);
         bind_u64(put, COLUMNS * i + 3, rows[i].removed);
         bind_blob(put, COLUMNS * i + 4, rows[i].row);
-        bind_u64(put, COLUMNS * i + 5, crc_of(names[i], &rows[i]));
+        bind_u64(put, COLUMNS * i + 5, key_reader_crc(names[i], &rows[i]));
     }
     bind_u64(put, COLUMNS * count + 1, keys->observer.rows_below);
     keys->observer_err = ERR_NONE;
@@ -132,58 +97,69 @@ enum err state_keys_put_batch(struct state_keys *keys, const struct span *names,
     return put_rows(keys, keys->put_batch, names, rows, STATE_KEYS_BATCH);
 }
 
-/* Makes sure that a missing key is not just hidden. A flipped bit in the index can lead the search
- * to a wrong place, and then a damaged key is next to that place. */
-static enum err check_neighbours(struct state_keys *keys, struct span key)
+static enum err open_tombstones(struct state_keys *keys, bool *exist)
 {
-    bool row;
-    bind_blob(keys->neighbours, 1, key);
-    TRY(store_step(keys->store, keys->neighbours, &row));
-    bool is_intact = row && column_u64(keys->neighbours, 0) != 0;
-    sqlite3_reset(keys->neighbours);
-    return is_intact ? ERR_NONE : ERR_CORRUPT;
+    *exist = keys->tombstones.store != NULL;
+    if (*exist)
+        return ERR_NONE;
+    TRY(store_step(keys->store, keys->has_tombstones, exist));
+    sqlite3_reset(keys->has_tombstones);
+    key_reader_close(&keys->tombstones);
+    return *exist ? key_reader_open(&keys->tombstones, keys->store, KEY_TABLE_TOMBSTONES)
+                  : ERR_NONE;
 }
 
-/* Copies the row: a statement that is not reset would block every checkpoint. */
-static enum err lend_row(struct state_keys *keys, struct span key, struct state_key *row)
-{
-    enum err err = read_row(keys->read, 0, key, row);
-    bytes_clear(&keys->found);
-    bytes_append_span(&keys->found, row->row);
-    row->row = bytes_span(&keys->found);
-    sqlite3_reset(keys->read);
-    return err;
-}
-
+/* A flush may move a row between two statements, so the tombstones are always read second. */
 enum err state_keys_read(struct state_keys *keys, struct span key, struct state_key *row)
 {
-    bool found;
-    *row = (struct state_key){0};
-    bind_blob(keys->read, 1, key);
-    TRY(store_step(keys->store, keys->read, &found));
-    return found ? lend_row(keys, key, row) : check_neighbours(keys, key);
+    bool has_tombstones = false;
+    TRY(key_reader_find(&keys->rows, key, row));
+    if (row->id == 0)
+        TRY(open_tombstones(keys, &has_tombstones));
+    return has_tombstones ? key_reader_find(&keys->tombstones, key, row) : ERR_NONE;
 }
 
-enum err state_keys_scan_begin(struct state_keys *keys, struct span from)
+enum err state_keys_newest_tombstone(struct state_keys *keys, uint64_t *id)
 {
-    sqlite3_reset(keys->scan);
-    bind_blob(keys->scan, 1, from);
-    return check_neighbours(keys, from);
+    bool exist;
+    *id = 0;
+    TRY(open_tombstones(keys, &exist));
+    return exist ? key_reader_last_id(&keys->tombstones, id) : ERR_NONE;
+}
+
+enum err state_keys_scan_begin(struct state_keys *keys, struct span from,
+                               struct state_keys_skip skip)
+{
+    uint64_t newest = 0;
+    state_keys_scan_end(keys);
+    TRY(key_reader_begin(&keys->rows, from, skip.values));
+    if (skip.deletions_to < UINT64_MAX)
+        TRY(state_keys_newest_tombstone(keys, &newest));
+    return newest > skip.deletions_to ? key_reader_begin(&keys->tombstones, from, skip.values)
+                                      : ERR_NONE;
 }
 
 enum err state_keys_scan_next(struct state_keys *keys, struct span *key, struct state_key *row)
 {
-    bool found;
+    struct key_reader *rows = &keys->rows, *tombstones = &keys->tombstones;
     *key = (struct span){0};
     *row = (struct state_key){0};
-    TRY(store_step(keys->store, keys->scan, &found));
-    if (!found)
-        return ERR_NONE;
-    *key = column_blob(keys->scan, 0);
-    return read_row(keys->scan, 1, *key, row);
+    if (keys->has_taken_row)
+        TRY(key_reader_next(rows));
+    if (keys->has_taken_tombstone)
+        TRY(key_reader_next(tombstones));
+    bool has_row = rows->key.size > 0, has_tombstone = tombstones->key.size > 0;
+    int order = has_row && has_tombstone ? span_compare(rows->key, tombstones->key) : 0;
+    keys->has_taken_row = has_row && order <= 0;
+    keys->has_taken_tombstone = has_tombstone && order >= 0;
+    *key = keys->has_taken_row ? rows->key : tombstones->key;
+    *row = keys->has_taken_row ? rows->row : tombstones->row;
+    return ERR_NONE;
 }
 
 void state_keys_scan_end(struct state_keys *keys)
 {
-    sqlite3_reset(keys->scan);
+    key_reader_end(&keys->rows);
+    key_reader_end(&keys->tombstones);
+    keys->has_taken_row = keys->has_taken_tombstone = false;
 }

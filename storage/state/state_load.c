@@ -40,12 +40,6 @@ static enum err load_outcome(void *owner, const struct outcome *outcome)
     return ERR_NONE;
 }
 
-static enum err load_tag(void *owner, struct span tag, const struct state_tag *use)
-{
-    apply_set_head(owner, tag, use->last);
-    return ERR_NONE;
-}
-
 /* An error is left to the walk that follows, which reads the same pages. */
 static void prefetch_outcomes(struct state *state, uint64_t last)
 {
@@ -66,7 +60,7 @@ static enum err load(struct state *state, struct apply *apply)
     prefetch_outcomes(state, apply->at.index);
     TRY(state_walk_outcomes(state, 0, load_outcome, &loading));
     add_rows(&loading);
-    return state_walk_tags(state, SPAN(NULL, 0), load_tag, apply);
+    return ERR_NONE;
 }
 
 static enum err read_tags(const struct state_key *row, struct texts *tags)
@@ -85,16 +79,15 @@ static enum err read_tags(const struct state_key *row, struct texts *tags)
     return ERR_NONE;
 }
 
-static enum err walk_prefix(struct state_keys *keys, struct span prefix, key_visitor *visit,
-                            void *visitor)
+static enum err walk_keys(struct state_keys *keys, struct span from, key_visitor *visit,
+                          void *visitor)
 {
     struct span key;
     struct state_key row;
-    TRY(state_keys_scan_begin(keys, prefix));
+    TRY(state_keys_scan_begin(keys, from, (struct state_keys_skip){.values = true}));
     for (uint64_t count = 1;; count++) {
         TRY(state_keys_scan_next(keys, &key, &row));
-        if (key.size == 0 || !span_starts_with(key, prefix) ||
-            !visit(visitor, key, (struct key_version){row.id, row.removed}))
+        if (key.size == 0 || !visit(visitor, key, (struct key_version){row.id, row.removed}))
             return ERR_NONE;
         if (count % YIELD_ROWS == 0)
             worker_yield();
@@ -113,9 +106,9 @@ enum err state_load_from(const char *home, struct state *state, struct apply *ap
 enum err state_load(const char *home, struct state *state, struct apply *apply)
 {
     TRY(state_damage_on_corrupt(state->store.path, state_load_from(home, state, apply)));
-    log_info(
-        "state_loaded", kv_u64("applied", apply->at.index), kv_u64("last_id", apply->at.last_id),
-        kv_u64("outcomes", outcomes_count(&apply->outcomes)), kv_u64("tags", apply->tags.count));
+    log_info("state_loaded", kv_u64("applied", apply->at.index),
+             kv_u64("last_id", apply->at.last_id),
+             kv_u64("outcomes", outcomes_count(&apply->outcomes)));
     return ERR_NONE;
 }
 
@@ -136,10 +129,17 @@ enum err state_load_key(struct state *state, struct span key, struct key_version
     return state_damage_on_corrupt(state->store.path, err);
 }
 
-enum err state_load_prefix(struct state *state, struct span prefix, key_visitor *visit,
-                           void *visitor)
+enum err state_load_keys(struct state *state, struct span from, key_visitor *visit, void *visitor)
 {
-    enum err err = walk_prefix(&state->keys, prefix, visit, visitor);
+    enum err err = walk_keys(&state->keys, from, visit, visitor);
     state_keys_scan_end(&state->keys);
+    return state_damage_on_corrupt(state->store.path, err);
+}
+
+enum err state_load_tag(struct state *state, struct span tag, uint64_t *id)
+{
+    struct state_tag use;
+    enum err err = state_find_tag_checked(state, tag, &use);
+    *id = use.last;
     return state_damage_on_corrupt(state->store.path, err);
 }

@@ -1,5 +1,5 @@
-/* state_load.h - loads from state.db what apply needs in memory: the mark, recent outcomes, and the
- * newest change of each tag.
+/* state_load.h - loads from state.db what apply needs in memory: the mark, the tables and recent
+ * outcomes.
  *
  * Done once, when the apply thread starts, and by salvage. */
 #ifndef STORAGE_STATE_STATE_LOAD_H
@@ -25,8 +25,11 @@ MUST_USE enum err state_load_outcome(struct state *state, uint64_t index, struct
 MUST_USE enum err state_load_key(struct state *state, struct span key, struct key_version *version,
                                  struct texts *tags);
 
-/* Visits the keys with a prefix, deleted ones too. Damage as above. */
-MUST_USE enum err state_load_prefix(struct state *state, struct span prefix, key_visitor *visit,
-                                    void *visitor);
+/* Visits keys as key_walk does (key_ranges.h), without reading large values. Damage as above. */
+MUST_USE enum err state_load_keys(struct state *state, struct span from, key_visitor *visit,
+                                  void *visitor);
+
+/* Reads the id of the newest change with this tag, or 0. Damage as above. */
+MUST_USE enum err state_load_tag(struct state *state, struct span tag, uint64_t *id);
 
 #endif

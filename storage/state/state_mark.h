@@ -5,7 +5,7 @@
 #include "storage/apply/apply.h"
 
 enum {
-    STATE_MARK_MAX = 15 * 8 + 16 + 2 * HASH_SIZE + 1 + 2 + HOLDERS_SAVED_MAX + 2 + RULES_SAVED_MAX +
+    STATE_MARK_MAX = 18 * 8 + 16 + 2 * HASH_SIZE + 1 + 2 + HOLDERS_SAVED_MAX + 2 + RULES_SAVED_MAX +
                      2 + CLIENTS_SAVED_MAX + SETTINGS_COUNT * 8
 };
 

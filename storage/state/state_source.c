@@ -34,11 +34,20 @@ static enum err find_key(void *owner, struct span key, struct key_version *versi
     return state_load_key(&source->state, key, version, tags);
 }
 
-static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+static enum err walk_keys(void *owner, struct span from, key_visitor *visit, void *visitor)
 {
     struct state_source *source = owner;
     TRY(begin(source));
-    return state_load_prefix(&source->state, prefix, visit, visitor);
+    return state_load_keys(&source->state, from, visit, visitor);
+}
+
+static enum err find_tag(void *owner, struct span tag, uint64_t *id)
+{
+    struct state_source *source = owner;
+    TRY(begin(source));
+    if (++source->key_reads % YIELD_ROWS == 0)
+        worker_yield();
+    return state_load_tag(&source->state, tag, id);
 }
 
 /* ---- public, in header order ---------------------------------------------------------------- */
@@ -61,7 +70,7 @@ void state_source_close(struct state_source *source)
 
 struct apply_source state_source_for_apply(struct state_source *source)
 {
-    return (struct apply_source){find_outcome, source, find_key, walk_keys};
+    return (struct apply_source){find_outcome, source, find_key, walk_keys, find_tag};
 }
 
 enum err state_source_end(struct state_source *source)

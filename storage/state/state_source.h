@@ -1,5 +1,5 @@
 /* state_source.h - answers what apply asks for and does not keep: earlier outcomes, and the newest
- * change of each key.
+ * change of each key and tag.
  *
  * The newest outcomes are in memory until state.db has them. All reads between two calls of
  * state_source_end() share one transaction: SQLite then locks the file once and keeps its pages. */

@@ -112,6 +112,7 @@ void state_writer_close(struct state_writer *writer)
 {
     state_buffer_close(&writer->buffer);
     state_buffer_close(&writer->frozen);
+    tag_sweep_close(&writer->sweep);
     state_close(&writer->reader);
     state_close(&writer->state);
     *writer = (struct state_writer){0};
@@ -266,6 +267,23 @@ enum err state_writer_record_trim(struct state_writer *writer, struct segment_se
         return state_damage_on_corrupt(store->path,
                                        trimmed_tags_step(&writer->trimmed, store, segments));
     trimmed_tags_skip(&writer->trimmed, segments); /* deleting the segments is more urgent */
+    return ERR_NONE;
+}
+
+bool state_writer_sweep_due(const struct state_writer *writer, uint64_t now_ms)
+{
+    return writer->sweep.done_id < writer->written_at.tags.forgotten_id &&
+           now_ms >= writer->sweep_not_before_ms;
+}
+
+enum err state_writer_sweep_tags(struct state_writer *writer, uint64_t now_ms)
+{
+    enum err err = ERR_NOSPACE;
+    if (has_free_space(writer))
+        err = tag_sweep_step(&writer->sweep, &writer->state, writer->written_at.tags.forgotten_id);
+    if (err != ERR_NOSPACE)
+        return state_damage_on_corrupt(writer->state.store.path, err);
+    writer->sweep_not_before_ms = now_ms + STATE_WRITER_FULL_MS;
     return ERR_NONE;
 }
 

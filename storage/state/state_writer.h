@@ -13,6 +13,7 @@
 
 #include "storage/state/log_values.h"
 #include "storage/state/state_buffer.h"
+#include "storage/state/tag_sweep.h"
 #include "storage/state/trimmed_tags.h"
 #include "storage/index/segment_set.h"
 
@@ -41,6 +42,7 @@ struct state_writer {
     struct state_buffer frozen; /* is being written, or waits for disk space */
     struct state_job job;
     struct trimmed_tags trimmed;
+    struct tag_sweep sweep;
     struct past_values past;
     uint64_t written, durable;          /* log indexes */
     uint64_t first_ref;                 /* log_values_first() of the durable state */
@@ -49,6 +51,7 @@ struct state_writer {
     uint64_t flushed_ms, checkpoint_ms; /* when each was done last */
     uint64_t added_ms;                  /* when the buffer last grew; the caller sets it */
     uint64_t not_before_ms;             /* of the next checkpoint */
+    uint64_t sweep_not_before_ms;
     struct apply_mark written_at, durable_at;
     uint64_t flushes, checkpoints; /* counters */
 };
@@ -105,6 +108,11 @@ MUST_USE enum err state_writer_flush(struct state_writer *writer, struct segment
 /* Does one step of trimmed_tags.h. Errors: as state_writer_flush(). */
 MUST_USE enum err state_writer_record_trim(struct state_writer *writer,
                                            struct segment_set *segments);
+
+/* Does one step of tag_sweep.h. On a full disk it is tried again later. Errors: as
+ * state_writer_flush(). */
+bool state_writer_sweep_due(const struct state_writer *writer, uint64_t now_ms);
+MUST_USE enum err state_writer_sweep_tags(struct state_writer *writer, uint64_t now_ms);
 
 /* Does one step of log_values_copy(). After the last one a checkpoint is due, which raises
  * `first_ref`. On a full disk it is tried again later. Errors: as state_writer_flush(). */

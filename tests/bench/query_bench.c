@@ -121,7 +121,7 @@ static enum err no_outcome(void *owner, uint64_t index, struct outcome *out)
 
 static void add(struct bench *bench, struct entry *entry)
 {
-    const struct apply_source source = {no_outcome, bench, NULL, NULL};
+    const struct apply_source source = {.outcome = no_outcome, .owner = bench};
     struct effect effect;
     bytes_clear(&bench->record);
     bytes_clear(&bench->effects);

@@ -93,6 +93,11 @@ bench-gateway: all
 bench-neighbors: all
 	@/usr/bin/python3 tests/bench/neighbors_bench.py $(NEIGHBORS)
 
+# make bench-publish      500 publishes of 400 renamed files; PUBLISH="--releases 50" for less
+.PHONY: bench-publish
+bench-publish: all
+	@/usr/bin/python3 tests/bench/publish_bench.py $(PUBLISH)
+
 # make bench-checkpoint   what checkpoints cost; CHECKPOINT="--changes 30000 --keys 15000 --seconds 2 --pairs 1" for less
 .PHONY: bench-checkpoint
 bench-checkpoint: all

@@ -19,6 +19,7 @@ import zmq
 
 REQUESTS_MAX = 10_000_000
 BATCH_MAX, PAGE_MAX, MIB = 256, 10000, 1 << 20
+FILLED_ID = PAGE_MAX + 80  # the last change of busy/rows/ and busy/blobs/
 TXID = b"0123456789abcdef"  # replaced by a random one in each request
 DEEP = "busy/" + "d/" * 64
 PATHS = [DEEP[:len("busy/") + 2 * depth] + "*" for depth in range(1, 65)]  # each covers the same changes
@@ -55,6 +56,11 @@ def node_loads(hello):
 
     def small(tag):
         return put({"changes": [{"tags": [tag], "data": "x"}]})
+
+    def conditional(prefixes):
+        """All conditions hold but the last."""
+        expect = [{"prefix": prefix, "id": FILLED_ID} for prefix in prefixes[:-1]]
+        return put({"expect": expect + [{"prefix": prefixes[-1], "id": 1}], "changes": [{"tags": ["busy/a"]}]})
     position = {"name": "busy.a", "position": 1, "history": hello["history"]}
     filters = [{"tags": ["busy/blobs"]}, {"tags": ["busy/*"]}, COSTLY_FILTER]
     page = {"limit": PAGE_MAX, "bytes": 4 * MIB}
@@ -68,6 +74,8 @@ def node_loads(hello):
                                      for changes in (changes_with_most_tags(1024), changes_with_most_data())]),
         "batches": lambda: Load(8, 1, [batch(put({"changes": changes_with_most_tags(5)})), batch(request("status")),
                                        batch(request("list", now=True, **COSTLY_FILTER))]),
+        "conditions": lambda: Load(8, 2, [batch(conditional(prefixes)) for prefixes in (
+            ["busy/rows/"], ["busy/blobs/"] * 64, ["busy/rows/%d" % n for n in range(64)])]),
         "pages": lambda: Load(32, 4, [(request("list", tags=[tag], last=last, **page), 1)
                                       for tag in ("busy/rows", "busy/blobs") for last in (False, True)]),
         "scans": lambda: Load(32, 4, [(request("scan", prefix=prefix, **page), 1)

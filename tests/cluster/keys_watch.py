@@ -1,12 +1,12 @@
 """The steps of a watch, at the level of the protocol."""
 import os
 import shutil
-import sqlite3
 
 import msgpack
 import zmq
 from catchup import backup
 from faults import Filler
+from growth_kit import count_rows
 from harness import check, context, status, wait_for, wait_leader
 from keys_kit import Model, Watcher, expect, request, set_settings, trim, try_put, wait_level
 from restoring import restored
@@ -66,8 +66,7 @@ def test_a_waiting_watch_is_woken_by_its_prefix_only(sandbox):
 
 
 def rows_of_keys(node):
-    with sqlite3.connect("file:%s?mode=ro" % os.path.join(node.data, "state.db"), uri=True, timeout=30) as state:
-        return state.execute("SELECT count(*) FROM keys").fetchone()[0]
+    return count_rows(node, "keys", "tombstones")
 
 
 def test_a_watch_is_reset_when_deletions_were_forgotten(sandbox):

@@ -48,7 +48,7 @@ static inline void bench_close(struct bench *bench)
 
 static inline enum err run(struct bench *bench, struct span record)
 {
-    const struct apply_source source = {find_outcome, bench, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = bench};
     struct entry entry;
     CHECK(entry_decode(record, &entry) == ERR_NONE);
     bytes_clear(&bench->effects);

@@ -93,7 +93,7 @@ static inline void take_into(struct state_buffer *buffer, const struct effect *e
 
 static inline void take(struct node *node, struct span record, uint32_t part)
 {
-    const struct apply_source source = {find_outcome, node, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = node};
     struct segment *segment = node->files[part];
     struct bytes effects = {0};
     struct entry entry;

@@ -96,7 +96,7 @@ static inline enum err hash_keys(struct state_hash *all, struct state_keys *keys
 {
     struct span key;
     struct state_key row;
-    TRY(state_keys_scan_begin(keys, (struct span){0}));
+    TRY(state_keys_scan_begin(keys, (struct span){0}, (struct state_keys_skip){0}));
     for (;;) {
         TRY(state_keys_scan_next(keys, &key, &row));
         if (key.size == 0)

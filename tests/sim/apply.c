@@ -20,10 +20,10 @@ static enum err load_key(void *owner, struct span key, struct key_version *versi
     return ERR_NONE;
 }
 
-static enum err walk_keys(void *owner, struct span prefix, key_visitor *visit, void *visitor)
+static enum err walk_keys(void *owner, struct span from, key_visitor *visit, void *visitor)
 {
     const struct apply_thread *thread = owner;
-    key_store_walk(&thread->keys, prefix, visit, visitor);
+    key_store_walk(&thread->keys, from, visit, visitor);
     return ERR_NONE;
 }
 
@@ -74,7 +74,7 @@ static void remember(struct apply_thread *thread, uint64_t index, struct span ef
 void apply_advance(struct world *world, uint32_t at, uint64_t index, bool tell)
 {
     struct apply_thread *thread = &world->nodes[at].store.apply_thread;
-    const struct apply_source source = {find_outcome, thread, load_key, walk_keys};
+    const struct apply_source source = {find_outcome, thread, load_key, walk_keys, NULL};
     struct entry entry;
     struct effect effect = {0};
     struct span record = disk_record(&world->nodes[at].disk, index);
@@ -142,7 +142,7 @@ void apply_thread_close(struct apply_thread *thread)
 bool apply_outcome(struct world *world, uint32_t at, const uint8_t txid[16], struct effect *effect)
 {
     struct store_model *store = &world->nodes[at].store;
-    const struct apply_source source = {find_outcome, &store->apply_thread, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = &store->apply_thread};
     struct outcome outcome;
     if (!store->up ||
         apply_find_outcome(&store->apply_thread.apply, txid, 0, &source, &outcome) != ERR_NONE)

@@ -37,9 +37,9 @@ static void choose_condition(struct world *world, const struct node *node, struc
     const struct apply *apply = &node->store.apply_thread.apply;
     if (world_chance(world, 4) > 0 || !apply->limits.conditional)
         return;
-    uint32_t number = string_table_find(&apply->tags, SPAN("red", 3));
+    struct key_version red;
     write->expects = true;
-    write->expected_id = number != STRING_TABLE_NONE ? apply->heads[number] : 0;
+    write->expected_id = recent_keys_find(&apply->tags, SPAN("red", 3), &red) ? red.id : 0;
     wire_pack_array(expect, 1);
     wire_pack_map(expect, 2);
     wire_pack_text(expect, SPAN("tag", 3));

@@ -300,7 +300,7 @@ static void draw_keys(struct world *world, const struct plan *plan)
     world->key_race_percent = some(world, 50);
     if (world_chance(world, 2) == 0)
         return;
-    world->older_level = 2 + world_chance(world, SETTINGS_LEVEL_KEYS - 2);
+    world->older_level = 2 + world_chance(world, SETTINGS_FEATURE_LEVEL - 2);
     world->older_nodes = 1 + world_chance(world, (1u << world->count) - 1);
     world->upgrade_ms = world_chance(world, plan->faulty_ms);
 }

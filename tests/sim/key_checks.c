@@ -66,10 +66,12 @@ static struct verdict judge_prefix(struct world *world, const struct condition *
         current = max_u64(current, model->keys[i].version.id);
         ++*key_count;
     }
-    if (*key_count > CONDITIONS_PREFIX_KEYS_MAX) {
+    bool is_large = *key_count > CONDITIONS_PREFIX_KEYS_MAX;
+    if (is_large && model->feature_level < SETTINGS_LEVEL_LARGE_PREFIXES) {
         model->over_limit++;
         return (struct verdict){ERR_LIMIT, 0};
     }
+    model->large_prefixes += is_large;
     model->events[current <= condition->id ? KEY_PREFIX_HELD : KEY_PREFIX_CHANGED]++;
     return (struct verdict){current <= condition->id ? ERR_NONE : ERR_PRECONDITION, current};
 }

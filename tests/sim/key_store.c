@@ -30,6 +30,19 @@ static void add_expiry(struct expiry_batch *batch, uint32_t number, const struct
     expiry_batch_add(batch, &change, key->version.id);
 }
 
+/* These keys precede b/0. */
+static bool walk_ballast(const struct key_store *store, struct span from, key_visitor *visit,
+                         void *visitor)
+{
+    for (uint32_t i = 0; i < store->ballast; i++) {
+        const uint8_t name[] = {'b', '/', '-', (uint8_t)(i >> 8), (uint8_t)i};
+        struct span key = SPAN(name, sizeof name);
+        if (span_compare(key, from) >= 0 && !visit(visitor, key, (struct key_version){0}))
+            return false;
+    }
+    return true;
+}
+
 /* ---- public, in header order ----------------------------------------------------------------- */
 
 void key_store_open(struct world *world, struct key_store *store)
@@ -67,16 +80,18 @@ void key_store_load(const struct key_store *store, struct span key, struct key_v
         sim_key_tags(row->tags, tags);
 }
 
-void key_store_walk(const struct key_store *store, struct span prefix, key_visitor *visit,
+void key_store_walk(const struct key_store *store, struct span from, key_visitor *visit,
                     void *visitor)
 {
-    for (uint32_t i = 0; i < store->ballast && span_is(prefix, "b/"); i++)
-        if (!visit(visitor, SPAN_TEXT("b/"), (struct key_version){0}))
+    for (uint32_t i = 0; i < SIM_KEYS; i++) {
+        if (span_compare(sim_key_name(i), from) < 0)
+            continue;
+        if (span_is(sim_key_name(i), "b/0") && !walk_ballast(store, from, visit, visitor))
             return;
-    for (uint32_t i = 0; i < SIM_KEYS; i++)
-        if (store->stored[i].version.id != 0 && span_starts_with(sim_key_name(i), prefix) &&
+        if (store->stored[i].version.id != 0 &&
             !visit(visitor, sim_key_name(i), store->stored[i].version))
             return;
+    }
 }
 
 void key_store_on_applied(struct world *world, uint32_t at, const struct effect *effect)
@@ -94,6 +109,8 @@ void key_store_on_applied(struct world *world, uint32_t at, const struct effect 
         recent_keys_written(&apply->keys, store->stored_index);
     if (world_chance(world, store->remove_one_in) == 0)
         remove_forgotten(store);
+    if (world_chance(world, 10 * store->flush_one_in) == 0)
+        key_ranges_close(&apply->ranges); /* as a restart does */
 }
 
 /* Sometimes it is any id, at any feature level. Apply must ignore one that is not valid. */

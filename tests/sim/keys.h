@@ -46,7 +46,7 @@ struct key_model {
     uint64_t applied_ms[SIM_KEYS]; /* true time at which the first node applied the change */
     uint64_t index, feature_level, forgotten_id;
     bool is_paused;
-    uint64_t events[KEY_EVENT_COUNT], over_limit;
+    uint64_t events[KEY_EVENT_COUNT], over_limit, large_prefixes;
 };
 
 struct world;
@@ -82,7 +82,7 @@ void sim_keys_update(struct sim_key keys[SIM_KEYS], const struct effect *effect,
 /* The `key` and `walk` of struct apply_source. */
 void key_store_load(const struct key_store *store, struct span key, struct key_version *version,
                     struct texts *tags);
-void key_store_walk(const struct key_store *store, struct span prefix, key_visitor *visit,
+void key_store_walk(const struct key_store *store, struct span from, key_visitor *visit,
                     void *visitor);
 
 /* Takes the effect of the entry that was just applied, and sometimes writes to state.db. */

@@ -18,6 +18,9 @@ static void open_three(struct world *world, uint64_t seed, uint64_t pace, bool h
                             .disk_max = 10,
                             .key_percent = has_keys ? 100 : 0,
                             .key_ballast = CONDITIONS_PREFIX_KEYS_MAX - 2,
+                            .older_level = SETTINGS_LEVEL_LARGE_PREFIXES - 1,
+                            .older_nodes = has_keys,
+                            .upgrade_ms = 100000,
                             .tail_bytes = 1 << 20,
                             .tail_loaded = 100,
                             .heartbeat_ms = 100 * pace,
@@ -197,19 +200,21 @@ static bool key_outlives_a_late_answer(struct world *world, uint64_t *took_ms)
     return expires_after(world, 2900 + 1200 + 500 + 3000, took_ms);
 }
 
-/* The prefix b/ has room for two more keys, so it matters which deletions are forgotten. */
+/* The prefix b/ has room for two more keys, so it matters which deletions are forgotten. The
+ * upgrade then lifts the limit. */
 static bool prefix_is_at_its_limit(struct world *world, uint64_t *took_ms)
 {
     uint64_t begin = world->now;
     world->cut_percent = 100;
-    for (uint32_t i = 0; i < 200 && world->violations == 0; i++) {
+    for (uint32_t i = 0; i < 300 && world->violations == 0; i++) {
         key_puts_step(world, (uint32_t)world_chance(world, world->count));
         for (uint32_t put = 0; put < 5; put++) /* they let the trims pass the deletions */
             clients_put_within(world, (uint32_t)world_leader(world), 5000);
         world_run(world, 500);
     }
     *took_ms = world->now - begin;
-    return world->keys.over_limit > 0 && world->keys.forgotten_id > 0;
+    return world->keys.over_limit > 0 && world->keys.large_prefixes > 0 &&
+           world->keys.forgotten_id > 0;
 }
 
 static const struct scenario {

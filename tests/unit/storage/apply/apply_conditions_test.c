@@ -139,21 +139,17 @@ TEST(recent_keys_are_forgotten_when_they_are_written)
     struct recent_keys recent;
     struct key_version found;
     recent_keys_open(&recent, key);
-    recent_keys_add(&recent, SPAN_TEXT("a"), (struct key_version){.id = 1}, (struct recent_tags){0},
-                    10);
+    recent_keys_add(&recent, SPAN_TEXT("a"), (struct key_version){.id = 1}, NULL, 10);
     recent_keys_written(&recent, 9); /* a is the older generation now */
-    recent_keys_add(&recent, SPAN_TEXT("b"), (struct key_version){.id = 2}, (struct recent_tags){0},
-                    11);
+    recent_keys_add(&recent, SPAN_TEXT("b"), (struct key_version){.id = 2}, NULL, 11);
     recent_keys_written(&recent, 9);
     CHECK(recent_keys_find(&recent, SPAN_TEXT("a"), &found) && found.id == 1);
-    recent_keys_add(&recent, SPAN_TEXT("a"), (struct key_version){.id = 3}, (struct recent_tags){0},
-                    12);
+    recent_keys_add(&recent, SPAN_TEXT("a"), (struct key_version){.id = 3}, NULL, 12);
     CHECK(recent_keys_find(&recent, SPAN_TEXT("a"), &found) && found.id == 3);
     recent_keys_written(&recent, 10);
     CHECK(recent_keys_find(&recent, SPAN_TEXT("a"), &found) && found.id == 3);
     recent_keys_written(&recent, 12);
-    recent_keys_add(&recent, SPAN_TEXT("c"), (struct key_version){.id = 4}, (struct recent_tags){0},
-                    13);
+    recent_keys_add(&recent, SPAN_TEXT("c"), (struct key_version){.id = 4}, NULL, 13);
     recent_keys_written(&recent, 12);
     CHECK(!recent_keys_find(&recent, SPAN_TEXT("a"), &found));
     CHECK(recent_keys_find(&recent, SPAN_TEXT("c"), &found) && found.id == 4);

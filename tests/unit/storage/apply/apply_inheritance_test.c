@@ -114,7 +114,7 @@ TEST(a_put_does_not_overtake_the_write_that_it_names)
     CHECK(marked(&bench, 2, 1, "", CHANGES("a")) == EFFECT_STALE);
     CHECK(marked(&bench, 1, 0, "", CHANGES("-")) == ERR_NONE);
     bench.lost = ERR_IO;
-    const struct apply_source source = {find_outcome, &bench, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = &bench};
     struct inheritance mark = {.has_after = true};
     struct effect effect = {0};
     kit_txid(1, mark.after);
@@ -174,7 +174,8 @@ TEST(the_list_has_recent_and_stored_keys)
     SCOPED(bytes) keys = {0}, list = {0};
     SCOPED(key_tags) table = {0};
     struct texts tags;
-    const struct apply_source source = {find_outcome, &bench, read_stored, NULL};
+    const struct apply_source source = {
+        .outcome = find_outcome, .owner = &bench, .key = read_stored};
     begin(&bench, 3);
     CHECK(plain(&bench, 1, CHANGES("a", "bcd", "ef")) == ERR_NONE);
     wire_pack_text(&keys, SPAN_TEXT("k"));

@@ -266,7 +266,7 @@ TEST(a_fingerprint_is_verified_on_a_hit)
     struct outcome outcome;
     uint8_t txid[16];
     bench_open(&bench, 1);
-    const struct apply_source source = {find_outcome, &bench, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = &bench};
     put(&bench, 1, 1, "a", "x");
     kit_txid(2, txid);
     outcomes_add(&bench.apply.outcomes, outcomes_fingerprint(&bench.apply.outcomes, txid), 1, 1001);

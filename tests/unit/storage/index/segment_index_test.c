@@ -234,7 +234,7 @@ TEST(replay_from_zero_equals_the_live_state)
     CHECK(state_open(&again.state, again.state_path) == ERR_NONE);
     apply_open(&again.apply, key);
     state_buffer_open(&again.flush, key, &mark);
-    const struct apply_source source = {find_outcome, &again, NULL, NULL};
+    const struct apply_source source = {.outcome = find_outcome, .owner = &again};
     for (uint32_t n = 1; entry_next(&rest, &record); n++) {
         struct bytes effects = {0};
         struct entry entry;

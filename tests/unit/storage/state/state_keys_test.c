@@ -60,7 +60,8 @@ static void scan_all(struct state *state, const struct names *names)
     struct state_key row;
     struct span key;
     for (uint32_t i = 0; i < KEYS; i++) {
-        enum err err = state_keys_scan_begin(&state->keys, name_of(names, i));
+        enum err err =
+            state_keys_scan_begin(&state->keys, name_of(names, i), (struct state_keys_skip){0});
         for (uint32_t next = i; err == ERR_NONE; next++) {
             err = state_keys_scan_next(&state->keys, &key, &row);
             if (err != ERR_NONE || (key.size == 0 && next == KEYS))

@@ -34,7 +34,7 @@ TEST(a_state_that_disagrees_is_made_anew_by_the_next_start)
     CHECK(state_writer_open_segments(&writer, &node.segments, &found) == ERR_NONE);
     CHECK(node.segments.last_id == 0);
     struct span rest = bytes_span(&node.kit.records), record;
-    struct apply_source source = {find_waiting, &writer.buffer, NULL, NULL};
+    struct apply_source source = {.outcome = find_waiting, .owner = &writer.buffer};
     struct bytes effects = {0};
     apply_close(&node.apply);
     apply_open(&node.apply, (const uint8_t[HASH_KEY_SIZE]){1});
@@ -59,7 +59,7 @@ TEST(a_state_that_disagrees_is_made_anew_by_the_next_start)
 /* Applies one more entry of the log. */
 static void take_next(struct node *node, struct state_writer *writer, struct span record)
 {
-    struct apply_source source = {find_outcome, node, NULL, NULL};
+    struct apply_source source = {.outcome = find_outcome, .owner = node};
     struct bytes effects = {0};
     struct entry entry;
     CHECK(entry_decode(record, &entry) == ERR_NONE);

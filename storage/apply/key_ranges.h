@@ -1,0 +1,55 @@
+/* key_ranges.h - PURE: finds the newest change under a prefix, usually without reading any key.
+ *
+ * The key space is divided into ranges, each with the id of its newest change or an upper bound for
+ * that id. A change makes its range exact. A search splits ranges at both ends of its prefix, and
+ * reads the keys of a range only if its bound could affect the result. It divides that range as it
+ * reads, so that a search for another prefix reads only a few of those keys again.
+ *
+ * This is a cache: it starts empty and differs between nodes, but the results do not. */
+#ifndef STORAGE_APPLY_KEY_RANGES_H
+#define STORAGE_APPLY_KEY_RANGES_H
+
+#include "common/err.h"
+#include "storage/apply/recent_keys.h"
+
+enum {
+    KEY_RANGES_STRIDE = 64, /* keys in a range that has just been read */
+    KEY_RANGES_MAX = 8192,  /* above this, neighboring ranges are merged */
+};
+
+/* Visits the stored keys in order, deleted ones too, beginning with the first that is not below
+ * `from`. */
+typedef enum err key_walk(void *owner, struct span from, key_visitor *visit, void *visitor);
+
+struct key_range {
+    struct blob *start; /* the range ends where the next one starts */
+    uint64_t newest;
+    bool is_exact; /* otherwise `newest` is an upper bound */
+};
+
+/* Zeroed is empty. */
+struct key_ranges {
+    struct key_range *at;
+    uint32_t count, capacity;
+};
+
+struct key_search {
+    struct span prefix;
+    uint64_t above;   /* changes up to this id do not matter */
+    uint64_t last_id; /* of the log */
+    const struct recent_keys *recent;
+    key_walk *walk; /* NULL if `recent` has all keys */
+    void *owner;
+};
+
+void key_ranges_close(struct key_ranges *ranges);
+
+/* Must be called for every change of a key. */
+void key_ranges_add(struct key_ranges *ranges, struct span key, uint64_t id);
+
+/* Sets *newest to the id of the newest change under the prefix, or to 0 if none is above
+ * search->above. Returns the errors of the walk, after which the ranges can only be closed. */
+MUST_USE enum err key_ranges_search(struct key_ranges *ranges, const struct key_search *search,
+                                    uint64_t *newest);
+
+#endif

@@ -1,0 +1,175 @@
+#include "storage/state/key_reader.h"
+
+#include "common/hash.h"
+#include "protocol/wire.h"
+#include "storage/file/columns.h"
+
+enum { KEY, ID, REMOVED, ROW, CRC, ROWID }; /* the columns of a result */
+enum { ROW_HEAD_BYTES = 32 };               /* contain the id, even after a value_ref */
+
+#define SELECT(table) "SELECT key, id, removed, row, crc FROM " table
+#define IN_ORDER      " WHERE key >= ?1 ORDER BY key"
+
+/* Compares the key next to ?1 in SQLite's index, on one side, with the key in its row. */
+#define IS_INTACT(table, side)                                                     \
+    "coalesce((SELECT i.key IS t.key FROM " table " AS i LEFT JOIN " table " AS t" \
+    " ON t.rowid = i.rowid WHERE i.key " side " LIMIT 1), 1)"
+#define NEIGHBOURS(table)                                                     \
+    "SELECT " IS_INTACT(table, "< ?1 ORDER BY i.key DESC") " AND " IS_INTACT( \
+        table, ">= ?1 ORDER BY i.key")
+
+/* The checksum is stored after the value. For a large row, its column tells instead whether the
+ * index and the row have the same key. */
+#define IF_SMALL "CASE WHEN length(row) <= 2048 THEN"
+#define VERSIONS(table)                                                                   \
+    "SELECT key, id, removed, " IF_SMALL " row END, " IF_SMALL " crc ELSE key IS (SELECT" \
+    " t.key FROM " table " AS t WHERE t.rowid = i.rowid) END, rowid FROM " table " AS i" IN_ORDER
+
+#define STATEMENTS(table)                                      \
+    table, SELECT(table) " WHERE key = ?1", NEIGHBOURS(table), \
+        SELECT(table) " ORDER BY rowid DESC LIMIT 1", SELECT(table) IN_ORDER, VERSIONS(table)
+
+static const struct {
+    const char *name, *read, *neighbours, *last, *scan_rows, *scan_versions;
+} sql[] = {
+    [KEY_TABLE_KEYS] = {STATEMENTS("keys")},
+    [KEY_TABLE_TOMBSTONES] = {STATEMENTS("tombstones")},
+};
+
+static struct state_key row_of(sqlite3_stmt *result)
+{
+    return (struct state_key){column_u64(result, ID), column_u64(result, REMOVED) != 0,
+                              column_blob(result, ROW)};
+}
+
+static enum err check_row(sqlite3_stmt *result, const struct state_key *row)
+{
+    uint32_t crc = key_reader_crc(column_blob(result, KEY), row);
+    return crc == (uint32_t)column_u64(result, CRC) && row->id > 0 ? ERR_NONE : ERR_CORRUPT;
+}
+
+/* Compares the id with its copy at the start of the encoded change. */
+static enum err check_large_row(struct key_reader *reader)
+{
+    uint8_t head[ROW_HEAD_BYTES];
+    sqlite3_blob *blob = NULL;
+    SCOPED(bytes) id = {0};
+    if (column_u64(reader->scan, CRC) == 0)
+        return ERR_CORRUPT;
+    int result = sqlite3_blob_open(reader->store->db, "main", sql[reader->table].name, "row",
+                                   sqlite3_column_int64(reader->scan, ROWID), 0, &blob);
+    if (result == SQLITE_OK)
+        result = sqlite3_blob_read(blob, head, sizeof head, 0);
+    sqlite3_blob_close(blob);
+    TRY(result == SQLITE_ERROR ? ERR_CORRUPT : store_check(reader->store, result));
+    wire_pack_counter(&id, "id", reader->row.id);
+    return memmem(head, sizeof head, id.data, id.size) != NULL ? ERR_NONE : ERR_CORRUPT;
+}
+
+/* Makes sure that a missing key is not just hidden. A flipped bit in the index can lead the search
+ * to a wrong position, and then a corrupt key is next to that position. */
+static enum err check_neighbours(struct key_reader *reader, struct span key)
+{
+    bool found;
+    bind_blob(reader->neighbours, 1, key);
+    TRY(store_step(reader->store, reader->neighbours, &found));
+    bool is_intact = found && column_u64(reader->neighbours, 0) != 0;
+    sqlite3_reset(reader->neighbours);
+    return is_intact ? ERR_NONE : ERR_CORRUPT;
+}
+
+/* The row is copied, because a statement that is not reset would block every checkpoint. */
+static enum err read_one(struct key_reader *reader, sqlite3_stmt *read, struct state_key *row)
+{
+    bool found;
+    *row = (struct state_key){0};
+    TRY(store_step(reader->store, read, &found));
+    if (!found)
+        return ERR_NONE;
+    *row = row_of(read);
+    enum err err = check_row(read, row);
+    bytes_clear(&reader->found);
+    bytes_append_span(&reader->found, row->row);
+    row->row = bytes_span(&reader->found);
+    sqlite3_reset(read);
+    return err;
+}
+
+/* ---- public, in header order ----------------------------------------------------------------- */
+
+uint32_t key_reader_crc(struct span key, const struct state_key *row)
+{
+    uint64_t numbers[] = {row->id, row->removed};
+    uint32_t crc = hash_crc32c(0, SPAN(numbers, sizeof numbers));
+    return hash_crc32c(hash_crc32c(crc, key), row->row);
+}
+
+enum err key_reader_open(struct key_reader *reader, struct store *store, enum key_table table)
+{
+    TRY(store_prepare(store, sql[table].read, &reader->read));
+    TRY(store_prepare(store, sql[table].neighbours, &reader->neighbours));
+    TRY(store_prepare(store, sql[table].last, &reader->last));
+    TRY(store_prepare(store, sql[table].scan_rows, &reader->scan_rows));
+    TRY(store_prepare(store, sql[table].scan_versions, &reader->scan_versions));
+    reader->store = store;
+    reader->table = table;
+    return ERR_NONE;
+}
+
+void key_reader_close(struct key_reader *reader)
+{
+    sqlite3_finalize(reader->read);
+    sqlite3_finalize(reader->neighbours);
+    sqlite3_finalize(reader->last);
+    sqlite3_finalize(reader->scan_rows);
+    sqlite3_finalize(reader->scan_versions);
+    bytes_close(&reader->found);
+    *reader = (struct key_reader){0};
+}
+
+enum err key_reader_find(struct key_reader *reader, struct span key, struct state_key *row)
+{
+    bind_blob(reader->read, 1, key);
+    TRY(read_one(reader, reader->read, row));
+    return row->id != 0 ? ERR_NONE : check_neighbours(reader, key);
+}
+
+enum err key_reader_last_id(struct key_reader *reader, uint64_t *id)
+{
+    struct state_key row;
+    TRY(read_one(reader, reader->last, &row));
+    *id = row.id;
+    return ERR_NONE;
+}
+
+enum err key_reader_begin(struct key_reader *reader, struct span from, bool skips_values)
+{
+    key_reader_end(reader);
+    TRY(check_neighbours(reader, from));
+    reader->scan = skips_values ? reader->scan_versions : reader->scan_rows;
+    bind_blob(reader->scan, 1, from);
+    return key_reader_next(reader);
+}
+
+enum err key_reader_next(struct key_reader *reader)
+{
+    bool found;
+    reader->key = (struct span){0};
+    reader->row = (struct state_key){0};
+    TRY(store_step(reader->store, reader->scan, &found));
+    if (!found)
+        return ERR_NONE;
+    reader->key = column_blob(reader->scan, KEY);
+    reader->row = row_of(reader->scan);
+    if (reader->scan == reader->scan_versions && reader->row.row.size == 0)
+        return check_large_row(reader);
+    return check_row(reader->scan, &reader->row);
+}
+
+void key_reader_end(struct key_reader *reader)
+{
+    sqlite3_reset(reader->scan);
+    reader->scan = NULL;
+    reader->key = (struct span){0};
+    reader->row = (struct state_key){0};
+}

@@ -1,0 +1,48 @@
+/* key_reader.h - reads and verifies the rows of one table of keys: `keys` or `tombstones`.
+ *
+ * state_keys.h combines both tables. All functions can return ERR_CORRUPT or ERR_IO. */
+#ifndef STORAGE_STATE_KEY_READER_H
+#define STORAGE_STATE_KEY_READER_H
+
+#include "storage/file/store.h"
+
+struct state_key {
+    uint64_t id;
+    bool removed;
+    struct span row; /* borrowed until the next call */
+};
+
+enum key_table { KEY_TABLE_KEYS, KEY_TABLE_TOMBSTONES };
+
+struct key_reader {
+    struct store *store; /* borrowed; NULL while the reader is closed */
+    enum key_table table;
+    sqlite3_stmt *read, *neighbours, *last, *scan_rows, *scan_versions;
+    struct bytes found;
+
+    sqlite3_stmt *scan; /* the scan that is running, or NULL */
+    struct span key;    /* at which it is; empty at the end */
+    struct state_key row;
+};
+
+/* Returns the checksum that a row is stored with. */
+uint32_t key_reader_crc(struct span key, const struct state_key *row);
+
+MUST_USE enum err key_reader_open(struct key_reader *reader, struct store *store,
+                                  enum key_table table);
+void key_reader_close(struct key_reader *reader);
+
+/* Reads the row of a key. Its id is 0 if there is none. */
+MUST_USE enum err key_reader_find(struct key_reader *reader, struct span key,
+                                  struct state_key *row);
+
+/* Sets *id to that of the row with the highest rowid, or to 0 if the table is empty. */
+MUST_USE enum err key_reader_last_id(struct key_reader *reader, uint64_t *id);
+
+/* Begins a scan at the first key that is not below `from`, which is borrowed until the scan ends.
+ * With `skips_values`, large rows have only `id` and `removed`. The caller ends it in any case. */
+MUST_USE enum err key_reader_begin(struct key_reader *reader, struct span from, bool skips_values);
+MUST_USE enum err key_reader_next(struct key_reader *reader);
+void key_reader_end(struct key_reader *reader);
+
+#endif
