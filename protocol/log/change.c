@@ -395,7 +395,8 @@ static struct result check_body(struct span body, enum change_form form,
                                 struct change *change)
 {
     struct change_parts parts;
-    if (body.size > limits->body_bytes_max)
+    bool is_whole = form == CHANGE_IMPORT && limits->feature_level >= CHANGE_LEVEL_WHOLE_IMPORTS;
+    if (body.size > (is_whole ? CHANGE_IMPORT_BYTES_MAX : limits->body_bytes_max))
         return INVALID(ERR_LIMIT, "body: exceeds the setting limits.put_bytes");
     if ((limits->strict ? wire_check_body(body) : wire_check(body)) != ERR_NONE)
         return INVALID(ERR_BAD_REQUEST,
@@ -411,7 +412,7 @@ static struct result check_body(struct span body, enum change_form form,
         return INVALID(ERR_UNSUPPORTED, "body: a field that this version does not know");
     if (parts.count == 0)
         return INVALID(ERR_BAD_REQUEST, "body: changes must be an array of at least one change");
-    if (parts.count > limits->changes_max)
+    if (parts.count > (is_whole ? CHANGES_MAX : limits->changes_max))
         return INVALID(ERR_LIMIT, "body: more changes than the setting limits.changes allows");
     for (uint64_t i = 0; i < parts.count && result.err == ERR_NONE; i++) {
         result = read_change(&parts.changes, limits, change);

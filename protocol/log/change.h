@@ -53,6 +53,10 @@ uint64_t change_body_hash(struct span body, bool conditional);
 /* From this feature level on there are conditions on prefixes, TTLs, and `feature_level`. */
 enum { CHANGE_LEVEL_KEYS = 4 };
 
+/* From this feature level on, any put fits into one import, whatever limits.put_bytes and
+ * limits.changes are. The extra 128 bytes for each change are for its id, time and hash. */
+enum { CHANGE_LEVEL_WHOLE_IMPORTS = 6, CHANGE_IMPORT_BYTES_MAX = (4 << 20) + (128 << 10) };
+
 enum {
     CHANGES_MAX = 1024,
     CHANGE_TAGS_MAX = TEXTS_MAX,

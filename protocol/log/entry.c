@@ -14,9 +14,14 @@ enum {
 
 static const uint8_t zeros[HASH_SIZE];
 
+static size_t body_max(unsigned kind)
+{
+    return kind == ENTRY_IMPORT ? ENTRY_IMPORT_BODY_MAX : ENTRY_BODY_MAX;
+}
+
 void entry_encode(const struct entry *entry, struct bytes *out)
 {
-    assert(entry->body.size <= ENTRY_BODY_MAX);
+    assert(entry->body.size <= body_max(entry->kind));
     uint8_t *at = bytes_reserve(out, ENTRY_HEADER_SIZE + entry->body.size);
     assert(at != NULL); /* the bytes are not soft */
     memset(at, 0, ENTRY_HEADER_SIZE);
@@ -45,7 +50,7 @@ size_t entry_size(struct span records)
     if (records.size < ENTRY_HEADER_SIZE)
         return 0;
     size_t body = load_u32(records.data + BODY_SIZE_AT);
-    if (body > ENTRY_BODY_MAX || body > records.size - ENTRY_HEADER_SIZE)
+    if (body > body_max(records.data[1]) || body > records.size - ENTRY_HEADER_SIZE)
         return 0;
     return ENTRY_HEADER_SIZE + body;
 }

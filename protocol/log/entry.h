@@ -36,7 +36,8 @@ enum {
     ENTRY_VERSION = 1,
     ENTRY_HEADER_SIZE = 128,
     ENTRY_BODY_MAX = 4 << 20,
-    ENTRY_SIZE_MAX = ENTRY_HEADER_SIZE + ENTRY_BODY_MAX,
+    ENTRY_IMPORT_BODY_MAX = ENTRY_BODY_MAX + (128 << 10), /* a whole put, with ids and hashes */
+    ENTRY_SIZE_MAX = ENTRY_HEADER_SIZE + ENTRY_IMPORT_BODY_MAX,
 };
 
 enum entry_kind {

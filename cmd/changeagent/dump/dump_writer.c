@@ -231,49 +231,87 @@ static bool write_out(struct dump_writer *writer, const struct bytes *out)
     return out->size == 0 || fwrite(out->data, 1, out->size, writer->file) == out->size;
 }
 
+/* The changes of a put that were read, but not yet written. A page can end inside a put, and a dump
+ * that ended there would look complete. */
+struct pending {
+    struct bytes out;
+    uint32_t count;
+    uint64_t ts;
+    uint8_t hash[HASH_SIZE]; /* of the last one */
+};
+
+static void pending_close(struct pending *pending)
+{
+    bytes_close(&pending->out);
+}
+
+static bool write_pending(struct dump_writer *writer, struct pending *pending)
+{
+    if (pending->count == 0)
+        return true;
+    writer->first = writer->first == 0 ? writer->since + 1 : writer->first;
+    writer->since += pending->count;
+    writer->has_hash = true;
+    memcpy(writer->hash, pending->hash, sizeof writer->hash);
+    writer->written += pending->count;
+    writer->count += pending->count;
+    writer->intact_size += pending->out.size;
+    bool is_written = write_out(writer, &pending->out);
+    bytes_clear(&pending->out);
+    pending->count = 0;
+    return is_written;
+}
+
 /* Checks each change, because the node may have got another history since the last page. The hash
  * before the first change of a log is zero; before the first change of a dump that begins later, it
  * is not known. */
-static bool follows(const struct dump_writer *writer, const struct ca_row *row,
-                    const struct change *change)
+static bool follows(const struct dump_writer *writer, const struct pending *pending,
+                    const struct ca_row *row, const struct change *change)
 {
     uint8_t hash[HASH_SIZE];
-    if (row->id != writer->since + 1 || row->hash.size != sizeof hash)
+    if (row->id != writer->since + pending->count + 1 || row->hash.size != sizeof hash)
         return false;
-    change_hash(writer->hash, row->id, row->ts, change, hash);
-    bool known = writer->has_hash || writer->since == 0;
+    change_hash(pending->count > 0 ? pending->hash : writer->hash, row->id, row->ts, change, hash);
+    bool known = pending->count > 0 || writer->has_hash || writer->since == 0;
     return !known || memcmp(hash, row->hash.data, sizeof hash) == 0;
 }
 
-/* Writes the rows up to `until`. */
-static int write_page(struct dump_writer *writer, const struct ca_page *page, uint64_t until)
+static int add_row(struct dump_writer *writer, struct pending *pending, const struct ca_row *row)
+{
+    struct change change = dump_reader_change(row);
+    struct dump_position position = {row->id, row->ts, SPAN(row->hash.data, row->hash.size)};
+    if (!follows(writer, pending, row, &change)) {
+        (void)refuse(writer,
+                     "it does not follow from the last change written; does the node have "
+                     "another history?",
+                     "a change of the node");
+        return EXIT_REFUSED;
+    }
+    bool begins_put = row->ts != pending->ts || pending->count == CHANGES_MAX;
+    if (begins_put && !write_pending(writer, pending))
+        return write_failed(writer);
+    writer->format->append(&position, &change, &pending->out);
+    memcpy(pending->hash, row->hash.data, sizeof pending->hash);
+    pending->ts = row->ts;
+    pending->count++;
+    return EXIT_OK;
+}
+
+/* Writes the rows up to `until`, except for a put that may continue on the next page. */
+static int write_page(struct dump_writer *writer, struct pending *pending,
+                      const struct ca_page *page, uint64_t until)
 {
     SCOPED(bytes) out = {0};
-    int code = EXIT_OK;
-    if (!writer->appending && !begin(writer, &out))
+    if (!writer->appending && !(begin(writer, &out) && write_out(writer, &out)))
         return write_failed(writer);
-    for (uint32_t i = 0; i < ca_page_count(page) && ca_page_row(page, i)->id <= until; i++) {
-        const struct ca_row *row = ca_page_row(page, i);
-        struct change change = dump_reader_change(row);
-        struct dump_position position = {row->id, row->ts, SPAN(row->hash.data, row->hash.size)};
-        if (!follows(writer, row, &change)) {
-            (void)refuse(writer,
-                         "it does not follow from the last change written; does the node have "
-                         "another history?",
-                         "a change of the node");
-            code = EXIT_REFUSED;
-            break;
-        }
-        writer->format->append(&position, &change, &out);
-        writer->first = writer->first == 0 ? row->id : writer->first;
-        writer->since = row->id;
-        writer->has_hash = true;
-        memcpy(writer->hash, row->hash.data, sizeof writer->hash);
-        writer->written++;
-        writer->count++;
-    }
     writer->intact_size += out.size;
-    return write_out(writer, &out) ? code : write_failed(writer);
+    for (uint32_t i = 0; i < ca_page_count(page) && ca_page_row(page, i)->id <= until; i++) {
+        int code = add_row(writer, pending, ca_page_row(page, i));
+        if (code != EXIT_OK)
+            return code;
+    }
+    bool is_last = writer->since + pending->count == until;
+    return !is_last || write_pending(writer, pending) ? EXIT_OK : write_failed(writer);
 }
 
 static bool sync_file(const struct dump_writer *writer)
@@ -337,13 +375,15 @@ int dump_writer_write(struct dump_writer *writer, struct ca *ca, const struct ca
                       uint64_t bytes_max)
 {
     struct ca_query query = {.since = writer->since, .limit = PAGE_ROWS, .bytes = PAGE_BYTES};
+    SCOPED(pending) pending = {0};
     struct progress progress = {0};
     int code = EXIT_OK;
     while (code == EXIT_OK && writer->intact_size < bytes_max && writer->since < head->id) {
         struct ca_page *page = NULL;
-        query.since = writer->since;
+        query.since = writer->since + pending.count;
         enum ca_code result = ca_list(ca, &query, &page);
-        code = result == CA_OK ? write_page(writer, page, head->id) : args_fail(ca_last_error(ca));
+        code = result == CA_OK ? write_page(writer, &pending, page, head->id)
+                               : args_fail(ca_last_error(ca));
         ca_page_close(page);
         progress_show(&progress, writer->since, head->id, "changes");
     }

@@ -37,8 +37,8 @@ int dump_writer_next_file(struct dump_writer *writer, const char *path);
 /* Asks the node whether its log contains the last change of the dump. */
 int dump_writer_check(const struct dump_writer *writer, struct ca *ca, const struct ca_head *head);
 
-/* Writes changes up to the head, or until the file has `bytes_max`. A change that does not follow
- * from the one before is refused. */
+/* Writes whole puts up to the head, or until the file has `bytes_max`. A change that does not
+ * follow from the one before is refused. */
 int dump_writer_write(struct dump_writer *writer, struct ca *ca, const struct ca_head *head,
                       uint64_t bytes_max);
 

@@ -1,5 +1,8 @@
 /* load.c - the verb load: writes a dump or an archive into an empty cluster, up to its end or to
- * any change. Ids, times and hashes stay the same. */
+ * any put. Ids, times and hashes stay the same.
+ *
+ * Watchers see the state after each batch, so a batch ends only where a put ends. The changes of a
+ * put are those with the same time. */
 #include "client/operate.h"
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_reader.h"
@@ -24,17 +27,25 @@
 #include <sys/types.h>
 #include <unistd.h>
 
-enum { BATCH_MAX = 1024, BATCH_BYTES = 1 << 20, CHANGE_SIZE_MIN = 64 /* of a change in a dump */ };
+enum { BATCH_MAX = CHANGES_MAX, BATCH_BYTES = 1 << 20, BODY_HEAD_BYTES = 12 };
+enum { RECORDS_MAX = BATCH_MAX + 1, CHANGE_SIZE_MIN = 64 /* of a change in a dump */ };
 enum { LEVEL_WAIT_MS = 10000, LEVEL_POLL_MS = 100 };
+
+struct extent {
+    uint32_t count;
+    size_t bytes; /* in the body of an import */
+};
 
 /* The next changes to write as one put, and the positions in the cluster and in the file. */
 struct load {
     struct ca *ca;
     struct dump_reader reader;
-    struct dump_record *records;
+    struct dump_record *records; /* a ring, because a record cannot be moved */
     struct ca_row rows[BATCH_MAX];
-    uint32_t count;
-    size_t bytes;
+    uint32_t first;      /* position in `records` of the oldest change that was not sent */
+    struct extent whole; /* the complete puts from there on */
+    struct extent open;  /* the put after them, which the next change may continue */
+    struct bytes encoded;
     struct ca_head head; /* of the cluster at the start; it has these changes already */
     uint64_t last_id;    /* of the changes read from the file */
     uint8_t last_hash[HASH_SIZE];
@@ -43,10 +54,15 @@ struct load {
     char path[ARCHIVE_PATH_MAX]; /* of the present file, for messages; empty: stdin */
     uint64_t size;               /* of all files; 0: not known */
     uint64_t loaded;
-    uint64_t level_wait_ms; /* for the feature level that TTLs need */
-    bool has_ttl_level;
+    uint64_t level_wait_ms;  /* for a feature level that a change needs */
+    uint64_t level;          /* of the cluster, when it was last asked */
     uint8_t hash[HASH_SIZE]; /* of the last change that is in the cluster */
 };
+
+static struct dump_record *record_at(const struct load *load, uint32_t offset)
+{
+    return &load->records[(load->first + offset) % RECORDS_MAX];
+}
 
 static const char *source_name(const struct load *load)
 {
@@ -66,10 +82,11 @@ static int refuse(const struct load *load, enum err err, const char *what)
 static int refuse_file(const struct load *load, enum dump_reader_result result)
 {
     int code = refuse(load, load->reader.err, load->reader.wrong);
-    if (result == DUMP_READER_TRUNCATED && load->last_id > 0)
-        print_stderr("--until %llu loads the intact changes; `changeagent dump --file`, or "
+    uint64_t whole_id = load->last_id - load->open.count;
+    if (result == DUMP_READER_TRUNCATED && whole_id > 0)
+        print_stderr("--until %llu loads the intact puts; `changeagent dump --file`, or "
                      "archive, completes the file",
-                     (unsigned long long)load->last_id);
+                     (unsigned long long)whole_id);
     else if (load->reader.is_foreign)
         print_stderr("`changeagent put --lines` writes each line of a file of "
                      "another system as a change");
@@ -82,7 +99,7 @@ static int refuse_file(const struct load *load, enum dump_reader_result result)
 /* The changes follow each other, so the cluster refuses them for its own state. */
 static int explain_import(struct load *load)
 {
-    const struct ca_row *first = &load->rows[0], *last = &load->rows[load->count - 1];
+    const struct ca_row *first = &load->rows[0], *last = &load->rows[load->whole.count - 1];
     char time[TIME_TEXT_SIZE];
     struct ca_head head;
     int code = args_fail(ca_last_error(load->ca));
@@ -122,50 +139,102 @@ static bool has_ttl(const struct ca_row *row)
                                    .headers = SPAN(row->headers.data, row->headers.size)}) > 0;
 }
 
-/* A TTL that is applied below this feature level never counts. A cluster that has only just started
- * needs a moment to reach it. */
-static int await_ttl_level(struct load *load)
+/* A cluster that has only just started needs a moment to reach its feature level. */
+static int await_level(struct load *load, uint64_t level, const char *refusal)
 {
     static struct ca_settings settings;
     uint64_t end_ms = clock_now_ms() + load->level_wait_ms;
-    for (;;) {
+    while (load->level < level) {
         if (ca_settings(load->ca, &settings) != CA_OK)
             return args_fail(ca_last_error(load->ca));
-        load->has_ttl_level =
-            load_find_setting(&settings, "cluster.feature_level") >= CHANGE_LEVEL_KEYS;
-        if (load->has_ttl_level)
-            return EXIT_OK;
+        load->level = load_find_setting(&settings, "cluster.feature_level");
+        if (load->level >= level)
+            break;
         if (clock_now_ms() >= end_ms)
-            return refuse(load, ERR_UNSUPPORTED,
-                          "this key has a TTL, and would never expire because "
-                          "cluster.feature_level is below 4; upgrade and start all servers, then "
-                          "repeat the command to continue");
+            return refuse(load, ERR_UNSUPPORTED, refusal);
         ca_poll(load->ca, LEVEL_POLL_MS);
     }
+    return EXIT_OK;
 }
 
+/* Sends the complete puts. */
 static int send_batch(struct load *load)
 {
     struct ca_result result;
-    if (load->count == 0)
+    uint32_t count = load->whole.count;
+    if (count == 0)
         return EXIT_OK;
-    for (uint32_t i = 0; i < load->count; i++)
-        load->rows[i] = load->records[i].row;
+    for (uint32_t i = 0; i < count; i++)
+        load->rows[i] = record_at(load, i)->row;
     if (load->loaded == 0)
         warn_of_retention(load);
-    int code = EXIT_OK;
-    if (ca_import(load->ca, load->rows, load->count, &result) == CA_OK) {
-        load->loaded += load->count;
-        memcpy(load->hash, result.hash, sizeof load->hash);
-    } else {
-        code = strcmp(ca_last_error(load->ca)->name, err_name(ERR_IMPORT)) == 0
+    if (ca_import(load->ca, load->rows, count, &result) != CA_OK)
+        return strcmp(ca_last_error(load->ca)->name, err_name(ERR_IMPORT)) == 0
                    ? explain_import(load)
                    : args_fail(ca_last_error(load->ca));
-    }
-    for (uint32_t i = 0; i < load->count; i++)
-        dump_parse_close(&load->records[i]);
-    load->count = 0;
-    load->bytes = 0;
+    load->loaded += count;
+    memcpy(load->hash, result.hash, sizeof load->hash);
+    for (uint32_t i = 0; i < count; i++)
+        dump_parse_close(record_at(load, i));
+    load->first = (load->first + count) % RECORDS_MAX;
+    load->whole = (struct extent){0};
+    return EXIT_OK;
+}
+
+static void end_put(struct load *load)
+{
+    load->whole.count += load->open.count;
+    load->whole.bytes += load->open.bytes;
+    load->open = (struct extent){0};
+}
+
+static int send_rest(struct load *load)
+{
+    end_put(load);
+    return send_batch(load);
+}
+
+static size_t import_size(struct load *load, const struct ca_row *row)
+{
+    struct change change = dump_reader_change(row);
+    change.id = row->id;
+    change.ts = row->ts;
+    change.hash = SPAN(row->hash.data, row->hash.size);
+    bytes_clear(&load->encoded);
+    change_body_add(&load->encoded, &change);
+    return load->encoded.size;
+}
+
+/* A dump that another program wrote can have more changes with one time than any put. */
+static bool continues_put(const struct load *load, const struct ca_row *row, size_t size)
+{
+    return load->open.count > 0 && row->ts == record_at(load, load->whole.count)->row.ts &&
+           load->open.count < BATCH_MAX &&
+           BODY_HEAD_BYTES + load->open.bytes + size <= CHANGE_IMPORT_BYTES_MAX;
+}
+
+static int add_change(struct load *load, const struct ca_row *row)
+{
+    size_t size = import_size(load, row);
+    int code = EXIT_OK;
+    if (!continues_put(load, row, size))
+        end_put(load);
+    load->open.count++;
+    load->open.bytes += size;
+    if (load->whole.count + load->open.count > BATCH_MAX ||
+        load->whole.bytes + load->open.bytes > BATCH_BYTES)
+        code = send_batch(load);
+    if (code == EXIT_OK && has_ttl(row))
+        code = await_level(load, CHANGE_LEVEL_KEYS,
+                           "this key has a TTL, and would never expire because "
+                           "cluster.feature_level is below 4; upgrade and start all servers, then "
+                           "repeat the command to continue");
+    if (code == EXIT_OK &&
+        BODY_HEAD_BYTES + load->open.bytes > change_limits_default.body_bytes_max)
+        code = await_level(load, CHANGE_LEVEL_WHOLE_IMPORTS,
+                           "this put is too large to load atomically while cluster.feature_level "
+                           "is below 6; upgrade and start all servers, then repeat the command to "
+                           "continue");
     return code;
 }
 
@@ -196,7 +265,7 @@ static int check_hash(struct load *load, const struct dump_record *record)
     return refuse(load, ERR_IMPORT, dump_reader_why_not(before, hash, record));
 }
 
-/* Checks the change in records[count], and adds it to the batch if the cluster lacks it. */
+/* Checks a change, and adds it to the batch if the cluster lacks it. */
 static int take_change(struct load *load, struct dump_record *record)
 {
     uint64_t id = record->row.id;
@@ -208,15 +277,7 @@ static int take_change(struct load *load, struct dump_record *record)
         return code;
     load->last_id = id;
     memcpy(load->last_hash, record->hash, sizeof load->last_hash);
-    if (id <= load->head.id)
-        return check_present(load, record);
-    if (!load->has_ttl_level && has_ttl(&record->row))
-        code = await_ttl_level(load);
-    if (code != EXIT_OK)
-        return code;
-    load->bytes += (size_t)(load->reader.next_offset - load->reader.offset);
-    load->count++;
-    return EXIT_OK;
+    return id <= load->head.id ? check_present(load, record) : add_change(load, &record->row);
 }
 
 static bool is_beyond(const struct load *load, const struct ca_row *row)
@@ -224,25 +285,41 @@ static bool is_beyond(const struct load *load, const struct ca_row *row)
     return row->id > load->until || row->ts >= load->until_ns;
 }
 
-/* Reads the next change, and sends the batch when it is full or the last one. */
+/* A load cannot be undone, so a put that goes beyond --until is left out rather than completed. */
+static void stop_before(struct load *load, const struct ca_row *row)
+{
+    load->until_reached = true;
+    if (!continues_put(load, row, import_size(load, row)))
+        return;
+    load->last_id -= load->open.count;
+    load->open = (struct extent){0};
+    print_stderr("load: change %llu is not the last of its put, so the load ends before that put, "
+                 "at id %llu",
+                 (unsigned long long)load->until, (unsigned long long)load->last_id);
+}
+
+/* Reads the next change. The one after --until is read too, to see whether a put ends there. */
 static int step(struct load *load, bool *done)
 {
-    struct dump_record *record = &load->records[load->count];
+    struct dump_record *record = record_at(load, load->whole.count + load->open.count);
+    dump_parse_close(record);
     enum dump_reader_result result = dump_reader_next(&load->reader, record);
-    uint32_t before = load->count;
-    int code = EXIT_OK;
-    bool beyond = result == DUMP_READER_CHANGE && is_beyond(load, &record->row);
-    if (result == DUMP_READER_CHANGE && !beyond)
-        code = take_change(load, record);
-    else if (result != DUMP_READER_CHANGE && result != DUMP_READER_DONE)
-        code = refuse_file(load, result);
-    load->until_reached = beyond || (result == DUMP_READER_CHANGE && record->row.id == load->until);
-    *done = result == DUMP_READER_DONE || load->until_reached;
-    if (load->count == before)
-        dump_parse_close(record);
-    if (code == EXIT_OK && (*done || load->count == BATCH_MAX || load->bytes > BATCH_BYTES))
-        code = send_batch(load);
-    return code;
+    *done = result != DUMP_READER_CHANGE || is_beyond(load, &record->row);
+    if (!*done)
+        return take_change(load, record);
+    if (result == DUMP_READER_DONE)
+        return EXIT_OK;
+    if (result == DUMP_READER_CHANGE) {
+        stop_before(load, &record->row);
+        return EXIT_OK;
+    }
+    if (load->last_id != load->until)
+        return refuse_file(load, result);
+    load->until_reached = true;
+    print_stderr("load: warning: %s cannot be read after change %llu, so the put of that change "
+                 "may be incomplete",
+                 source_name(load), (unsigned long long)load->until);
+    return EXIT_OK;
 }
 
 static int load_file(struct load *load, FILE *file)
@@ -319,12 +396,12 @@ static int check_end(const struct load *load)
 {
     if (load->last_id < load->head.id)
         return refuse(load, ERR_IMPORT, "the cluster has more changes than were to be loaded");
-    if (load->until != UINT64_MAX && !load->until_reached)
+    if (load->until != UINT64_MAX && !load->until_reached && load->last_id != load->until)
         return refuse(load, ERR_AHEAD, "the dump ends before the change that --until names");
     if (load->last_id == 0)
         return refuse(load, ERR_NOT_FOUND,
                       load->until_reached
-                          ? "this is the first change, and --until-time is before it"
+                          ? "this is the first put, and --until or --until-time is before its end"
                           : "there is no change to load");
     return EXIT_OK;
 }
@@ -336,6 +413,8 @@ static int run(struct load *load, const char *path)
     if (code != EXIT_OK)
         return code;
     code = load_from(load, path);
+    if (code == EXIT_OK)
+        code = send_rest(load);
     if (code == EXIT_OK)
         code = check_end(load);
     if (code == EXIT_USAGE)
@@ -353,9 +432,10 @@ static int run(struct load *load, const char *path)
 
 static void load_close(struct load *load)
 {
-    for (uint32_t i = 0; i < BATCH_MAX; i++)
+    for (uint32_t i = 0; i < RECORDS_MAX; i++)
         dump_parse_close(&load->records[i]);
     bytes_free(load->records);
+    bytes_close(&load->encoded);
     dump_reader_close(&load->reader);
     ca_close(load->ca);
     bytes_free(load);
@@ -389,7 +469,7 @@ int verb_load(const struct args *args)
         return EXIT_USAGE;
     }
     struct load *load = bytes_zeroed(1, sizeof *load);
-    load->records = bytes_zeroed(BATCH_MAX, sizeof *load->records);
+    load->records = bytes_zeroed(RECORDS_MAX, sizeof *load->records);
     load->level_wait_ms = args->timeout_ms > 0 ? args->timeout_ms : LEVEL_WAIT_MS;
     int code = EXIT_USAGE;
     if (read_bounds(load, args) && args_open(args, NULL, &load->ca) == CA_OK)
