@@ -7,6 +7,7 @@
 #include "consensus/connections.h"
 #include "consensus/discovery_link.h"
 #include "consensus/hint.h"
+#include "consensus/history_check.h"
 #include "consensus/last_contact.h"
 #include "consensus/leader_watchers.h"
 #include "consensus/log_repair.h"
@@ -102,6 +103,7 @@ struct consensus {
     struct transfer_requests requests;
     struct checker checker;
     bool has_validators;
+    struct history_check history_check;
     struct clone_check check;
     struct log_repair repair;
     struct trace_file trace;
@@ -274,7 +276,10 @@ static enum err on_transfer(void *owner, uint32_t neighbour, const struct messag
 static void consensus_stop(void *owner)
 {
     struct consensus *self = owner;
-    transfer_requests_stop(&self->requests);
+    if (self->setup.backup_history != NULL)
+        loop_stop(&self->base.loop, EXIT_RETRY);
+    else
+        transfer_requests_stop(&self->requests);
 }
 
 /* ---- hints and members ----------------------------------------------------------------------- */
@@ -422,6 +427,8 @@ static enum err consensus_open(void *owner)
     local_options.life = base->life;
     checker_open(&self->checker);
     TRY(keys_open(&self->keys, base->data));
+    if (self->setup.backup_history != NULL)
+        return history_check_open(&self->history_check, owner, &self->keys, &self->peers);
     TRY(setup_resolve_advertise((struct setup_head *)self, self->keys.public_key));
     setup_print_self(&self->setup, self->keys.public_key, self->watchers.self);
     last_contact_open(&self->contact, base->data, base->loop.now_ms);

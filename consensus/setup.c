@@ -8,6 +8,7 @@
 #include "consensus/hint.h"
 #include "protocol/log/cursor.h"
 
+#include <limits.h>
 #include <stdio.h>
 #include <unistd.h>
 
@@ -45,6 +46,8 @@ const struct option setup_options[] = {
     OPTION(found, OPTION_U64, "0", 0, UINT32_MAX, "set by the supervisor for --init"),
     OPTION(probe, OPTION_FLAG, "no", 0, 0,
            "set by the supervisor: only check whether a member is running"),
+    OPTION(backup_history, OPTION_TEXT, NULL, 0, 0,
+           "set by the supervisor: only check whether a member serves another history"),
     OPTION_END,
 };
 
@@ -132,6 +135,21 @@ static enum err read_voters(const struct setup *setup, struct raft_voter voters[
     return ERR_NONE;
 }
 
+/* A node that was restored, or has lost its disk, has a new key. It learns the members from its log
+ * or from the node that it joins, so a full list without that key is outdated rather than wrong. */
+static bool is_list_outdated(const struct setup_head *head, const uint8_t key[KEY_SIZE])
+{
+    const struct setup *setup = &head->setup;
+    char endpoint[RAFT_ENDPOINT_MAX], path[PATH_MAX];
+    if (setup->expect == 0 || setup->members.count < setup->expect || is_init(setup))
+        return false;
+    for (uint32_t i = 0; i < setup->members.count; i++)
+        if (hint_has_key(SPAN_TEXT(setup->members.at[i]), key, endpoint))
+            return false;
+    snprintf(path, sizeof path, "%s/identity/high-water", head->base.data);
+    return head->base.join != NULL || access(path, F_OK) == 0;
+}
+
 enum err setup_open_core(const struct setup_head *head, const struct keys *keys, struct raft **raft)
 {
     struct raft_voter voters[OPTION_LIST_MAX];
@@ -155,6 +173,10 @@ enum err setup_open_core(const struct setup_head *head, const struct keys *keys,
         .history = random_u64(),
     };
     TRY(read_voters(setup, voters, endpoints));
+    if (is_list_outdated(head, keys->public_key)) {
+        core.voter_count = core.expect = 0;
+        core.joins = true;
+    }
     memcpy(core.key, keys->public_key, KEY_SIZE);
     random_fill(core.cluster, sizeof core.cluster);
     enum err err = raft_open(raft, &core, clock_now_ms());

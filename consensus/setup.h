@@ -13,6 +13,7 @@ struct setup {
     uint64_t found;    /* pid of the supervisor, if it creates a cluster (--init); else 0 */
     const char *trace; /* folder of the trace; NULL: none */
     bool probe;        /* only check whether a listed member is running already */
+    const char *backup_history;         /* if set, only run history_check.h */
     struct raft_commit_point committed; /* from last_contact.h */
     bool announced;                     /* the supervisor knows that the cluster exists */
     bool is_later_member;               /* the initial members are listed, without this node */

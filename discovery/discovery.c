@@ -2,10 +2,11 @@
 
 #include "common/log.h"
 #include "common/endpoint.h"
+#include "common/restore_conflict.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "discovery/leader_check.h"
 #include "discovery/roster.h"
+#include "discovery/server_check.h"
 #include "discovery/source_dns.h"
 #include "discovery/source_file.h"
 #include "discovery/source_join.h"
@@ -27,7 +28,7 @@ struct discovery {
     bool probe, asks_leader, restarted;
     char waits_for[WAITS_FOR_SIZE];                          /* as sent to consensus */
     char member_apis[MEMBER_APIS_MAX][FOUND_SERVER_MAX + 1]; /* unused ones are empty */
-    struct leader_check leader_check;
+    struct server_check server_check;
     struct link consensus;
     struct link_options options;
     struct roster roster;
@@ -124,22 +125,28 @@ static void poll_file(void *owner)
              kv_u64("hints", discovery->roster.hints.count), kv_u64("dropped", dropped));
 }
 
-/* Before a cluster is created: makes sure that none of the configured servers exists already. */
-static enum err probe(struct discovery *discovery)
+static bool conflicts_with_init(const char *endpoint)
+{
+    if (!probe_is_listening(endpoint, PROBE_MS))
+        return false;
+    log_error("init_refused", kv_text("answers", endpoint),
+              kv_text("advice", "a server is already running there: join its cluster with "
+                                "--join, or remove it from the configuration"));
+    return true;
+}
+
+/* Before a cluster is created or restored: makes sure that none of the listed servers is running.
+ */
+static enum err probe(const struct discovery *discovery, bool (*conflicts)(const char *endpoint))
 {
     const struct roster_list *hints = &discovery->roster.hints;
     for (uint32_t i = 0; i < hints->count; i++) {
         char endpoint[FOUND_SERVER_MAX + 1];
         snprintf(endpoint, sizeof endpoint, "%.*s", (int)hints->at[i].endpoint_size,
                  hints->at[i].text);
-        if (!probe_is_listening(endpoint, PROBE_MS))
-            continue;
-        log_error("init_refused", kv_text("answers", endpoint),
-                  kv_text("advice", "a server is already running there: join its cluster with "
-                                    "--join, or remove it from the configuration"));
-        return ERR_CONFIG;
+        if (conflicts(endpoint))
+            return ERR_CONFIG;
     }
-    loop_stop(&discovery->base.loop, EXIT_DONE);
     return ERR_NONE;
 }
 
@@ -184,6 +191,11 @@ static void on_servers(void *owner, bool asks)
         send_hints(discovery);
 }
 
+static bool only_checks(const struct discovery *discovery)
+{
+    return discovery->asks_leader || discovery->server_check.backup_history != NULL;
+}
+
 /* All that DNS and Kubernetes have found, and where the members say they are. */
 static void on_found(struct discovery *discovery)
 {
@@ -197,9 +209,9 @@ static void on_found(struct discovery *discovery)
         endpoints[count++] = discovery->source_kubernetes.last.endpoints[i];
     for (uint32_t i = 0; i < MEMBER_APIS_MAX && discovery->member_apis[i][0] != '\0'; i++)
         endpoints[count++] = discovery->member_apis[i];
-    for (uint32_t i = 0; discovery->asks_leader && i < count; i++)
-        leader_check_add(&discovery->leader_check, endpoints[i]);
-    if (!discovery->asks_leader)
+    for (uint32_t i = 0; only_checks(discovery) && i < count; i++)
+        server_check_add(&discovery->server_check, endpoints[i]);
+    if (!only_checks(discovery))
         source_servers_set_found(&discovery->source_servers, endpoints, count);
 }
 
@@ -322,11 +334,16 @@ static enum err discovery_open(void *self)
         poll_file(discovery);
         loop_add_timer(&base->loop, discovery->poll_ms, discovery->poll_ms, poll_file, discovery);
     }
-    if (discovery->probe)
-        return probe(discovery);
-    if (discovery->asks_leader) {
-        TRY(leader_check_open(&discovery->leader_check, base));
-        discovery->leader_check.waits_for = discovery->waits_for;
+    if (discovery->probe) {
+        TRY(probe(discovery, conflicts_with_init));
+        loop_stop(&base->loop, EXIT_DONE);
+        return ERR_NONE;
+    }
+    if (discovery->server_check.backup_history != NULL)
+        TRY(probe(discovery, restore_conflict_with_unknown));
+    if (only_checks(discovery)) {
+        TRY(server_check_open(&discovery->server_check, base));
+        discovery->server_check.waits_for = discovery->waits_for;
         loop_set_flush(&base->loop, report_wait, discovery);
         return open_lookups(discovery);
     }
@@ -342,6 +359,13 @@ static enum err discovery_open(void *self)
     return ERR_NONE;
 }
 
+/* An interrupted check must not look like one that has passed. */
+static void discovery_stop(void *self)
+{
+    struct discovery *discovery = self;
+    loop_stop(&discovery->base.loop, only_checks(discovery) ? EXIT_RETRY : EXIT_DONE);
+}
+
 static void discovery_close(void *self)
 {
     struct discovery *discovery = self;
@@ -351,7 +375,7 @@ static void discovery_close(void *self)
     source_servers_close(&discovery->source_servers);
     source_name_close(&discovery->source_name);
     source_dns_close(&discovery->source_dns);
-    leader_check_close(&discovery->leader_check);
+    server_check_close(&discovery->server_check);
 }
 
 static const struct option options[] = {
@@ -375,6 +399,9 @@ static const struct option options[] = {
      "set by the supervisor: only check whether one of the servers exists, then exit"},
     {"discovery", "asks_leader", OPTION_FLAG, offsetof(struct discovery, asks_leader), "no", 0, 0,
      "set by the supervisor: only check whether the other servers have a leader, then exit"},
+    {"discovery", "backup_history", OPTION_TEXT,
+     offsetof(struct discovery, server_check.backup_history), NULL, 0, 0,
+     "set by the supervisor: only check whether a server has another history, then exit"},
     {"discovery", "restarted", OPTION_FLAG, offsetof(struct discovery, restarted), "no", 0, 0,
      "set by the supervisor: this process has run before, so a removed server does not join again"},
     OPTION_END,
@@ -388,4 +415,5 @@ const struct service discovery_service = {
     .check = discovery_check,
     .open = discovery_open,
     .close = discovery_close,
+    .stop = discovery_stop,
 };

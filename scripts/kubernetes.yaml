@@ -111,7 +111,7 @@ spec:
             - {name: changeagent, containerPort: 7603}
             - {name: stream, containerPort: 7604}
             - {name: servers, containerPort: 7602}
-          # A restore or the recovery of a large log can take long.
+          # The recovery of a large log can take long.
           startupProbe:
             exec:
               command: [changeagent, status, --timeout=4000]
@@ -143,4 +143,4 @@ spec:
         accessModes: [ReadWriteOnce]
         resources:
           requests: {storage: 10Gi}
-# checksum: 70f4ca5c93de086b
+# checksum: 8f6291141d6936b7

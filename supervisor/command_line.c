@@ -18,7 +18,7 @@ void command_line_fill(const struct command *command, const char *words[COMMAND_
         {"--data", command->data},
         {"--run-dir", command->run_dir},
         {"--name", config->name},
-        {"--log-level", command->asks_leader ? "error" : config->log_level},
+        {"--log-level", command->is_quiet ? "error" : config->log_level},
         {"--ready-fd", is_supervised ? ready_fd : NULL},
         {"--parent-fd", is_supervised ? parent_fd : NULL},
         {"--asks-leader", command->asks_leader ? "yes" : NULL},

@@ -12,6 +12,7 @@ struct command {
     const char *node_endpoint;         /* for the gateway; NULL: not given */
     const char *checks[2];             /* flags with which it only checks and exits; NULL: none */
     bool founds;                       /* it may found a cluster now */
+    bool is_quiet;                     /* it logs only errors */
     bool is_restart;                   /* discovery has run before under this supervisor */
     bool asks_leader;                  /* discovery runs alone, to find out whether there is one */
 };

@@ -3,7 +3,6 @@
 #include "common/log.h"
 #include "common/program_path.h"
 #include "common/service.h"
-#include "supervisor/child.h"
 #include "supervisor/command_line.h"
 
 #include <errno.h>
@@ -23,8 +22,10 @@ static const char about[] =
     "credentials\n"
     "  changeagentd --data DIR --init       creates a cluster with one node, then exits\n"
     "  changeagentd --data DIR --join tcp://HOST:PORT   joins the cluster of this node\n"
-    "  changeagentd --data DIR --restore BACKUP         starts an empty DIR from a backup of "
-    "`changeagent\n                                       node backup`: one voter, a new history";
+    "  changeagentd … --restore-only BACKUP   with its usual flags: restores an empty node, then "
+    "exits\n"
+    "      --unless-restored                  succeeds without a change if that was already done\n"
+    "  changeagentd … --restore BACKUP        deprecated: like both flags, but then runs the node";
 
 #define NODE(name, kind, preset, sentence)                                         \
     {                                                                              \
@@ -145,6 +146,10 @@ static int take_supervisor_flags(struct config *config, int argc, char **argv)
             config->show_key = config->new_key = true;
         else if (strcmp(argv[i], "--init") == 0)
             config->init = true;
+        else if (strcmp(argv[i], "--unless-restored") == 0)
+            config->unless_restored = true;
+        else if (take_value(argv, argc, &i, "--restore-only", &config->restore))
+            config->restore_only = true;
         else if (take_value(argv, argc, &i, "--restore", &config->restore))
             continue;
         else {
@@ -172,7 +177,12 @@ static enum err check_combination(const struct config *config)
         wrong = "--init creates a cluster, --join joins one: choose one of them";
     else if (config->restore != NULL && config->restore[0] == '\0')
         wrong = "--restore needs the directory of a backup";
-    else if (config->restore != NULL && (config->init || config->join != NULL))
+    else if (config->unless_restored && !config->restore_only)
+        wrong = "--unless-restored needs --restore-only";
+    else if (config->restore_only && (config->init || config->show_key))
+        wrong = "--restore-only cannot be combined with --init, --show-key or --new-key";
+    else if (config->restore != NULL && !config->restore_only &&
+             (config->init || config->join != NULL))
         wrong = "--restore, --init and --join cannot be combined: choose one of them";
     if (wrong != NULL)
         fprintf(stderr, "changeagentd: %s\n", wrong);
@@ -189,7 +199,7 @@ enum err config_read(struct config *config, int argc, char **argv)
     TRY(open_log(config->log_level));
     TRY(check_combination(config));
     TRY(find_programs(config->bin_dir, sizeof config->bin_dir));
-    if (!config->done && !config->show_key)
+    if (!config->done && !config->show_key && !config->restore_only)
         options_log(tables, config);
     return ERR_NONE;
 }
@@ -239,35 +249,4 @@ enum err config_probe(const struct config *config)
             return code == EXIT_CONFIG ? ERR_CONFIG : ERR_SYSTEM;
     }
     return ERR_NONE;
-}
-
-static enum err restore_err(int code)
-{
-    switch (code) {
-    case EXIT_DONE:
-        return ERR_NONE;
-    case EXIT_CONFIG:
-        return ERR_CONFIG;
-    case EXIT_CORRUPTION:
-        return ERR_CORRUPT;
-    case EXIT_STORAGE:
-        return ERR_IO;
-    case EXIT_NOSPACE:
-        return ERR_NOSPACE;
-    default:
-        return ERR_SYSTEM;
-    }
-}
-
-enum err config_restore(const struct config *config, const char *data)
-{
-    char program[PATH_MAX + 64], verb[] = "restore", from[PATH_MAX], to[PATH_MAX];
-    int code = 0;
-    if (config->restore == NULL)
-        return ERR_NONE;
-    snprintf(program, sizeof program, "%s/changeagent-storage", config->bin_dir);
-    snprintf(from, sizeof from, "%s", config->restore);
-    snprintf(to, sizeof to, "%s", data);
-    TRY(child_run((char *[]){program, verb, to, from, NULL}, &code));
-    return restore_err(code);
 }

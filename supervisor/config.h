@@ -1,6 +1,5 @@
 /* config.h - the options of the supervisor, and the steps that it takes before the node starts:
- * checking the configuration of all programs, restoring a backup, looking for an existing
- * cluster. */
+ * checking the configuration of all programs, and looking for an existing cluster. */
 #ifndef SUPERVISOR_CONFIG_H
 #define SUPERVISOR_CONFIG_H
 
@@ -22,6 +21,8 @@ struct config {
     struct option_list servers, server_flags; /* server_flags: those that are not in the file */
     const char *file;                         /* path of the configuration file; NULL: none */
     const char *restore;                      /* directory of a backup to start from; NULL: none */
+    bool restore_only;                        /* exit after the restore */
+    bool unless_restored;      /* with restore_only: a finished restore is not an error */
     bool rejoin;               /* a removed server joins again when it is restarted */
     bool new_key;              /* with show_key */
     bool show_key, init, done; /* done: after --help or --check-config there is nothing to start */
@@ -43,12 +44,6 @@ void config_set_name(struct config *config, const char *name);
  * ERR_SYSTEM: a program could not be run. */
 MUST_USE enum err config_check_programs(const struct config *config, const char *const *names,
                                         uint32_t count);
-
-/* With --restore: fills the empty data directory from the backup. The log has the details of
- * errors.
- * ERR_CONFIG: the directory is not empty, or there is no backup.
- * ERR_CORRUPT: the backup is damaged. ERR_IO, ERR_NOSPACE, ERR_SYSTEM. */
-MUST_USE enum err config_restore(const struct config *config, const char *data);
 
 /* With --init: makes sure that no server runs at the addresses in the configuration file, because
  * a second cluster beside an existing one is a mistake.

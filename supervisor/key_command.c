@@ -9,7 +9,7 @@
 static enum err ask_others(const struct config *config, const char *data)
 {
     const struct command command = {
-        .config = config, .name = "discovery", .data = data, .asks_leader = true};
+        .config = config, .name = "discovery", .data = data, .asks_leader = true, .is_quiet = true};
     int code = 0;
     TRY(command_line_run(&command, &code));
     return code == EXIT_DONE ? ERR_NONE : code == EXIT_CONFIG ? ERR_CONFIG : ERR_NO_LEADER;

@@ -13,6 +13,7 @@
 #include "supervisor/key_command.h"
 #include "supervisor/on_demand.h"
 #include "supervisor/pidfile.h"
+#include "supervisor/restore_step.h"
 #include "supervisor/service_manager.h"
 #include "supervisor/signals.h"
 #include "supervisor/stale_processes.h"
@@ -324,7 +325,7 @@ static enum err open_node(struct supervisor *supervisor)
     TRY(identity_make_run_dir(&supervisor->identity, supervisor->config.run_dir));
     TRY(identity_keys(&supervisor->identity, supervisor->config.credentials));
     config_set_name(&supervisor->config, supervisor->identity.name);
-    TRY(config_restore(&supervisor->config, supervisor->identity.data));
+    TRY(restore_step_run(&supervisor->config, supervisor->identity.data));
     if (supervisor->config.check_copy)
         TRY(copy_check(supervisor->identity.data));
     open_pidfile(supervisor);
@@ -354,6 +355,13 @@ static int run_node(struct supervisor *supervisor)
     return code;
 }
 
+static enum err restore_only(const struct config *config, struct identity *identity)
+{
+    TRY(identity_lock(identity, config->data, config->lock_wait_ms, NULL, NULL));
+    TRY(identity_keys(identity, config->credentials));
+    return restore_step_run(config, identity->data);
+}
+
 static void close_all(struct supervisor *supervisor)
 {
     const int fds[] = {supervisor->signal_fd, supervisor->pipe_read_fd, supervisor->pipe_write_fd};
@@ -377,7 +385,10 @@ int supervisor_main(int argc, char **argv)
         err = key_command_run(&supervisor.config, &supervisor.identity);
     else if (err == ERR_NONE && supervisor.config.done && supervisor.config.bin_dir[0] != '\0')
         err = config_check_programs(&supervisor.config, names, supervisor.child_count);
-    bool runs = err == ERR_NONE && !supervisor.config.show_key && !supervisor.config.done;
+    else if (err == ERR_NONE && !supervisor.config.done && supervisor.config.restore_only)
+        err = restore_only(&supervisor.config, &supervisor.identity);
+    bool runs = err == ERR_NONE && !supervisor.config.restore_only && !supervisor.config.show_key &&
+                !supervisor.config.done;
     int code = runs ? run_node(&supervisor) : service_exit_code(err);
     close_all(&supervisor);
     options_release();

@@ -55,7 +55,7 @@ tolerations: []
 affinity: {}
 priorityClassName: ""
 
-# Starts the first server from a backup. Requires `replicas: 1` and an empty data volume.
+# Restores the first server from a backup before it starts. Requires `replicas: 1` and an empty data volume.
 restore:
   claim: ""   # the PersistentVolumeClaim that has the backup
   backup: ""  # the directory of the backup on that volume

@@ -20,11 +20,12 @@ static int print_error(const char *data_dir, enum err err)
     const char *what = err == ERR_NOT_FOUND ? "it is not the data directory of a node, or there is "
                                               "no cluster in its log: create one with `changeagent "
                                               "node init`"
-                       : err == ERR_CORRUPT ? "the rest of its log cannot be applied: use a "
-                                              "backup (changeagentd --restore), or `changeagent "
-                                              "salvage`"
-                       : err == ERR_LOCKED  ? "a node is running on it; stop the node first"
-                                            : err_sentence(err);
+                       : err == ERR_CORRUPT
+                           ? "the rest of its log cannot be applied: use a "
+                             "backup (changeagentd --restore-only), or `changeagent "
+                             "salvage`"
+                       : err == ERR_LOCKED ? "a node is running on it; stop the node first"
+                                           : err_sentence(err);
     fprintf(stderr, "changeagent: force-new-cluster: %s: %s: %s\n", data_dir, err_name(err), what);
     return err == ERR_NOT_FOUND ? EXIT_CONFIG : service_exit_code(err);
 }

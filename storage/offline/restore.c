@@ -14,6 +14,7 @@
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -34,6 +35,7 @@ struct restore {
     const char *data_dir;
     struct snapshot_dir snapshot;
     struct snapshot_receive incoming;
+    bool is_repeatable; /* a finished restore is not an error */
     int lock_fd;
     enum stage stage;
     uint8_t snapshot_id[HASH_SIZE]; /* that `stage` is about */
@@ -88,6 +90,29 @@ static enum err write_stage(struct restore *restore, enum stage stage)
     return ERR_NONE;
 }
 
+static bool has_file(const struct restore *restore, const char *name)
+{
+    char path[PATH_BYTES_MAX];
+    return access(path_join(path, sizeof path, restore->data_dir, name), F_OK) == 0;
+}
+
+/* The supervisor starts no node while DATA/restoring exists. */
+static enum err set_restoring(const struct restore *restore, bool is_restoring)
+{
+    char path[PATH_BYTES_MAX];
+    path_join(path, sizeof path, restore->data_dir, "restoring");
+    if (is_restoring) {
+        int fd = open(path, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
+        if (fd < 0)
+            return refuse(errno == ENOSPC ? ERR_NOSPACE : ERR_IO, strerror(errno), path,
+                          "it cannot be created; check the disk");
+        close(fd);
+    } else {
+        TRY(generation_remove(path));
+    }
+    return store_sync_directory(restore->data_dir);
+}
+
 /* ---- is the directory empty? ----------------------------------------------------------------- */
 
 static const char *const ballot_files[] = {"ballot.db-wal", "ballot.db-shm", "ballot.db-journal",
@@ -104,7 +129,8 @@ static bool is_any(const char *name, const char *const *names, size_t count)
 /* True: the file may be there before a restore, or an interrupted restore has left it. */
 static bool is_allowed(const struct restore *restore, const char *name)
 {
-    static const char *const always[] = {".", "..", "lock", "run", "identity", "lost+found"};
+    static const char *const always[] = {".",        "..",         "lock",     "run",
+                                         "identity", "lost+found", "restoring"};
     static const char *const unfinished[] = {"incoming", "generation-00000001"};
     return is_any(name, always, COUNT_OF(always)) ||
            (restore->stage == STAGE_RECEIVING &&
@@ -122,7 +148,7 @@ static enum err check_empty(const struct restore *restore)
         if (!is_allowed(restore, at->d_name))
             err = refuse(ERR_CONFIG, at->d_name, restore->data_dir,
                          "a backup is restored into an empty directory: name another one, or move "
-                         "this one away; to start the node that is in it, leave --restore out");
+                         "this one away; to start the node that is in it, use its usual command");
     closedir(directory);
     return err;
 }
@@ -229,7 +255,7 @@ static enum err remove_files(const struct restore *restore)
 static enum err refuse_other(const struct restore *restore)
 {
     return refuse(ERR_CONFIG, "it was restored from another backup", restore->data_dir,
-                  "name an empty directory; to start the node in this one, leave --restore out");
+                  "name an empty directory; to start the node in this one, use its usual command");
 }
 
 static enum err restore_files(struct restore *restore)
@@ -241,6 +267,7 @@ static enum err restore_files(struct restore *restore)
         return is_same_snapshot(restore) ? write_stage(restore, STAGE_INSTALLED)
                                          : refuse_other(restore);
     TRY(check_empty(restore));
+    TRY(set_restoring(restore, true));
     TRY(write_stage(restore, STAGE_RECEIVING));
     TRY(remove_files(restore));
     enum err err = receive_all(restore);
@@ -270,6 +297,7 @@ static enum err begin_history(struct restore *restore)
     snprintf(text, sizeof text, "%016" PRIx64, history);
     snprintf(before, sizeof before, "%016" PRIx64, restore->snapshot.manifest.history);
     TRY(write_stage(restore, STAGE_DONE));
+    TRY(set_restoring(restore, false));
     log_info("restored", kv_text("from", restore->snapshot.directory), kv_text("history", text),
              kv_text("history_before", before),
              kv_u64("last_id", restore->snapshot.manifest.last_id),
@@ -280,6 +308,35 @@ static enum err begin_history(struct restore *restore)
     return ERR_NONE;
 }
 
+/* The node does not need the backup any more, so it may be missing or unreadable. */
+static enum err accept_finished(struct restore *restore, const char *directory)
+{
+    if (snapshot_dir_open(&restore->snapshot, directory) == ERR_NONE && !is_same_snapshot(restore))
+        return refuse_other(restore);
+    if (has_file(restore, "restoring"))
+        TRY(set_restoring(restore, false));
+    else if (!restore->is_repeatable)
+        return refuse(ERR_CONFIG, "it has already been restored", restore->data_dir,
+                      "start the node with its usual command; to restore again, first move its "
+                      "data aside");
+    log_info("restored_before", kv_text("from", directory),
+             kv_text("advice", "the node keeps its own data; remove the restore from its command"));
+    return ERR_NONE;
+}
+
+/* Only identity/ is left of an earlier restore. A command that runs at every start must not
+ * silently go back to the same backup. */
+static enum err forget_finished(struct restore *restore)
+{
+    if (restore->is_repeatable && restore->stage == STAGE_DONE && is_same_snapshot(restore))
+        return refuse(ERR_CONFIG, "it was restored from this backup, and has since lost its data",
+                      restore->data_dir,
+                      "to join the other servers, start it without --restore; to go back to the "
+                      "backup, stop all servers and use --restore-only");
+    restore->stage = STAGE_NONE;
+    return ERR_NONE;
+}
+
 static enum err run(struct restore *restore, const char *directory)
 {
     TRY(generation_lock(restore->data_dir, &restore->lock_fd));
@@ -287,29 +344,31 @@ static enum err run(struct restore *restore, const char *directory)
     if (err != ERR_NONE)
         return refuse(err, "identity/restored cannot be read", restore->data_dir,
                       "an earlier restore left it; clear the directory");
+    bool has_data = has_file(restore, "ballot.db");
+    if (restore->stage == STAGE_DONE && has_data)
+        return accept_finished(restore, directory);
     err = snapshot_dir_open(&restore->snapshot, directory);
     if (err != ERR_NONE)
         return refuse_snapshot(restore, err);
-    if (restore->stage >= STAGE_INSTALLED && !is_same_snapshot(restore))
+    if (restore->stage >= STAGE_INSTALLED && !has_data)
+        TRY(forget_finished(restore));
+    if (restore->stage == STAGE_INSTALLED && !is_same_snapshot(restore))
         return refuse_other(restore);
     if (restore->stage < STAGE_INSTALLED)
         TRY(restore_files(restore));
-    if (restore->stage == STAGE_INSTALLED)
-        return begin_history(restore);
-    log_info("restored_before", kv_text("from", directory),
-             kv_text("advice", "the node continues with its own data; --restore may be left out"));
-    return ERR_NONE;
+    return begin_history(restore);
 }
 
 int restore_main(int argc, char **argv)
 {
-    if (argc != 4) {
-        fprintf(stderr, "usage: changeagentd --data DIR --restore BACKUP\n");
+    bool is_once = argc == 5 && strcmp(argv[4], "--once") == 0;
+    if (argc != 4 && !is_once) {
+        fprintf(stderr, "usage: changeagentd --data DIR --restore-only BACKUP\n");
         return EXIT_CONFIG;
     }
     prctl(PR_SET_PDEATHSIG, SIGKILL); /* the next start continues where this one ended */
     log_open("storage", LOG_INFO);
-    SCOPED(restore) restore = {.data_dir = argv[2]};
+    SCOPED(restore) restore = {.data_dir = argv[2], .is_repeatable = !is_once};
     enum err err = run(&restore, argv[3]);
     return service_exit_code(err);
 }

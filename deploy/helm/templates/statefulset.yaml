@@ -29,6 +29,22 @@ spec:
       {{- end }}
       automountServiceAccountToken: {{ $asksApi }}
       terminationGracePeriodSeconds: 30
+      {{- if $restore.claim }}
+      initContainers:
+        - name: restore
+          {{- include "changeagent.containerSettings" (list . .Values) | nindent 10 }}
+          args:
+            - --data=/var/lib/changeagent
+            - --credentials=/etc/changeagent/{{ $name }}-0.cred
+            - {{ ternary "--kubernetes=app" "--srv" $asksApi }}={{ $name }}
+            - --expect={{ include "changeagent.initialMembers" . }}
+            - {{ printf "--restore-only=/backup/%s" $restore.backup | quote }}
+            - --unless-restored
+          volumeMounts:
+            - {name: data, mountPath: /var/lib/changeagent}
+            - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
+            - {name: backup, mountPath: /backup, readOnly: true}
+      {{- end }}
       containers:
         - name: changeagent
           {{- include "changeagent.containerSettings" (list . .Values) | nindent 10 }}
@@ -43,9 +59,6 @@ spec:
             - --srv={{ $name }}
             {{- end }}
             - --expect={{ include "changeagent.initialMembers" . }}
-            {{- if $restore.claim }}
-            - {{ printf "--restore=/backup/%s" $restore.backup | quote }}
-            {{- end }}
             {{- include "changeagent.extraArgs" .Values }}
           env:
             - name: POD_NAME
@@ -58,7 +71,7 @@ spec:
             - {name: changeagent, containerPort: 7603}
             - {name: stream, containerPort: 7604}
             - {name: servers, containerPort: 7602}
-          # A restore or the recovery of a large log can take long.
+          # The recovery of a large log can take long.
           startupProbe:
             exec:
               command: [changeagent, status, --timeout=4000]
@@ -80,9 +93,6 @@ spec:
           volumeMounts:
             - {name: data, mountPath: /var/lib/changeagent}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
-            {{- if $restore.claim }}
-            - {name: backup, mountPath: /backup, readOnly: true}
-            {{- end }}
       volumes:
         - name: credentials
           secret: {secretName: {{ $name }}, defaultMode: 0440}

@@ -1,22 +1,37 @@
-#include "discovery/leader_check.h"
+#include "discovery/server_check.h"
 
 #include "common/clock.h"
 #include "common/endpoint.h"
+#include "common/restore_conflict.h"
+#include "protocol/log/cursor.h"
 
 #include <stdio.h>
 
 enum { STEP_MS = 300, LONGEST_MS = 6000 }; /* longer than an election */
 
+/* A server that is starting, or is in no cluster, replies without a history. */
+static void take_history(struct server_check *check, struct contact_check *at, struct span text)
+{
+    uint64_t history = 0;
+    at->is_clear =
+        !cursor_parse_history(text, &history) ||
+        !restore_conflict_with_history(at->conn.endpoint, history, check->backup_history);
+    if (!at->is_clear)
+        loop_stop(&check->base->loop, EXIT_CONFIG);
+}
+
 /* A reply to `head` as it is asked here: a majority has confirmed the leader. */
 static void on_message(void *owner, struct conn *from, const struct zmtp_message *frames)
 {
-    struct leader_check *check = owner;
+    struct server_check *check = owner;
     struct contact_check *at = from->user;
     struct message message;
     struct span body;
     if (!rpc_receive(frames, &body) || message_decode_map(body, &message, NULL) != ERR_NONE)
         return;
-    if (message.type == MESSAGE_HEAD_IS)
+    if (message.type == MESSAGE_HELLO_IS && check->backup_history != NULL)
+        take_history(check, at, message.hello_is.history);
+    else if (message.type == MESSAGE_HEAD_IS)
         loop_stop(&check->base->loop, EXIT_DONE);
     else if (message.type == MESSAGE_FAILED)
         snprintf(at->answer, sizeof at->answer, "%.*s", (int)message.failed.detail.size,
@@ -25,12 +40,12 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
 
 static void on_unproven(void *owner, struct conn *conn, bool is_theirs)
 {
-    const struct leader_check *check = owner;
+    const struct server_check *check = owner;
     if (is_theirs)
         credentials_switch_server_key(&check->credentials, conn->server_key);
 }
 
-static void report(const struct leader_check *check)
+static void report(const struct server_check *check)
 {
     fprintf(stderr,
             "changeagentd: this server keeps its key, because the others have no leader without "
@@ -46,9 +61,9 @@ static void report(const struct leader_check *check)
     }
 }
 
-static void step(void *owner)
+static void ask_leader(void *owner)
 {
-    struct leader_check *check = owner;
+    struct server_check *check = owner;
     struct message hello = {.type = MESSAGE_HELLO}, head = {.type = MESSAGE_HEAD};
     hello.hello.certificate = SPAN_TEXT(check->credentials.certificate);
     head.head.consistency = SPAN_TEXT("linearizable");
@@ -61,7 +76,31 @@ static void step(void *owner)
     loop_stop(&check->base->loop, EXIT_RETRY);
 }
 
-void leader_check_add(struct leader_check *check, const char *endpoint)
+/* A lookup can find more servers at any time, so with one the check takes its full time. */
+static void ask_history(void *owner)
+{
+    struct server_check *check = owner;
+    struct loop *loop = &check->base->loop;
+    struct message hello = {.type = MESSAGE_HELLO};
+    bool is_late = loop->now_ms >= check->end_ms, is_done = is_late || !check->has_lookup;
+    hello.hello.certificate = SPAN_TEXT(check->credentials.certificate);
+    for (uint32_t i = 0; i < check->count; i++) {
+        struct contact_check *at = &check->at[i];
+        if (at->is_clear)
+            continue;
+        if (!is_late)
+            (void)!rpc_send(&at->conn, &hello); /* repeated at the next step */
+        else if (restore_conflict_with_unknown(at->conn.endpoint))
+            loop_stop(loop, EXIT_CONFIG);
+        else
+            continue;
+        is_done = false;
+    }
+    if (is_done)
+        loop_stop(loop, EXIT_DONE);
+}
+
+void server_check_add(struct server_check *check, const char *endpoint)
 {
     for (uint32_t i = 0; i < check->count; i++)
         if (strcmp(check->at[i].conn.endpoint, endpoint) == 0)
@@ -70,11 +109,12 @@ void leader_check_add(struct leader_check *check, const char *endpoint)
         return;
     struct contact_check *at = &check->at[check->count];
     at->conn.user = at;
-    check->count += conn_connect(&check->socket, &at->conn, endpoint,
-                                 check->credentials.server_keys[0]) == ERR_NONE;
+    const uint8_t *key =
+        check->base->credentials != NULL ? check->credentials.server_keys[0] : NULL;
+    check->count += conn_connect(&check->socket, &at->conn, endpoint, key) == ERR_NONE;
 }
 
-static enum err read_credentials(struct leader_check *check)
+static enum err read_credentials(struct server_check *check)
 {
     struct credentials *credentials = &check->credentials;
     char wrong[CREDENTIALS_WRONG_MAX] = "there are none";
@@ -82,13 +122,13 @@ static enum err read_credentials(struct leader_check *check)
         credentials_read(credentials, check->base->credentials, wrong) == ERR_NONE) {
         memcpy(check->keys.public_key, credentials->public_key, KEY_SIZE);
         memcpy(check->keys.secret_key, credentials->secret_key, KEY_SIZE);
-        return ERR_NONE;
+        return credentials->has_secret ? ERR_NONE : keys_read(&check->keys, check->base->data);
     }
     fprintf(stderr, "node/credentials: %s\n", wrong);
     return ERR_CONFIG;
 }
 
-enum err leader_check_open(struct leader_check *check, struct service_base *base)
+enum err server_check_open(struct server_check *check, struct service_base *base)
 {
     char endpoint[SERVER_ADDRESS_MAX];
     const char *reason;
@@ -96,26 +136,32 @@ enum err leader_check_open(struct leader_check *check, struct service_base *base
     check->handlers = rpc_handlers;
     check->handlers.message = on_message;
     check->handlers.unproven = on_unproven;
-    TRY(read_credentials(check));
-    if (base->servers.count == 0 && base->join == NULL && base->srv == NULL &&
+    bool asks_leader = check->backup_history == NULL;
+    bool has_keys = asks_leader || base->credentials != NULL;
+    if (has_keys)
+        TRY(read_credentials(check));
+    if (asks_leader && base->servers.count == 0 && base->join == NULL && base->srv == NULL &&
         base->kubernetes == NULL) {
         fprintf(stderr,
                 "changeagentd: --new-key asks the other servers whether they have a leader: "
                 "add --server HOST for each\n");
         return ERR_CONFIG;
     }
-    TRY(zmtp_socket_open(&check->socket, &check->handlers, &check->keys, &base->loop, check));
+    TRY(zmtp_socket_open(&check->socket, &check->handlers, has_keys ? &check->keys : NULL,
+                         &base->loop, check));
     for (uint32_t i = 0; i < base->servers.count; i++)
         if (server_address_parse(base->servers.at[i], endpoint, &reason))
-            leader_check_add(check, endpoint);
+            server_check_add(check, endpoint);
     if (base->join != NULL)
-        leader_check_add(check, base->join);
-    check->end_ms = clock_now_ms() + LONGEST_MS;
-    loop_add_timer(&base->loop, STEP_MS / 10, STEP_MS, step, check);
+        server_check_add(check, base->join);
+    check->end_ms = clock_now_ms() + (asks_leader ? LONGEST_MS : RESTORE_CONFLICT_REPLY_MS);
+    check->has_lookup = base->srv != NULL || base->kubernetes != NULL || base->servers.count == 1;
+    loop_add_timer(&base->loop, STEP_MS / 10, STEP_MS, asks_leader ? ask_leader : ask_history,
+                   check);
     return ERR_NONE;
 }
 
-void leader_check_close(struct leader_check *check)
+void server_check_close(struct server_check *check)
 {
     zmtp_socket_close(&check->socket);
     keys_close(&check->keys);

@@ -1,0 +1,21 @@
+/* history_check.h - before a restore: asks the listed members which history they serve. */
+#ifndef CONSENSUS_HISTORY_CHECK_H
+#define CONSENSUS_HISTORY_CHECK_H
+
+#include "consensus/setup.h"
+#include "protocol/net/peer_link.h"
+
+struct history_check {
+    struct setup_head *head;
+    struct peer_link *link;
+    uint32_t waiting; /* a bit for the slot of each running member that has not replied */
+    uint64_t end_ms;
+};
+
+/* Ends the process with EXIT_DONE, or with EXIT_CONFIG if there is a conflict
+ * (common/restore_conflict.h). It may open `link`, which the caller closes. Errors are those of
+ * peer_link_open and peer_link_set. */
+MUST_USE enum err history_check_open(struct history_check *check, struct setup_head *head,
+                                     const struct keys *keys, struct peer_link *link);
+
+#endif
