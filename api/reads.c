@@ -149,11 +149,21 @@ void reads_start_due(struct api *api)
             send_query(api, pending);
 }
 
+/* Changes before a time that this node has not reached may be committed elsewhere. A stale replica
+ * says so in its reply instead. A read that only starts at the time misses none of them, but its
+ * cursor would lead to them; that is not worth failing for if there is no leader. */
+static bool is_time_ahead(const struct node_state *state, const struct message_read *read)
+{
+    uint64_t start = state->leader != 0 ? read->since_time : 0;
+    return !state->is_stale && max_u64(start, max_u64(read->at_time, read->until_time)) > state->ts;
+}
+
 void reads_begin(struct api *api, const struct frontend_route *route, uint64_t request,
                  enum message_type verb, const struct read_query *query)
 {
     bool waives_lag = query->allows_stale && query->max_lag_ms > 0 && api->state.serves_stale;
-    bool needs_barrier = !waives_lag && read_barrier_is_needed(api, query);
+    bool needs_barrier = (!waives_lag && read_barrier_is_needed(api, query)) ||
+                         is_time_ahead(&api->state, &query->read);
     api->counters.reads++;
     if (needs_barrier && api->state.is_cut_off) {
         reply_error(api, route, request, ERR_NO_QUORUM, REQUEST_CUT_OFF);

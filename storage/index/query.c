@@ -104,7 +104,7 @@ static enum err limit_by_time(struct query *query, struct message_page *page)
         query->end = min_u64(query->end, id - 1);
     }
     if (request->at_time > 0) {
-        TRY(find_time(query, request->at_time + 1, page, &id));
+        TRY(find_time(query, min_u64(request->at_time, INT64_MAX) + 1, page, &id));
         query->end = min_u64(query->end, id - 1);
     }
     return ERR_NONE;
