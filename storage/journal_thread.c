@@ -79,7 +79,8 @@ static void report_space(struct journal_thread *thread)
     if (!thread->has_consensus)
         return;
     message.disk_is.state = thread->space.state;
-    message.disk_is.free_bytes = thread->space.free_bytes;
+    message.disk_is.free_bytes =
+        thread->space.free_bytes + disk_space_of_file(thread->space.ballast, "");
     thread->reported_space = thread->space.state;
     link_notify(&thread->link, thread->consensus, &message);
 }
@@ -347,7 +348,7 @@ static void on_tick(void *owner)
         (void)!write_ballot(thread);
     if (thread->waits_for_space)
         (void)!write_batch(thread);
-    if (thread->reported_space != thread->space.state)
+    if (thread->reported_space != thread->space.state || thread->space.state == DISK_SPACE_LOW)
         report_space(thread);
     thread->journal.allows_large_pages = thread->context->allows_large_pages;
     fail_on_error(thread, journal_tick(&thread->journal, thread->space.state == DISK_SPACE_ENOUGH));

@@ -161,7 +161,8 @@ struct raft {
     bool storage_inconsistent; /* ballot, log and state contradict each other: this node neither
                                   votes nor acknowledges (I18) */
     enum raft_disk disk;
-    uint64_t ticket; /* the last one of a BALLOT, STORE or FETCH */
+    uint64_t disk_free_bytes; /* current only while the disk is low */
+    uint64_t ticket;          /* the last one of a BALLOT, STORE or FETCH */
     struct bytes load_tail, load_configs;
     uint64_t load_next, load_upto; /* entries whose terms are still to be fetched */
     uint64_t load_ticket, load_applied;

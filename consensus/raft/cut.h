@@ -2,7 +2,7 @@
  *
  * Storage decides which entries can go. The leader tells it how far the other servers are, and
  * appends the decision to the log, also while the disk is low (S8). The same reply brings the
- * deletions of expired keys (storage/apply/expiry.h), which wait while the disk is low. */
+ * deletions of expired keys (storage/apply/expiry.h). */
 #ifndef CONSENSUS_RAFT_CUT_H
 #define CONSENSUS_RAFT_CUT_H
 

@@ -17,10 +17,11 @@ void persist_on_disk(struct raft *raft, const struct raft_input *in)
     uint64_t state = in->message->disk_is.state;
     enum raft_disk disk = state < DISK_FULL ? (enum raft_disk)state : DISK_FULL;
     if (disk > raft->disk)
-        core_warn(raft, "the disk of this node is %s: %llu bytes are free",
+        core_warn(raft, "the disk of this node is %s: %llu bytes are free, including its ballast",
                   disk == DISK_FULL ? "full" : "low",
                   (unsigned long long)in->message->disk_is.free_bytes);
     raft->disk = disk;
+    raft->disk_free_bytes = in->message->disk_is.free_bytes;
 }
 
 void persist_on_applied(struct raft *raft, const struct raft_input *in)
@@ -70,6 +71,13 @@ bool persist_is_blocked(const struct raft *raft)
 bool persist_disk_is_low(const struct raft *raft)
 {
     return raft->disk != DISK_ENOUGH;
+}
+
+bool persist_admits_deletions(const struct raft *raft)
+{
+    enum { RESERVED_BYTES = 32 << 20 };
+    return raft->disk == DISK_ENOUGH ||
+           (raft->disk == DISK_LOW && raft->disk_free_bytes >= RESERVED_BYTES);
 }
 
 /* As Nagle's algorithm (RFC 896): while a STORE is pending, only one of at least its size follows.

@@ -24,7 +24,11 @@ bool persist_is_slow(const struct raft *raft);
 /* The same, or the disk is full: a node that cannot write must not lead (I13). */
 bool persist_is_blocked(const struct raft *raft);
 
-/* True if the disk is low or full: writes of clients are refused, other entries are not (S8). */
+/* Returns true if the disk is low or full, so that writes that add data are rejected (S8). */
 bool persist_disk_is_low(const struct raft *raft);
+
+/* Deletions are a way out of a low disk, but they are entries too. Returns false if the remaining
+ * space must be left for settings and trims. */
+bool persist_admits_deletions(const struct raft *raft);
 
 #endif

@@ -5,6 +5,7 @@
 #include "consensus/raft/open_writes.h"
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
+#include "protocol/log/change.h"
 #include "protocol/log/entry.h"
 #include "protocol/tables/registry.h"
 
@@ -55,6 +56,35 @@ static bool is_full(const struct raft *raft, size_t more)
            raft->commit - raft->applied > RAFT_ENTRIES_LAG_MAX;
 }
 
+static bool only_deletes(struct span record)
+{
+    struct entry entry;
+    struct change_walk walk;
+    struct change change;
+    if (entry_decode(record, &entry) != ERR_NONE || entry.kind != ENTRY_DATA)
+        return false;
+    change_walk_begin(&walk, entry.body);
+    do {
+        if (!change_walk_next(&walk, &change) || !change.removes || change.data.size > 0)
+            return false;
+    } while (walk.left > 0);
+    return true;
+}
+
+static bool has_disk_space(const struct raft *raft, struct span record)
+{
+    return !persist_disk_is_low(raft) || !entry_is_write(entry_kind_of(record)) ||
+           (persist_admits_deletions(raft) && only_deletes(record));
+}
+
+/* The records after it may be those of other clients, and can still be accepted. */
+static void refuse_one(struct raft *raft, uint32_t slot, const struct peer_head *head,
+                       struct span record, enum err err)
+{
+    open_writes_note_refusal(raft, slot, head != NULL ? head->from : 0,
+                             head != NULL ? head->from_incarnation : 0, record, err);
+}
+
 /* Returns false if the put has to wait and its writer has no room for it. */
 static bool take_one(struct raft *raft, uint32_t slot, const struct peer_head *head,
                      struct span record, uint64_t now)
@@ -76,17 +106,16 @@ void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *he
         struct span before = rest;
         if (!entry_next(&rest, &record))
             break;
-        if (persist_disk_is_low(raft) && entry_is_write(entry_kind_of(record))) {
-            core_refuse(raft, slot, head, before, ERR_NOSPACE);
-            break;
+        if (!has_disk_space(raft, record)) {
+            refuse_one(raft, slot, head, record, ERR_NOSPACE);
+            continue;
         }
         if (is_full(raft, record.size)) {
             core_refuse(raft, slot, head, before, ERR_BUSY);
             break;
         }
-        if (!take_one(raft, slot, head, record, now)) { /* other writers may still have room */
-            open_writes_note_refusal(raft, slot, head != NULL ? head->from : 0,
-                                     head != NULL ? head->from_incarnation : 0, record, ERR_BUSY);
+        if (!take_one(raft, slot, head, record, now)) {
+            refuse_one(raft, slot, head, record, ERR_BUSY);
             continue;
         }
         raft->counters.proposals++;

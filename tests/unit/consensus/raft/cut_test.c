@@ -1,6 +1,7 @@
 /* cut_test.c - the leader asks whether a cut is due, says how far the others are, and logs it.
  */
 #include "consensus/raft/cut.h"
+#include "protocol/log/change.h"
 #include "tests/kit/raft_kit.h"
 
 /* Leads term 2 with log index 2, committed; both others have it. */
@@ -163,6 +164,45 @@ TEST(a_low_disk_does_not_keep_the_log_from_being_cut)
     kit_close(&kit);
 }
 
+/* Proposes three puts in one message, of which the last only deletes. Returns how many are logged.
+ */
+static uint64_t propose_deletions(struct kit *kit)
+{
+    const struct change deletion = {.has_key = true, .key = SPAN("k", 1), .removes = true};
+    struct change seconds[] = {deletion, deletion, deletion};
+    SCOPED(bytes) records = {0};
+    uint64_t before = kit->raft->log.last;
+    seconds[0].removes = false;
+    seconds[1].data = SPAN("data", 4);
+    for (size_t i = 0; i < COUNT_OF(seconds); i++) {
+        SCOPED(bytes) body = {0};
+        change_body_begin(&body, 2);
+        change_body_add(&body, &deletion);
+        change_body_add(&body, &seconds[i]);
+        struct entry entry = {.kind = ENTRY_DATA, .change_count = 2, .body = bytes_span(&body)};
+        entry_encode(&entry, &records);
+    }
+    struct message message = {.type = MESSAGE_PROPOSE, .propose.records = bytes_span(&records)};
+    kit_tell(kit, INPUT_PROPOSE, &message);
+    return kit->raft->log.last - before;
+}
+
+TEST(a_low_disk_admits_deletions_until_only_its_reserve_is_left)
+{
+    struct kit kit;
+    struct message_may_cut ask;
+    struct message disk = {.type = MESSAGE_DISK_IS, .disk_is = {DISK_LOW, 100 << 20}};
+    lead(&kit);
+    kit_tell(&kit, INPUT_DISK, &disk);
+    CHECK(propose_deletions(&kit) == 1);
+    CHECK(wait_for_ask(&kit, RAFT_CUT_MS, &ask) && ask.leading_ms > 0);
+    disk.disk_is.free_bytes = 25 << 20;
+    kit_tell(&kit, INPUT_DISK, &disk);
+    CHECK(propose_deletions(&kit) == 0);
+    CHECK(wait_for_ask(&kit, RAFT_CUT_MS, &ask) && ask.leading_ms == 0);
+    kit_close(&kit);
+}
+
 TEST(a_follower_logs_nothing)
 {
     struct kit kit;
@@ -177,4 +217,5 @@ TEST_MAIN(T(the_others_are_measured_by_whether_they_answer), T(age_is_judged_by_
           T(who_gets_a_snapshot_keeps_the_log_behind_its_end),
           T(one_cut_at_a_time_and_none_while_leadership_moves),
           T(nothing_is_cut_before_an_entry_of_the_own_term_is_committed),
-          T(a_low_disk_does_not_keep_the_log_from_being_cut), T(a_follower_logs_nothing))
+          T(a_low_disk_does_not_keep_the_log_from_being_cut),
+          T(a_low_disk_admits_deletions_until_only_its_reserve_is_left), T(a_follower_logs_nothing))
