@@ -333,6 +333,31 @@ static bool is_leader_known(const struct doctor_facts *facts)
     return at < facts->count && facts->nodes[at].status.leader[0] != '\0';
 }
 
+/* The remedy depends on what holds the space. The newest log file is never deleted. */
+static const char *disk_remedy(const struct doctor_facts *facts, const struct doctor_node *node)
+{
+    enum { LOG_FILE_BYTES = 72 << 20, SMALL_STATE_BYTES = 16 << 20 }; /* each with its WAL */
+    uint64_t log_bytes = status_counter(&node->status, "storage", "log_bytes");
+    uint64_t state_bytes = status_counter(&node->status, "storage", "state_bytes");
+    uint64_t max_bytes = doctor_setting(facts->settings, "retention.max_bytes");
+    bool can_trim = log_bytes > LOG_FILE_BYTES;
+    if (can_trim && max_bytes == 0)
+        return "free some disk space, or set retention.max_bytes with `changeagent cluster config "
+               "set`; a trim keeps current values, so also delete the keys that you do not need";
+    if (log_bytes > max_bytes + LOG_FILE_BYTES)
+        return "the log is larger than its limit; if it stays so, lower retention.peer_records so "
+               "that it is not kept for a lagging member, or free some disk space for the trim";
+    if (can_trim && max_bytes > LOG_FILE_BYTES && log_bytes > state_bytes)
+        return "free some disk space, or lower retention.max_bytes with `changeagent cluster "
+               "config "
+               "set`; a trim keeps current values, so also delete the keys that you do not need";
+    if (state_bytes > SMALL_STATE_BYTES)
+        return "free some disk space, or make state.db smaller: delete keys with `changeagent "
+               "delete`, and lower retention.deleted_s if many keys were deleted";
+    return "the node has little data to remove; delete other files on its disk, enlarge the disk, "
+           "or lower the option disk_low_mib";
+}
+
 /* What a node says it waits for, by the beginning of its sentence. */
 static void judge_wait(const struct doctor_facts *facts, const struct doctor_node *node,
                        struct doctor_findings *findings)
@@ -341,9 +366,6 @@ static void judge_wait(const struct doctor_facts *facts, const struct doctor_nod
         const char *begin, *remedy;
         enum doctor_level level;
     } waits[] = {
-        {"room on the disk",
-         "free some disk space, or set retention.max_bytes with `changeagent cluster config set`",
-         DOCTOR_BAD},
         {"to be admitted", "restart it with --join, or add it with `changeagent member add`",
          DOCTOR_BAD},
         {"a leader",
@@ -379,6 +401,10 @@ static void judge_wait(const struct doctor_facts *facts, const struct doctor_nod
             "try again if the node has just started; otherwise look for peer_disconnected in its "
             "log, and check for a firewall between the nodes",
             "has no contact with the leader, although other nodes do");
+        return;
+    }
+    if (string_starts_with(reason, "room on the disk")) {
+        add(findings, DOCTOR_BAD, node, disk_remedy(facts, node), text);
         return;
     }
     while (!string_starts_with(reason, waits[i].begin))
@@ -442,7 +468,8 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
 enum { DISK_WARNING_FACTOR = 2 };
 
 /* Below the limit itself, the node reports what it waits for. */
-static void judge_free_space(const struct doctor_node *node, struct doctor_findings *findings)
+static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
+                             struct doctor_findings *findings)
 {
     uint64_t free_bytes = status_counter(&node->status, "storage", "disk_free_bytes");
     uint64_t low_bytes = status_counter(&node->status, "storage", "disk_low_bytes");
@@ -452,9 +479,7 @@ static void judge_free_space(const struct doctor_node *node, struct doctor_findi
     snprintf(text, sizeof text,
              "its disk is nearly full: %llu MiB are free, and it rejects writes below %llu MiB",
              (unsigned long long)(free_bytes >> 20), (unsigned long long)(low_bytes >> 20));
-    add(findings, DOCTOR_WARN, node,
-        "free some disk space, or set retention.max_bytes with `changeagent cluster config set`",
-        text);
+    add(findings, DOCTOR_WARN, node, disk_remedy(facts, node), text);
 }
 
 static void judge_cut_off(const struct doctor_node *node, struct doctor_findings *findings)
@@ -487,7 +512,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
         judge_wait(facts, node, findings);
     judge_clock(facts, node, findings);
     judge_counters(node, findings);
-    judge_free_space(node, findings);
+    judge_free_space(facts, node, findings);
     if (node->is_older)
         add(findings, DOCTOR_WARN, node,
             "upgrade it; until then, the cluster cannot use the features of the newer version",

@@ -141,18 +141,44 @@ TEST(each_fault_of_a_node_is_found)
     CHECK(finds(DOCTOR_WARN, "older version"));
 }
 
-static void set_disk(int node, uint64_t free_bytes, uint64_t low_bytes)
+static void set_disk(int node, uint64_t free_bytes, uint64_t low_bytes, uint64_t log_bytes,
+                     uint64_t state_bytes)
 {
     bytes_clear(&counters);
     wire_pack_map(&counters, 1);
     wire_pack_text(&counters, SPAN_TEXT("storage"));
-    wire_pack_map(&counters, 2);
+    wire_pack_map(&counters, 4);
+    wire_pack_text(&counters, SPAN_TEXT("log_bytes"));
+    wire_pack_u64(&counters, log_bytes);
+    wire_pack_text(&counters, SPAN_TEXT("state_bytes"));
+    wire_pack_u64(&counters, state_bytes);
     wire_pack_text(&counters, SPAN_TEXT("disk_free_bytes"));
     wire_pack_u64(&counters, free_bytes);
     wire_pack_text(&counters, SPAN_TEXT("disk_low_bytes"));
     wire_pack_u64(&counters, low_bytes);
     nodes[node].status.processes = counters.data;
     nodes[node].status.processes_size = counters.size;
+}
+
+TEST(the_remedy_for_a_low_disk_depends_on_what_holds_the_space)
+{
+    static const struct {
+        uint64_t max_mib, log_mib, state_mib;
+        const char *remedy;
+    } cases[] = {{0, 900, 1, "set retention.max_bytes"},
+                 {1000, 900, 1, "lower retention.max_bytes"},
+                 {64, 900, 1, "retention.peer_records"},
+                 {64, 60, 900, "changeagent delete"},
+                 {0, 10, 1, "other files"}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct doctor_findings findings = {0};
+        make_sound();
+        settings.at[0].value = MiB(cases[i].max_mib);
+        set_disk(0, MiB(200), MiB(256), MiB(cases[i].log_mib), MiB(cases[i].state_mib));
+        wait_for(0, "room on the disk");
+        doctor_judge(&facts, &findings);
+        CHECK(strstr(findings.at[0].remedy, cases[i].remedy) != NULL);
+    }
 }
 
 TEST(a_disk_that_is_nearly_full_is_found)
@@ -163,7 +189,7 @@ TEST(a_disk_that_is_nearly_full_is_found)
     } cases[] = {{512, false}, {511, true}, {256, true}, {255, false}};
     for (size_t i = 0; i < COUNT_OF(cases); i++) {
         make_sound();
-        set_disk(2, MiB(cases[i].free_mib), MiB(256));
+        set_disk(2, MiB(cases[i].free_mib), MiB(256), 0, 0);
         CHECK(finds(DOCTOR_WARN, "disk is nearly full") == cases[i].is_found);
     }
 }
@@ -327,6 +353,7 @@ TEST_MAIN(T(the_majority_is_not_blamed_for_a_restored_node),
           T(failed_consumers_and_an_unusable_newest_checkpoint_are_found),
           T(the_verdict_quotes_the_worst_finding), T(a_sound_cluster_is_ok),
           T(each_fault_of_a_node_is_found), T(a_disk_that_is_nearly_full_is_found),
+          T(the_remedy_for_a_low_disk_depends_on_what_holds_the_space),
           T(what_its_counters_show_is_found), T(endpoints_that_do_not_belong_together_are_found),
           T(members_and_holders_in_trouble_are_found),
           T(a_silent_node_is_not_called_missing_in_the_endpoints),
