@@ -75,7 +75,7 @@ bool persist_disk_is_low(const struct raft *raft)
 
 bool persist_admits_deletions(const struct raft *raft)
 {
-    enum { RESERVED_BYTES = 32 << 20 };
+    enum { RESERVED_BYTES = 28 << 20 }; /* between the margin and the reserve of disk_space.h */
     return raft->disk == DISK_ENOUGH ||
            (raft->disk == DISK_LOW && raft->disk_free_bytes >= RESERVED_BYTES);
 }

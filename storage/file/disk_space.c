@@ -56,7 +56,7 @@ static void create_ballast(struct disk_space *space)
     (void)!stat(space->ballast, &at);
     uint64_t missing = space->ballast_bytes - min_u64(space->ballast_bytes, (uint64_t)at.st_size);
     /* With less to spare, the next write would release the ballast again. */
-    uint64_t spare = max_u64(enough_bytes(space), 2 * (uint64_t)DISK_SPACE_MARGIN_BYTES);
+    uint64_t spare = max_u64(enough_bytes(space), DISK_SPACE_RESERVE_BYTES);
     if (missing == 0 || space->free_bytes < spare + missing)
         return;
     int fd = open(space->ballast, O_WRONLY | O_CREAT | O_CLOEXEC, 0600);
@@ -187,7 +187,8 @@ enum disk_space_state disk_space_check(struct disk_space *space)
 {
     try_quota(space);
     measure(space);
-    if (!fits(space, 0)) /* the state thread may need the room before it can delete a segment */
+    /* The state thread may need the room before it can delete a segment. */
+    if (!fits(space, 0) || space->free_bytes < min_u64(space->low_bytes, DISK_SPACE_RESERVE_BYTES))
         drop_ballast(space);
     create_ballast(space);
     if (space->free_bytes >= enough_bytes(space))

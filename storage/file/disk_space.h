@@ -13,6 +13,9 @@
  * files of the node. Below it, nothing starts that can wait. */
 enum { DISK_SPACE_MARGIN_BYTES = 20 << 20 };
 
+/* A trim leaves this much free when it moves values, so that keys can still be deleted. */
+enum { DISK_SPACE_RESERVE_BYTES = 2 * DISK_SPACE_MARGIN_BYTES };
+
 enum disk_space_state { DISK_SPACE_ENOUGH, DISK_SPACE_LOW, DISK_SPACE_FULL };
 
 struct disk_space {

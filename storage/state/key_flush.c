@@ -5,8 +5,8 @@
 struct flush {
     const struct collection *collection;
     struct key_tables *tables;
-    struct past_base base;
-    size_t kept_bytes;
+    const struct past_base *base;
+    size_t large_bytes, small_bytes; /* what may still be kept */
     bool has_expiries;
 };
 
@@ -16,13 +16,23 @@ static enum err keep_value(struct flush *flush, struct span key, struct span row
     uint64_t next_id = collection_entry_of(flush->collection, key)->first_id;
     struct span rest = row;
     bool has_value = row.size > 0 && value_ref_take(&rest).index == 0;
-    if (!has_value || flush->kept_bytes + row.size > KEY_FLUSH_KEPT_BYTES_MAX) {
-        flush->base.earliest_id = max_u64(flush->base.earliest_id, next_id);
-        return ERR_NONE;
-    }
-    flush->kept_bytes += row.size;
-    return key_tables_write(flush->tables, KEY_REPLACED_ADD,
-                            &(struct key_row){.id = next_id, .content = row});
+    const struct key_row kept = {.id = next_id, .content = row};
+    bool is_small = row.size < PAST_VALUES_LARGE_BYTES && row.size <= flush->small_bytes;
+    size_t *left = is_small ? &flush->small_bytes : &flush->large_bytes;
+    if (!has_value || row.size > *left)
+        return past_base_lose(flush->base, flush->tables, KEY_REPLACED_ADD, kept, next_id);
+    *left -= row.size;
+    return key_tables_write(flush->tables, KEY_REPLACED_ADD, &kept);
+}
+
+/* A copy needs room in the WAL. Without room, the flush that frees space would fail every time. */
+static void set_budget(struct flush *flush)
+{
+    size_t bytes = KEY_FLUSH_KEPT_BYTES_MAX;
+    while (bytes > 0 && !past_base_has_room(flush->base, flush->tables, 2 * bytes))
+        bytes = bytes > PAST_VALUES_LOW_DISK_BYTES ? bytes / 2 : 0;
+    flush->large_bytes = bytes;
+    flush->small_bytes = max_u64(bytes / 4, PAST_VALUES_LOW_DISK_BYTES);
 }
 
 static enum err on_replaced(void *owner, struct span key, const struct state_key *old)
@@ -33,7 +43,7 @@ static enum err on_replaced(void *owner, struct span key, const struct state_key
         return key_tables_write(flush->tables, KEY_DELETION_REMOVE, &listed);
     if (flush->has_expiries)
         TRY(key_tables_write(flush->tables, KEY_EXPIRY_REMOVE, &listed));
-    return old->id < flush->base.keep_below ? keep_value(flush, key, old->row) : ERR_NONE;
+    return old->id < flush->base->keep_below ? keep_value(flush, key, old->row) : ERR_NONE;
 }
 
 static enum err list_key(struct key_tables *tables, struct span key,
@@ -65,8 +75,9 @@ static enum err list_keys(const struct flush *flush)
 enum err key_flush(const struct collection *collection, const struct past_base *base,
                    struct state *state)
 {
-    struct flush flush = {.collection = collection, .tables = &state->tables, .base = *base};
+    struct flush flush = {.collection = collection, .tables = &state->tables, .base = base};
     struct key_row expiry;
+    set_budget(&flush);
     TRY(key_tables_create(flush.tables));
     TRY(key_tables_read(flush.tables, KEY_EXPIRY_NEXT, &(struct key_row){0}, &expiry));
     flush.has_expiries = expiry.id != 0;
@@ -75,5 +86,5 @@ enum err key_flush(const struct collection *collection, const struct past_base *
     state->keys.observer = (struct state_keys_observer){0};
     TRY(err);
     TRY(list_keys(&flush));
-    return past_base_store(&flush.base, flush.tables);
+    return past_base_store(base, flush.tables);
 }

@@ -5,7 +5,8 @@
 
 #include "storage/state/past_values.h"
 
-/* One flush can replace thousands of large values, and SQLite holds what it writes in memory. */
+/* One flush can replace thousands of large values, and SQLite holds what it writes in memory.
+ * Small values get a quarter of this in addition, so that large ones do not crowd them out. */
 enum { KEY_FLUSH_KEPT_BYTES_MAX = 64 << 20 };
 
 /* For feature level 4 and above, inside a transaction. The errors are those of store_step(), and

@@ -35,11 +35,13 @@ static const char *const statements[KEY_STATEMENT_COUNT] = {
         "DELETE FROM keys WHERE rowid < ?2 AND rowid >= ?2 - 256 AND removed AND id <= ?1",
     [KEY_REPLACED_ADD] = "INSERT INTO replaced" VALUES,
     [KEY_REPLACED_FIND] = SELECT "replaced WHERE id = ?1",
+    [KEY_REPLACED_REMOVE] = "DELETE FROM replaced WHERE id = ?1",
     [KEY_REPLACED_PRUNE] = "DELETE FROM replaced WHERE id IN"
                            " (SELECT id FROM replaced WHERE id < ?1 ORDER BY id LIMIT 256)",
     [KEY_PURGED_SET] = "INSERT INTO purged" VALUES " ON CONFLICT(key) DO UPDATE SET"
                        " id = ?1, ts = ?2, content = ?4, crc = ?5",
     [KEY_PURGED_FIND] = SELECT "purged WHERE key = ?3",
+    [KEY_PURGED_AT_ROWID] = SELECT "purged WHERE rowid = ?1",
     [KEY_PURGED_REMOVE] = "DELETE FROM purged WHERE key = ?3",
     [KEY_PURGED_CLEAR] = "DELETE FROM purged",
     [KEY_NOTE_SET] = "REPLACE INTO notes" VALUES,

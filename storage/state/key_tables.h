@@ -20,7 +20,7 @@ struct key_row {
     struct span key, content;
 };
 
-enum key_note { KEY_NOTE_PAST = 1, KEY_NOTE_SWEEP = 2 };
+enum key_note { KEY_NOTE_PAST = 1, KEY_NOTE_SWEEP = 2, KEY_NOTE_LOST = 3 };
 
 /* Each takes its arguments from a key_row; see the SQL in key_tables.c. */
 enum key_statement {
@@ -35,9 +35,11 @@ enum key_statement {
     KEY_TOMBSTONE_SWEEP,
     KEY_REPLACED_ADD,
     KEY_REPLACED_FIND,
+    KEY_REPLACED_REMOVE,
     KEY_REPLACED_PRUNE,
     KEY_PURGED_SET,
     KEY_PURGED_FIND,
+    KEY_PURGED_AT_ROWID,
     KEY_PURGED_REMOVE,
     KEY_PURGED_CLEAR,
     KEY_NOTE_SET,

@@ -1,6 +1,8 @@
 #include "storage/state/past_values.h"
 
+#include "common/log.h"
 #include "common/worker.h"
+#include "storage/file/disk_space.h"
 #include "storage/index/change_reader.h"
 
 enum { BASE_SIZE = 4 * 8 + HASH_SIZE, STEP_BYTES = 1 << 20 };
@@ -38,6 +40,25 @@ static enum err write_base(struct key_tables *tables, const struct past_base *ba
         &(struct key_row){.id = KEY_NOTE_PAST, .content = SPAN(content, sizeof content)});
 }
 
+/* A flush raises only the stored one. */
+static enum err read_earliest(const struct past_values *past, struct key_tables *tables,
+                              uint64_t *id)
+{
+    struct past_base stored;
+    TRY(read_base(tables, &stored));
+    *id = max_u64(past->base.earliest_id, stored.earliest_id);
+    return ERR_NONE;
+}
+
+/* Finds the newest change that may have replaced a marked value. */
+static enum err read_last_lost(struct key_tables *tables, uint64_t *id)
+{
+    struct key_row note;
+    TRY(key_tables_read(tables, KEY_NOTE_FIND, &(struct key_row){.id = KEY_NOTE_LOST}, &note));
+    *id = note.ts;
+    return ERR_NONE;
+}
+
 static const uint8_t *hash_before(const struct segment_set *segments,
                                   const struct segment_handle *handle)
 {
@@ -70,6 +91,8 @@ static struct past_base base_after(const struct past_values *past, struct segmen
 /* ---- copying --------------------------------------------------------------------------------- */
 
 struct copying {
+    struct past_values *past;
+    bool has_room;
     const struct collection *collection;
     struct state *state;
     struct change_reader reader;
@@ -85,6 +108,26 @@ static void copying_close(struct copying *copying)
     key_cursor_close(&copying->cursor);
 }
 
+static bool take_room(struct copying *copying, size_t bytes)
+{
+    if (copying->has_room)
+        return true;
+    if (bytes >= PAST_VALUES_LARGE_BYTES ||
+        copying->past->kept_bytes + bytes > PAST_VALUES_LOW_DISK_BYTES)
+        return false;
+    copying->past->kept_bytes += bytes;
+    return true;
+}
+
+static enum err lose(struct copying *copying, struct key_row row, uint64_t next_id, enum err cause)
+{
+    struct past_values *past = copying->past;
+    if (!past->has_lost)
+        log_warn("past_values_lost", kv_err(cause), kv_u64("id", row.id));
+    past->has_lost = true;
+    return past_base_lose(&past->base, &copying->state->tables, KEY_PURGED_SET, row, next_id);
+}
+
 /* `id` is the last change of the key in this segment. */
 static enum err copy_value(struct copying *copying, struct span key, uint64_t id)
 {
@@ -98,12 +141,17 @@ static enum err copy_value(struct copying *copying, struct span key, uint64_t id
     copying->bytes += newest.row.size;
     if (newest.id <= id)
         return key_tables_write(tables, KEY_PURGED_REMOVE, &kept);
-    TRY(change_reader_read(&copying->reader, id, &change, &time, hash));
+    enum err err = change_reader_read(&copying->reader, id, &change, &time, hash);
+    if (err == ERR_CORRUPT)
+        return lose(copying, kept, newest.id, err);
+    TRY(err);
     if (change.removes)
         return key_tables_write(tables, KEY_PURGED_REMOVE, &kept);
     bytes_clear(&copying->row);
     change_row_encode(id, time.ts, hash, &change, &copying->row);
     kept.content = bytes_span(&copying->row);
+    if (!take_room(copying, kept.content.size))
+        return lose(copying, kept, newest.id, ERR_NOSPACE);
     return key_tables_write(tables, KEY_PURGED_SET, &kept);
 }
 
@@ -157,8 +205,9 @@ static enum err take_step(struct past_values *past, struct copying *copying)
         return ERR_NONE;
     uint64_t earliest_id;
     past->base = base_after(past, segments);
-    past->is_pruned = false;
-    TRY(past_values_earliest(past, tables, &earliest_id));
+    past->is_pruned = past->has_lost = false;
+    past->kept_bytes = 0;
+    TRY(read_earliest(past, tables, &earliest_id));
     return write_base(tables, &past->base, earliest_id);
 }
 
@@ -180,9 +229,11 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
         past->base = (struct past_base){.next_id = first,
                                         .next_index = segments->handles[0]->first,
                                         .keep_below = first,
+                                        .low_bytes = past->base.low_bytes,
                                         .earliest_id = segments->last_id};
         memcpy(past->base.hash, hash_before(segments, segments->handles[0]), HASH_SIZE);
     }
+    past->base.has_marks = feature_level >= PAST_VALUES_LEVEL_MARKS;
     if (first > 1 && feature_level < SETTINGS_LEVEL_KEYS)
         past->base.earliest_id = segments->last_id;
 }
@@ -200,11 +251,37 @@ enum err past_base_store(const struct past_base *base, struct key_tables *tables
     return write_base(tables, base, max_u64(base->earliest_id, stored.earliest_id));
 }
 
+bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
+                        uint64_t bytes)
+{
+    return disk_space_is_free(tables->store->path,
+                              max_u64(base->low_bytes, DISK_SPACE_MARGIN_BYTES) + bytes);
+}
+
+enum err past_base_lose(const struct past_base *base, struct key_tables *tables,
+                        enum key_statement add, struct key_row row, uint64_t next_id)
+{
+    uint64_t last_id;
+    if (!base->has_marks) {
+        struct past_base raised = *base;
+        raised.earliest_id = max_u64(base->earliest_id, next_id);
+        return past_base_store(&raised, tables);
+    }
+    row.content = (struct span){0};
+    TRY(key_tables_write(tables, add, &row));
+    TRY(read_last_lost(tables, &last_id));
+    if (next_id <= last_id)
+        return ERR_NONE;
+    return key_tables_write(tables, KEY_NOTE_SET,
+                            &(struct key_row){.id = KEY_NOTE_LOST, .ts = next_id});
+}
+
 enum err past_values_copy(struct past_values *past, const struct collection *collection,
                           struct state *state, struct segment_set *segments)
 {
     const struct index_summary *summary = &segments->handles[0]->summary;
-    SCOPED(copying) copying = {.collection = collection, .state = state};
+    SCOPED(copying) copying = {.past = past, .collection = collection, .state = state};
+    copying.has_room = past_base_has_room(&past->base, &state->tables, DISK_SPACE_MARGIN_BYTES);
     copying.reader = (struct change_reader){.segments = segments, .records = &copying.records};
     if (!summary->keys.exists)
         return ERR_NOT_FOUND;
@@ -234,21 +311,21 @@ enum err past_values_find(const struct past_values *past, struct state *state, s
     TRY(key_tables_read(&state->tables, KEY_REPLACED_FIND, &(struct key_row){.id = next_id},
                         &kept));
     if (kept.id == 0) {
-        TRY(past_values_earliest(past, &state->tables, &earliest_id));
+        TRY(read_earliest(past, &state->tables, &earliest_id));
         if (next_id <= earliest_id)
             return ERR_TRUNCATED;
         TRY(key_tables_read(&state->tables, KEY_PURGED_FIND, &(struct key_row){.key = key}, &kept));
     }
     *row = kept.content;
-    return ERR_NONE;
+    return kept.id != 0 && kept.content.size == 0 ? ERR_TRUNCATED : ERR_NONE;
 }
 
-/* A flush raises only the stored one. */
 enum err past_values_earliest(const struct past_values *past, struct key_tables *tables,
                               uint64_t *id)
 {
-    struct past_base stored;
-    TRY(read_base(tables, &stored));
-    *id = max_u64(past->base.earliest_id, stored.earliest_id);
+    uint64_t lost_id;
+    TRY(read_earliest(past, tables, id));
+    TRY(read_last_lost(tables, &lost_id));
+    *id = max_u64(*id, lost_id);
     return ERR_NONE;
 }

@@ -9,12 +9,20 @@
  * - `purged`: the key was written again, and later the segment is deleted. It is copied just
  * before.
  *
- * A value that cannot be kept never delays a trim. The node then raises `earliest_id` instead. */
+ * A value that cannot be kept never delays a trim.
+ * It leaves a mark, which is a row without content, so only the reads that need this value fail. If
+ * the node cannot tell which keys are affected, or cannot write marks, it raises `earliest_id`. */
 #ifndef STORAGE_STATE_PAST_VALUES_H
 #define STORAGE_STATE_PAST_VALUES_H
 
 #include "storage/state/collection.h"
 #include "storage/state/state.h"
+
+enum {
+    PAST_VALUES_LEVEL_MARKS = 6,          /* earlier releases would take a mark for an absent key */
+    PAST_VALUES_LOW_DISK_BYTES = 1 << 20, /* kept of one flush or segment on a low disk */
+    PAST_VALUES_LARGE_BYTES = 64 << 10,   /* such rows are the first to be given up */
+};
 
 /* The start of the log as far as these tables are complete. */
 struct past_base {
@@ -22,14 +30,18 @@ struct past_base {
     uint64_t ts;                  /* of the change before next_id; 0: not known */
     uint8_t hash[HASH_SIZE];      /* of that change */
     uint64_t earliest_id; /* a change up to this id may have replaced a value that is lost */
-    uint64_t keep_below;  /* a flush copies rows below this id; it is not stored */
+    /* These are not stored. */
+    uint64_t keep_below; /* a flush copies rows below this id */
+    uint64_t low_bytes;  /* below this much free space the disk is low; set by the owner */
+    bool has_marks;      /* the feature level allows them */
 };
 
 struct past_values {
     struct past_base base;
     uint64_t durable_index; /* base.next_index as of the last checkpoint */
     /* The progress in the oldest segment. */
-    bool is_pruned;
+    bool is_pruned, has_lost;
+    size_t kept_bytes; /* while the disk is low */
     size_t next_key_size;
     uint8_t next_key[CHANGE_KEY_MAX];
 };
@@ -44,6 +56,15 @@ void past_values_update(struct past_values *past, struct segment_set *segments,
 
 /* Writes the base if it has changed, inside a transaction. Returns the errors of key_tables.h. */
 MUST_USE enum err past_base_store(const struct past_base *base, struct key_tables *tables);
+
+/* Returns true if the disk of `tables` would not be low with `bytes` more. */
+bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
+                        uint64_t bytes);
+
+/* Records that a value is not kept, inside a transaction. `add` is the statement that would have
+ * stored `row`, and the value was replaced by change `next_id` or earlier. Errors as above. */
+MUST_USE enum err past_base_lose(const struct past_base *base, struct key_tables *tables,
+                                 enum key_statement add, struct key_row row, uint64_t next_id);
 
 /* ---- before the oldest segment is deleted ---------------------------------------------------- */
 

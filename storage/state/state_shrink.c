@@ -1,12 +1,16 @@
 #include "storage/state/state_shrink.h"
 
 #include "storage/file/columns.h"
+#include "storage/file/disk_space.h"
 
 /* SQLite searches the list of free pages for each one, so a longer list means shorter steps. */
 enum { STEP_PAGES_MAX = 256, STEP_SEARCHED_PAGES = 4 << 20 };
 
+enum { REWRITE_BYTES_MAX = 128 << 20 };
+
 struct pages {
-    uint64_t total, free; /* `free` is 0 if the file cannot shrink */
+    uint64_t total, free;
+    bool can_release;
 };
 
 static enum err read_number(struct store *store, const char *sql, uint64_t *number)
@@ -26,7 +30,8 @@ static enum err count_pages(struct store *store, struct pages *pages)
     *pages = (struct pages){0};
     TRY(read_number(store, "PRAGMA auto_vacuum", &mode));
     TRY(read_number(store, "PRAGMA page_count", &pages->total));
-    return mode != 0 ? read_number(store, "PRAGMA freelist_count", &pages->free) : ERR_NONE;
+    pages->can_release = mode != 0;
+    return read_number(store, "PRAGMA freelist_count", &pages->free);
 }
 
 static uint64_t surplus_of(const struct store *store, struct pages pages)
@@ -36,9 +41,10 @@ static uint64_t surplus_of(const struct store *store, struct pages pages)
     return pages.total - min_u64(wanted, pages.total);
 }
 
-static enum err release_pages(struct store *store, uint64_t count)
+static enum err release_pages(struct store *store, struct pages pages, uint64_t wanted)
 {
     char sql[64];
+    uint64_t count = min_u64(wanted, min_u64(STEP_SEARCHED_PAGES / pages.free + 1, STEP_PAGES_MAX));
     sqlite3_snprintf(sizeof sql, sql, "PRAGMA incremental_vacuum(%d)", (int)count);
     TRY(store_begin(store));
     enum err err = store_run(store, sql);
@@ -49,21 +55,49 @@ static enum err release_pages(struct store *store, uint64_t count)
     return err;
 }
 
+/* VACUUM builds the new file in an attached database in memory, and commits it through the WAL. */
+static enum err rewrite(struct store *store, struct pages pages)
+{
+    uint64_t bytes = (pages.total - min_u64(pages.free, pages.total)) * store->page_size;
+    if (pages.free <= pages.total / 2 || bytes > REWRITE_BYTES_MAX ||
+        !disk_space_is_free(store->path, bytes + DISK_SPACE_MARGIN_BYTES))
+        return ERR_NONE;
+    TRY(store_empty_wal(store));
+    int limit = sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, 1);
+    enum err err = store_run(store, "PRAGMA auto_vacuum = INCREMENTAL; VACUUM");
+    sqlite3_limit(store->db, SQLITE_LIMIT_ATTACHED, limit);
+    store->has_torn_wal = err == ERR_NOSPACE;
+    return err;
+}
+
 enum err state_shrink_step(struct store *store, enum state_shrink *phase)
 {
     struct pages pages;
     bool was_running = *phase == STATE_SHRINK_RUNNING;
     *phase = STATE_SHRINK_IDLE;
     TRY(count_pages(store, &pages));
-    if (!was_running && pages.free <= pages.total / 2)
+    if (!pages.can_release || (!was_running && pages.free <= pages.total / 2))
         return ERR_NONE;
     uint64_t surplus = surplus_of(store, pages);
     if (surplus == 0) {
         *phase = was_running ? STATE_SHRINK_DONE : STATE_SHRINK_IDLE;
         return ERR_NONE;
     }
-    TRY(release_pages(
-        store, min_u64(surplus, min_u64(STEP_SEARCHED_PAGES / pages.free + 1, STEP_PAGES_MAX))));
+    TRY(release_pages(store, pages, surplus));
     *phase = STATE_SHRINK_RUNNING;
+    return ERR_NONE;
+}
+
+enum err state_shrink_fully(struct store *store, bool *done)
+{
+    struct pages pages;
+    *done = true;
+    TRY(count_pages(store, &pages));
+    if (pages.free == 0)
+        return ERR_NONE;
+    if (!pages.can_release)
+        return rewrite(store, pages);
+    TRY(release_pages(store, pages, pages.free));
+    *done = false;
     return ERR_NONE;
 }

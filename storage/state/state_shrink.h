@@ -3,7 +3,7 @@
  * SQLite reuses free pages, but by itself the file keeps the largest size that it ever had. Once
  * more than half of the pages are free, the pages at the end are moved into free ones, until a
  * fifth is free. The next checkpoint then truncates the file. A file that was created without
- * auto_vacuum (schema.h) cannot shrink. */
+ * auto_vacuum (schema.h) shrinks only by being rewritten. */
 #ifndef STORAGE_STATE_STATE_SHRINK_H
 #define STORAGE_STATE_STATE_SHRINK_H
 
@@ -21,5 +21,10 @@ enum state_shrink {
 /* Releases some pages if that is due, in a transaction of its own. *phase is the result of the
  * previous step, and becomes that of this one. Returns ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err state_shrink_step(struct store *store, enum state_shrink *phase);
+
+/* The same for a low disk: it releases every free page, and sets *done unless another step is
+ * needed. It rewrites a file without auto_vacuum if at most half of it is in use, and that part is
+ * small enough for memory and for the disk. Also returns ERR_BUSY. */
+MUST_USE enum err state_shrink_fully(struct store *store, bool *done);
 
 #endif
