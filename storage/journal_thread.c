@@ -146,8 +146,8 @@ static enum err write_batch(struct journal_thread *thread)
         journal_batch_clear(batch);
     if (err == ERR_NOSPACE && thread->reported_space != thread->space.state)
         report_space(thread);
-    if (err == ERR_NONE)
-        journal_checkpoint(&thread->journal);
+    if (err == ERR_NONE && journal_checkpoint(&thread->journal) != ERR_NONE)
+        return fail(thread, ERR_IO);
     return err;
 }
 
