@@ -161,7 +161,7 @@ static enum err read_at_point(struct past_query *query)
                                    .owner = query};
     struct span row;
     TRY(find_point(query));
-    reply->id = query->point;
+    reply->id = page.deletions_above = query->point;
     if (request->key_is_prefix) {
         TRY(read_service_scan_page(query->service, &page));
         reply->count = page.count;
