@@ -54,8 +54,8 @@ void cut_tick(struct raft *raft)
     message->may_cut.ts = cluster_clock_now(raft);
     message->may_cut.log_ts = confirmed_log_time(raft, message->may_cut.ts);
     message->may_cut.last_index = raft->log.last;
-    message->may_cut.leading_ms =
-        persist_admits_deletions(raft) ? raft->now_ms - raft->elected_ms : 0;
+    if (persist_admits_deletions(raft))
+        message->may_cut.leading_ms = raft->now_ms - raft->elected_ms;
     message->may_cut.term = raft->term;
     measure_progress(raft, &message->may_cut);
 }

@@ -195,6 +195,8 @@ TEST(a_low_disk_admits_deletions_until_only_its_reserve_is_left)
     lead(&kit);
     kit_tell(&kit, INPUT_DISK, &disk);
     CHECK(propose_deletions(&kit) == 1);
+    kit_flush(&kit);
+    kit_stored(&kit, LIFE, 2);
     CHECK(wait_for_ask(&kit, RAFT_CUT_MS, &ask) && ask.leading_ms > 0);
     disk.disk_is.free_bytes = 25 << 20;
     kit_tell(&kit, INPUT_DISK, &disk);

@@ -27,10 +27,10 @@ TEST(low_is_told_and_ends_by_itself)
     struct disk_space space = {0};
     if (!mount_small(&kit))
         skip();
-    disk_space_open(&space, kit.dir, LOW_MIB * MIB, BALLAST_MIB * MIB);
+    disk_space_open(&space, kit.dir, 48 * MIB, BALLAST_MIB * MIB);
     CHECK(space.state == DISK_SPACE_ENOUGH);
     CHECK(space.has_ballast);
-    kit_fill_disk(kit.dir, 30 * MIB);
+    kit_fill_disk(kit.dir, 44 * MIB);
     CHECK(disk_space_check(&space) == DISK_SPACE_LOW);
     CHECK(disk_space_admits(&space, MIB));
     CHECK(space.has_ballast);
