@@ -521,6 +521,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
     applied_times_add(&thread->removals.applied, clock_now_ms(), thread->segments.last_id);
     thread->flusher =
         (struct flush_thread){.writer = &thread->writer, .state_queue = &context->queues->state};
+    thread->writer.past.base.low_bytes = context->disk_low_bytes;
     maintenance_open(&thread->maintenance, context->disk_low_bytes);
     thread->snapshots = (struct snapshot_service){.context = context,
                                                   .link = &thread->link,

@@ -159,6 +159,8 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
     if (maintenance->removed_id < writer->written_at.forgotten_id &&
         now_ms >= maintenance->remove_not_before_ms)
         return remove_deletions(maintenance, writer, now_ms);
+    if (now_ms >= maintenance->low_disk.due_ms)
+        return low_disk_step(&maintenance->low_disk, writer, now_ms);
     if (scrub_due(&maintenance->scrub, now_ms))
         return scrub(maintenance, segments, writer, now_ms);
     if (key_reindex_due(&maintenance->reindex, segments, now_ms))

@@ -8,6 +8,7 @@
 
 #include "storage/maintenance/index_repair.h"
 #include "storage/maintenance/key_reindex.h"
+#include "storage/maintenance/low_disk.h"
 #include "storage/maintenance/scrub.h"
 #include "storage/maintenance/sealer.h"
 #include "storage/maintenance/segment_purge.h"
@@ -44,6 +45,7 @@ struct maintenance {
     struct index_repair indexes;
     struct segment_purge purge;
     struct key_reindex reindex;
+    struct low_disk low_disk;
     uint64_t removed_id; /* the rows of deletions up to this id are removed */
     uint64_t remove_not_before_ms;
     enum state_shrink shrink;

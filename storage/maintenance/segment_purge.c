@@ -42,9 +42,10 @@ static enum err copy_values(struct segment_purge *purge, struct segment_set *seg
 
 static bool keeps_past(const struct segment_purge *purge, const struct state_writer *writer)
 {
+    uint64_t spare_bytes =
+        writer->past.base.has_marks ? DISK_SPACE_MARGIN_BYTES : purge->spare_bytes;
     return writer->written_at.settings.feature_level >= SETTINGS_LEVEL_KEYS &&
-           disk_space_is_free(writer->state.store.path,
-                              purge->spare_bytes + DISK_SPACE_MARGIN_BYTES);
+           disk_space_is_free(writer->state.store.path, spare_bytes + DISK_SPACE_MARGIN_BYTES);
 }
 
 static bool waits_for_checkpoint(const struct segment_purge *purge,

@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "storage/file/columns.h"
+#include "storage/file/disk_space.h"
 #include "storage/state/value_ref.h"
 
 enum { STEP_ROWS = 256, STEP_BYTES = 1 << 20, CHECK_ROWS = 1024 };
@@ -159,6 +160,8 @@ static enum err copy_value(struct state_keys *keys, struct value_reader *reader,
         span_to_string(step->key, sizeof step->key, key);
         return err == ERR_CORRUPT ? ERR_NONE : err;
     }
+    if (step->copied == 0 && !disk_space_is_free(keys->store->path, DISK_SPACE_RESERVE_BYTES))
+        return ERR_NOSPACE;
     step->copied += row.row.size;
     return state_keys_put(keys, key, &row);
 }
@@ -207,10 +210,22 @@ static enum err copy_and_commit(struct state_keys *keys, struct segment_set *seg
     return store_commit(keys->store);
 }
 
+/* A checkpoint needs as much space again as the WAL has, and must not use up the reserve. */
+static enum err keep_wal_short(struct store *store)
+{
+    enum { WAL_BYTES_MAX = 4 << 20, AMPLE_BYTES = 3 * DISK_SPACE_RESERVE_BYTES };
+    if (disk_space_is_free(store->path, AMPLE_BYTES) ||
+        disk_space_of_file(store->path, "-wal") < WAL_BYTES_MAX)
+        return ERR_NONE;
+    enum err err = store_empty_wal(store);
+    return err == ERR_BUSY || err == ERR_LOCKED ? ERR_NONE : err;
+}
+
 enum err log_values_copy(struct state_keys *keys, struct segment_set *segments, uint64_t last,
                          struct log_values_step *step)
 {
     *step = (struct log_values_step){0};
+    TRY(keep_wal_short(keys->store));
     TRY(store_begin(keys->store));
     enum err err = copy_and_commit(keys, segments, last, step);
     if (err != ERR_NONE)
