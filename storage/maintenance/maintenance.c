@@ -165,6 +165,10 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return scrub(maintenance, segments, writer, now_ms);
     if (key_reindex_due(&maintenance->reindex, segments, now_ms))
         return key_reindex_step(&maintenance->reindex, segments, now_ms);
+    if (state_writer_sweep_due(writer, now_ms)) {
+        maintenance->has_removed = true;
+        return state_writer_sweep_tags(writer, now_ms);
+    }
     *worked = false;
     return ERR_NONE;
 }
