@@ -1,10 +1,10 @@
-"""What the gateway of the previous release has issued is still valid after the upgrade."""
+"""What the gateway of an earlier release has issued is still valid after the upgrade."""
 import json
 
 from gateway import JSON, Gateway, new_token
 from gateway_kit import EVENTS, ids_of, ids_until_live, last_event_id, read_until, send, token_flags
 from harness import check, wait_for, wait_leader
-from upgrade import LEVELS, PREVIOUS, feature_level, older_programs, start_with
+from upgrade import LEVEL, LEVEL5, LEVELS, PREVIOUS, feature_level, older_programs, start_with
 
 
 def issue(gateway, token, name):
@@ -30,12 +30,12 @@ def issue(gateway, token, name):
     return verify
 
 
-def test_gateway_accepts_what_the_previous_release_has_issued(sandbox):
-    programs = older_programs(PREVIOUS)
+def upgrade_gateway(sandbox, release):
+    programs = older_programs(release)
     node = sandbox.cluster(1, start=False).nodes[0]
     start_with(programs, [node])
     wait_leader([node])
-    wait_for("the level of that release", 20, lambda: feature_level(node) == LEVELS[PREVIOUS])
+    wait_for("the level of that release", 20, lambda: feature_level(node) == LEVELS[release])
     coke, coke_line = new_token("coke", "--read", "coke/*", "--write", "coke/*", programs=programs)
     admin, admin_line = new_token("admin", "--read", "*", "--write", "*", programs=programs)
     flags = token_flags(sandbox, coke_line, admin_line)
@@ -45,8 +45,16 @@ def test_gateway_accepts_what_the_previous_release_has_issued(sandbox):
     node.stop()
     node.start()
     wait_leader([node])
-    wait_for("a higher level", 20, lambda: feature_level(node) > LEVELS[PREVIOUS])
+    wait_for("the newest level", 20, lambda: feature_level(node) == LEVEL)
     new, new_open = [Gateway(sandbox, [node], *more, name="new%d" % len(more)) for more in (flags, ())]
     for verify, gateway in zip(checks, (new, new, new_open)):
         verify(gateway)
     new.json("GET", "/changes?tag=pepsi", None, coke, 403)
+
+
+def test_gateway_accepts_what_the_previous_release_has_issued(sandbox):
+    upgrade_gateway(sandbox, PREVIOUS)
+
+
+def test_gateway_accepts_what_the_release_of_level_5_has_issued(sandbox):
+    upgrade_gateway(sandbox, LEVEL5)

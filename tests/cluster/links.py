@@ -1,11 +1,12 @@
 """The connections between the servers of a cluster, and between the processes of a node."""
+import itertools
 import os
 import shutil
 import signal
 import socket
 
 from harness import check, log_of, put_until_done, status, tool, wait_for, wait_leader
-from upgrade import PREVIOUS, older_programs, start_with
+from upgrade import LEVEL5, PREVIOUS, older_programs, start_with
 from validators_failures import isolate, run, write_file
 
 NODE_PROGRAMS = ("changeagentd", "changeagent-consensus", "changeagent-storage", "changeagent-api",
@@ -95,14 +96,15 @@ def replace_process(node, programs, name):
 
 def test_processes_of_two_releases_work_together_in_one_node(sandbox):
     """Each kind of link has its newer end once at the process that binds, and once at the one that connects."""
-    for order in (("storage", "consensus", "api"), ("api", "consensus", "storage")):
+    orders = ("storage", "consensus", "api"), ("api", "consensus", "storage")
+    for release, order in itertools.product((PREVIOUS, LEVEL5), orders):
         cluster = sandbox.cluster(start=False)
         node, programs = cluster.nodes[0], os.path.join(cluster.base, "bin")
         os.mkdir(programs)
         for program in NODE_PROGRAMS:
-            install(older_programs(PREVIOUS), programs, program)
+            install(older_programs(release), programs, program)
         start_with(programs, [node])
-        start_with(older_programs(PREVIOUS), cluster.nodes[1:])
+        start_with(older_programs(release), cluster.nodes[1:])
         wait_leader(cluster.nodes)
         for name in order:
             replace_process(node, programs, name)

@@ -47,6 +47,12 @@ def read_state(api, writes):
     return as_json(state)
 
 
+def read_past(api, points):
+    """Returns the keys under app/ at each of these ids."""
+    return as_json({point: ask_until(api, "scan_at", "scan_at_is", prefix="app/", id=int(point))["changes"]
+                    for point in points})
+
+
 def check_contains(found, wanted, path="state"):
     """A later release may add fields to a map. Everything else must be equal."""
     if isinstance(wanted, dict):

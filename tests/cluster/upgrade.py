@@ -1,16 +1,22 @@
 """Programs of the earlier releases beside those of today: nodes of both in one cluster, old clients, old sources."""
 import functools
+import itertools
 import os
 import re
 import subprocess
 
 import harness
+import keys_kit
 import msgpack
+from damage import sealed_files
 from harness import ROOT, Skipped, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 
 OLDER = os.path.join(ROOT, "build", "older")  # see build-older
 PREVIOUS = os.path.join(ROOT, "build", "previous")
-LEVELS = {OLDER: 1, PREVIOUS: 2}
+LEVEL5 = os.path.join(ROOT, "build", "level5")
+LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5}
+with open(os.path.join(ROOT, "protocol", "tables", "settings.h"), encoding="utf-8") as header:
+    LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", header.read())[1])
 
 
 def older_programs(release=OLDER):
@@ -82,7 +88,8 @@ def upgrade_node_by_node(sandbox, release):
         run_older(release, "put", "on", "--key", key, "--tag", "lamps", "--endpoints", start_again.places()["api"])
     names = {"first": os.urandom(16), "second": os.urandom(16)}
     deleted = {key: delete(node, key, names[key]) for key, node in zip(names, cluster.nodes)}
-    check(all(tags == [] for _, tags in deleted.values()), "deletions inherit beside older programs: %r" % deleted)
+    inherited = ["lamps"] if LEVELS[release] >= 3 else []
+    check(all(tags == inherited for _, tags in deleted.values()), "deletions beside older programs: %r" % deleted)
     validator = "validator", "set", "prices", "--url", "http://127.0.0.1:1/", "--tag", "none"
     code, _, error = run_tool(cluster.nodes[1], *validator)
     check(code == 0 if LEVELS[release] >= 2 else code == 1 and "cluster.feature_level is 2" in error,
@@ -91,7 +98,7 @@ def upgrade_node_by_node(sandbox, release):
         node.stop()
         node.start()
         wait_leader(cluster.nodes)
-    wait_for("feature level 5", 5, lambda: all(feature_level(node) == 5 for node in cluster.nodes))
+    wait_for("the newest feature level", 5, lambda: all(feature_level(node) == LEVEL for node in cluster.nodes))
     for key, txid in names.items():
         check(delete(cluster.nodes[2], key, txid) == deleted[key], "a retry after the upgrade gets another result")
     check(delete(start_again, "kept")[1] == ["lamps"], "a key from before the upgrade passes on no tags")
@@ -106,21 +113,62 @@ def test_a_cluster_of_the_previous_release_is_upgraded_node_by_node(sandbox):
     upgrade_node_by_node(sandbox, PREVIOUS)
 
 
-def test_the_feature_level_rises_under_load_when_the_previous_release_is_gone(sandbox):
+def test_a_cluster_of_level_5_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, LEVEL5)
+
+
+def raise_level_under_load(sandbox, release):
     """The cluster begins with both releases, at the highest level that both know."""
     cluster = sandbox.cluster(start=False)
     old, new = cluster.nodes[0], cluster.nodes[1]
-    start_with(older_programs(PREVIOUS), [old])
+    start_with(older_programs(release), [old])
     start_with(tool.BIN, cluster.nodes[1:])
     wait_leader(cluster.nodes)
-    wait_for("feature level 2", 5, lambda: feature_level(new) == 2)
+    wait_for("the level of that release", 5, lambda: feature_level(new) == LEVELS[release])
     load = sandbox.load(cluster.nodes)
     load.wait_progress()
     old.stop()
     old.start()
-    wait_for("feature level 5", 10, lambda: feature_level(new) == 5)
+    wait_for("the newest feature level", 10, lambda: feature_level(new) == LEVEL)
     load.wait_progress()
     sandbox.judge(cluster, load.stop())
+
+
+def test_the_feature_level_rises_under_load_when_the_previous_release_is_gone(sandbox):
+    raise_level_under_load(sandbox, PREVIOUS)
+
+
+def test_the_feature_level_rises_under_load_when_level_5_is_gone(sandbox):
+    raise_level_under_load(sandbox, LEVEL5)
+
+
+def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
+    """Each has a sealed segment, a trimmed beginning, tags, deleted keys and values that are only in the log."""
+    for sender, receiver in itertools.permutations((older_programs(LEVEL5), tool.BIN)):
+        cluster, model = sandbox.cluster(extra={"consensus": {"catchup_entries": 16}}, start=False), keys_kit.Model()
+        *others, late = cluster.nodes
+        start_with(sender, others)
+        start_with(receiver, [late])
+        wait_for("feature level 5", 30, lambda: feature_level(late) == 5)
+        late.stop()
+        leader = wait_leader(others)
+        for number in range(100):
+            values = [("k/%d" % number, b"v" * 30 * number), ("k/%d" % (number // 2 - 1), None)]
+            model.put(leader, values, ["t/%d" % number])
+        model.fill_segment(leader)
+        model.put(leader, [("k/99", b"newer")])
+        wait_for("a sealed segment", 30, lambda: sealed_files(leader))
+        point = keys_kit.trim(leader, keep=9) - 1
+        start_with(receiver, [late])
+        wait_for("a snapshot", 60, lambda: "event=snapshot_installed" in harness.log_of(late), every=0.1)
+        conditions = [{"tag": "t/0", "id": 2}, {"key": "k/0", "id": 0}, {"prefix": "k/", "id": len(model.changes)}]
+        done = keys_kit.try_put(late, {"expect": conditions, "changes": [{"data": b"checked"}]})
+        check(done["verb"] == "put_done", "conditions after the snapshot: %r" % done)
+        for id in point, done["id"]:
+            check(keys_kit.scan_at(late, id=id, min_id=id)[1] == model.state(id), "the state at %d differs" % id)
+        late.stop()
+        subprocess.run([os.path.join(receiver, "changeagent"), "verify", late.data], check=True, capture_output=True)
+        cluster.kill_all()
 
 
 def use_older_clients(sandbox, release):

@@ -6,10 +6,14 @@ import shutil
 import sqlite3
 import subprocess
 import time
+import unittest.mock
 
-from clocks import start_with_clock
-from harness import HERE, ask_until, check, dump, log_of, put_until_done, status, tool, wait_for, wait_leader
-from stored_state import check_contains, read_state
+from clocks import SHIM, set_clock, start_with_clock
+from harness import HERE, ask_until, check, dump, log_of, put_until_done, read_json, status, tool, wait_for, wait_leader
+from joining import empty_cluster, make_node
+from restoring import launch, wait_history
+from stored_state import check_contains, read_past, read_state
+from trust import COMMAND, run
 
 FIXTURES = os.path.join(os.path.dirname(HERE), "fixtures")
 
@@ -29,22 +33,49 @@ def unpack(sandbox, archive):
     return cluster, node
 
 
-def fixtures():
-    found = sorted(glob.glob(os.path.join(FIXTURES, "*.tar.gz")))
+def part_of(archive, part):
+    return archive.replace(".tar.gz", "-%s.tar.gz" % part)
+
+
+def extract(sandbox, archive, part):
+    """Returns the directory with the backup or the copies that belong to a data directory."""
+    directory = os.path.join(sandbox.dir, part)
+    shutil.rmtree(directory, ignore_errors=True)
+    subprocess.run(["tar", "-xpzf", part_of(archive, part), "-C", sandbox.dir], check=True)
+    return directory
+
+
+def record_of(archive):
+    return read_json(archive.replace(".tar.gz", ".json"))
+
+
+def start_at_its_time(node, record):
+    """Outcomes, holders and revocations expire, so the clock shows the time at which the fixture was written."""
+    start_with_clock(node, int(record.get("time", time.time()) - time.time()) + 10)
+
+
+def fixtures(part=None):
+    """Returns the archives of the data directories, or of those that come with this part."""
+    found = [archive for archive in sorted(glob.glob(os.path.join(FIXTURES, "*[0-9].tar.gz")))
+             if not part or os.path.exists(part_of(archive, part))]
     check(found, "no fixture in %s" % FIXTURES)
     return found
 
 
+def check_state(node, record):
+    api, past = node.places()["api"], record.get("past", {})
+    check_contains(read_state(api, record["writes"]), record["state"])
+    check_contains(read_past(api, past), past, "past")
+
+
 def test_the_files_of_every_release_open(sandbox):
     for archive in fixtures():
-        with open(archive.replace(".tar.gz", ".json"), encoding="utf-8") as file:
-            wanted = json.load(file)
+        wanted = record_of(archive)
         cluster, node = unpack(sandbox, archive)
         done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "verify", node.data], capture_output=True, text=True,
                               check=False)
         check(done.returncode == 0, "%s: verify says %s" % (archive, done.stdout[-400:]))
-        # Outcomes, holders and revocations expire, so the clock shows the time at which the fixture was written.
-        start_with_clock(node, int(wanted.get("time", time.time()) - time.time()) + 10)
+        start_at_its_time(node, wanted)
         wait_leader([node])
         # a state of an older form is made anew from the log
         state = wait_for("all to be applied", 20, lambda: (lambda s: s if s and s["last_id"] >= wanted["last_id"]
@@ -52,7 +83,7 @@ def test_the_files_of_every_release_open(sandbox):
         check(state["last_id"] == wanted["last_id"] and state["chain"] == wanted["chain"],
               "%s: %r, not %r" % (archive, state, wanted))
         if "state" in wanted:
-            check_contains(read_state(node.places()["api"], wanted["writes"]), wanted["state"])
+            check_state(node, wanted)
         else:
             check(len(dump(node)) == wanted["last_id"], "%s: not every change can be read" % archive)
         settings = ask_until(node.places()["api"], "settings", "settings_are")["settings"]
@@ -63,6 +94,29 @@ def test_the_files_of_every_release_open(sandbox):
         node.start()
         wait_leader([node])
         wait_for("the new change in %s" % archive, 20, lambda: status(node)["last_id"] == wanted["last_id"] + 1)
+
+
+def test_the_backup_of_every_release_is_restored(sandbox):
+    for archive in fixtures("backup"):
+        record, backup = record_of(archive), extract(sandbox, archive, "backup")
+        node = make_node(empty_cluster(sandbox), "n1")
+        run("verify", backup)
+        set_clock(node, record["time"] - int(time.time()) + 10)
+        with unittest.mock.patch.dict(os.environ, LD_PRELOAD=SHIM, CLOCK_FILE=os.path.join(node.dir, "clock")):
+            launch(sandbox, node, "--restore", backup)
+        old, new = record["state"]["history"], wait_history(node)
+        check(new != old, "the restore did not start a new history")
+        check_state(node, json.loads(json.dumps(record).replace(old, new)))
+        check(put_until_done(node.places()["api"], "one more")["id"] == record["last_id"] + 1, "the next id")
+
+
+def test_the_files_of_the_last_release_are_salvaged(sandbox):
+    archive, dumped = fixtures()[-1], os.path.join(sandbox.dir, "salvaged")
+    with open(dumped, "wb") as file:
+        subprocess.run([COMMAND, "salvage", unpack(sandbox, archive)[1].data, "--format", "binary"], stdout=file,
+                       stderr=subprocess.DEVNULL, check=True)
+    said, record = run("verify", dumped), record_of(archive)
+    check("%d changes" % record["last_id"] in said and record["chain"] in said, said)
 
 
 def make_newer(path):
