@@ -361,7 +361,7 @@ class Sandbox:
         for network in self.networks:
             network.close()
         for path in self.mounts:
-            subprocess.run(["umount", path], check=False)
+            subprocess.run(["umount", "--lazy", path], check=False)
         if failed and not os.environ.get("TEST_DROP"):
             print("     everything is kept in %s" % self.dir, flush=True)
         else:
