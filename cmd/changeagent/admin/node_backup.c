@@ -5,6 +5,7 @@
  * written last, so a directory without it is an incomplete backup. */
 #include "cmd/changeagent/admin/node_backup.h"
 
+#include "client/private.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
 #include "common/digest.h"
@@ -34,7 +35,8 @@ struct backup {
     uint64_t left;                        /* bytes of that file still to be received */
     char digest[2 * DIGEST_SIZE_MAX + 1]; /* of that file, according to the manifest */
     struct digest_state state;
-    uint64_t done; /* bytes of the stream received */
+    uint64_t done;        /* bytes of the stream received */
+    bool has_node_failed; /* another node may succeed */
 };
 
 static bool failed(const char *what, const char *about)
@@ -89,7 +91,8 @@ static bool end_file(struct backup *backup)
     char text[2 * DIGEST_SIZE_MAX + 1];
     digest_end(&backup->state, &digest);
     hex_encode(digest.bytes, digest.size, text);
-    if (strcmp(text, backup->digest) != 0)
+    backup->has_node_failed = strcmp(text, backup->digest) != 0;
+    if (backup->has_node_failed)
         return failed("its digest is not the one in the manifest; try another node", backup->name);
     bool fine = fsync(backup->fd) == 0 || failed(strerror(errno), backup->name);
     close(backup->fd);
@@ -141,6 +144,8 @@ static bool write_manifest(struct backup *backup)
 {
     char path[PATH_BYTES];
     if (!file_sync(path_of(backup, "log", path)))
+        return failed(strerror(errno), path);
+    if (!file_sync(path_of(backup, "..", path)) && errno != EACCES)
         return failed(strerror(errno), path);
     path_of(backup, "MANIFEST", path);
     return file_replace(path, bytes_span(&backup->manifest), 0666, 0) == ERR_NONE ||
@@ -220,6 +225,7 @@ static int receive(struct backup *backup, struct ca *ca, const struct args *args
         enum ca_code code = backup->done == 0
                                 ? fetch_first_slice(ca, args, slot, &slice)
                                 : ca_backup(ca, slot, backup->first.id, backup->done, &slice);
+        backup->has_node_failed = code != CA_OK && strcmp(ca_last_error(ca)->name, "E_DENIED") != 0;
         if (code != CA_OK)
             return args_fail(ca_last_error(ca));
         if (backup->done == 0) {
@@ -236,13 +242,43 @@ static int receive(struct backup *backup, struct ca *ca, const struct args *args
     return write_manifest(backup) ? EXIT_OK : EXIT_SYSTEM;
 }
 
+static void backup_close(struct backup *backup)
+{
+    if (backup->fd > 0)
+        close(backup->fd);
+    bytes_close(&backup->manifest);
+    *backup = (struct backup){.directory = backup->directory};
+}
+
+/* Two nodes store the same data in different files, so nothing of an attempt can be kept. */
+static bool start_again(struct backup *backup)
+{
+    backup_close(backup);
+    return file_remove_tree(backup->directory) ? make_directories(backup)
+                                               : failed(strerror(errno), backup->directory);
+}
+
+static int receive_from_any(struct backup *backup, struct ca *ca, const struct args *args,
+                            int first)
+{
+    int code = receive(backup, ca, args, first);
+    for (uint32_t slot = 0; backup->has_node_failed && *node_list_endpoint(ca, slot) != '\0';
+         slot++) {
+        if (slot == (uint32_t)first || (!args->has_srv && slot >= args->endpoints.count))
+            continue;
+        print_stderr("backup: starting again with %s", node_list_endpoint(ca, slot));
+        code = start_again(backup) ? receive(backup, ca, args, (int)slot) : EXIT_SYSTEM;
+    }
+    return code;
+}
+
 int node_backup(struct ca *ca, const struct args *args, int slot, const char *directory,
                 const char *draft)
 {
     struct backup backup = {.directory = draft != NULL ? draft : directory};
     if (!make_directories(&backup))
         return EXIT_SYSTEM;
-    int code = receive(&backup, ca, args, slot);
+    int code = receive_from_any(&backup, ca, args, slot);
     if (code == EXIT_OK && draft != NULL && rename(draft, directory) != 0) {
         failed(strerror(errno), directory);
         code = EXIT_SYSTEM;
@@ -250,10 +286,8 @@ int node_backup(struct ca *ca, const struct args *args, int slot, const char *di
     if (code == EXIT_OK)
         printf("%s: %" PRIu64 " bytes, up to log index %" PRIu64 "\n", directory, backup.done,
                backup.first.index);
-    if (backup.fd > 0)
-        close(backup.fd);
     if (backup.done == 0)
         remove_directories(&backup);
-    bytes_close(&backup.manifest);
+    backup_close(&backup);
     return code;
 }

@@ -5,9 +5,9 @@
 #include "cmd/changeagent/args.h"
 #include "client/operate.h"
 
-/* Backs up the node of endpoint `slot` into a directory that must not exist. Unless `draft` is
- * NULL, the directory has that path until it is complete. Returns the exit code; errors are
- * reported on stderr. */
+/* Backs up the node of endpoint `slot`, or the next one that works, into a directory that must not
+ * exist. Unless `draft` is NULL, the directory has that path until it is complete. Returns the exit
+ * code; errors are reported on stderr. */
 int node_backup(struct ca *ca, const struct args *args, int slot, const char *directory,
                 const char *draft);
 
