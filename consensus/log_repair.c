@@ -22,9 +22,9 @@ static void fill_head(const struct log_repair *repair, uint32_t slot, struct mes
     head->term = status.term;
 }
 
-static void send_to_storage(struct log_repair *repair, struct span entries)
+static void send_to_storage(struct log_repair *repair, struct span entries, struct span row)
 {
-    struct message message = {.type = MESSAGE_MEND, .mend.entries = entries};
+    struct message message = {.type = MESSAGE_MEND, .mend = {entries, row}};
     repair->due_ms = repair->loop->now_ms + REQUEST_MS;
     link_notify(repair->state_thread, 0, &message);
 }
@@ -57,8 +57,18 @@ static void on_mend_at(struct log_repair *repair, const struct message_mend_at *
     fill_head(repair, repair->slot, &message);
     message.give.from = at->from;
     message.give.to = at->to;
+    message.give.key = at->key;
     repair->due_ms = repair->loop->now_ms + REQUEST_MS;
     peer_link_send(repair->peers, repair->slot, &message);
+}
+
+/* If no member can help, asking the next one immediately would be a busy loop. */
+static void on_given(struct log_repair *repair, const struct message_given *given)
+{
+    if (given->entries.size > 0 || given->row.size > 0)
+        send_to_storage(repair, given->entries, given->row);
+    else
+        repair->due_ms = 0;
 }
 
 /* ---- giving ---------------------------------------------------------------------------------- */
@@ -80,6 +90,7 @@ static void on_give(struct log_repair *repair, uint32_t slot, const struct messa
     message.fetch.from = give->from;
     message.fetch.to = give->to < status.commit_index ? give->to : status.commit_index;
     message.fetch.bytes = PAGE_BYTES;
+    message.fetch.key = give->key;
     link_notify(repair->state_thread, 0, &message);
 }
 
@@ -93,6 +104,7 @@ static void send_page(struct log_repair *repair, const struct message_fetched *f
     fill_head(repair, repair->serve_slot, &message);
     message.given.from = repair->serve_from;
     message.given.entries = fetched->entries;
+    message.given.row = fetched->row;
     peer_link_send(repair->peers, repair->serve_slot, &message);
 }
 
@@ -100,7 +112,7 @@ static void on_timer(void *owner)
 {
     struct log_repair *repair = owner;
     if (repair->loop->now_ms >= repair->due_ms)
-        send_to_storage(repair, SPAN(NULL, 0));
+        send_to_storage(repair, SPAN(NULL, 0), SPAN(NULL, 0));
 }
 
 /* ---- public, in header order ----------------------------------------------------------------- */
@@ -126,7 +138,7 @@ bool log_repair_on_peer_message(struct log_repair *repair, uint32_t slot,
     if (message->type == MESSAGE_GIVE)
         on_give(repair, slot, &message->give);
     else if (repair->wanted != 0 && message->given.from == repair->wanted)
-        send_to_storage(repair, message->given.entries);
+        on_given(repair, &message->given);
     return true;
 }
 

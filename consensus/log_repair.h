@@ -2,7 +2,8 @@
  *
  * This is not a part of Raft, and no reply can do harm: storage accepts only entries with the right
  * hashes. One member after the other is asked, for one page at a time. A node gives only committed
- * entries, and only to members. */
+ * entries, and only to members. For an entry that it has trimmed, it gives the row of the requested
+ * key. */
 #ifndef CONSENSUS_LOG_REPAIR_H
 #define CONSENSUS_LOG_REPAIR_H
 

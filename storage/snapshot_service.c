@@ -1,8 +1,11 @@
 #include "storage/snapshot_service.h"
 
 #include "common/log.h"
+#include "common/text.h"
 #include "storage/file/generation.h"
 #include "storage/snapshot/snapshot_stage.h"
+
+#include <limits.h>
 
 static struct span error_text(enum err err)
 {
@@ -23,15 +26,8 @@ void snapshot_service_close(struct snapshot_service *service)
     snapshot_close(&service->snapshot);
     snapshot_receive_close(&service->incoming);
     bytes_close(&service->slice);
+    file_digest_close(&service->suspect);
     *service = (struct snapshot_service){0};
-}
-
-enum err snapshot_service_work(struct snapshot_service *service, uint64_t now_ms, bool *worked)
-{
-    *worked = snapshot_due(&service->snapshot, now_ms);
-    if (!*worked)
-        return ERR_NONE;
-    return snapshot_step(&service->snapshot, service->writer, service->segments, now_ms);
 }
 
 /* ---- segments in a snapshot ------------------------------------------------------------------ */
@@ -88,6 +84,50 @@ static bool has_damage(const struct segment_set *segments)
     return false;
 }
 
+/* A receiver that rejects a file returns to its beginning. The scrub does not read the files of a
+ * snapshot that are not in the log, so the file is checked here. */
+static enum err suspect_file_at(struct snapshot_service *service, uint64_t offset)
+{
+    char path[PATH_MAX];
+    const struct snapshot_dir *ready = &service->snapshot.ready;
+    uint64_t at = ready->manifest_text.size;
+    for (uint32_t i = 0; i < ready->manifest.count && !service->suspect.open; i++) {
+        const struct manifest_file *file = &ready->manifest.files[i];
+        if (at == offset) {
+            service->expected = file->digest;
+            path_join(path, sizeof path, service->snapshot.directory, file->name);
+            return file_digest_begin(&service->suspect, path, file->digest.size);
+        }
+        at += file->size;
+    }
+    return ERR_NONE;
+}
+
+static enum err check_suspect(struct snapshot_service *service)
+{
+    struct digest found;
+    bool done;
+    enum err err = file_digest_step(&service->suspect, &found, &done);
+    if (err == ERR_NONE && !done)
+        return ERR_NONE;
+    file_digest_close(&service->suspect);
+    if (err == ERR_NONE && digest_equal(&found, &service->expected))
+        return ERR_NONE;
+    service->has_met_damage = true;
+    return snapshot_drop(&service->snapshot);
+}
+
+enum err snapshot_service_work(struct snapshot_service *service, uint64_t now_ms, bool *worked)
+{
+    TRY(check_segments(service)); /* before a corrupt segment is deleted from the log */
+    *worked = service->suspect.open || snapshot_due(&service->snapshot, now_ms);
+    if (service->suspect.open)
+        return check_suspect(service);
+    if (!*worked)
+        return ERR_NONE;
+    return snapshot_step(&service->snapshot, service->writer, service->segments, now_ms);
+}
+
 /* ---- sending --------------------------------------------------------------------------------- */
 
 static enum err fill_part(struct snapshot_service *service, struct snapshot_dir *snapshot_dir,
@@ -97,6 +137,9 @@ static enum err fill_part(struct snapshot_service *service, struct snapshot_dir 
 {
     size_t max =
         request->bytes < SNAPSHOT_DIR_SLICE_MAX ? (size_t)request->bytes : SNAPSHOT_DIR_SLICE_MAX;
+    if (request->offset <= service->last_offset)
+        TRY(suspect_file_at(service, request->offset));
+    service->last_offset = request->offset;
     bytes_clear(&service->slice);
     TRY(snapshot_dir_read(snapshot_dir, request->offset, max, &service->slice));
     *digest = digest_of(bytes_span(&service->slice), DIGEST_SIZE);
@@ -126,7 +169,7 @@ enum err snapshot_service_read(struct snapshot_service *service, uint32_t neighb
     const struct snapshot_limits limits = {segments->applied,
                                            segments->count > 0 ? segments->handles[0]->first : 0,
                                            writer->written, request->least_index};
-    enum err err = writer->lost ? ERR_NOT_READY : check_segments(service);
+    enum err err = writer->lost ? ERR_BEHIND : check_segments(service);
     if (err == ERR_NONE && request->id.size == 0 && has_damage(segments))
         err = ERR_CORRUPT; /* until it is repaired */
     if (err == ERR_NONE)

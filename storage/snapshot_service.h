@@ -17,9 +17,13 @@ struct snapshot_service {
     struct snapshot snapshot;
     struct snapshot_receive incoming;
     uint64_t installing; /* generation that the journal thread was asked to install; 0: none */
-    uint64_t reindexed;  /* segments->reindexed at the last request */
+    uint64_t reindexed;  /* segments->reindexed at the last comparison */
     uint64_t checked;    /* segments->changed when the snapshot was last compared with it */
     struct bytes slice;
+    uint64_t last_offset;       /* of the last slice that was sent */
+    struct file_digest suspect; /* of a file that a receiver has requested again */
+    struct digest expected;     /* of that file */
+    bool has_met_damage;        /* the caller starts a scrub, and clears this */
 };
 
 /* The caller has set the lent members; the others are zero. */

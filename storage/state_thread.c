@@ -40,9 +40,19 @@ static void state_replies_counters(const struct wire_counter *counters, uint32_t
     link_notify(link, neighbour, &reply);
 }
 
+/* The row of a key in state.db, or an empty one if it cannot be read. */
+static struct span stored_row(struct state_writer *writer, struct span key)
+{
+    struct state_key row;
+    bool is_read = key.size > 0 && !writer->lost &&
+                   state_keys_read(&writer->reader.keys, key, &row) == ERR_NONE;
+    return is_read ? row.row : SPAN(NULL, 0);
+}
+
 /* Replies to FETCH with log entries, or with the error of segment_set_read, which it returns. */
-static enum err state_replies_fetch(struct segment_set *segments, const struct message_fetch *fetch,
-                                    struct link *link, uint32_t neighbour)
+static enum err state_replies_fetch(struct segment_set *segments, struct state_writer *writer,
+                                    const struct message_fetch *fetch, struct link *link,
+                                    uint32_t neighbour)
 {
     struct message reply = {.type = MESSAGE_FETCHED};
     SCOPED(bytes) entries = {0};
@@ -54,6 +64,8 @@ static enum err state_replies_fetch(struct segment_set *segments, const struct m
         reply.fetched.entries = bytes_span(&entries);
     else
         reply.fetched.error = SPAN_TEXT(err_name(err));
+    if (err == ERR_TRUNCATED)
+        reply.fetched.row = stored_row(writer, fetch->key);
     link_notify(link, neighbour, &reply);
     return err;
 }
@@ -66,6 +78,9 @@ static enum err state_replies_repair(struct maintenance *maintenance, struct seg
     struct message reply = {.type = MESSAGE_MEND_AT};
     TRY(maintenance_continue_repair(maintenance, segments, request->mend.entries, now_ms,
                                     &reply.mend_at.from, &reply.mend_at.to));
+    value_repair_add(&maintenance->values, request->mend.row);
+    if (request->mend.row.size == 0)
+        reply.mend_at.key = bytes_span(&maintenance->values.key);
     link_notify(link, neighbour, &reply);
     return ERR_NONE;
 }
@@ -173,6 +188,9 @@ static enum err end_job(struct state_thread *thread)
 
 static enum err do_step(struct state_thread *thread, uint64_t now_ms, bool *worked)
 {
+    if (thread->snapshots.has_met_damage)
+        maintenance_scrub_now(&thread->maintenance, "snapshot_spoilt", 0);
+    thread->snapshots.has_met_damage = false;
     TRY(maintenance_work(&thread->maintenance, &thread->segments, &thread->writer, now_ms, worked));
     return *worked ? ERR_NONE : snapshot_service_work(&thread->snapshots, now_ms, worked);
 }
@@ -389,7 +407,8 @@ static enum err on_fetch(void *owner, uint32_t neighbour, const struct message *
     TRY(catch_up(thread, fetch.from));
     if (fetch.from <= thread->segments.applied && fetch.to > thread->segments.applied)
         fetch.to = thread->segments.applied; /* of later segments the queue may have news */
-    enum err err = state_replies_fetch(&thread->segments, &fetch, &thread->link, neighbour);
+    enum err err =
+        state_replies_fetch(&thread->segments, &thread->writer, &fetch, &thread->link, neighbour);
     thread->fetches++;
     if (err == ERR_CORRUPT &&
         maintenance_entry_damaged(&thread->maintenance, &thread->segments, &thread->writer,
@@ -434,6 +453,7 @@ static enum err on_mend(void *owner, uint32_t neighbour, const struct message *m
                                         message, &thread->link, neighbour);
     if (err != ERR_NONE)
         stop(thread, "not_mended", err);
+    loop_again(&thread->loop, thread);
     return ERR_NONE;
 }
 

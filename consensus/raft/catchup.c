@@ -243,6 +243,7 @@ void catchup_on_part(struct raft *raft, const struct raft_input *in)
     struct catchup *catchup = &raft->peers.at[slot].catchup;
     if (!catchup->running || part->ticket >> 8 != catchup->attempt)
         return;
+    peers_note_read(&raft->peers.at[slot], part->error, raft->now_ms);
     if (part->error.size > 0) {
         on_failure(raft, &raft->peers.at[slot], part->error);
         return;

@@ -93,6 +93,8 @@ struct peer {
     uint64_t before_index, before_term;   /* of the entry before the requested page */
     struct throttle throttle;
 
+    /* The first and the last of the consecutive reads for it that met corruption; 0: none. */
+    uint64_t corrupt_since_ms, corrupt_ms;
     struct catchup catchup;
     bool snapshot_too_old; /* the last one offered contained nothing new: entries are sent */
     struct bytes scratch;
@@ -145,6 +147,14 @@ struct span peers_fetched(const struct peer *peer, uint64_t index);
 static inline bool peers_is_responsive(const struct peer *peer, uint64_t now_ms, uint64_t within_ms)
 {
     return peer->answered && now_ms < peer->heard_ms + within_ms;
+}
+
+/* Records the result of reading entries or a snapshot for the peer. */
+static inline void peers_note_read(struct peer *peer, struct span error, uint64_t now_ms)
+{
+    peer->corrupt_ms = span_is(error, "E_CORRUPT") ? now_ms : 0;
+    if (peer->corrupt_ms == 0 || peer->corrupt_since_ms == 0)
+        peer->corrupt_since_ms = peer->corrupt_ms;
 }
 
 #endif

@@ -139,6 +139,7 @@ void replication_on_fetched(struct raft *raft, const struct raft_input *in)
     struct peer *peer = peer_of_ticket(raft, fetched->ticket);
     if (peer == NULL)
         return;
+    peers_note_read(peer, fetched->error, raft->now_ms);
     if (span_is(fetched->error, "E_TRUNCATED")) {
         catchup_begin(raft, (uint32_t)(peer - raft->peers.at),
                       "the entries that it needs were trimmed");

@@ -119,8 +119,24 @@ void transfer_on_drain(struct raft *raft, const struct raft_input *in)
     core_restart_election(raft);
 }
 
+/* What a peer needs is corrupt here, and has not been repaired in time. */
+static void leave_if_corrupt(struct raft *raft)
+{
+    enum { REPAIR_MS = 15000 };
+    for (uint32_t i = 0; i < raft->peers.count; i++) {
+        struct peer *peer = &raft->peers.at[i];
+        if (peer->corrupt_ms < peer->corrupt_since_ms + REPAIR_MS)
+            continue;
+        peer->corrupt_since_ms = peer->corrupt_ms = 0;
+        if (choose_target(raft) != i && transfer_begin(raft, 0) == ERR_NONE)
+            core_warn(raft, "transferring leadership: the data for the peer at %s is corrupt",
+                      peer->endpoint);
+    }
+}
+
 void transfer_drain_tick(struct raft *raft)
 {
+    leave_if_corrupt(raft);
     if (!core_is_drained(raft) || raft->transfer.running || raft->now_ms < raft->drain_due_ms)
         return;
     raft->drain_due_ms = raft->now_ms + RAFT_DRAINED_TIMEOUTS * raft->election_max_ms;

@@ -27,7 +27,9 @@ MUST_USE enum err transfer_begin(struct raft *raft, uint64_t node);
 void transfer_flush(struct raft *raft); /* sends TIMEOUT_NOW once the target has everything */
 void transfer_tick(struct raft *raft);  /* repeats it, and gives up after an election timeout */
 
-void transfer_drain_tick(struct raft *raft); /* a drained leader tries to transfer */
+/* A leader tries to transfer if it is drained, or if corruption keeps it from serving a peer.
+ */
+void transfer_drain_tick(struct raft *raft);
 
 /* The transfer fails if the link to its target is down. */
 void transfer_link_down(struct raft *raft, uint32_t slot);

@@ -85,7 +85,7 @@ MUST_USE enum err journal_write(struct journal *journal, struct span records, si
 
 /* Checkpoints the WAL of the newest segment if it is long. This takes milliseconds, so the caller
  * first passes on what it has written. After ERR_IO, nothing more can be written. */
-enum err journal_checkpoint(struct journal *journal);
+MUST_USE enum err journal_checkpoint(struct journal *journal);
 
 /* Entries up to `index` are applied and durable in state.db: hands full segments up to there, with
  * their writing connections, to the state thread. */

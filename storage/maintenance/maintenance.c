@@ -29,6 +29,7 @@ void maintenance_close(struct maintenance *maintenance)
     sealer_close(&maintenance->sealer);
     scrub_close(&maintenance->scrub);
     segment_repair_close(&maintenance->repair);
+    value_repair_close(&maintenance->values);
     segment_purge_close(&maintenance->purge);
     key_reindex_close(&maintenance->reindex);
 }
@@ -151,6 +152,8 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
         return sealer_step(&maintenance->sealer, segments, now_ms);
     if (segment_repair_due(&maintenance->repair, segments, now_ms))
         return segment_repair_step(&maintenance->repair, segments, now_ms);
+    if (value_repair_due(&maintenance->values, segments, now_ms))
+        return value_repair_step(&maintenance->values, segments, writer, now_ms);
     if (may_shrink(maintenance, writer)) {
         TRY(shrink(maintenance, writer));
         if (maintenance->shrink != STATE_SHRINK_IDLE)
@@ -212,6 +215,8 @@ enum err maintenance_continue_repair(struct maintenance *maintenance, struct seg
          i++)
         TRY(segment_repair_step(&maintenance->repair, segments, now_ms));
     if (!segment_repair_missing(&maintenance->repair, from, to))
-        *from = *to = 0;
+        *from = *to = entries.size == 0 && maintenance->values.key.size > 0
+                          ? maintenance->values.next - 1
+                          : 0;
     return ERR_NONE;
 }

@@ -13,6 +13,7 @@
 #include "storage/maintenance/sealer.h"
 #include "storage/maintenance/segment_purge.h"
 #include "storage/maintenance/segment_repair.h"
+#include "storage/maintenance/value_repair.h"
 #include "storage/state/state_shrink.h"
 #include "storage/state/state_writer.h"
 
@@ -43,6 +44,7 @@ struct maintenance {
     struct scrub scrub;
     struct segment_repair repair;
     struct index_repair indexes;
+    struct value_repair values;
     struct segment_purge purge;
     struct key_reindex reindex;
     struct low_disk low_disk;

@@ -35,8 +35,8 @@ static enum err copy_values(struct segment_purge *purge, struct segment_set *seg
     purge->not_before_ms = now_ms + SEGMENT_PURGE_RETRY_MS;
     log_error("value_damaged", kv_text("key", step.key),
               kv_text("path", segments->handles[0]->path), kv_u64("index", step.unreadable),
-              kv_text("advice", "no log file is deleted until this one is repaired, or the key is "
-                                "written or deleted"));
+              kv_text("advice", "no log file is deleted until another server sends the value, or "
+                                "the key is written or deleted"));
     return ERR_NONE;
 }
 

@@ -296,8 +296,9 @@ bool segment_repair_due(const struct segment_repair *repair, const struct segmen
 {
     if (repair->path == NULL)
         return now_ms >= repair->not_before_ms && find_damaged(repair, segments) != NULL;
-    return !repair->needs_entries || (now_ms >= repair->active_ms + SEGMENT_REPAIR_TIMEOUT_MS &&
-                                      blocks_others(repair, segments));
+    return !repair->needs_entries || current_segment(repair, segments) == NULL ||
+           (now_ms >= repair->active_ms + SEGMENT_REPAIR_TIMEOUT_MS &&
+            blocks_others(repair, segments));
 }
 
 enum err segment_repair_step(struct segment_repair *repair, struct segment_set *segments,

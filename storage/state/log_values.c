@@ -232,3 +232,77 @@ enum err log_values_copy(struct state_keys *keys, struct segment_set *segments, 
         store_rollback(keys->store);
     return err;
 }
+
+/* ---- repairing ------------------------------------------------------------------------------- */
+
+static enum err find_corrupt(struct state_keys *keys, struct value_reader *reader,
+                             sqlite3_stmt *rows, uint64_t *next, uint64_t last, struct bytes *found)
+{
+    for (size_t count = 0, bytes = 0; count < STEP_ROWS && bytes < STEP_BYTES; count++) {
+        struct state_key row;
+        struct span key;
+        uint64_t index;
+        TRY(next_ref(keys->store, rows, &index, &key));
+        *next = min_u64(index, last) + 1;
+        if (index > last)
+            break;
+        TRY(state_keys_read(keys, key, &row));
+        struct span stored = row.row;
+        if (value_ref_take(&stored).index != index)
+            continue;
+        enum err err = value_reader_load(reader, &row.row);
+        if (err == ERR_CORRUPT) {
+            bytes_append_span(found, key);
+            break;
+        }
+        TRY(err);
+        bytes += row.row.size;
+    }
+    return ERR_NONE;
+}
+
+enum err log_values_find_corrupt(struct state_keys *keys, struct segment_set *segments,
+                                 uint64_t *next, uint64_t last, struct bytes *key)
+{
+    SCOPED(value_reader) reader = {.segments = segments};
+    sqlite3_stmt *rows = NULL;
+    uint64_t first;
+    bytes_clear(key);
+    TRY(log_values_first(keys->store, &first));
+    if (first > last) {
+        *next = last + 1;
+        return ERR_NONE;
+    }
+    TRY(store_prepare(keys->store,
+                      "SELECT idx, key, crc FROM value_refs WHERE idx >= ?1 ORDER BY idx", &rows));
+    bind_u64(rows, 1, *next);
+    enum err err = find_corrupt(keys, &reader, rows, next, last, key);
+    sqlite3_finalize(rows);
+    return err;
+}
+
+static bool is_copy_of(struct span stored, struct span copy)
+{
+    struct change own, other;
+    struct span own_hash, other_hash;
+    uint64_t own_id, other_id, ts;
+    return value_ref_take(&stored).index != 0 &&
+           change_row_decode(stored, &own_id, &ts, &own_hash, &own) == ERR_NONE &&
+           change_row_decode(copy, &other_id, &ts, &other_hash, &other) == ERR_NONE &&
+           own_id == other_id && span_equal(own_hash, other_hash) && own.size == other.data.size;
+}
+
+enum err log_values_replace(struct state_keys *keys, struct span key, struct span copy)
+{
+    struct state_key row;
+    TRY(state_keys_read(keys, key, &row));
+    if (!is_copy_of(row.row, copy))
+        return ERR_NOT_FOUND;
+    row.row = copy;
+    TRY(store_begin(keys->store));
+    enum err err = state_keys_put(keys, key, &row);
+    if (err == ERR_NONE)
+        return store_commit(keys->store);
+    store_rollback(keys->store);
+    return err;
+}

@@ -57,4 +57,15 @@ struct log_values_step {
 MUST_USE enum err log_values_copy(struct state_keys *keys, struct segment_set *segments,
                                   uint64_t last, struct log_values_step *step);
 
+/* ---- repairing ------------------------------------------------------------------------------- */
+
+/* Reads some current values of the log entries *next..last, and advances *next. It stops after one
+ * that is corrupt, and sets `key`, which is otherwise empty. ERR_CORRUPT: state.db is.  ERR_IO. */
+MUST_USE enum err log_values_find_corrupt(struct state_keys *keys, struct segment_set *segments,
+                                          uint64_t *next, uint64_t last, struct bytes *key);
+
+/* Replaces a reference by the row of another server, in a transaction of its own. Returns
+ * ERR_NOT_FOUND unless that row is the same change, or the errors of log_values_copy(). */
+MUST_USE enum err log_values_replace(struct state_keys *keys, struct span key, struct span copy);
+
 #endif

@@ -212,6 +212,26 @@ TEST(while_it_is_made_it_is_asked_for_again)
     kit_close(&kit);
 }
 
+TEST(a_leader_whose_data_stays_corrupt_transfers_leadership)
+{
+    struct kit kit;
+    lead_with_cut_log(&kit);
+    uint64_t begin_ms = kit.now;
+    while (!kit.raft->transfer.running) {
+        CHECK(kit.now < begin_ms + 30000);
+        if (reads(&kit) > 0) {
+            struct message ask = first_read(&kit), part = part_for(&ask, "E_CORRUPT");
+            kit_tell(&kit, INPUT_SNAPSHOT_PART, &part);
+        }
+        kit_acknowledge(&kit, SLOT_2, 52);
+        kit_acknowledge(&kit, SLOT_3, 0);
+        kit_tick(&kit, 100);
+        kit_flush(&kit);
+    }
+    CHECK(kit.now >= begin_ms + 15000 && kit.raft->transfer.target == SLOT_2);
+    kit_close(&kit);
+}
+
 TEST(while_clients_write_it_travels_at_the_rate)
 {
     struct kit kit;
@@ -568,8 +588,10 @@ TEST_MAIN(T(entries_are_sent_if_the_log_would_outgrow_a_snapshot),
           T(what_is_lost_is_sent_again_from_where_the_receiver_is),
           T(progress_grows_but_for_a_damaged_file),
           T(a_snapshot_that_is_gone_is_replaced_by_another),
-          T(while_it_is_made_it_is_asked_for_again), T(while_clients_write_it_travels_at_the_rate),
-          T(who_lacks_little_gets_entries), T(who_has_applied_little_sends_entries),
+          T(while_it_is_made_it_is_asked_for_again),
+          T(a_leader_whose_data_stays_corrupt_transfers_leadership),
+          T(while_clients_write_it_travels_at_the_rate), T(who_lacks_little_gets_entries),
+          T(who_has_applied_little_sends_entries),
           T(who_lost_its_state_gets_a_snapshot_and_entries),
           T(a_snapshot_that_brought_nothing_is_not_tried_again),
           T(who_leads_no_more_sends_nothing_more), T(only_the_slice_that_was_asked_for_is_sent),
