@@ -171,7 +171,7 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     uint32_t count;
     struct change_limits limits = change_limits_default;
     limits.conditional = limits.data_apart = true; /* the server says what its cluster can do */
-    limits.feature_level = CHANGE_LEVEL_KEYS;
+    limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CHANGE_LEVEL_KEYS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);
     if (err == ERR_LIMIT && limit_text(body, &limits, text))
         detail = text;
