@@ -28,18 +28,25 @@ static bool is_listed(const struct listing *listing, const struct consumer_row *
            consumer_listing_matches(request->pattern, row->name);
 }
 
-/* Sets *reaches if the state at `id` includes `change`. Below the change, that needs a
- * prefix that the client may read, because the answer reveals when it has changed. It also needs a
- * report in this history: after a restore, the consumer may be using changes that were lost. */
+/* After a restore, a consumer may be using changes that were lost, whatever its stored position is.
+ * A row from below feature level 5 has the history 0. */
+static bool is_present_history(const struct listing *listing, uint64_t history)
+{
+    const struct apply_mark *at = &listing->service->writer->buffer.at;
+    return history == at->history || (history == 0 && at->parent == 0);
+}
+
+/* Sets *reaches if the state at `id` includes `change`. Below the change, that needs a prefix that
+ * the client may read, because the answer reveals when it has changed. */
 static enum err check_state(const struct listing *listing, const struct consumer_row *row,
                             uint64_t change, uint64_t id, uint64_t history, bool *reaches,
                             bool *is_complete)
 {
     uint64_t bound = change;
-    if (id < bound && may_read_prefix(listing, row) &&
-        history == listing->service->writer->buffer.at.history)
+    bool is_comparable = is_present_history(listing, history);
+    if (is_comparable && id < bound && may_read_prefix(listing, row))
         TRY(prefix_bounds_find(listing->bounds, row->prefix, change, id, &bound, is_complete));
-    *reaches = id >= bound;
+    *reaches = is_comparable && id >= bound;
     return ERR_NONE;
 }
 
