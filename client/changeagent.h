@@ -211,7 +211,7 @@ struct ca_key_options {
      * they are written again. Every change needs a key. 0: they do not expire. */
     uint64_t ttl_s;
     /* These count as conditions after those in ca_put_options, for error.unmet and for the limit of
-     * 64. The put fails with E_LIMIT if the prefixes contain more than 20000 keys. */
+     * 64. Below feature level 6, the prefixes may contain at most 20000 keys (E_LIMIT). */
     const struct ca_expect_prefix *expect;
     uint32_t expect_count;
     char spare[CA_SPARE];

@@ -5,6 +5,14 @@
 
 #include "client/changeagent.h"
 
+/* Returns true if a node could not read its data. That ends a single call. A program that runs for
+ * a long time pauses and tries again, because nodes repair themselves. */
+bool error_is_repairable(const struct ca_error *error);
+enum { ERROR_REPAIR_PAUSE_MS = 1000 };
+
+/* Clears what ca_last_error returns. */
+void error_forget(struct ca *ca);
+
 /* Later reads no longer wait for the changes that this handle has seen. After a restore, those may
  * not exist any more. */
 void seen_forget(struct ca *ca);
@@ -62,9 +70,9 @@ struct watch_step {
 };
 
 /* Takes one step of a watch, and returns its changes as a page that the caller closes. A failure
- * leaves `step` unchanged; after CA_TIMEOUT and CA_NO_LEADER the caller may repeat the step. Other
- * errors are those of ca_watch_open and ca_watch_next. After a stale reply the handle turns to
- * another node. The handle's timeout must be longer than block_ms. */
+ * leaves `step` unchanged; after CA_TIMEOUT, CA_NO_LEADER and a repairable error the caller may
+ * repeat the step. Other errors are those of ca_watch_open and ca_watch_next. After a stale reply
+ * the handle turns to another node. The handle's timeout must be longer than block_ms. */
 enum ca_code watch_step(struct ca *ca, struct watch_step *step, struct ca_page **page);
 
 #endif

@@ -11,9 +11,11 @@
 #include "client/c/credentials_renewal.h"
 #include "client/c/endpoints.h"
 #include "client/c/fallback.h"
+#include "client/c/history_survey.h"
 #include "client/c/node_list.h"
 #include "client/c/srv_name.h"
 #include "client/operate.h"
+#include "client/private.h"
 #include "client/c/txid.h"
 #include "client/c/log_limit.h"
 #include "client/c/wait_log.h"
@@ -126,6 +128,7 @@ struct ca {
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
     struct ca_watch *watches;
+    struct history_survey survey;
     struct wait_log wait_log;
     struct log_limit log_limit;
     struct ca_error error;           /* for ca_last_error */
@@ -171,6 +174,10 @@ void client_set_error(struct ca_error *error, enum ca_code code, enum err err, c
  * been sent under a key that the credentials file has replaced since, so it is worth another one.
  */
 bool client_forgives(const struct ca *ca, const struct ca_error *error, bool *was_denied);
+
+/* Returns true if a follower or watch must wait ERROR_REPAIR_PAUSE_MS and try again, because the
+ * nodes may repair what they could not read. Logs that. */
+bool client_awaits_repair(struct ca *ca, const struct ca_error *error);
 
 /* Passes a line to the log of the program, the same one at most once a minute. */
 void client_log(struct ca *ca, const char *event, const char *about);

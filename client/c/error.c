@@ -65,6 +65,27 @@ bool client_forgives(const struct ca *ca, const struct ca_error *error, bool *wa
     return true;
 }
 
+bool error_is_repairable(const struct ca_error *error)
+{
+    return strcmp(error->name, err_name(ERR_CORRUPT)) == 0 ||
+           strcmp(error->name, err_name(ERR_IO)) == 0;
+}
+
+void error_forget(struct ca *ca)
+{
+    ca->error = (struct ca_error){0};
+}
+
+bool client_awaits_repair(struct ca *ca, const struct ca_error *error)
+{
+    char about[sizeof error->name + sizeof error->detail + 2];
+    if (!error_is_repairable(error))
+        return false;
+    snprintf(about, sizeof about, "%s: %s", error->name, error->detail);
+    client_log(ca, "waiting for a repair:", about);
+    return true;
+}
+
 void client_log(struct ca *ca, const char *event, const char *about)
 {
     char line[2 * CLIENT_TEXT_MAX];

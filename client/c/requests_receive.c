@@ -348,7 +348,9 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     uint32_t send = (request->attempt.count & ~0xffu) | (reply.request & 0xff);
     if (send > request->attempt.count)
         send -= 256;
-    if (send <= request->attempt.former || stale_nodes_on_reply(ca, request, slot, send, &reply))
+    if (send <= request->attempt.former ||
+        history_survey_on_reply(ca, request, slot, send, &reply) ||
+        stale_nodes_on_reply(ca, request, slot, send, &reply))
         return;
     if (older_nodes_is_reply(&request->message, &reply)) {
         older_nodes_on_reply(ca, request, slot, send);

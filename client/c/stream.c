@@ -64,6 +64,8 @@ static void list_failed(struct ca_follow *follow, const struct ca_error *error)
         start_at_oldest(follow, error->first_id, now);
     else if (error->code == CA_TRUNCATED && follow->topics.tags > 0 && !follow->topics.by_pages)
         on_truncated(follow, error);
+    else if (client_awaits_repair(follow->ca, error))
+        follow->pause_ms = now + ERROR_REPAIR_PAUSE_MS;
     else if (!is_passing && !may_catch_up(follow, error, now))
         follow->error = *error;
 }

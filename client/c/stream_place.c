@@ -41,7 +41,8 @@ static bool has_news(const struct stream_place *place)
 
 static bool is_passing(const struct ca_error *error)
 {
-    return error->code == CA_TIMEOUT || error->code == CA_NO_LEADER || error->code == CA_OPEN;
+    return error->code == CA_TIMEOUT || error->code == CA_NO_LEADER || error->code == CA_OPEN ||
+           error_is_repairable(error);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */

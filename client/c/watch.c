@@ -18,6 +18,8 @@ static void on_failure(struct ca_watch *watch, const struct ca_error *error)
                         client_forgives(watch->ca, error, &watch->was_denied);
     if (is_transient)
         watch->pause_ms = clock_now_ms() + PAUSE_MS;
+    else if (client_awaits_repair(watch->ca, error))
+        watch->pause_ms = clock_now_ms() + ERROR_REPAIR_PAUSE_MS;
     else
         watch->error = *error;
 }

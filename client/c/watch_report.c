@@ -88,7 +88,8 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
         report->stored = report->sending;
         report->idle_ms = clock_now_ms() + idle_interval_ms(report);
         report->was_denied = false;
-    } else if (error->code == CA_REFUSED && !client_forgives(ca, error, &report->was_denied)) {
+    } else if (error->code == CA_REFUSED && !error_is_repairable(error) &&
+               !client_forgives(ca, error, &report->was_denied)) {
         on_rejected(report, error);
     }
 }

@@ -27,12 +27,13 @@ static bool is_about_waiting(const char *line)
     return strncmp(line, "waits: ", 7) == 0 || strncmp(line, "goes on", 7) == 0;
 }
 
-/* Why a checkpoint is not loaded, that a consumer name is shared, and that data is stale; and where
- * somebody looks on, why nothing happens, and when it goes on. */
+/* Why a checkpoint is not loaded, that a consumer name is shared, and that data is stale, corrupt
+ * or of another history; and where somebody looks on, why nothing happens, and when it goes on. */
 static void print_troubles(void *owner, const char *line)
 {
     bool is_warning = strncmp(line, "checkpoint ", 11) == 0 || strncmp(line, "consumer ", 9) == 0 ||
-                      strncmp(line, "stale ", 6) == 0;
+                      strncmp(line, "stale ", 6) == 0 || strncmp(line, "watch ", 6) == 0 ||
+                      strncmp(line, "waiting for a repair", 20) == 0;
     if (is_warning || (is_about_waiting(line) && isatty(STDERR_FILENO)))
         print_stderr("%s", line);
 }

@@ -133,7 +133,7 @@ static bool catch_up(struct http_request *request, struct reader *reader)
     change_query_resume(&request->params, SPAN_TEXT(stream->consumer.position.cursor));
     if (read_page(request, reader, &error) == CA_OK) {
         stream->is_stuck = stream->consumer.position.id == before;
-    } else if (!http_status_is_temporary(http_status_of(&error))) {
+    } else if (!http_error_is_temporary(&error)) {
         event_stream_add_error(request, &error);
         reader_reset(reader);
     }
@@ -168,7 +168,7 @@ static enum ca_code find_end(struct http_request *request, struct reader *reader
 void event_stream_fail_start(struct http_request *request, struct reader *reader,
                              const struct ca_error *error)
 {
-    if (http_status_is_temporary(http_status_of(error)))
+    if (http_error_is_temporary(error))
         return;
     event_stream_close(request);
     http_request_fail(request, error, false);

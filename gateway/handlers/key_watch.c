@@ -163,7 +163,7 @@ static void continue_watch(struct http_request *request, struct reader *reader)
     struct ca_error error;
     if (take_step(request, reader, &error) == CA_OK)
         return;
-    watch_of(request)->retries = http_status_is_temporary(http_status_of(&error));
+    watch_of(request)->retries = http_error_is_temporary(&error);
     if (watch_of(request)->retries)
         return;
     event_stream_add_error(request, &error);

@@ -1,5 +1,6 @@
 #include "gateway/http/http_reply.h"
 
+#include "client/private.h"
 #include "client/operate.h"
 #include "common/json_out.h"
 
@@ -84,9 +85,11 @@ enum http_status http_status_of(const struct ca_error *error)
     return error->code == CA_REFUSED ? HTTP_INTERNAL_ERROR : HTTP_UNAVAILABLE;
 }
 
-bool http_status_is_temporary(enum http_status status)
+bool http_error_is_temporary(const struct ca_error *error)
 {
-    return status == HTTP_UNAVAILABLE || status == HTTP_TIMEOUT || status == HTTP_TOO_MANY_REQUESTS;
+    enum http_status status = http_status_of(error);
+    return status == HTTP_UNAVAILABLE || status == HTTP_TIMEOUT ||
+           status == HTTP_TOO_MANY_REQUESTS || error_is_repairable(error);
 }
 
 /* The fields are those of `changeagent checkpoint list -o json`. */

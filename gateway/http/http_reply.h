@@ -65,7 +65,7 @@ void http_reply_checkpoint_fields(struct json_out *json, const struct ca_checkpo
 
 enum http_status http_status_of(const struct ca_error *error);
 
-/* True for what passes by itself: a client should try again. */
-bool http_status_is_temporary(enum http_status status);
+/* Returns true if the cause may pass by itself, so that a stream should try again. */
+bool http_error_is_temporary(const struct ca_error *error);
 
 #endif

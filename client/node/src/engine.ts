@@ -6,7 +6,7 @@ import { setDeadline } from "./codec.js";
 import type { ChangeagentError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 import { Node, Refresh, updateMembers } from "./nodes.js";
-import { decode, errorOf } from "./replies.js";
+import { decode, errorOf, REPAIRABLE } from "./replies.js";
 import { StaleNodes } from "./stale.js";
 import { WriteId, type Write } from "./types.js";
 
@@ -24,8 +24,9 @@ const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at
 /** `done` is called once, with the reply, or with undefined and `error` set. */
 export class Request {
   attempt!: Attempt;
-  /** 0: that of the client. */
+  /** 0: those of the client. */
   patienceMs = 0;
+  timeoutMs = 0;
   preferred = -1;
   /** No other node than the preferred one may reply. */
   pinned = false;
@@ -118,7 +119,7 @@ export class Engine {
   }
 
   start(request: Request, nowMs: number): void {
-    const attempt = (request.attempt = new Attempt(request.verb === "put", nowMs, this.timeoutMs));
+    const attempt = (request.attempt = new Attempt(request.verb === "put", nowMs, request.timeoutMs || this.timeoutMs));
     attempt.staysOpen = request.named;
     if (request.deadlineMs) {
       attempt.setEnd(nowMs + request.deadlineMs, request.replyMs);
@@ -298,7 +299,7 @@ export class Engine {
     // It only lags, unless the position is from elsewhere.
     if (failed.error === "E_AHEAD" && verb !== "put") return !fields.cursor && (fields.since ?? 0) <= this.seen;
     // Another node may be able to read it.
-    if ((failed.error === "E_CORRUPT" || failed.error === "E_IO") && verb !== "put") return eachOnce;
+    if (REPAIRABLE.includes(failed.error) && verb !== "put") return eachOnce;
     return Boolean(failed.retryable);
   }
 
@@ -414,6 +415,11 @@ export class Engine {
       node.helloDueMs = nowMs + HELLO_MS;
     });
     if (allOfThem) this.#bornDueMs = nowMs + BORN_MS;
+  }
+
+  /** Later requests go to this node while it answers. */
+  prefer(slot: number): void {
+    this.#current = slot;
   }
 
   /** The slot of a node that answers; -1: there is none. The current one is kept while it does. */

@@ -5,7 +5,7 @@ import { Request, type Engine } from "./engine.js";
 import { NoLeader, Refused, TimedOut, Truncated, type ChangeagentError } from "./errors.js";
 import type { Fields } from "./msgpack.js";
 import { Place } from "./place.js";
-import { SENTENCES, decode } from "./replies.js";
+import { SENTENCES, decode, REPAIR_PAUSE_MS, REPAIRABLE } from "./replies.js";
 import { CONTACT_MS, Rules } from "./rules.js";
 import { Change } from "./types.js";
 
@@ -285,6 +285,11 @@ export class FollowerCore {
       // A node that lags refuses the position that another one has shown.
       this.#aheadDueMs ||= nowMs + this.engine.timeoutMs;
       if (nowMs < this.#aheadDueMs) return;
+    }
+    if (REPAIRABLE.includes(error.code)) {
+      this.#pauseMs = nowMs + REPAIR_PAUSE_MS;
+      this.engine.warn("waiting for a repair:", error.message);
+      return;
     }
     if (error instanceof TimedOut && error.code === "E_UNSUPPORTED") this.engine.warn("a follower is waiting:", error.detail);
     // The file may have replaced the key that the request was sent with.

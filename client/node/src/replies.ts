@@ -67,6 +67,9 @@ export const SENTENCES: { [code: string]: string } = {
   E_BAD_MESSAGE: "a node sent something that is not a reply",
 };
 
+/** A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it. */
+export const REPAIRABLE = ["E_CORRUPT", "E_IO"], REPAIR_PAUSE_MS = 1000;
+
 /** Only a final error is one of the write that outcome() asks about. */
 function classOf(attempt: Attempt, asksOutcome: boolean): typeof ChangeagentError {
   if ((attempt.isWrite && attempt.outcome === "open") || (asksOutcome && attempt.outcome !== "final")) return OutcomeOpen;

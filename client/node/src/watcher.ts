@@ -1,18 +1,22 @@
 /** A watch. The nodes decide between a scan, the log, a difference and a reset, and keep no state: the client sends back
  * the position of the last page, to any node. */
-import { setImmediate } from "node:timers/promises";
+import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.js";
 import { Request } from "./engine.js";
 import { NoLeader, Refused, TimedOut, type ChangeagentError } from "./errors.js";
 import { Handover } from "./handover.js";
 import type { Fields } from "./msgpack.js";
+import { REPAIR_PAUSE_MS, REPAIRABLE } from "./replies.js";
 import { nowMs } from "./sockets.js";
+import { findHistory, historyIn } from "./survey.js";
 import { Change, type WatchEvent } from "./types.js";
 
 /** A node waits this long for a change, which is the interval of "synced" events while nothing changes. */
 const BLOCK_MS = 5000;
 /** While events are waiting, the event loop still runs this often. */
 const YIELD_MS = 20;
+/** After a page of another history was ignored. */
+const PAUSE_MS = 50;
 
 type Next = IteratorResult<WatchEvent, undefined>;
 export type Ask = (request: Request, signal: AbortSignal) => Promise<Fields>;
@@ -37,7 +41,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
   #error: unknown;
   /** The node to ask next; -1 leaves the choice to the engine. */
   #slot = -1;
-  /** @internal Called when no node has answered for the timeout of the client. The watch continues. */
+  /** @internal Called when no node has answered for the timeout of the client, or none can read its data. The watch continues. */
   onRetry: (error: ChangeagentError) => void = () => {};
 
   /** @internal */
@@ -89,17 +93,40 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
       request.preferred = this.#slot;
       try {
         const page = await this.#ask(request, this.#closing.signal);
+        if (await this.#ignores(historyIn(fields), page, request.slot)) continue;
         this.#slot = page.stale ? this.#nodeAfter(request.slot) : request.slot;
         return page;
       } catch (error) {
         this.#slot = -1;
         // The credentials file may have replaced the key that the request was sent with.
         if (error instanceof Refused && error.code === "E_DENIED" && engine.certificate && !wasDenied) wasDenied = true;
+        else if (error instanceof Refused && REPAIRABLE.includes(error.code)) await this.#awaitRepair(error);
         else if (!(error instanceof TimedOut || error instanceof NoLeader)) throw error;
         else if (error.code === "E_UNSUPPORTED") engine.warn("a watch is waiting:", error.detail);
         if (error instanceof TimedOut || error instanceof NoLeader) this.onRetry(error);
       }
     }
+  }
+
+  /** Returns true if the page has another history, and the watch can continue in its own at another node. */
+  async #ignores(history: string, page: Fields, slot: number): Promise<boolean> {
+    const { engine } = this.#client, { signal } = this.#closing;
+    if (!history || history === historyIn(page)) return false;
+    const found = await findHistory(engine, (request) => this.#ask(request, signal), history, slot);
+    if (found < 0) {
+      engine.seen = page.id ?? 0; // reads must not wait for ids of the lost history
+      return false;
+    }
+    engine.warn("watch ignores a node with another history:", engine.nodes[slot]!.endpoint);
+    engine.prefer((this.#slot = found));
+    await sleep(PAUSE_MS, undefined, { signal });
+    return true;
+  }
+
+  async #awaitRepair(error: Refused): Promise<void> {
+    this.#client.engine.warn("waiting for a repair:", error.message);
+    this.onRetry(new TimedOut(error.code, error.detail));
+    await sleep(REPAIR_PAUSE_MS, undefined, { signal: this.#closing.signal });
   }
 
   /** Returns the next node that answers, which is the same one if no other does, or -1. */

@@ -10,7 +10,7 @@ from ._codec import NO_HASH, Cursor, cursor_parse, cursor_print, decode_change, 
 from ._engine import NEVER, Engine
 from ._nodes import ANSWERS
 from ._place import Owner, Place
-from ._replies import SENTENCES, decode
+from ._replies import REPAIR_PAUSE_MS, REPAIRABLE, SENTENCES, decode
 from ._request import Reply, Request
 from .errors import Error, NoLeader, Refused, TimedOut, Truncated
 from .types import Change
@@ -284,6 +284,9 @@ class Follower:
                 return
         if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
             self._was_denied = True  # the file may have replaced the key that the request was sent with
+        elif error.name in REPAIRABLE:
+            self._pause_ms = now_ms + REPAIR_PAUSE_MS
+            self._engine.log("waiting for a repair:", str(error))
         elif not isinstance(error, (TimedOut, NoLeader)):
             self.error = error
 

@@ -9,6 +9,7 @@ from typing import Any, Callable, Dict, List, NamedTuple, Optional
 
 from ._codec import pack
 from ._engine import NEVER, Engine
+from ._replies import REPAIRABLE
 from ._request import Reply, Request
 from .errors import Error, NoLeader, OutcomeOpen, Refused, TimedOut
 
@@ -179,11 +180,12 @@ class Place:
 
     def _on_not_stored(self, error: Error) -> None:
         self._needed = NONE
+        is_rejected = isinstance(error, Refused) and error.name not in REPAIRABLE
         if self._stored == NONE and error.name in BAD_START:
             self.is_started = True
         elif error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
             self._was_denied = True  # the file may have replaced the key that the write was sent with
-        elif not self._timeout_ms and (error.name in FOR_EVER or (isinstance(error, Refused) and not self.is_started)):
+        elif not self._timeout_ms and (error.name in FOR_EVER or (is_rejected and not self.is_started)):
             self._owner.failed(error)
         else:
             self._engine.log("the position of consumer %s was not stored:" % self._name, error.detail)

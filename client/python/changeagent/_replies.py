@@ -12,6 +12,9 @@ from ._codec import describe_needs
 from ._request import Reply, Request
 from .types import Write
 
+# A node could not read its data. That ends a single call, but followers and watches wait for the node to repair it.
+REPAIRABLE, REPAIR_PAUSE_MS = ("E_CORRUPT", "E_IO"), 1000
+
 # What the library reads from replies, and from changes in them. Other fields are left alone.
 REPLY_TYPES: Dict[str, Any] = {
     "verb": str, "req": int, "born": int, "now": int, "error": str, "detail": str, "retryable": bool, "outcome": str,
@@ -116,7 +119,7 @@ def is_worth_retry(request: Request, failed: Reply, node_count: int, seen: int) 
     if error == "E_AHEAD" and verb != "put":  # it only lags, unless the position is from elsewhere
         from_elsewhere = fields.get("cursor") or (fields.get("id" if verb == "scan_at" else "since") or 0) > seen
         return not from_elsewhere
-    if error in ("E_CORRUPT", "E_IO") and verb != "put":  # another node may be able to read it
+    if error in REPAIRABLE and verb != "put":  # another node may be able to read it
         return each_once
     return bool(failed.get("retryable"))
 

@@ -211,7 +211,10 @@ class Updater:
                 events = watcher.take(now)
                 if events or self._has_newcomers():
                     return events
-                self._check_silence(session.engine, now - began_ms)
+                if watcher.damage is not None:
+                    self.error = TimedOut(watcher.damage.name, watcher.damage.detail)
+                else:
+                    self._check_silence(session.engine, now - began_ms)
                 due_ms = min(now + TICK_MS, watcher.next_ms(now), hurry_ms if hurry_ms > now else NEVER)
                 if reporter is not None:
                     reporter.step(session.engine, now)

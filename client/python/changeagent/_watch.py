@@ -9,7 +9,9 @@ from ._codec import decode_change
 from ._engine import Engine
 from ._follow import BLOCK_MS, LAG_MS
 from ._nodes import ANSWERS
+from ._replies import REPAIR_PAUSE_MS, REPAIRABLE
 from ._request import Reply, Request
+from ._survey import Survey, history_of
 from .errors import Error, NoLeader, TimedOut
 from .types import Reset, Synced, WatchEvent
 
@@ -23,10 +25,12 @@ class Watcher:
         self._block_ms = self._pause_ms = 0
         self._slot = -1  # the node for the next request; -1: any
         self._request: Optional[Request] = None
+        self._survey: Optional[Survey] = None
         self._events: List[WatchEvent] = []
         self._next_event = 0
         self._was_denied = False            # the last request
         self.error: Optional[Error] = None  # that ended it
+        self.damage: Optional[Error] = None  # the error of the last request, if it waits for a repair
         self.wake: Callable[[], None] = lambda: None  # called when a reply has arrived
         self.is_stopped = False
         self.undo: Optional[int] = None     # the index of the event that next() is taking
@@ -40,6 +44,9 @@ class Watcher:
         self._slot, self._pause_ms = -1, self._engine.now_ms + LAG_MS
         if error.name == "E_DENIED" and self._engine.certificate and not self._was_denied:
             self._was_denied = True  # the file may have replaced the key that the request was sent with
+        elif error.name in REPAIRABLE:
+            self.damage, self._pause_ms = error, self._engine.now_ms + REPAIR_PAUSE_MS
+            self._engine.log("waiting for a repair:", str(error))
         elif not isinstance(error, (TimedOut, NoLeader)):
             self.error = error
 
@@ -59,13 +66,27 @@ class Watcher:
     def _on_reply(self, request: Request, page: Optional[Reply]) -> None:
         if self._request is not request:
             return
-        self._request = None
+        self._request = self.damage = None
         self.wake()
+        history = history_of(self._position)
         if page is None:
             assert request.error is not None
             self._on_error(request.error)
+        elif history and history != history_of(page):
+            self._survey = Survey(self._engine, history, page, request.slot, self.wake)
         else:
             self._on_page(page, request.slot)
+
+    def _finish_survey(self, survey: Survey) -> None:
+        self._survey, engine = None, self._engine
+        survey.cancel()
+        if survey.found < 0:
+            engine.seen = survey.page.get("id") or 0  # reads must not wait for ids of the lost history
+            self._on_page(survey.page, survey.slot)
+            return
+        engine.log("watch ignores a node with another history:", engine.nodes[survey.slot].endpoint)
+        self._slot = engine.current = survey.found
+        self._pause_ms = engine.now_ms + LAG_MS
 
     def _request_page(self, now_ms: int) -> None:
         request = Request("watch_keys", {"verb": "watch_keys", "prefix": self._prefix, "limit": self._page_size,
@@ -76,6 +97,8 @@ class Watcher:
 
     def next(self, now_ms: int) -> Optional[WatchEvent]:
         """Returns None if there is no event yet. The error that ended the watch is raised by every call."""
+        if self._survey is not None and self._survey.is_finished():
+            self._finish_survey(self._survey)
         if self._next_event < len(self._events):
             self.undo = self._next_event
             self._next_event += 1
@@ -83,7 +106,7 @@ class Watcher:
         self.undo = None
         if self.error is not None:
             raise copy.copy(self.error)  # a traceback in the original would keep the client alive
-        if self._request is None and now_ms >= self._pause_ms:
+        if self._request is None and self._survey is None and now_ms >= self._pause_ms:
             self._request_page(now_ms)
         return None
 
@@ -111,11 +134,13 @@ class Watcher:
 
     def is_waiting(self) -> bool:
         """Whether next() has nothing to return until a reply arrives or time passes."""
-        return self._next_event >= len(self._events) and self.error is None
+        has_verdict = self._survey is not None and self._survey.is_finished()
+        return self._next_event >= len(self._events) and self.error is None and not has_verdict
 
     def next_ms(self, now_ms: int) -> int:
         """When next() should be called again, if nothing arrives."""
-        return max(now_ms, self._pause_ms) if self._request is None else now_ms + BLOCK_MS
+        awaits_reply = self._request is not None or (self._survey is not None and not self._survey.is_finished())
+        return now_ms + BLOCK_MS if awaits_reply else max(now_ms, self._pause_ms)
 
     def stop(self, _: int) -> None:
         self.cancel()
@@ -128,4 +153,7 @@ class Watcher:
         request, self._request, self._events = self._request, None, []
         if request is not None:
             self._engine.cancel(request)
+        survey, self._survey = self._survey, None
+        if survey is not None:
+            survey.cancel()
         self.wake()

@@ -1,6 +1,7 @@
 /* archive.c - the verb archive: copies the log into a directory of dumps, from which it can be
  * restored up to any change. With --hold, the log keeps what is not archived yet. */
 #include "client/operate.h"
+#include "client/private.h"
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_writer.h"
 #include "cmd/changeagent/print_text.h"
@@ -12,6 +13,7 @@
 #include "protocol/log/cursor.h"
 
 #include <errno.h>
+#include <poll.h>
 #include <stdio.h>
 #include <string.h>
 #include <unistd.h>
@@ -164,9 +166,15 @@ static int catch_up(struct archive *archive)
     return code;
 }
 
-/* Errors after which --follow tries again: nodes may be down for a while. */
-static bool is_temporary(int code)
+/* Returns true if --follow continues after this result: nodes may be down for a while, or be
+ * repairing their data. In that case it pauses first. */
+static bool may_continue(struct archive *archive, int code)
 {
+    if (code == EXIT_REFUSED && error_is_repairable(ca_last_error(archive->ca))) {
+        error_forget(archive->ca); /* the next failure may not come from the handle */
+        (void)poll(NULL, 0, ERROR_REPAIR_PAUSE_MS);
+        return true;
+    }
     return code == EXIT_OK || code == EXIT_TIMEOUT || code == EXIT_OPEN || code == EXIT_NO_LEADER;
 }
 
@@ -189,10 +197,10 @@ static int wait_for_changes(struct archive *archive, const struct args *args, bo
 static int follow(struct archive *archive, const struct args *args)
 {
     int code = EXIT_OK;
-    while (is_temporary(code)) {
+    while (may_continue(archive, code)) {
         bool has_changes = false;
         code = archive->log_checked ? wait_for_changes(archive, args, &has_changes) : EXIT_OK;
-        if (is_temporary(code))
+        if (may_continue(archive, code))
             code = has_changes || !archive->log_checked ? catch_up(archive) : renew_hold(archive);
     }
     return code;
@@ -218,7 +226,7 @@ static int run(struct archive *archive, const struct args *args)
     code = catch_up(archive);
     if (code != EXIT_SYSTEM)
         report(archive);
-    if (args->follow && is_temporary(code))
+    if (args->follow && may_continue(archive, code))
         return follow(archive, args);
     archive->hold_set_ms = 0; /* set it once more, because nothing renews it after this run */
     return code == EXIT_OK ? renew_hold(archive) : code;

@@ -1,6 +1,7 @@
 /* lock.c - the verb lock: runs a command while it holds a key with a TTL.
  *
  * When to write and when to stop the command is decided in lease.h, and enforced in guard.h. */
+#include "client/private.h"
 #include "cmd/changeagent/data/change_command.h"
 #include "cmd/changeagent/data/put_terms.h"
 #include "cmd/changeagent/keys/guard.h"
@@ -159,9 +160,10 @@ static enum ca_code keep_writing(struct lock *lock)
     return finish_write(lock);
 }
 
-static bool is_temporary(enum ca_code code)
+static bool is_temporary(const struct ca_error *error)
 {
-    return code == CA_TIMEOUT || code == CA_NO_LEADER || code == CA_OPEN;
+    return error->code == CA_TIMEOUT || error->code == CA_NO_LEADER || error->code == CA_OPEN ||
+           error_is_repairable(error);
 }
 
 /* ---- the three phases ------------------------------------------------------------------------ */
@@ -182,7 +184,7 @@ static int acquire(struct lock *lock)
         }
         if (code == CA_CONFLICT)
             wait_for_deletion(lock, error->current);
-        else if (!waits || !is_temporary(code))
+        else if (!waits || !is_temporary(error))
             return args_fail(error);
     }
     return lock->signal == 0 ? EXIT_OK : EXIT_SIGNAL + lock->signal;

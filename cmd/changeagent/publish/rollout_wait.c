@@ -1,5 +1,6 @@
 #include "cmd/changeagent/publish/rollout_wait.h"
 
+#include "client/private.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/print_fleet.h"
 #include "common/clock.h"
@@ -35,6 +36,11 @@ static int report(const struct rollout_wait *wait, const struct fleet *fleet, FI
                      "them; check the prefix with: changeagent consumer list",
                      wait->prefix);
     return exit_codes[result];
+}
+
+static bool is_temporary(const struct ca_error *error)
+{
+    return error->code == CA_TIMEOUT || error->code == CA_NO_LEADER || error_is_repairable(error);
 }
 
 /* A change that does not exist must not look like a consumer that has failed. */
@@ -74,7 +80,7 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
         bool is_over = clock_now_ms() >= end_ms;
         if (code == CA_OK && (is_over || !rollout_is_pending(&fleet.rollout)))
             return report(wait, &fleet, file, output);
-        if (code != CA_OK && (is_over || (code != CA_TIMEOUT && code != CA_NO_LEADER)))
+        if (code != CA_OK && (is_over || !is_temporary(ca_last_error(ca))))
             return report_error(ca_last_error(ca));
         pause_before_retry(ca, begin_ms, end_ms);
     }

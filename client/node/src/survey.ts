@@ -1,0 +1,37 @@
+/** Decides whether a watch may follow a node into another history.
+ *
+ * A single node that was restored by mistake looks like a restored cluster. So before a watch accepts a page of another
+ * history, it asks the other endpoints for a linearizable head, which only a node with a leader can give. */
+import { parseCursor } from "./codec.js";
+import { Request, type Engine } from "./engine.js";
+import type { Fields } from "./msgpack.js";
+
+/** Long enough for an election, or to reconnect. */
+const SURVEY_MS = 3000;
+const RESUME_HISTORY = [17, 25] as const;
+
+/** Returns the history of the `cursor` or `resume` in a message, or an empty string if it has neither. */
+export function historyIn({ cursor, resume }: Fields): string {
+  return parseCursor(cursor ?? "")?.history ?? Buffer.from(resume?.subarray(...RESUME_HISTORY) ?? []).reverse().toString("hex");
+}
+
+/** Returns the slot of a node other than `except` that serves `history` with a leader, or -1. */
+export async function findHistory(engine: Engine, ask: (request: Request) => Promise<Fields>, history: string,
+  except: number): Promise<number> {
+  const requests: Request[] = [];
+  const probe = async (slot: number): Promise<number> => {
+    const request = new Request("head", { consistency: "linearizable" }), node = engine.nodes[slot]!, { isGiven } = node;
+    request.timeoutMs = request.patienceMs = SURVEY_MS;
+    request.preferred = slot;
+    request.pinned = true;
+    const head = ask(request);
+    node.isGiven = isGiven; // the slot is not reserved forever
+    requests.push(request);
+    if (historyIn(await head) !== history) throw new Error("the node has another history");
+    return slot;
+  };
+  const slots = engine.nodes.flatMap((node, slot) => (slot === except || node.state === "foreign" || node.isObsolete ? [] : [slot]));
+  const found = await Promise.any(slots.map(probe)).catch(() => -1);
+  for (const request of requests) engine.cancel(request);
+  return found;
+}
