@@ -68,9 +68,9 @@ struct args {
     const char *at_point, *from_point, *to_point, *ttl, *authority;
     bool once, no_wait;
     const char *sqlite, *check, *reload, *command_timeout, *mode;
-    const char *message, *consumers, *wait, *seen_within;
-    uint64_t base, expect;
-    bool has_base, allow_empty, in_parts;
+    const char *message, *consumers, *wait, *seen_within, *base;
+    uint64_t expect;
+    bool allow_empty, in_parts;
     uint64_t check_timeout_ms;
     enum output output;
     const char

@@ -30,10 +30,21 @@ static void explain_unsupported(const struct http_request *request, struct ca_er
                  "a TTL and if-prefix need cluster.feature_level 4; upgrade all servers");
 }
 
+/* A node does not say which of the causes it was. */
+static void explain_conflict(const struct http_request *request, struct ca_error *error)
+{
+    if (error->code == CA_CONFLICT && params_has(&request->params, PARAM_IF_PREFIX))
+        snprintf(error->detail, sizeof error->detail,
+                 "a condition of the write does not hold; if-prefix also fails if its id is older "
+                 "than the deletions that the cluster remembers; read the keys again, and send the "
+                 "lastId of that reply");
+}
+
 static void write_result(struct http_request *request, struct ca_result *result)
 {
     if (result->error.code != CA_OK) {
         explain_unsupported(request, &result->error);
+        explain_conflict(request, &result->error);
         http_request_fail(request, &result->error, true);
         return;
     }

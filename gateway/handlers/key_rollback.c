@@ -8,7 +8,6 @@
 #include "gateway/handlers/version_json.h"
 #include "operations/prefix_put.h"
 #include "operations/rollback.h"
-#include "protocol/log/conditions.h"
 
 #include <stdio.h>
 
@@ -18,8 +17,8 @@ struct plan {
     struct http_request *request;
     struct differences differences; /* from the state at the base to the earlier one */
     struct prefix_put put;
-    uint64_t key_id;         /* of a single key at the base, or 0 */
-    uint64_t begin_ms, keys; /* `keys` exist at the base, or were skipped */
+    uint64_t key_id; /* of a single key at the base, or 0 */
+    uint64_t begin_ms;
     bool is_preview;
     struct json_out json, skipped; /* of a preview */
     struct version_names names;
@@ -61,12 +60,7 @@ static void add_key(struct plan *plan, struct difference difference)
 
 static void check_size(struct plan *plan)
 {
-    if (plan->keys > CONDITIONS_PREFIX_KEYS_MAX)
-        snprintf(plan->wrong, sizeof plan->wrong,
-                 "the prefix has more than %d keys, which is too many for one rollback; roll back "
-                 "longer prefixes one at a time",
-                 CONDITIONS_PREFIX_KEYS_MAX);
-    else if (!prefix_put_fits(&plan->put))
+    if (!prefix_put_fits(&plan->put))
         snprintf(plan->wrong, sizeof plan->wrong,
                  "the rollback does not fit into one put of at most %u changes and %u bytes; roll "
                  "back longer prefixes one at a time",
@@ -89,7 +83,6 @@ static enum ca_code collect(struct plan *plan)
     while (plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
-        plan->keys += difference.from != NULL || action == ROLLBACK_SKIP;
         if (action == ROLLBACK_RESTORE)
             add_key(plan, difference);
         else if (action == ROLLBACK_SKIP && plan->skipped.text.size < HUNKS_BYTES)

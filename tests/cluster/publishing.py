@@ -120,6 +120,7 @@ def test_publish_writes_only_what_differs(sandbox):
     check(sorted(row["tags"]) == ["ci", "ops"] and row["ctype"] == "text/plain" and head(shell) == edit + 1, row)
 
     difference, result = shell.rows("publish", source, "t/", "--delete", "--tag", "ci", "--message", "retired")
+    check(result.pop("cursor") == shell.rows("head")[0]["cursor"], "the cursor is not that of the last change")
     check(difference["key"] == "t/c" and result == {"last_id": edit + 2, "changes": 1, "puts": 1}, result)
     check(shell.rows("get", edit + 2)[0]["tags"] == ["web"], "the deletion lost its tags")
     check(shell.rows("history", "t/c")[0]["message"] == "retired", "the deletion has no message")
@@ -170,6 +171,7 @@ def test_publish_splits_a_large_change_only_on_request(sandbox):
         check(head(shell) == before, "something was written")
         result = shell.rows("publish", source, source.name + "/", "--in-parts", "--base", before)[-1]
         count = len(os.listdir(source))
+        del result["cursor"]
         check(result == {"last_id": before + count, "changes": count, "puts": 2} and "in between" in shell.err, result)
     shell.run("cluster", "config", "set", "limits.changes=500", "limits.change_bytes=1024")
     check(shell.rows("publish", many, "again/", "--in-parts")[-1]["puts"] == 3, "the cluster's limit was ignored")

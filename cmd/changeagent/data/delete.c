@@ -5,13 +5,11 @@
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
-#include "cmd/changeagent/write_name.h"
 #include "common/err.h"
 #include "common/json_out.h"
 #include "operations/differences.h"
 #include "operations/doctor_rules.h"
 #include "protocol/log/change.h"
-#include "protocol/log/conditions.h"
 
 #include <inttypes.h>
 #include <string.h>
@@ -36,23 +34,16 @@ static void add_key(struct deletion *deletion, struct span key)
 /* ---- writing --------------------------------------------------------------------------------- */
 
 /* Deletes `count` keys in one put, and advances `*key` past them. */
-static int write_put(const struct deletion *deletion, const char **key, size_t count,
+static int write_put(struct deletion *deletion, const char **key, size_t count,
                      struct ca_result *result)
 {
-    const struct put_terms *terms = &deletion->terms;
     struct ca_change *changes = bytes_zeroed(count, sizeof *changes);
     for (size_t i = 0; i < count; i++, *key += strlen(*key) + 1) {
         changes[i] = deletion->template;
         changes[i].key = *key;
     }
-    enum ca_code code = ca_put_keys(deletion->ca, NULL, &terms->options, &terms->key_options,
-                                    changes, count, result);
+    int exit = put_terms_write(&deletion->terms, deletion->ca, NULL, changes, count, result);
     bytes_free(changes);
-    if (code == CA_OK)
-        return EXIT_OK;
-    int exit = args_fail(&result->error);
-    put_terms_explain(terms, &result->error);
-    write_name_explain(result);
     return exit;
 }
 
@@ -90,14 +81,6 @@ static int delete_words(struct deletion *deletion)
 
 /* ---- a prefix -------------------------------------------------------------------------------- */
 
-static int report_too_many(void)
-{
-    print_stderr("delete: nothing was deleted, because the condition on a prefix covers at most %d "
-                 "keys; delete longer prefixes one at a time",
-                 CONDITIONS_PREFIX_KEYS_MAX);
-    return EXIT_REFUSED;
-}
-
 /* Collects the keys, and makes the put conditional on the point at which they were read. */
 static int read_keys(struct deletion *deletion)
 {
@@ -111,8 +94,6 @@ static int read_keys(struct deletion *deletion)
     for (; differences_peek(&state, &state.from, &row) == CA_OK; state.from.next++) {
         if (row == NULL)
             return EXIT_OK;
-        if (deletion->count == CONDITIONS_PREFIX_KEYS_MAX)
-            return report_too_many();
         if (memchr(row->key.data, '\0', row->key.size) != NULL) {
             print_stderr("delete: nothing was deleted, because the key of change %" PRIu64
                          " contains a NUL byte; delete that key with a client library first",

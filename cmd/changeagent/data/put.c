@@ -119,22 +119,17 @@ static int read_name(const struct args *args, struct ca_write *write, const stru
     return args_usage(args, "--write %s: " WRITE_NAME_FORM, args->write);
 }
 
-static int put_together(struct ca *ca, const struct args *args, const struct template *template,
+static int put_together(struct ca *ca, const struct args *args, struct template *template,
                         const struct ca_change *changes, size_t count)
 {
     struct ca_result result;
     struct ca_write write;
     const struct ca_write *name;
     int exit = read_name(args, &write, &name);
+    if (exit == EXIT_OK)
+        exit = put_terms_write(&template->terms, ca, name, changes, count, &result);
     if (exit != EXIT_OK)
         return exit;
-    if (ca_put_keys(ca, name, &template->terms.options, &template->terms.key_options, changes,
-                    count, &result) != CA_OK) {
-        exit = args_fail(&result.error);
-        put_terms_explain(&template->terms, &result.error);
-        write_name_explain(&result);
-        return exit;
-    }
     print_put(&result, args->output);
     return print_flush() ? EXIT_OK : EXIT_SYSTEM;
 }

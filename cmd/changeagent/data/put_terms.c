@@ -1,9 +1,11 @@
 #include "cmd/changeagent/data/put_terms.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/write_name.h"
 #include "common/bytes.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "operations/prefix_check.h"
 #include "protocol/log/tag.h"
 #include "protocol/log/ttl.h"
 
@@ -131,6 +133,15 @@ void put_terms_close(struct put_terms *terms)
     *terms = (struct put_terms){0};
 }
 
+/* Returns NULL unless the error is about a condition on a prefix. */
+static struct ca_expect_prefix *unmet_prefix(struct put_terms *terms, const struct ca_error *error)
+{
+    uint32_t count = terms->options.expect_count;
+    bool is_prefix = error->code == CA_CONFLICT && error->unmet > count &&
+                     error->unmet <= count + terms->key_options.expect_count;
+    return is_prefix ? &terms->prefixes[error->unmet - count - 1] : NULL;
+}
+
 void put_terms_explain(const struct put_terms *terms, const struct ca_error *error)
 {
     uint32_t count = terms->options.expect_count;
@@ -144,9 +155,10 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
                          "under %s",
                          (unsigned long long)prefix->id, prefix->prefix);
         else
-            print_stderr("a key under %s has changed after change %llu, or the deletions since "
-                         "then are no longer known",
-                         prefix->prefix, (unsigned long long)prefix->id);
+            print_stderr(
+                "a key under %s has changed after change %llu, or the deletions since "
+                "then are no longer known; read the keys again, and use the id of that read",
+                prefix->prefix, (unsigned long long)prefix->id);
         return;
     }
     const struct ca_expect *expect = &terms->expect[error->unmet - 1];
@@ -157,4 +169,32 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
     else
         print_stderr("the newest change of the %s %s is %llu", kind, name,
                      (unsigned long long)error->current);
+}
+
+int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_write *name,
+                    const struct ca_change *changes, size_t count, struct ca_result *result)
+{
+    const struct ca_error *error = &result->error;
+    while (ca_put_keys(ca, name, &terms->options, &terms->key_options, changes, count, result) !=
+           CA_OK) {
+        struct ca_expect_prefix *unmet = unmet_prefix(terms, error);
+        enum prefix_verdict verdict =
+            unmet != NULL ? prefix_check_conflict(ca, unmet->prefix, unmet->id, error->current)
+                          : PREFIX_UNKNOWN;
+        if (verdict == PREFIX_UNCHANGED && name == NULL) {
+            unmet->id = error->current;
+            continue;
+        }
+        int exit = args_fail(error);
+        if (verdict == PREFIX_UNCHANGED || verdict == PREFIX_FORGOTTEN)
+            print_stderr(
+                "the cluster has forgotten deletions after change %llu, so it cannot confirm that "
+                "%s is unchanged; read the keys again, and use the id of that read",
+                (unsigned long long)unmet->id, unmet->prefix);
+        else
+            put_terms_explain(terms, error);
+        write_name_explain(result);
+        return exit;
+    }
+    return EXIT_OK;
 }

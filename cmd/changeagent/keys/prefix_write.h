@@ -4,9 +4,9 @@
 
 #include "operations/prefix_put.h"
 
-/* Writes a put that fits, unless a key under the prefix has changed after `base`. Returns EXIT_OK,
- * or the exit code of an error that is reported in the name of `command`. The caller explains
- * EXIT_CONFLICT. */
+/* Writes a put that fits, unless a key under the prefix has changed after `base`, at which the diff
+ * was read. Returns EXIT_OK, or the exit code of an error that is reported in the name of
+ * `command`. */
 int prefix_write(const struct prefix_put *put, struct ca *ca, uint64_t base, const char *command,
                  struct ca_result *result);
 

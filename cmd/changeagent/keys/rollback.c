@@ -49,10 +49,6 @@ static int write_put(const struct rollback *rollback)
                             &result);
     if (exit == EXIT_OK)
         print_put(&result, rollback->args->output == OUTPUT_TABLE ? OUTPUT_TABLE : OUTPUT_NDJSON);
-    if (exit == EXIT_CONFLICT)
-        print_stderr("rollback: nothing was written, because a key under %s changed after the diff "
-                     "was read; run the command again",
-                     differences->prefix);
     return exit;
 }
 

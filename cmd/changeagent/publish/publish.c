@@ -11,8 +11,11 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
 #include "common/progress.h"
+#include "common/text.h"
 #include "common/utf8.h"
+#include "operations/prefix_check.h"
 #include "protocol/log/conditions.h"
+#include "protocol/tables/settings.h"
 
 #include <inttypes.h>
 #include <unistd.h>
@@ -24,6 +27,10 @@ struct publish {
     const char *prefix;
     struct ca *ca;
     struct change_limits limits;
+    uint64_t feature_level;
+    struct cursor base;     /* of --base; the history is 0 if that is only an id */
+    bool is_base_forgotten; /* the cluster no longer knows all deletions after it */
+    uint64_t new_count;     /* files without a key */
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
     struct bytes deletion_headers;
@@ -34,6 +41,7 @@ struct publish {
     struct progress progress;
     bool has_bad_file;
     uint64_t id; /* at which the prefix was read, and then of the last change written */
+    char cursor[CURSOR_TEXT_MAX]; /* of `id` */
 };
 
 /* ---- reading the cluster --------------------------------------------------------------------- */
@@ -53,44 +61,87 @@ static enum ca_code read_limits(struct publish *publish)
                                                                    : NULL;
         if (limit != NULL)
             *limit = (uint32_t)min_u64(*limit, settings.at[i].value);
+        if (strcmp(name, "cluster.feature_level") == 0)
+            publish->feature_level = settings.at[i].value;
     }
     return code;
 }
 
-static int report_newer_change(const struct publish *publish, const struct ca_row *row)
+static void move_to(struct publish *publish, uint64_t id, const char *cursor)
+{
+    publish->id = id;
+    span_to_string(publish->cursor, sizeof publish->cursor, SPAN_TEXT(cursor));
+}
+
+/* ---- the base -------------------------------------------------------------------------------- */
+
+static bool read_base(struct publish *publish)
+{
+    const char *text = publish->args->base;
+    if (text == NULL || parse_u64(SPAN_TEXT(text), &publish->base.id) ||
+        (cursor_parse(SPAN_TEXT(text), &publish->base) == ERR_NONE && publish->base.history != 0))
+        return true;
+    args_usage(publish->args, "--base takes a cursor or the id of a change, not '%s'", text);
+    return false;
+}
+
+static int report_newer_change(const struct publish *publish, uint64_t id, bool removes,
+                               struct span key)
 {
     print_stderr("publish: nothing was written, because change %" PRIu64
                  " %s %.*s after --base %" PRIu64 "; see: changeagent diff %s --from %" PRIu64,
-                 row->id, row->removes ? "deleted" : "wrote", (int)row->key.size,
-                 (const char *)row->key.data, publish->args->base, publish->prefix,
-                 publish->args->base);
+                 id, removes ? "deleted" : "wrote", (int)key.size, (const char *)key.data,
+                 publish->base.id, publish->prefix, publish->base.id);
     return EXIT_CONFLICT;
 }
 
-/* The condition of the put decides, but a dry run and an unchanged directory write no put. If the
- * log was trimmed past the base, plan() still finds the keys that were written since. */
-static int check_base(const struct publish *publish)
+static int report_unusable_base(const struct publish *publish, const char *reason)
 {
-    const struct ca_key_filter filter = {.prefix = publish->prefix};
-    struct ca_query query = {
-        .since = publish->args->base, .until = publish->id, .limit = 1, .headers_only = true};
-    int exit = EXIT_OK;
-    if (query.since > query.until)
-        return args_usage(publish->args, "--base %" PRIu64 " is after the last change, %" PRIu64,
-                          query.since, query.until);
-    for (struct ca_page_info info = {0};
-         exit == EXIT_OK && !info.at_end && query.since < query.until;
-         query.since = info.scanned_to) {
-        struct ca_page *page;
-        enum ca_code code = ca_list_keys(publish->ca, &query, &filter, &page);
-        if (code != CA_OK)
-            return code == CA_TRUNCATED ? EXIT_OK : args_fail(ca_last_error(publish->ca));
-        ca_page_info(page, &info);
-        if (ca_page_count(page) > 0)
-            exit = report_newer_change(publish, ca_page_row(page, 0));
-        ca_page_close(page);
+    print_stderr("publish: nothing was written, because %s", reason);
+    print_stderr("publish: review the diff with --dry-run, and then publish, both with --base %s",
+                 publish->cursor);
+    return EXIT_CONFLICT;
+}
+
+/* Checks the changes up to publish->id. The condition of the put covers the later ones. */
+static int check_base(struct publish *publish)
+{
+    struct cursor head = {0}, base = publish->base;
+    struct prefix_check check = {0};
+    bool has_head = cursor_parse(SPAN_TEXT(publish->cursor), &head) == ERR_NONE;
+    if (base.history == 0) {
+        base.history = head.history;
+        memcpy(base.cluster, head.cluster, sizeof base.cluster);
     }
-    return exit;
+    if (base.history == head.history && base.id > publish->id)
+        return args_usage(publish->args, "--base %" PRIu64 " is after the last change, %" PRIu64,
+                          base.id, publish->id);
+    if (has_head && prefix_check_run(publish->ca, publish->prefix, &base, &head, &check) != CA_OK)
+        return strcmp(ca_last_error(publish->ca)->name, err_name(ERR_HISTORY)) == 0
+                   ? report_unusable_base(publish, "--base is a cursor of another cluster or log")
+                   : args_fail(ca_last_error(publish->ca));
+    if (check.verdict == PREFIX_CHANGED)
+        return report_newer_change(publish, check.id, check.removes, SPAN_TEXT(check.key));
+    if (check.verdict == PREFIX_RESTORED)
+        return report_unusable_base(publish, "the cluster was restored after --base");
+    if (check.verdict == PREFIX_UNKNOWN) {
+        print_stderr("publish: nothing was written, because no node was current enough to check "
+                     "--base; run the command again");
+        return EXIT_TIMEOUT;
+    }
+    publish->is_base_forgotten = check.verdict == PREFIX_FORGOTTEN;
+    return EXIT_OK;
+}
+
+/* plan() has found no key that was written after the base. An unknown deletion is undone only if
+ * its key is created again. */
+static int check_forgotten_deletions(const struct publish *publish)
+{
+    if (!publish->is_base_forgotten || publish->new_count == 0)
+        return EXIT_OK;
+    return report_unusable_base(
+        publish, "the cluster has forgotten deletions after --base (retention.deleted_s), so a new "
+                 "file may bring back a key that was deleted; no existing key was written since");
 }
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -158,8 +209,8 @@ static int plan(struct publish *publish)
             return args_fail(ca_last_error(publish->ca));
         if (row == NULL && next == tree->count)
             return EXIT_OK;
-        if (row != NULL && publish->args->has_base && row->id > publish->args->base)
-            return report_newer_change(publish, row);
+        if (row != NULL && publish->args->base != NULL && row->id > publish->base.id)
+            return report_newer_change(publish, row->id, false, SPAN(row->key.data, row->key.size));
         int order = row == NULL           ? 1
                     : next == tree->count ? -1
                                           : span_compare(SPAN(row->key.data, row->key.size),
@@ -168,6 +219,7 @@ static int plan(struct publish *publish)
             plan_key_without_file(publish, row);
         else
             plan_file(publish, &tree->files[next++], order == 0 ? row : NULL);
+        publish->new_count += order > 0;
         publish->keys.from.next += order <= 0;
         progress_show(&publish->progress, next, tree->count, "files compared");
     }
@@ -188,10 +240,12 @@ static bool check_limits(const struct publish *publish)
                                         "see the states in between");
         return false;
     }
-    if (publish->part_count == 0 || publish->key_count <= CONDITIONS_PREFIX_KEYS_MAX)
+    if (publish->part_count == 0 || publish->feature_level >= SETTINGS_LEVEL_LARGE_PREFIXES ||
+        publish->key_count <= CONDITIONS_PREFIX_KEYS_MAX)
         return true;
     print_stderr("publish: nothing was written, because there are %" PRIu64 " keys and files, and "
-                 "the condition on a prefix covers at most %d; publish subdirectories separately",
+                 "the condition on a prefix covers at most %d; upgrade all servers, or publish "
+                 "subdirectories separately",
                  publish->key_count, CONDITIONS_PREFIX_KEYS_MAX);
     return false;
 }
@@ -209,14 +263,14 @@ static bool check_unmodified(const struct publish *publish)
 
 static int prepare(struct publish *publish)
 {
-    struct differences *keys = &publish->keys;
-    *keys = (struct differences){.ca = publish->ca, .prefix = publish->prefix};
-    if (differences_find_head(publish->ca, &keys->from.point) != CA_OK ||
-        read_limits(publish) != CA_OK)
+    struct ca_head head;
+    if (ca_head(publish->ca, &head) != CA_OK || read_limits(publish) != CA_OK)
         return args_fail(ca_last_error(publish->ca));
-    publish->id = keys->from.point.id;
+    move_to(publish, head.id, head.cursor);
+    publish->keys = (struct differences){
+        .ca = publish->ca, .prefix = publish->prefix, .from.point.id = head.id};
     file_row_encode_headers(&publish->deletion_headers, false, publish->args->message);
-    int exit = publish->args->has_base ? check_base(publish) : EXIT_OK;
+    int exit = publish->args->base != NULL ? check_base(publish) : EXIT_OK;
     if (exit == EXIT_OK)
         exit = plan(publish);
     progress_wipe(&publish->progress);
@@ -231,40 +285,33 @@ static int prepare(struct publish *publish)
         print_stderr("publish: nothing was written");
         return EXIT_REFUSED;
     }
-    return check_limits(publish) && check_unmodified(publish) ? EXIT_OK : EXIT_REFUSED;
+    if (!check_limits(publish) || !check_unmodified(publish))
+        return EXIT_REFUSED;
+    return check_forgotten_deletions(publish);
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void report_failed_part(const struct publish *publish, uint32_t written, int exit)
+static void report_failed_part(const struct publish *publish, uint32_t written)
 {
     if (written > 0)
         print_stderr("publish: only %u of %u puts are known to be written, up to change %" PRIu64
                      "; run the command again%s to write the rest",
                      written, publish->part_count, publish->id,
-                     publish->args->has_base ? " with this id as --base" : "");
-    else if (exit == EXIT_CONFLICT && publish->args->has_base)
-        print_stderr("publish: nothing was written, because a key under %s changed after --base "
-                     "%" PRIu64,
-                     publish->prefix, publish->args->base);
-    else if (exit == EXIT_CONFLICT)
-        print_stderr("publish: nothing was written, because a key under %s changed after the diff "
-                     "was read; run the command again",
-                     publish->prefix);
+                     publish->args->base != NULL ? " with this id as --base" : "");
 }
 
 static int write_parts(struct publish *publish)
 {
     for (uint32_t i = 0; i < publish->part_count; i++) {
         struct ca_result result;
-        uint64_t base = i == 0 && publish->args->has_base ? publish->args->base : publish->id;
         progress_show(&publish->progress, i, publish->part_count, "puts");
-        int exit = prefix_write(&publish->parts[i], publish->ca, base, "publish", &result);
+        int exit = prefix_write(&publish->parts[i], publish->ca, publish->id, "publish", &result);
         if (exit != EXIT_OK) {
-            report_failed_part(publish, i, exit);
+            report_failed_part(publish, i);
             return exit;
         }
-        publish->id = result.last_id;
+        move_to(publish, result.last_id, result.cursor);
     }
     return EXIT_OK;
 }
@@ -283,6 +330,7 @@ static void print_result(const struct publish *publish)
     json_out_number(&json, "last_id", publish->id);
     json_out_number(&json, "changes", changes);
     json_out_number(&json, "puts", publish->part_count);
+    json_out_string(&json, "cursor", publish->cursor);
     json_out_end(&json, '}');
     json_out_print(&json);
 }
@@ -380,7 +428,8 @@ int verb_publish(const struct args *args)
     struct rollout_wait wait = {.wait_s = WAIT_DEFAULT_S};
     struct args linearizable = *args;
     linearizable.linearizable = true;
-    if (check_arguments(args) != EXIT_OK || !rollout_wait_read_flags(&wait, args))
+    if (check_arguments(args) != EXIT_OK || !read_base(&publish) ||
+        !rollout_wait_read_flags(&wait, args))
         return EXIT_USAGE;
     if (!read_tree(&publish))
         return EXIT_REFUSED;
