@@ -56,8 +56,10 @@ def test_a_put_of_the_maximum_size_is_loaded_atomically(sandbox: Sandbox) -> Non
     seen = watch_load(sandbox, follower, dump)
     check(seen <= {0, 1024}, "states inside the put: %r" % sorted(seen))
     follower.kill()
-    code, text = run([CHANGEAGENT, "verify", follower.data])
-    check(code == 0, text)
+    for tool in "verify", "salvage":
+        code, text = run([CHANGEAGENT, tool, follower.data])
+        check(code == 0, text[-1000:])
+    check(text.count('{"id":') == 1024, "salvage has left out changes")
     follower.start()
     chain = status(source)["chain"]
     wait_for("the put on all nodes", 60, lambda: all((status(node) or {}).get("chain") == chain for node in nodes))
