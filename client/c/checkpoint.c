@@ -70,10 +70,13 @@ static enum ca_code target_open(struct target *target, struct ca *ca, const char
 
 static enum ca_code target_finish(struct target *target, struct ca *ca)
 {
-    if (fsync(target->fd) != 0 || rename(target->part, target->path) != 0)
-        return fail_about(ca, target->path, errno == ENOSPC ? ERR_NOSPACE : ERR_IO,
-                          strerror(errno));
-    return CA_OK;
+    bool is_synced = fsync(target->fd) == 0;
+    if (is_synced && rename(target->part, target->path) == 0)
+        return CA_OK;
+    int cause = errno;
+    if (!is_synced) /* a second sync would succeed without writing the lost pages */
+        (void)unlink(target->part);
+    return fail_about(ca, target->path, cause == ENOSPC ? ERR_NOSPACE : ERR_IO, strerror(cause));
 }
 
 static void target_close(struct target *target)
