@@ -1,6 +1,7 @@
 """Watchers as named consumers: their reports, who has a change, who sees them, and where they are stored."""
 import json
 import os
+import re
 import shutil
 import signal
 import subprocess
@@ -216,7 +217,8 @@ def test_a_follower_finds_its_position_while_processes_of_a_node_differ_in_relea
         restart(name)
         check_follower(expected)
     restart("consensus")
-    wait_for("feature level 5", 60, lambda: "event=feature_level level=5" in harness.log_of(node), every=0.02)
+    wait_for("feature level 5 or higher", 60,
+             lambda: re.search("event=feature_level level=[5-9]", harness.log_of(node)), every=0.02)
     check_follower(4)
 
 

@@ -1,4 +1,4 @@
-"""publish and conditions on prefixes, after a restore and after the cluster has forgotten deletions."""
+"""publish and conditions on prefixes, after a restore, after deletions were forgotten, and with many keys."""
 import os
 import re
 
@@ -8,6 +8,7 @@ from gateway import Gateway
 from gateway_kit import restore_in_place
 from harness import check, wait_for
 from keys_kit import Model, request, set_settings, trim, try_put
+from large_prefixes import fill
 from publishing import head, open_shell, publish, write_files
 
 
@@ -93,3 +94,14 @@ def test_a_base_older_than_the_known_deletions_brings_no_key_back(sandbox):
     for flags in ["--dry-run"], []:
         shell.fails(10, "has forgotten deletions", "publish", source, "app/", "--base", base, *flags)
     publish(shell, source, "app/", "--base", advised_base(shell))
+
+
+def test_the_commands_accept_a_prefix_with_many_keys(sandbox):
+    shell, source = open_shell(sandbox), write_files(sandbox.dir + "/source", {"a": "1"})
+    base = fill(shell.node, Model(), "app/", 21, b"x")
+    publish(shell, source, "app/", "--base", base)
+    status, _, body = Gateway(sandbox, [shell.node]).ask("GET", "/rollback?prefix=app/&to=%d" % base)
+    check(status == 200, "%d: %r" % (status, body))
+    shell.run("rollback", "app/", "--to", base, "--yes")
+    shell.run("delete", "--prefix", "app/", "--in-parts", "--yes")
+    check(publish(shell, source, "app/") == 2 * base + 3, "not all keys were deleted")
