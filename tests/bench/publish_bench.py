@@ -23,7 +23,7 @@ def publish(sandbox, node, release, files):
             pathlib.Path(source, "chunk-%d.%s.js" % (number, digest[:8])).write_text(digest * 4, encoding="ascii")
         begun = time.monotonic()
         subprocess.run([os.path.join(harness.tool.BIN, "changeagent"), "-e", node.places()["api"], "publish", source,
-                        "web/", "--delete", "--yes"], check=True, capture_output=True)
+                        "web/", "--delete"], check=True, capture_output=True)
         return 1000 * (time.monotonic() - begun)
 
 

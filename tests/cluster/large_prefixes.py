@@ -1,9 +1,8 @@
 """Prefixes with many keys, many deleted keys, or large values."""
-import upgrade
 from growth_kit import count_rows, storage_counter
 from harness import check, wait_for, wait_leader
 from keys_kit import Model, expect, scan_at, try_put, wait_level
-from upgrade import older_programs, start_with
+from upgrade import LEVEL5, older_programs, start_with
 
 
 def put_if(node, prefix, id, times=1):
@@ -44,7 +43,7 @@ def test_a_condition_reads_no_values(sandbox):
 def test_an_upgrade_frees_a_prefix_of_its_deleted_keys(sandbox):
     cluster, model = sandbox.cluster(2, start=False), Model()
     old, new = cluster.nodes
-    start_with(older_programs(upgrade.LEVEL5), [old])
+    start_with(older_programs(LEVEL5), [old])
     new.start()
     wait_level(wait_leader(cluster.nodes, 60))
     point = fill(new, model, "app/", 1, b"x")
