@@ -308,6 +308,7 @@ void node_clone(struct world *world, uint32_t at, uint32_t of)
 void node_disk_is(struct world *world, uint32_t at, uint64_t state)
 {
     struct message message = {.type = MESSAGE_DISK_IS, .disk_is = {.state = state}};
+    message.disk_is.free_bytes = at % 2 * MiB(100); /* some nodes have room for deletions */
     if (hears(world, at))
         node_step(world, at, (struct raft_input){.kind = INPUT_DISK, .message = &message});
 }
