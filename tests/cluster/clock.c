@@ -1,11 +1,20 @@
 /* clock.c - loaded by LD_PRELOAD: the wall clock shows so many seconds more as the file CLOCK_FILE
  * says, from the moment on that it says so. */
 #include <assert.h>
+#include <dlfcn.h>
 #include <fcntl.h>
 #include <stdlib.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
+
+/* The C library's function needs no system call. Other constructors may run before it is known. */
+static int (*real_gettime)(clockid_t, struct timespec *);
+
+__attribute__((constructor)) static void find_real_gettime(void)
+{
+    real_gettime = dlsym(RTLD_NEXT, "clock_gettime");
+}
 
 static long ahead(void)
 {
@@ -20,7 +29,7 @@ static long ahead(void)
 
 int clock_gettime(clockid_t id, struct timespec *at)
 {
-    long rc = syscall(SYS_clock_gettime, id, at);
+    long rc = real_gettime != NULL ? real_gettime(id, at) : syscall(SYS_clock_gettime, id, at);
     if (rc == 0 && id == CLOCK_REALTIME)
         at->tv_sec += ahead();
     return (int)rc;

@@ -11,8 +11,12 @@
  *                                EIO, always; ENOSPC: the first four writes of it fail so; SHORT:
  *                                they are written to the middle of it, and then ENOSPC
  *   FAULT_NOTE=PATH              this file is made when the first fault has struck
+ *   FAULT_ARMED=PATH             FAULT_CALL counts only while this file exists, and the fault
+ *                                removes it, so a restarted process does not fail again
+ *   FAULT_LOW=PATH               while this file exists, statvfs reports 220 MiB of free space
  *
  * What is not below FAULT_DIR, and sockets and pipes, goes its way. */
+#include <dlfcn.h>
 #include <errno.h>
 #include <fcntl.h>
 #include <fnmatch.h>
@@ -23,6 +27,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <sys/statvfs.h>
 #include <sys/syscall.h>
 #include <time.h>
 #include <unistd.h>
@@ -30,7 +35,7 @@
 enum { FDS_MAX = 4096, NAME_MAX_BYTES = 256, PAGE_BYTES = 4096, BAD_WRITES = 4 };
 
 static struct {
-    const char *directory, *note;
+    const char *directory, *note, *armed, *low;
     char call[16], how[16], name[NAME_MAX_BYTES], page_how[16];
     long nth;
     uint64_t page_at;
@@ -54,6 +59,8 @@ __attribute__((constructor)) static void read_plan(void)
     const char *call = getenv("FAULT_CALL");
     plan.directory = getenv("FAULT_DIR");
     plan.note = getenv("FAULT_NOTE");
+    plan.armed = getenv("FAULT_ARMED");
+    plan.low = getenv("FAULT_LOW");
     read_page(getenv("FAULT_PAGE"));
     if (call != NULL && sscanf(call, "%15[^:]:%ld:%15s", plan.call, &plan.nth, plan.how) == 3) {
         char *plus = strchr(plan.how, '+');
@@ -85,12 +92,14 @@ static bool is_watched(int fd)
 /* Counts a call; true: this one fails, and errno says how. */
 static bool fails(const char *call)
 {
-    if (strcmp(plan.call, call) != 0)
+    if (strcmp(plan.call, call) != 0 || (plan.armed != NULL && access(plan.armed, F_OK) != 0))
         return false;
     long number = atomic_fetch_add(&counted, 1) + 1;
     if (number != plan.nth && !(plan.sticky && number > plan.nth))
         return false;
     note_fault();
+    if (plan.armed != NULL)
+        syscall(SYS_unlink, plan.armed);
     if (strcmp(plan.how, "HANG") == 0) {
         nanosleep(&(struct timespec){.tv_sec = 1, .tv_nsec = 600000000}, NULL);
         return false;
@@ -273,4 +282,13 @@ int rename(const char *from, const char *to)
 int unlink(const char *path)
 {
     return is_below(path) && fails("unlink") ? -1 : (int)syscall(SYS_unlink, path);
+}
+
+int statvfs(const char *path, struct statvfs *usage)
+{
+    int (*real)(const char *, struct statvfs *) = dlsym(RTLD_NEXT, "statvfs");
+    int result = real(path, usage);
+    if (result == 0 && is_below(path) && plan.low != NULL && access(plan.low, F_OK) == 0)
+        usage->f_bavail = (220 << 20) / usage->f_frsize;
+    return result;
 }
