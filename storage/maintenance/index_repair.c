@@ -20,7 +20,6 @@ static enum err rebuild(struct segment_set *segments, struct segment_handle *han
         return err;
     }
     log_info("index_repaired", kv_text("path", handle->path));
-    handle->runs_saved = false;
     segments->reindexed++;
     return ERR_NONE;
 }
