@@ -221,6 +221,7 @@ static bool begin(struct dump_writer *writer, struct bytes *out)
     bool fine = writer->file == stdout || truncate_end(writer);
     if (writer->intact_size == 0)
         writer->format->begin(out);
+    writer->synced_size = writer->intact_size;
     writer->appending = true;
     writer->has_end = false;
     return fine;
@@ -314,10 +315,17 @@ static int write_page(struct dump_writer *writer, struct pending *pending,
     return !is_last || write_pending(writer, pending) ? EXIT_OK : write_failed(writer);
 }
 
+/* After a failed sync, the new changes can still be read, but no later sync would store them. They
+ * are removed, so that the next run writes them again. */
 static bool sync_file(const struct dump_writer *writer)
 {
-    return fflush(writer->file) == 0 &&
-           (writer->file == stdout || fsync(fileno(writer->file)) == 0);
+    if (fflush(writer->file) != 0)
+        return false;
+    if (writer->file == stdout || fsync(fileno(writer->file)) == 0)
+        return true;
+    if (writer->appending)
+        (void)!ftruncate(fileno(writer->file), (off_t)writer->synced_size);
+    return false;
 }
 
 int dump_writer_sync(const struct dump_writer *writer)
@@ -331,8 +339,8 @@ int dump_writer_end(struct dump_writer *writer)
     if (!writer->appending && !begin(writer, &out))
         return write_failed(writer);
     writer->format->end(writer->count, &out);
-    writer->appending = false;
     writer->has_end = write_out(writer, &out) && sync_file(writer);
+    writer->appending = false;
     return writer->has_end ? EXIT_OK : write_failed(writer);
 }
 

@@ -19,6 +19,7 @@ struct dump_writer {
     bool has_hash;
     uint64_t first;       /* id of the first change of the file; 0: none, or not known (lines) */
     uint64_t intact_size; /* of the file; a damaged rest is cut off before anything is written */
+    uint64_t synced_size; /* of the file when `appending` began */
     uint64_t count;       /* changes in the file */
     uint64_t written;     /* changes written by this process, in all files */
     bool appending;       /* the file ends at `intact_size`, ready for the next change */
