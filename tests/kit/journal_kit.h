@@ -78,7 +78,7 @@ static inline void append_bigs(struct bench *bench, uint32_t count)
 {
     for (uint32_t i = 0; i < count; i++) {
         append(bench, 1, 1, BIG - ENTRY_HEADER_SIZE);
-        journal_checkpoint(&bench->journal);
+        CHECK(journal_checkpoint(&bench->journal) == ERR_NONE);
     }
 }
 
