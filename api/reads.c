@@ -162,8 +162,11 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
                  enum message_type verb, const struct read_query *query)
 {
     bool waives_lag = query->allows_stale && query->max_lag_ms > 0 && api->state.serves_stale;
-    bool needs_barrier = (!waives_lag && read_barrier_is_needed(api, query)) ||
-                         is_time_ahead(&api->state, &query->read);
+    bool is_ahead = is_time_ahead(&api->state, &query->read);
+    /* The log stays readable without a leader. A state at that time would be wrong, not partial. */
+    bool may_be_partial = is_ahead && api->state.leader == 0 && verb != MESSAGE_SCAN_AT;
+    bool needs_barrier =
+        (!waives_lag && read_barrier_is_needed(api, query)) || (is_ahead && !may_be_partial);
     api->counters.reads++;
     if (needs_barrier && api->state.is_cut_off) {
         reply_error(api, route, request, ERR_NO_QUORUM, REQUEST_CUT_OFF);
@@ -174,6 +177,7 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
         return;
     pending->poll_until_ms = query->block_ms > 0 ? now_ms(api) + query->block_ms : 0;
     pending->query.linearizable = needs_barrier;
+    pending->query.may_be_partial = may_be_partial;
     /* For an id above the head, the read index tells a late node from an id that does not exist. */
     pending->needs_index = pending->query.linearizable || query->wait_for_id > api->state.last_id;
     if (!pending->needs_index) {

@@ -23,8 +23,9 @@ void reply_send(struct api *api, const struct frontend_route *route, uint64_t re
 
 bool reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
 {
+    bool is_stale = api->state.is_stale || pending->query.may_be_partial;
     return send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query),
-                         api->state.is_stale && !pending->query.linearizable, message);
+                         is_stale && !pending->query.linearizable, message);
 }
 
 void reply_error(struct api *api, const struct frontend_route *route, uint64_t request,
