@@ -8,6 +8,7 @@ from joining import CHANGEAGENT
 from keys_kit import Watcher, try_put
 from restoring import run
 from sync_kit import one_node
+from upgrade import LEVEL5, older_programs, start_with
 
 
 def command(node: Any, *words: object, code: int = 0) -> str:
@@ -88,3 +89,17 @@ def test_a_file_of_an_archive_ends_with_a_whole_put(sandbox: Sandbox) -> None:
     command(node, "archive", archive)
     ends = {int(re.sub(r"\D", "", path.name)) - 1 for path in archive.glob("*.dump")}
     check(len(ends) == 2 and ends <= set(model.put_ends), "files end at %r" % ends)
+
+
+def test_an_earlier_release_gets_a_put_that_exceeds_its_limits_in_parts(sandbox: Sandbox) -> None:
+    _, source, model = one_node(sandbox)
+    model.put(source, [("%04d" % number, bytes(4060)) for number in range(1024)])
+    dump = sandbox.dir + "/dump"
+    command(source, "dump", "--format", "binary", "--file", dump)
+    for limit in 4 << 20, 2 << 20:
+        nodes = sandbox.cluster(1, start=False).nodes
+        start_with(older_programs(LEVEL5), nodes)
+        target = wait_leader(nodes)
+        command(target, "cluster", "config", "set", "limits.put_bytes=%d" % limit)
+        check("is split" in command(target, "load", dump, "--timeout", 5000), "there is no warning")
+        check(status(target)["chain"] == status(source)["chain"], "the logs differ")
