@@ -101,3 +101,8 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
     repeat_at(request, send, slot, min_u64(now_ms - survey->began_ms, PAUSE_MAX_MS));
     return true;
 }
+
+uint64_t history_survey_delay_ms(const struct ca *ca)
+{
+    return ca->survey.began_ms != 0 ? SURVEY_MS + PAUSE_MAX_MS : 0;
+}

@@ -239,3 +239,32 @@ def test_a_pod_is_restored_to_a_point_in_time_only_once(sandbox: Sandbox) -> Non
         check(code == 100 and "serves a history other than" in text, text)
     finally:
         pods.close()
+
+
+def test_scheduled_jobs_after_a_restore_that_left_a_node_out(sandbox: Sandbox) -> None:
+    remnant, node = nodes = sandbox.cluster(2).nodes
+    backup, endpoints = back_up(sandbox, nodes), ",".join(each.places()["api"] for each in nodes)
+
+    def job(*words: str, code: int = 0, says: str = "") -> None:
+        got, text = run([CHANGEAGENT, *words, "-e", endpoints], 60)
+        check(got == code and says in text, "%r: exit code %d: %s" % (words, got, text))
+    sync = ["sync", "app/", "--sqlite", sandbox.dir + "/copy.db", "--once"]
+    job(*sync)
+    job("archive", sandbox.dir + "/changes")
+    remnant.kill()
+    node.kill()
+    clear(node)
+    daemon(node, "--restore-only", backup)
+    node.start()
+    wait_restored([node])
+    # The timeout is shorter than the wait for the history of the stopped node.
+    wait_for("a sync", 30, lambda: run([CHANGEAGENT, *sync, "--timeout", "2000", "-e", endpoints])[0] == 0)
+    job("archive", sandbox.dir + "/changes", code=1, says="start a new archive")
+
+    history = status(node)["history"]
+    remnant.start()
+    wait_for("the remnant", 60, lambda: (status(remnant) or {}).get("history"))
+    job("node", "backup", backup + ".next")
+    check(history in pathlib.Path(backup + ".next", "MANIFEST").read_text(), "it backed up the discarded history")
+    node.kill()
+    job("node", "backup", backup + ".last", says="no node has a leader")

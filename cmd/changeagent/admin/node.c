@@ -159,31 +159,50 @@ static int run_action(struct ca *ca, const struct args *args, int slot)
     return drain(ca, args, slot, strcmp(action, "drain") == 0);
 }
 
-static bool is_first_node_up(const struct args *args)
+enum node_health { NODE_DOWN, NODE_WITHOUT_LEADER, NODE_WITH_LEADER };
+
+static enum node_health ask_health(const struct args *args, int slot)
 {
     struct ca_status status;
     struct ca *ca;
+    enum node_health health = NODE_DOWN;
     if (open_for_search(args, &ca) != CA_OK)
-        return false;
-    bool has_replied = ca_status(ca, 0, &status) == CA_OK;
+        return health;
+    if (ca_status(ca, slot, &status) == CA_OK)
+        health = status.leader[0] != '\0' ? NODE_WITH_LEADER : NODE_WITHOUT_LEADER;
     ca_status_close(&status);
     ca_close(ca);
-    return has_replied;
+    return health;
 }
 
-/* Backs up the node of the first endpoint. If that is down, or with srv://, any node that replies.
- */
+/* A node without a leader may have been cut off, removed or left out of a restore long ago. */
+static int replace_leaderless(const struct args *args)
+{
+    for (int slot = 1; slot < (int)args->endpoints.count; slot++)
+        if (ask_health(args, slot) == NODE_WITH_LEADER)
+            return slot;
+    print_stderr("backup: warning: no node has a leader, so the backup may lack recent changes");
+    return 0;
+}
+
+/* Backs up the node of the first endpoint. If that is down or has no leader, or with srv://,
+ * another node. */
 static int back_up(const struct args *args)
 {
     struct ca_head head;
     struct ca *ca;
     if (args_open(args, NULL, &ca) != CA_OK)
         return EXIT_USAGE;
-    bool uses_any = args->has_srv || (args->endpoints.count > 1 && !is_first_node_up(args));
+    bool has_choice = !args->has_srv && args->endpoints.count > 1;
+    enum node_health first = has_choice ? ask_health(args, 0) : NODE_WITH_LEADER;
+    bool uses_any = args->has_srv || first == NODE_DOWN;
     int code = uses_any && ca_head(ca, &head) != CA_OK ? args_fail(ca_last_error(ca)) : EXIT_OK;
     int slot = uses_any ? (int)node_list_current(ca) : 0;
+    if (first == NODE_WITHOUT_LEADER)
+        slot = replace_leaderless(args);
     if (code == EXIT_OK && slot != 0 && !args->has_srv)
-        print_stderr("backup: %s does not reply; using %s", args->endpoints.at[0],
+        print_stderr("backup: %s %s; using %s", args->endpoints.at[0],
+                     uses_any ? "does not reply" : "has no leader",
                      node_list_endpoint(ca, (uint32_t)slot));
     if (code == EXIT_OK)
         code = args->keep_count > 0 ? backup_series_add(ca, args, slot, args->words[1])

@@ -234,6 +234,16 @@ static int run(struct archive *archive, const struct args *args)
 
 /* ---- the verb -------------------------------------------------------------------------------- */
 
+/* E_AHEAD is also the reply if the log has another change with the same id. */
+static void explain_refusal(const struct archive *archive)
+{
+    if (archive->writer.has_hash &&
+        strcmp(ca_last_error(archive->ca)->name, err_name(ERR_AHEAD)) == 0)
+        print_stderr("archive: the cluster does not have the last change of %s; if it was "
+                     "restored, start a new archive in another directory",
+                     archive->directory.path);
+}
+
 static bool read_hold(struct archive *archive, const struct args *args)
 {
     archive->hold = args->hold;
@@ -252,6 +262,8 @@ int verb_archive(const struct args *args)
     if (archive_dir_open_locked(&archive.directory, "archive", args->words[0]) &&
         args_open(args, NULL, &archive.ca) == CA_OK)
         code = run(&archive, args);
+    if (code == EXIT_REFUSED)
+        explain_refusal(&archive);
     dump_writer_close(&archive.writer);
     ca_close(archive.ca);
     archive_dir_close(&archive.directory);

@@ -1,4 +1,5 @@
 /* watch.c - the verb watch: prints the current state of a prefix, and then every change. */
+#include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
@@ -60,7 +61,8 @@ static void print_event(struct watch_output *output, const struct ca_watch_event
 static int wait_for_event(const struct ca *ca, const struct args *args, uint64_t *since_ms)
 {
     uint64_t timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : TIMEOUT_DEFAULT_MS;
-    if (args->once && *since_ms != 0 && clock_now_ms() - *since_ms >= timeout_ms) {
+    if (args->once && *since_ms != 0 &&
+        clock_now_ms() - *since_ms >= timeout_ms + history_survey_delay_ms(ca)) {
         print_stderr("watch: no node has sent the state within %" PRIu64
                      " ms; check the endpoints and the nodes, or raise --timeout",
                      timeout_ms);

@@ -1,5 +1,6 @@
 #include "cmd/changeagent/sync/sync_loop.h"
 
+#include "client/private.h"
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/sync/stop_signal.h"
@@ -125,7 +126,8 @@ static void restart(struct sync_loop *loop)
 
 static bool has_timed_out(const struct sync_loop *loop)
 {
-    return loop->give_up_ms != 0 && clock_now_ms() >= loop->give_up_ms;
+    return loop->give_up_ms != 0 &&
+           clock_now_ms() >= loop->give_up_ms + history_survey_delay_ms(loop->options->ca);
 }
 
 static enum err commit(struct sync_loop *loop, const char *cursor)
