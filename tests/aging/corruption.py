@@ -9,12 +9,13 @@ from typing import Callable
 import checks
 from damage import flip
 from events import Backup, restore, take_backup
-from harness import Failed, check, log_of, wait_for
+from harness import Failed, check, log_of, status, wait_for
 from model import Change
 from world import PATIENCE_S, Node
 from year import Year
 
 REPORTS = ("segment_damaged", "log_damaged", "directory_damaged", "state_lost")
+REPAIRS = ("segment_mended", "snapshot_installed", "state_made_anew", "index_repaired", "keys_indexed")
 
 
 def files(node: Node, pattern: str) -> list[str]:
@@ -69,18 +70,23 @@ def corrupt(year: Year, node: Node, choose: Callable[[], str]) -> None:
     flip_used_bit(year, choose(), node.data)
 
 
-def expect_repair(year: Year, node: Node) -> None:
-    """The node must find the corruption without a reader, and have an intact directory afterwards."""
-    world = year.world
+def wait_event(year: Year, node: Node, events: tuple[str, ...]) -> None:
+    """Also returns if the node exits, or if its scrubber completes a pass that leaves nothing to wait for."""
+    def has_happened() -> bool:
+        if year.world.supervisors[node].poll() is not None or year.world.has_logged(node, *events):
+            return True
+        storage = (status(node) or {}).get("processes", {}).get("storage", {})
+        return storage.get("scrub_passes") and not year.world.has_logged(node, "state_doubted", *REPORTS)
+    wait_for("%s to log one of %s" % (node.name, events), 5 * PATIENCE_S, has_happened, every=0.5)
 
-    def is_repaired() -> bool:
-        check(len(world.nodes) > 1 or not world.has_logged(node, "state_lost"), "the only node gave up its state")
-        status = world.ask(node, "status")
-        is_repairing = world.has_logged(node, "segment_damaged") and not world.has_logged(
-            node, "segment_mended", "snapshot_installed")
-        return status.get("ready") and status["processes"].get("storage", {}).get("scrub_passes") and not is_repairing
+
+def expect_repair(year: Year, node: Node) -> None:
+    """The node must have an intact directory afterwards."""
+    world, losses = year.world, ("state_lost",) if len(year.world.nodes) == 1 else ()
     world.start(node)
-    wait_for("%s to repair itself" % node.name, 2 * PATIENCE_S, is_repaired, every=0.2)
+    wait_event(year, node, REPAIRS + losses)
+    check(not world.has_logged(node, *losses), "the only node gave up its state")
+    world.wait_ready(node)
     checks.check_log(year, node)
     world.stop(node)
     world.run("verify", node.data)
@@ -98,8 +104,9 @@ def replace(year: Year, node: Node, backup: Backup | None, is_log_intact: bool) 
     checks.check_dump(year, "the output of salvage", salvaged.stdout,
                       set(range(checks.first_retained(year), head + 1) if is_complete else ()))
     year.world.start(node)
-    wait_for("%s to report the corruption" % node.name, PATIENCE_S, every=0.1,
-             ask=lambda: year.world.supervisors[node].poll() == 113 or year.world.has_logged(node, *REPORTS))
+    wait_event(year, node, REPORTS)
+    check(year.world.supervisors[node].poll() == 113 or year.world.has_logged(node, *REPORTS),
+          "%s does not report the corruption" % node.name)
     if backup:
         restore(year, backup)
     else:
@@ -132,7 +139,7 @@ def corrupt_sealed_segment(year: Year) -> None:
 def corrupt_state(year: Year) -> None:
     node, backup = year.any_node(), backup_if_alone(year) if year.plan.retention_days else None
     corrupt(year, node, lambda: files(node, "state.db")[-1])
-    if backup:
+    if backup and "log entries 1 to" not in year.world.run("verify", node.data, codes=(113,)).stdout:  # trimmed
         replace(year, node, backup, is_log_intact=True)
     else:
         expect_repair(year, node)

@@ -14,10 +14,10 @@ MONTH_THREE, MONTH_TWELVE = slice(9, 13), slice(48, 52)  # weeks
 GROWTH_MAX = 1.2
 
 
-def memory_bytes(node: Node) -> int:
+def memory_bytes(node: Node) -> dict[str, int]:
     """Leaves out the pages of programs and libraries, which would hide growth."""
-    texts = [read_text("/proc/%d/status" % process["pid"]) for process in node.processes().values()]
-    return sum(int(re.search(r"RssAnon:\s*(\d+)", text)[1]) << 10 for text in texts)
+    texts = {name: read_text("/proc/%d/status" % process["pid"]) for name, process in node.processes().items()}
+    return {name: int(re.search(r"RssAnon:\s*(\d+)", text)[1]) << 10 for name, text in texts.items()}
 
 
 def state_bytes(node: Node) -> int:
@@ -39,7 +39,7 @@ def live_one_week(year: Year) -> None:
     names = [year.text(24).decode() for _ in range(2000)]
     changes = old + [Change("job/" + name, year.text(40), ("job/" + name, "user/" + name)) for name in names]
     year.write(*(changes[first:first + 20] for first in range(0, len(changes), 20)))
-    year.write([Change("ttl/1/" + name, b"up", (), 1) for name in names[:100]], [Change("large", year.text(100000))])
+    year.write([Change("ttl/1/" + name, b"up", (), 1) for name in names[:100]], [Change("large", year.text(10**6))])
     for chore in (year.publish, year.roll_back, year.hold_lock, year.move_consumer):
         chore()
     checks.wait_trimmed(year)
@@ -47,15 +47,17 @@ def live_one_week(year: Year) -> None:
 
 
 def play(year: Year) -> None:
-    node, sizes = year.world.nodes[0], {"memory": [], "state.db": []}
+    node, sizes = year.world.nodes[0], {}
     for _ in range(52):
         live_one_week(year)
-        sizes["memory"].append(memory_bytes(node))
-        sizes["state.db"].append(state_bytes(node))
+        memory = memory_bytes(node)
+        for name, size in {"state.db": state_bytes(node), "memory": sum(memory.values()), **memory}.items():
+            sizes.setdefault(name, []).append(size)
     checks.check_everything(year)
     check(not year.world.has_logged(node, "child_died"), "a process was restarted, which hides its growth")
     ratios = {name: max(weeks[MONTH_TWELVE]) / max(weeks[MONTH_THREE]) for name, weeks in sizes.items()}
     for name, weeks in sizes.items():
         year.note("%s has %.2f times the size of month three; KiB every four weeks: %s" % (
             name, ratios[name], " ".join(str(size >> 10) for size in weeks[3::4])))
-    check(max(ratios.values()) <= GROWTH_MAX, "the node has grown to more than %g times its size" % GROWTH_MAX)
+    for name in "state.db", "memory":
+        check(ratios[name] <= GROWTH_MAX, "%s has grown to more than %g times its size" % (name, GROWTH_MAX))
