@@ -6,6 +6,13 @@
 #include "storage/state/deleted_keys.h"
 #include "storage/state/expiries.h"
 
+/* Any entry makes apply forget them, but an idle cluster or one with a low disk appends none. */
+static bool has_forgettable_tags(const struct apply_mark *at, uint64_t now_ts)
+{
+    return at->settings.tags_s > 0 && at->tags.forgotten_id < at->tags.trimmed_id &&
+           now_ts >= at->tags.trimmed_ts + at->settings.tags_s * TABLE_NS_PER_S;
+}
+
 /* Adds forgotten_id to the trim in `body`, or to one that removes nothing. */
 static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, struct bytes *body)
 {
@@ -17,7 +24,7 @@ static enum err plan_forgetting(struct state_writer *writer, uint64_t now_ts, st
     memcpy(cut.hash, at->cut_hash, HASH_SIZE);
     TRY(deleted_keys_find_forgettable(&state_writer_readable(writer)->tables, at, now_ts,
                                       &forgotten_id));
-    if (forgotten_id == 0)
+    if (forgotten_id == 0 && !has_forgettable_tags(at, now_ts))
         return ERR_NONE;
     if (body->size > 0)
         TRY(retention_decode(bytes_span(body), &cut));

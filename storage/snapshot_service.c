@@ -1,7 +1,9 @@
 #include "storage/snapshot_service.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
+#include "storage/file/disk_space.h"
 #include "storage/file/generation.h"
 #include "storage/snapshot/snapshot_stage.h"
 
@@ -117,9 +119,32 @@ static enum err check_suspect(struct snapshot_service *service)
     return snapshot_drop(&service->snapshot);
 }
 
+/* The node has caught up without it, for example from the log of another leader. */
+static bool is_incoming_obsolete(const struct snapshot_service *service, uint64_t now_ms)
+{
+    return service->incoming.active && service->installing == 0 && !service->writer->lost &&
+           service->segments->applied >= service->incoming.manifest.index &&
+           (service->received_ms == 0 || now_ms >= service->received_ms + SNAPSHOT_IN_USE_MS);
+}
+
+static enum err release_space(struct snapshot_service *service, uint64_t now_ms)
+{
+    enum { PAUSE_MS = 1000 };
+    struct snapshot *snapshot = &service->snapshot;
+    if (now_ms < service->release_due_ms)
+        return ERR_NONE;
+    service->release_due_ms = now_ms + PAUSE_MS;
+    snapshot->is_disk_low = snapshot->phase == SNAPSHOT_READY &&
+                            !disk_space_is_free(snapshot->data_dir, snapshot->spare_bytes);
+    if (!is_incoming_obsolete(service, now_ms))
+        return ERR_NONE;
+    return snapshot_receive_drop(&service->incoming);
+}
+
 enum err snapshot_service_work(struct snapshot_service *service, uint64_t now_ms, bool *worked)
 {
     TRY(check_segments(service)); /* before a corrupt segment is deleted from the log */
+    TRY(release_space(service, now_ms));
     *worked = service->suspect.open || snapshot_due(&service->snapshot, now_ms);
     if (service->suspect.open)
         return check_suspect(service);
@@ -219,6 +244,7 @@ static enum err receive_slice(struct snapshot_service *service,
                                          .offset = request->offset,
                                          .data = request->data,
                                          .digest = request->hash};
+    service->received_ms = clock_now_ms();
     TRY(snapshot_receive_write(&service->incoming, &slice));
     return snapshot_receive_is_complete(&service->incoming) ? stage(service) : ERR_NONE;
 }

@@ -16,9 +16,11 @@ struct snapshot_service {
     struct segment_set *segments;
     struct snapshot snapshot;
     struct snapshot_receive incoming;
-    uint64_t installing; /* generation that the journal thread was asked to install; 0: none */
-    uint64_t reindexed;  /* segments->reindexed at the last comparison */
-    uint64_t checked;    /* segments->changed when the snapshot was last compared with it */
+    uint64_t installing;  /* generation that the journal thread was asked to install; 0: none */
+    uint64_t reindexed;   /* segments->reindexed at the last comparison */
+    uint64_t checked;     /* segments->changed when the snapshot was last compared with it */
+    uint64_t received_ms; /* when the last slice arrived */
+    uint64_t release_due_ms;
     struct bytes slice;
     uint64_t last_offset;       /* of the last slice that was sent */
     struct file_digest suspect; /* of a file that a receiver has requested again */

@@ -300,9 +300,12 @@ void snapshot_close(struct snapshot *snapshot)
     *snapshot = (struct snapshot){0};
 }
 
+/* Its hard links keep the space of trimmed segments, which a low disk needs back. */
 static bool is_unused(const struct snapshot *snapshot, uint64_t now_ms)
 {
-    return snapshot->phase == SNAPSHOT_READY && now_ms >= snapshot->used_ms + SNAPSHOT_KEPT_MS;
+    if (snapshot->phase != SNAPSHOT_READY || now_ms < snapshot->used_ms + SNAPSHOT_IN_USE_MS)
+        return false;
+    return now_ms >= snapshot->used_ms + SNAPSHOT_KEPT_MS || snapshot->is_disk_low;
 }
 
 bool snapshot_due(const struct snapshot *snapshot, uint64_t now_ms)
