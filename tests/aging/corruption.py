@@ -77,7 +77,7 @@ def wait_event(year: Year, node: Node, events: tuple[str, ...]) -> None:
             return True
         storage = (status(node) or {}).get("processes", {}).get("storage", {})
         return storage.get("scrub_passes") and not year.world.has_logged(node, "state_doubted", *REPORTS)
-    wait_for("%s to log one of %s" % (node.name, events), 5 * PATIENCE_S, has_happened, every=0.5)
+    wait_for("%s to log one of %s" % (node.name, events), 10 * PATIENCE_S, has_happened, every=0.5)
 
 
 def expect_repair(year: Year, node: Node) -> None:

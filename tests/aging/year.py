@@ -3,6 +3,7 @@ import itertools
 import os
 import random
 import shutil
+import time
 from typing import Any, NamedTuple
 
 from harness import check, wait_for
@@ -48,7 +49,7 @@ class Year:
 
     def note(self, text: str) -> None:
         """Also restarts the random numbers, so that timing in one step does not change the choices in later ones."""
-        self.notes.append("day %d, change %d: %s" % (self.world.day, self.model.head, text))
+        self.notes.append("%s day %d, change %d: %s" % (time.strftime("%T"), self.world.day, self.model.head, text))
         self.random.seed("%d %d %s" % (self.seed, self.world.day, text))
 
     def any_node(self) -> Node:
