@@ -28,6 +28,12 @@ void salvage_ids_close(struct salvage_ids *ids)
         index_summary_close(&ids->indexes[i].summary);
     }
     bytes_free(ids->indexes);
+    while (ids->states != NULL) {
+        struct salvage_state *first = ids->states;
+        ids->states = first->next;
+        state_close(&first->state);
+        bytes_free(first);
+    }
     index_remains_close(&ids->remains);
     index_remains_close(&ids->saved);
     state_close(&ids->state);
@@ -47,13 +53,25 @@ void salvage_ids_add_index(struct salvage_ids *ids, const char *segment_path)
     ids->indexes[ids->count++] = (struct salvage_index){string_copy(segment_path), summary, false};
 }
 
+static void list_state(struct salvage_ids *ids, const char *path, const struct apply_mark *mark)
+{
+    struct salvage_state *added = bytes_zeroed(1, sizeof *added);
+    added->index = state_open_reader(&added->state, path) == ERR_NONE ? mark->index : 0;
+    added->last_id = mark->last_id;
+    added->next = ids->states;
+    ids->states = added;
+}
+
 void salvage_ids_add_state(struct salvage_ids *ids, const char *home)
 {
     struct apply_mark mark;
     struct past_values past = {0};
     char path[4096];
     snprintf(path, sizeof path, "%s/state.db", home);
-    if (state_file_mark(path, &mark) != ERR_NONE || mark.index <= ids->mark.index)
+    if (state_file_mark(path, &mark) != ERR_NONE)
+        return;
+    list_state(ids, path, &mark);
+    if (mark.index <= ids->mark.index)
         return;
     state_close(&ids->state);
     bytes_free(ids->home);
@@ -119,6 +137,33 @@ static bool load_saved(struct salvage_ids *ids, uint64_t log_index)
                                                 &ids->saved.runs) == ERR_NONE;
 }
 
+static enum err stop_at_changes(void *owner, const struct outcome *outcome)
+{
+    if (outcome->change_count == 0)
+        return ERR_NONE;
+    *(struct outcome *)owner = *outcome;
+    return ERR_BUSY;
+}
+
+/* An entry without an outcome had no effect if a later entry got *id, the next id of the dump. */
+static enum salvage_id_result find_in_states(struct salvage_ids *ids, uint64_t log_index,
+                                             uint64_t *id)
+{
+    for (struct salvage_state *at = ids->states; at != NULL; at = at->next) {
+        struct outcome own, next = {.first_id = at->last_id + 1};
+        if (log_index > at->index)
+            continue;
+        if (state_find_outcome(&at->state, log_index, &own) == ERR_NONE) {
+            *id = own.first_id;
+            return own.err == ERR_NONE ? SALVAGE_ID_FOUND : SALVAGE_ID_NO_EFFECT;
+        }
+        enum err err = state_walk_outcomes(&at->state, log_index + 1, stop_at_changes, &next);
+        if ((err == ERR_NONE || err == ERR_BUSY) && next.first_id == *id)
+            return SALVAGE_ID_NO_EFFECT;
+    }
+    return SALVAGE_ID_UNKNOWN;
+}
+
 /* For an entry that has neither an intact index nor an outcome. *id is the next id of the dump. */
 static enum salvage_id_result find_old(struct salvage_ids *ids, uint64_t log_index, uint64_t *id)
 {
@@ -133,18 +178,14 @@ static enum salvage_id_result find_old(struct salvage_ids *ids, uint64_t log_ind
 
 enum salvage_id_result salvage_ids_find(struct salvage_ids *ids, uint64_t log_index, uint64_t *id)
 {
-    struct outcome outcome;
     for (uint32_t slot = 0; slot < ids->count; slot++) {
         const struct index_summary *summary = &ids->indexes[slot].summary;
         if (summary->first_index <= log_index && log_index <= summary->last_index &&
             load(ids, slot))
             return find_run(&ids->index, log_index, id);
     }
-    if (ids->home == NULL || log_index > ids->mark.index ||
-        state_find_outcome(&ids->state, log_index, &outcome) != ERR_NONE)
-        return find_old(ids, log_index, id);
-    *id = outcome.first_id;
-    return outcome.err == ERR_NONE ? SALVAGE_ID_FOUND : SALVAGE_ID_NO_EFFECT;
+    enum salvage_id_result result = find_in_states(ids, log_index, id);
+    return result != SALVAGE_ID_UNKNOWN ? result : find_old(ids, log_index, id);
 }
 
 bool salvage_ids_lacks_outcome(struct salvage_ids *ids, const struct entry *entry)

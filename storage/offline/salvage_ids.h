@@ -29,6 +29,11 @@ struct salvage_ids {
     struct index_remains remains; /* of all corrupt .index files */
     struct index_remains saved;   /* the saved runs of the log entries saved_first..saved_last */
     uint64_t saved_first, saved_last;
+    struct salvage_state { /* every state.db: that of a snapshot has outcomes that `state` lacks */
+        struct state state;
+        uint64_t index, last_id; /* of its mark */
+        struct salvage_state *next;
+    } * states;
 };
 
 enum salvage_id_result {
@@ -42,7 +47,7 @@ void salvage_ids_close(struct salvage_ids *ids);
 /* Adds the .index beside a segment, as far as it can be read. */
 void salvage_ids_add_index(struct salvage_ids *ids, const char *segment_path);
 
-/* Uses the state.db of a directory, if it can be read and is newer than the one in use. */
+/* Adds the state.db of a directory, if it can be read. The newest one becomes `state`. */
 void salvage_ids_add_state(struct salvage_ids *ids, const char *home);
 
 /* On entry, *id is the id after the last change that was found. */

@@ -89,6 +89,31 @@ def test_salvage_of_a_trimmed_log_knows_every_feature(sandbox: Sandbox) -> None:
     check(live == {"kept", "app/main", "app/file1"}, f"salvage has these keys: {live}")
 
 
+def test_salvage_takes_ids_from_a_snapshot_that_is_older_than_the_log(sandbox: Sandbox) -> None:
+    node, since = trimmed_node(sandbox)
+    use_features(sandbox, node)
+    check(run_tool(node, "put", "rejected", "--key", "kept", "--if-absent")[0] == 10, "the condition held")
+    run(node, "node", "backup", os.path.join(sandbox.dir, "backup"))
+    wait_for("the flush", 30, lambda: has_written(node))
+    oldest, newest = "SELECT min(first) FROM outcomes", query_state(node, "SELECT max(first) FROM outcomes")
+    first = segments(node)[0]
+    fill_segment(node)
+    run(node, "put", "x")
+    dumped = run(node, "dump", "--since", str(since))
+    trim(node)
+    wait_for("the deletion of a segment", 60, lambda: segments(node)[0] != first)
+    fill_segment(node)  # the next seal removes the saved runs of the deleted segment
+    wait_for("a sealed file", 60, lambda: any(os.path.basename(first) not in path for path in sealed_files(node)))
+    set_clock(node, 9 * DAY)
+    wait_for("expired outcomes", 60, lambda: run_tool(node, "put", "x")[0] == 0 and query_state(node, oldest) > newest)
+    dumped += run(node, "dump", "--since", str(since + dumped.count("\n")))
+    node.stop()
+    done = subprocess.run([os.path.join(tool.BIN, "changeagent"), "salvage", node.data],
+                          capture_output=True, text=True, check=False)
+    found, wanted = ([dict(json.loads(line), hash="") for line in text.splitlines()] for text in (done.stdout, dumped))
+    check([row for row in found if not 0 < row.get("id", 0) <= since] == wanted, "salvage differs: " + done.stderr)
+
+
 def test_an_old_index_is_rebuilt(sandbox: Sandbox) -> None:
     node, since = trimmed_node(sandbox)
     use_features(sandbox, node)
