@@ -124,14 +124,18 @@ def check_everything(year: Year) -> None:
     check_sync(year)
 
 
-def check_dump(year: Year, what: str, text: str, needed: set[int]) -> None:
+def check_dump(year: Year, what: str, text: str, needed: set[int], has_ids: bool = True) -> None:
     """Each line must be a change of the model, and the ids in `needed` must be among them. After a gap,
-    hashes may be unknown."""
+    hashes may be unknown, and so may ids if the outcomes in state.db are corrupt."""
     def fields(row: Row) -> tuple:
         return change_of(row), row["ts"], row.get("headers") or {}
     last, missing = 0, set(needed)
     for row in map(json.loads, text.splitlines()):
         row["data"] = row.get("data", "").encode()
+        if "id" not in row:
+            check(not has_ids, "%s has a change without an id: %.300r" % (what, row))
+            missing -= {own["id"] for own in year.model.rows if own["ts"] == row["ts"] and fields(own) == fields(row)}
+            continue
         if row["id"] > year.model.head and year.model.is_expiry(row):
             continue
         if not last < row["id"] <= year.model.head or fields(row) != fields(year.model.rows[row["id"] - 1]):

@@ -97,12 +97,12 @@ def backup_if_alone(year: Year) -> Backup | None:
     return take_backup(year) if len(year.world.nodes) == 1 else None
 
 
-def replace(year: Year, node: Node, backup: Backup | None, is_log_intact: bool) -> None:
+def replace(year: Year, node: Node, backup: Backup | None, is_log_intact: bool, is_state_intact: bool = True) -> None:
     """Salvages the directory and lets the node find the corruption. Then starts it empty, or from the backup."""
     head, salvaged = year.model.head, year.world.run("salvage", node.data, codes=(0, 113))
     is_complete = is_log_intact or salvaged.returncode == 0
     checks.check_dump(year, "the output of salvage", salvaged.stdout,
-                      set(range(checks.first_retained(year), head + 1) if is_complete else ()))
+                      set(range(checks.first_retained(year), head + 1) if is_complete else ()), has_ids=is_state_intact)
     year.world.start(node)
     wait_event(year, node, REPORTS)
     check(year.world.supervisors[node].poll() == 113 or year.world.has_logged(node, *REPORTS),
@@ -140,7 +140,7 @@ def corrupt_state(year: Year) -> None:
     node, backup = year.any_node(), backup_if_alone(year) if year.plan.retention_days else None
     corrupt(year, node, lambda: files(node, "state.db")[-1])
     if backup and "log entries 1 to" not in year.world.run("verify", node.data, codes=(113,)).stdout:  # trimmed
-        replace(year, node, backup, is_log_intact=True)
+        replace(year, node, backup, is_log_intact=True, is_state_intact=False)
     else:
         expect_repair(year, node)
 
