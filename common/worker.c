@@ -59,7 +59,7 @@ static void wake(struct queue *queue)
     queue->woken = true;
 }
 
-static void show_alive(void)
+void worker_show_alive(void)
 {
     if (on_yield.call != NULL)
         on_yield.call(on_yield.owner);
@@ -72,7 +72,7 @@ static void wait_for_room(struct queue *queue)
     struct timespec end = {(time_t)(end_us / 1000000), (long)(end_us % 1000000 * 1000)};
     (void)pthread_cond_clockwait(&queue->not_full, &queue->lock, CLOCK_MONOTONIC, &end);
     pthread_mutex_unlock(&queue->lock);
-    show_alive();
+    worker_show_alive();
     pthread_mutex_lock(&queue->lock);
 }
 
@@ -241,7 +241,7 @@ void worker_on_yield(void (*call)(void *owner), void *owner)
 
 void worker_yield(void)
 {
-    show_alive();
+    worker_show_alive();
     if (!is_urgent)
         sched_yield();
 }

@@ -75,6 +75,9 @@ void worker_yield(void);
 /* Each worker_yield of this thread makes this call first, so long work can show that it goes on.
  * So does a wait for room in a queue, now and then. */
 void worker_on_yield(void (*call)(void *owner), void *owner);
+/* Makes only that call, for work that clients wait for. On a busy machine, a yield takes
+ * milliseconds. */
+void worker_show_alive(void);
 
 /* True: worker_yield does nothing in this thread, because its backlog must not grow. */
 void worker_set_urgent(bool urgent);

@@ -90,7 +90,7 @@ static enum err walk_keys(struct state_keys *keys, struct span from, key_visitor
         if (key.size == 0 || !visit(visitor, key, (struct key_version){row.id, row.removed}))
             return ERR_NONE;
         if (count % YIELD_ROWS == 0)
-            worker_yield();
+            worker_show_alive();
     }
 }
 

@@ -46,7 +46,7 @@ static enum err find_tag(void *owner, struct span tag, uint64_t *id)
     struct state_source *source = owner;
     TRY(begin(source));
     if (++source->key_reads % YIELD_ROWS == 0)
-        worker_yield();
+        worker_show_alive();
     return state_load_tag(&source->state, tag, id);
 }
 

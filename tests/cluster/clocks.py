@@ -95,9 +95,9 @@ def test_log_time_goes_on_after_all_clocks_were_ahead(sandbox):
     for node in nodes:
         node.start()
     api = wait_leader(nodes).places()["api"]
-    for words in (("cluster", "config", "set", "retention.min_age_s=1"),
-                  ("holder", "set", "reader", "--from", str(done["id"]), "--for", "3s"),
-                  ("holder", "set", "other", "--from", str(done["id"] + 1), "--for", "1s")):
+    for words in (("holder", "set", "reader", "--from", str(done["id"]), "--for", "3s"),
+                  ("holder", "set", "other", "--from", str(done["id"] + 1), "--for", "1s"),
+                  ("cluster", "config", "set", "retention.min_age_s=1")):
         check(run_tool(nodes[0], *words)[0] == 0, " ".join(words))
     wait_first_id(nodes, lambda first: first == done["id"], "a cut up to the hold")
     wait_for("the end of the short hold", 5,

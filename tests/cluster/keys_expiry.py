@@ -94,7 +94,7 @@ def test_a_condition_on_a_prefix_sees_stored_and_recent_keys(sandbox):
     deleted = model.put(node, [("many/00001", None)])
     check(put_if("many/", last) == ("E_PRECONDITION", deleted) and put_if("none", 0)[0] is None, "a deletion")
     last = model.put(node, [("many/more", b"")])
-    check(put_if("many/", last)[0] == "E_LIMIT", "there is no limit")
+    check(put_if("many/", last) == (None, None), "a recent key")
 
 
 def test_the_second_million_expired_keys_need_no_more_space(sandbox):
