@@ -69,7 +69,7 @@ TEST(bounds_belong_to_it)
         const char *name, *sentence;
         uint64_t value;
         struct settings fresh = settings_default;
-        fresh.feature_level = row + 1 == SETTINGS_COUNT ? SETTINGS_LEVEL_KEYS : 1;
+        fresh.feature_level = row >= 9 ? SETTINGS_FEATURE_LEVEL : 1;
         CHECK(settings_row(&settings_default, row, &name, &value, &sentence));
         CHECK(merge_one(&fresh, name, value) == ERR_NONE);
     }
@@ -126,7 +126,7 @@ TEST(the_feature_level_is_found_and_bounded)
     CHECK(merge_one(&settings, "cluster.feature_level", SETTINGS_FEATURE_LEVEL) == ERR_NONE);
 }
 
-TEST(older_servers_never_meet_a_setting_of_feature_level_4)
+TEST(older_servers_never_meet_a_setting_of_a_later_level)
 {
     uint8_t saved[SETTINGS_COUNT * 8];
     struct settings settings = settings_default;
@@ -134,6 +134,10 @@ TEST(older_servers_never_meet_a_setting_of_feature_level_4)
     CHECK(settings_save(&settings, saved) == (size_t)9 * 8);
     settings.feature_level = SETTINGS_LEVEL_KEYS;
     CHECK(merge_one(&settings, "retention.deleted_s", 5) == ERR_NONE);
+    CHECK(merge_one(&settings, "retention.tags_s", 5) == ERR_BAD_REQUEST);
+    CHECK(settings_save(&settings, saved) == (size_t)10 * 8);
+    settings.feature_level = SETTINGS_LEVEL_TAG_RETENTION;
+    CHECK(merge_one(&settings, "retention.tags_s", 5) == ERR_NONE);
     CHECK(settings_save(&settings, saved) == sizeof saved);
 }
 
@@ -141,4 +145,4 @@ TEST_MAIN(T(what_is_named_changes_and_nothing_else), T(a_wrong_one_spoils_all_an
           T(bounds_belong_to_it), T(garbage_is_refused),
           T(numbers_come_back_and_a_shorter_list_keeps_presets),
           T(the_feature_level_is_found_and_bounded),
-          T(older_servers_never_meet_a_setting_of_feature_level_4))
+          T(older_servers_never_meet_a_setting_of_a_later_level))

@@ -321,12 +321,16 @@ TEST(the_mark_comes_back_from_its_bytes)
             client_key(i, key);
             CHECK(client(&bench, 100 + i, name, key) == ERR_NONE);
         }
+        if (round == 5) {
+            bench.apply.at.settings.feature_level = SETTINGS_LEVEL_TAG_RETENTION;
+            bench.apply.at.tags = (struct tag_retention){1, 2, 3};
+        }
         size_t size = state_mark_encode(&bench.apply.at, content);
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_NONE);
         CHECK(memcmp(&back, &bench.apply.at, sizeof back) == 0);
-        content[64 + HASH_SIZE] |= 64; /* what a later version may put there */
+        content[64 + HASH_SIZE] |= 128; /* what a later version may put there */
         CHECK(state_mark_decode(SPAN(content, size), &back) == ERR_VERSION);
-        content[64 + HASH_SIZE] &= (uint8_t)~64;
+        content[64 + HASH_SIZE] &= (uint8_t)~128;
         uint8_t saved[SETTINGS_COUNT * 8]; /* an older version may have had no settings */
         size_t fewest = size - settings_save(&bench.apply.at.settings, saved);
         CHECK(state_mark_decode(SPAN(content, fewest - 1), &back) == ERR_CORRUPT);
