@@ -2,6 +2,7 @@
 
 #include "common/log.h"
 #include "storage/file/disk_space.h"
+#include "storage/maintenance/segment_repair.h"
 
 /* Is this segment below the cut, if `state`, at `durable_index`, is durable? */
 static bool is_cut(struct segment_set *segments, uint32_t slot, const struct apply_mark *state,
@@ -68,6 +69,7 @@ static enum err remove_oldest(struct segment_purge *purge, struct segment_set *s
     struct segment_handle *oldest = segments->handles[0];
     log_info("segment_cut", kv_text("path", oldest->path), kv_u64("last", oldest->last));
     segment_set_close_reader(oldest);
+    TRY(segment_repair_remove_old_file(oldest->path));
     TRY(slow_delete_begin(&purge->deletion, oldest->path));
     TRY(index_file_remove(oldest->path)); /* it syncs the directory */
     segment_set_remove_oldest(segments);

@@ -240,8 +240,7 @@ static enum err keep_old_file(const char *path)
 {
     char kept[PATH_BYTES_MAX];
     snprintf(kept, sizeof kept, "%s.damaged", path);
-    if (unlink(kept) != 0 && errno != ENOENT)
-        return ERR_IO;
+    TRY(segment_repair_remove_old_file(path));
     return link(path, kept) == 0 || errno == ENOENT ? ERR_NONE : ERR_IO;
 }
 
@@ -319,4 +318,11 @@ enum err segment_repair_step(struct segment_repair *repair, struct segment_set *
     enum err err = repair->next <= repair->last ? copy_own(repair, segments)
                                                 : finish(repair, segments, handle, now_ms);
     return check_full(repair, now_ms, err);
+}
+
+enum err segment_repair_remove_old_file(const char *path)
+{
+    char kept[PATH_BYTES_MAX];
+    snprintf(kept, sizeof kept, "%s.damaged", path);
+    return unlink(kept) == 0 || errno == ENOENT ? ERR_NONE : ERR_IO;
 }

@@ -51,4 +51,9 @@ bool segment_repair_missing(const struct segment_repair *repair, uint64_t *from,
 MUST_USE enum err segment_repair_add(struct segment_repair *repair, struct span records,
                                      uint64_t now_ms);
 
+/* Removes the corrupt file that a repair of this segment has kept, if any. It must not outlive the
+ * segment and its index, or salvage could not tell which of its entries took effect. Returns
+ * ERR_IO. */
+MUST_USE enum err segment_repair_remove_old_file(const char *path);
+
 #endif

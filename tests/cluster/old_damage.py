@@ -10,6 +10,7 @@ from typing import Any
 from clocks import DAY, set_clock, start_with_clock
 from damage import flip, sealed_files
 from faults import has_written
+from growth_kit import count_rows
 from harness import Sandbox, ask, check, log_of, run_tool, tool, wait_for, wait_leader
 from keys_kit import Model, expect, set_settings, trim, try_put, wait_level
 from retention import segments
@@ -81,7 +82,7 @@ def test_salvage_of_a_trimmed_log_knows_every_feature(sandbox: Sandbox) -> None:
     node, since = trimmed_node(sandbox)
     set_settings(node, deleted_s=1, min_records=1000)
     use_features(sandbox, node)
-    wait_for("forgotten deletions", 60, lambda: query_state(node, "SELECT count(*) FROM keys") < 100)
+    wait_for("forgotten deletions", 60, lambda: count_rows(node, "keys", "tombstones") < 100)
     dumped = run(node, "dump", "--since", str(since))
     node.stop()
     rows = check_salvage(node, since, dumped)
@@ -112,6 +113,18 @@ def test_salvage_takes_ids_from_a_snapshot_that_is_older_than_the_log(sandbox: S
                           capture_output=True, text=True, check=False)
     found, wanted = ([dict(json.loads(line), hash="") for line in text.splitlines()] for text in (done.stdout, dumped))
     check([row for row in found if not 0 < row.get("id", 0) <= since] == wanted, "salvage differs: " + done.stderr)
+
+
+def test_the_file_that_a_repair_has_kept_is_trimmed_with_its_segment(sandbox: Sandbox) -> None:
+    node, model = wait_level(wait_leader(sandbox.cluster(1).nodes)), Model()
+    model.put(node, [("kept", b"1")])
+    fill_segment(node)
+    sealed = wait_for("a sealed file", 60, lambda: sealed_files(node))[0]
+    pathlib.Path(sealed + ".damaged").touch()
+    model.put(node, [("kept", b"2")])
+    trim(node)
+    wait_for("the deletion of the segment", 60, lambda: not os.path.exists(sealed))
+    check(not os.path.exists(sealed + ".damaged"), "the corrupt file remains")
 
 
 def test_an_old_index_is_rebuilt(sandbox: Sandbox) -> None:
