@@ -8,6 +8,10 @@
 
 enum { SWEEP_MS = 1000, WARN_MS = 60000, DETAIL_MAX = 384, FAILED_WRITE_UNIT = 1024 };
 
+/* A key whose writes fail while it has more than this many pending is slowed down like one that is
+ * over a limit. A client that merely loses a race has fewer. */
+enum { FAILING_BACKLOG = 16 };
+
 /* ---- errors ---------------------------------------------------------------------------------- */
 
 /* An error needs no filter, and reply_send itself asks this file about a reply. A wait of 0 leaves
@@ -289,6 +293,8 @@ void limits_count_failure(struct api *api, const struct pending_write *write)
         return;
     uint32_t units = (uint32_t)((write->record.size + FAILED_WRITE_UNIT - 1) / FAILED_WRITE_UNIT);
     usage_spend(write->usage, LIMIT_FAILED_WRITES_S, units, api->base.loop.now_ms);
+    if (write->usage->held[LIMIT_PENDING_WRITES] > FAILING_BACKLOG)
+        write->usage->connections.turns.rejected_slices = CONN_GROUP_REJECTED_SLICES;
 }
 
 void limits_count_rejection(struct api *api, const struct pending_write *put,
