@@ -52,7 +52,8 @@ int verb_dump(const struct args *args)
     int code = EXIT_OK;
     if (args->file != NULL && args->has_since)
         return args_usage(
-            args, "an existing file is continued after its last change, so --since cannot be used");
+            args,
+            "--file continues after the last change in the file; with --since, redirect stdout");
     if (!find_format(args, &writer.format))
         return refuse("unknown format; --format is ndjson or binary", args->format);
     if (args->file != NULL)
