@@ -62,12 +62,13 @@ def flip_used_bit(year: Year, file: str, directory: str) -> None:
     raise Failed("verify accepts any wrong bit in " + file)
 
 
-def corrupt(year: Year, node: Node, choose: Callable[[], str]) -> None:
-    """Leaves the node stopped."""
+def corrupt(year: Year, node: Node, choose: Callable[[], str]) -> str:
+    """Leaves the node stopped. Returns what `verify` printed for the intact directory."""
     year.world.ask(node, "head", consistency="linearizable")
     year.world.stop(node)
-    year.world.run("verify", node.data)
+    intact = year.world.run("verify", node.data).stdout
     flip_used_bit(year, choose(), node.data)
+    return intact
 
 
 def wait_event(year: Year, node: Node, events: tuple[str, ...]) -> None:
@@ -138,8 +139,8 @@ def corrupt_sealed_segment(year: Year) -> None:
 
 def corrupt_state(year: Year) -> None:
     node, backup = year.any_node(), backup_if_alone(year) if year.plan.retention_days else None
-    corrupt(year, node, lambda: files(node, "state.db")[-1])
-    if backup and "log entries 1 to" not in year.world.run("verify", node.data, codes=(113,)).stdout:  # trimmed
+    intact = corrupt(year, node, lambda: files(node, "state.db")[-1])
+    if backup and "log entries 1 to" not in intact:  # trimmed
         replace(year, node, backup, is_log_intact=True, is_state_intact=False)
     else:
         expect_repair(year, node)
