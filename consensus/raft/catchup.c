@@ -67,6 +67,7 @@ static void restart(struct raft *raft, struct catchup *catchup)
 {
     *catchup = (struct catchup){.running = true,
                                 .warned = catchup->warned,
+                                .is_optional = catchup->is_optional,
                                 .state_only = catchup->state_only,
                                 .least_index = catchup->least_index};
     resume(raft, catchup);
@@ -78,7 +79,7 @@ void catchup_begin(struct raft *raft, uint32_t slot, const char *why)
     if (peer->catchup.running)
         return;
     peers_forget_fetch(peer);
-    peer->catchup = (struct catchup){0};
+    peer->catchup = (struct catchup){.is_optional = catchup_is_cheaper(raft, peer)};
     restart(raft, &peer->catchup);
     raft->counters.catchups++;
     core_warn(raft, "the peer at %s gets a snapshot: %s", peer->endpoint, why);
@@ -221,6 +222,11 @@ static void on_failure(struct raft *raft, struct peer *peer, struct span error)
     enum err err = err_by_name((const char *)error.data, error.size);
     if (err == ERR_NOT_FOUND) { /* this snapshot is gone: start another one */
         restart(raft, catchup);
+        return;
+    }
+    if (err == ERR_NOSPACE && catchup->is_optional && !catchup->state_only) {
+        *catchup = (struct catchup){0}; /* entries need no second copy of the data */
+        peer->snapshot_too_old = raft->dirty = true;
         return;
     }
     catchup->offset_known = false;

@@ -23,6 +23,7 @@ struct catchup {
     uint8_t id[HASH_SIZE];
     uint64_t head, size;  /* bytes of the manifest, and in total; 0: not known yet */
     uint64_t index;       /* of the last entry in it */
+    bool is_optional;     /* it was chosen only because it is faster than entries */
     bool state_only;      /* the peer still has its log: entries go on meanwhile */
     uint64_t least_index; /* `index` must not be lower */
     uint64_t received;    /* the peer has all bytes before this offset */
@@ -96,7 +97,7 @@ struct peer {
     /* The first and the last of the consecutive reads for it that met corruption; 0: none. */
     uint64_t corrupt_since_ms, corrupt_ms;
     struct catchup catchup;
-    bool snapshot_too_old; /* the last one offered contained nothing new: entries are sent */
+    bool snapshot_too_old; /* the last one had nothing new, or no room: entries are sent */
     struct bytes scratch;
 };
 

@@ -394,6 +394,21 @@ TEST(a_snapshot_that_brought_nothing_is_not_tried_again)
     kit_close(&kit);
 }
 
+TEST(entries_are_sent_if_an_optional_snapshot_has_no_room)
+{
+    struct kit kit;
+    struct peer *peer = lead_with_long_log(&kit);
+    kit.raft->applied = kit.raft->commit = kit.raft->log.last;
+    catchup_begin(kit.raft, SLOT_3, "it lacks most of the log");
+    struct message part = {.type = MESSAGE_SNAPSHOT_PART};
+    part.snapshot_part.ticket = peer->catchup.attempt << 8 | SLOT_3;
+    part.snapshot_part.error = SPAN_TEXT("E_NOSPACE");
+    catchup_on_part(kit.raft, &(struct raft_input){.message = &part});
+    CHECK(!peer->catchup.running && !catchup_is_cheaper(kit.raft, peer));
+    kit.raft->log.held = 3;
+    kit_close(&kit);
+}
+
 TEST(who_leads_no_more_sends_nothing_more)
 {
     struct kit kit;
@@ -580,7 +595,8 @@ TEST(who_gets_one_gets_no_second)
     kit_close(&kit);
 }
 
-TEST_MAIN(T(entries_are_sent_if_the_log_would_outgrow_a_snapshot),
+TEST_MAIN(T(entries_are_sent_if_an_optional_snapshot_has_no_room),
+          T(entries_are_sent_if_the_log_would_outgrow_a_snapshot),
           T(who_needs_what_was_cut_gets_a_snapshot_in_a_bounded_window),
           T(a_receiver_that_has_some_of_it_gets_the_rest),
           T(with_all_of_it_there_entries_go_on_behind_it),
