@@ -39,7 +39,7 @@ def live_one_week(year: Year) -> None:
     names = [year.text(24).decode() for _ in range(2000)]
     changes = old + [Change("job/" + name, year.text(40), ("job/" + name, "user/" + name)) for name in names]
     year.write(*(changes[first:first + 20] for first in range(0, len(changes), 20)))
-    year.write([Change("ttl/1/" + name, b"up", (), 1) for name in names[:100]], [Change("large", year.text(10**6))])
+    year.write([Change("ttl/1/" + name, b"up", (), 1) for name in names[:100]], [Change("", year.text(10**6))])
     for chore in (year.publish, year.roll_back, year.hold_lock, year.move_consumer):
         chore()
     checks.wait_trimmed(year)
