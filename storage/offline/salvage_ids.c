@@ -137,9 +137,10 @@ static bool load_saved(struct salvage_ids *ids, uint64_t log_index)
                                                 &ids->saved.runs) == ERR_NONE;
 }
 
+/* The outcome of a failed condition uses first_id and change_count for other numbers. */
 static enum err stop_at_changes(void *owner, const struct outcome *outcome)
 {
-    if (outcome->change_count == 0)
+    if (outcome->err != ERR_NONE || outcome->change_count == 0)
         return ERR_NONE;
     *(struct outcome *)owner = *outcome;
     return ERR_BUSY;
