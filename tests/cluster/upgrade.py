@@ -145,7 +145,8 @@ def test_the_feature_level_rises_under_load_when_level_5_is_gone(sandbox):
 def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
     """Each has a sealed segment, a trimmed beginning, tags, deleted keys and values that are only in the log."""
     for sender, receiver in itertools.permutations((older_programs(LEVEL5), tool.BIN)):
-        cluster, model = sandbox.cluster(extra={"consensus": {"catchup_entries": 16}}, start=False), keys_kit.Model()
+        options = {"catchup_entries": 16, "catchup_rate": 0}  # with a rate, a log that grows fast is sent as entries
+        cluster, model = sandbox.cluster(extra={"consensus": options}, start=False), keys_kit.Model()
         *others, late = cluster.nodes
         start_with(sender, others)
         start_with(receiver, [late])
