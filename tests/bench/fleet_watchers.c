@@ -1,49 +1,85 @@
-/* fleet_watchers.c - many named watchers in one process, each with its own handle and connection.
+/* fleet_watchers.c - many named watchers in one process, each with its own handle and connections.
  *
- *     fleet_watchers NAME COUNT PREFIX ENDPOINT...
+ *     fleet_watchers plain NAME COUNT PREFIX ENDPOINT...
+ *     fleet_watchers signed FIRST COUNT FILES CREDENTIALS ENDPOINT...
  *
- * The watchers are called NAME.0, NAME.1 and so on, and are spread over the endpoints. They
- * acknowledge every state immediately, and run until the process is killed. */
+ * Plain watchers are called NAME.0, NAME.1 and so on, and each knows one of the endpoints. Signed
+ * watchers are numbered from FIRST, and know all endpoints. Number 7 is called w7, uses the file
+ * CREDENTIALS/w7.cred, and compares what it gets with the directory FILES; see fleet_content.h.
+ * All acknowledge every state immediately, and run until the process is killed. */
 #include "client/changeagent.h"
-#include "common/bytes.h"
 #include "common/clock.h"
+#include "tests/bench/fleet_content.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
 
-enum { EVENTS_MAX = 256, WAIT_MAX_MS = 1000 };
+enum { EVENTS_MAX = 256, WAIT_MAX_MS = 1000, NAME_SIZE = 128 };
 
 struct watcher {
+    char name[NAME_SIZE];
     struct ca *ca;
     struct ca_watch *watch;
     uint64_t due_ms;
+    struct content *content; /* NULL: nothing is compared */
+    struct content_copy copy;
 };
 
-static void require(bool holds, const char *what)
+static void log_line(void *owner, const char *line)
 {
-    if (holds)
-        return;
-    fprintf(stderr, "fleet_watchers: %s\n", what);
-    exit(1);
+    const struct watcher *watcher = owner;
+    fprintf(stderr, "%.3f %s: %s\n", (double)clock_now_ms() / 1000, watcher->name, line);
 }
 
-static void watcher_open(struct watcher *watcher, const char *endpoint,
-                         const struct ca_watch_options *options, int epoll)
+static void watch_prefix(struct watcher *watcher, const char *prefix)
 {
-    struct epoll_event event = {.events = EPOLLIN, .data.ptr = watcher};
+    const struct ca_watch_options options = {.prefix = prefix, .consumer = watcher->name};
+    require(ca_watch_open(watcher->ca, &options, &watcher->watch) == CA_OK, "cannot open a watch");
+}
+
+static void open_plain(struct watcher *watcher, size_t slot, int argc, char **argv)
+{
+    const char *endpoint = argv[5 + slot % ((size_t)argc - 5)];
+    snprintf(watcher->name, sizeof watcher->name, "%s.%zu", argv[2], slot);
     require(ca_open(&endpoint, 1, NULL, &watcher->ca) == CA_OK, "cannot open a handle");
-    require(ca_watch_open(watcher->ca, options, &watcher->watch) == CA_OK, "cannot open a watch");
-    require(epoll_ctl(epoll, EPOLL_CTL_ADD, ca_fd(watcher->ca), &event) == 0, "epoll_ctl failed");
+    watch_prefix(watcher, argv[4]);
+}
+
+static void open_signed(struct watcher *watcher, size_t slot, int argc, char **argv)
+{
+    const struct ca_options options = {.log = log_line, .log_owner = watcher};
+    char path[4096];
+    snprintf(watcher->name, sizeof watcher->name, "w%zu", strtoul(argv[2], NULL, 10) + slot);
+    snprintf(path, sizeof path, "%s/%s.cred", argv[5], watcher->name);
+    require(ca_open_credentials((const char *const *)argv + 6, (size_t)argc - 6, path, &options,
+                                &watcher->ca) == CA_OK,
+            "cannot open a handle");
+    watch_prefix(watcher, CONTENT_PREFIX);
+}
+
+static void compare(struct watcher *watcher, const struct ca_watch_event *event)
+{
+    const struct ca_row *row = event->row;
+    if (event->kind == CA_WATCH_RESET)
+        memset(watcher->copy.versions, 0, sizeof watcher->copy.versions);
+    else if (event->kind == CA_WATCH_CHANGE)
+        content_put(watcher->content, &watcher->copy, SPAN(row->key.data, row->key.size),
+                    SPAN(row->data.data, row->data.size));
+    else if (!event->stale || watcher->copy.versions[0] > 0) /* it may precede the first publish */
+        content_synced(watcher->content, &watcher->copy);
 }
 
 static void watcher_run(struct watcher *watcher)
 {
     const struct ca_watch_event *event;
     enum ca_code code;
-    while ((code = ca_watch_next(watcher->watch, 0, &event)) == CA_OK)
+    while ((code = ca_watch_next(watcher->watch, 0, &event)) == CA_OK) {
+        if (watcher->content != NULL)
+            compare(watcher, event);
         if (event->kind == CA_WATCH_SYNCED)
             ca_watch_ack(watcher->watch);
+    }
     require(code == CA_AGAIN, ca_last_error(watcher->ca)->detail);
     watcher->due_ms = clock_now_ms() + ca_wait_ms(watcher->ca);
 }
@@ -63,15 +99,21 @@ static int run_timers(struct watcher *watchers, size_t count)
 
 int main(int argc, char **argv)
 {
-    require(argc >= 5, "usage: fleet_watchers NAME COUNT PREFIX ENDPOINT...");
-    size_t count = strtoul(argv[2], NULL, 10), endpoint_count = (size_t)argc - 4;
+    static struct content content;
+    bool is_signed = argc >= 7 && strcmp(argv[1], "signed") == 0;
+    require(is_signed || (argc >= 6 && strcmp(argv[1], "plain") == 0),
+            "wrong arguments; see tests/bench/fleet_watchers.c");
+    size_t count = strtoul(argv[3], NULL, 10);
     struct watcher *watchers = bytes_zeroed(count, sizeof *watchers);
     int epoll = epoll_create1(0);
+    if (is_signed)
+        content_open(&content, argv[4], count);
     for (size_t i = 0; i < count; i++) {
-        char name[128];
-        snprintf(name, sizeof name, "%s.%zu", argv[1], i);
-        watcher_open(&watchers[i], argv[4 + i % endpoint_count],
-                     &(struct ca_watch_options){.prefix = argv[3], .consumer = name}, epoll);
+        struct epoll_event event = {.events = EPOLLIN, .data.ptr = &watchers[i]};
+        watchers[i].content = is_signed ? &content : NULL;
+        (is_signed ? open_signed : open_plain)(&watchers[i], i, argc, argv);
+        require(epoll_ctl(epoll, EPOLL_CTL_ADD, ca_fd(watchers[i].ca), &event) == 0,
+                "epoll_ctl failed");
     }
     for (;;) {
         struct epoll_event events[EVENTS_MAX];

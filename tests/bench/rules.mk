@@ -61,13 +61,14 @@ bench-conditions: all $(OUT)/tests/bench/conditions_bench
 bench-consumers: all
 	@/usr/bin/python3 tests/bench/consumers.py
 
-# make bench-fleet        2000 named watchers, mirrors and sync; FLEET="--scale 0.01 rollout reads" for less
-$(OUT)/tests/bench/fleet_watchers: $(OUT)/tests/bench/fleet_watchers.o $(OUT)/libinternal.a
+# make bench-fleet        1 MB to 2000 watchers beside nginx and etcd; FLEET="--scale 0.1 delivery" for less, or --help
+FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer)
+$(FLEET_TOOLS): %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
 
 .PHONY: bench-fleet
-bench-fleet: all $(OUT)/tests/bench/fleet_watchers node-library
-	@/usr/bin/python3 tests/bench/fleet.py --watchers $(OUT)/tests/bench/fleet_watchers $(FLEET)
+bench-fleet: all $(FLEET_TOOLS)
+	@/usr/bin/python3 -B tests/bench/fleet.py --tools $(OUT)/tests/bench $(FLEET)
 
 # make bench-outbox       how fast rows of PostgreSQL reach the log; OUTBOX="--seconds 2 --pairs 1 --rows 100000" for less
 .PHONY: bench-outbox
@@ -132,4 +133,4 @@ soak: all
 # make bench-programs     build the programs of all benchmarks, without running them
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(addprefix $(OUT)/tests/bench/,fleet_watchers validator_server rival-load)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,validator_server rival-load)

@@ -1,0 +1,142 @@
+"""Three nodes with default settings, and a fleet of watchers that each have a certificate."""
+import shutil
+import subprocess
+import time
+from concurrent.futures import ThreadPoolExecutor
+from pathlib import Path
+from typing import NamedTuple
+
+from fleet_files import PREFIX
+from fleet_meters import Meter, Pids, Usage, count_bytes_from, peak_mb
+from fleet_processes import PATIENCE_S, Watchers
+from table import harness, pids_of
+from kit.commands import CHANGEAGENT, cli
+from kit.nodes import feature_level
+
+NAMES_PER_COMMAND = 50
+
+
+class Credentials:
+    """An authority, and the files w0.cred, w1.cred and so on that it has signed."""
+
+    def __init__(self, folder: Path) -> None:
+        self.authority, self.watchers, self.count = folder / "authority", folder / "watchers", 0
+        self.watchers.mkdir()
+        cli("authority", "new", str(self.authority))
+        cli("authority", "sign", str(self.authority), "client", "other", "--write-keys", "other/")
+
+    def sign_some(self, numbers: range) -> None:
+        """Uses a copy of the authority, because signing searches the list of all names that were issued."""
+        copy = shutil.copytree(self.authority, self.watchers / ("authority-%d" % numbers[0]))
+        names = ["w%d" % number for number in numbers]
+        cli("authority", "sign", str(copy), "client", *names, "--read-keys", PREFIX)
+        for name in names:
+            (copy / (name + ".cred")).rename(self.watchers / (name + ".cred"))
+        shutil.rmtree(copy)
+
+    def sign_up_to(self, count: int) -> None:
+        with ThreadPoolExecutor(4) as pool:
+            list(pool.map(self.sign_some, (range(first, min(count, first + NAMES_PER_COMMAND))
+                                           for first in range(self.count, count, NAMES_PER_COMMAND))))
+        self.count = max(self.count, count)
+
+
+class Event(NamedTuple):
+    usage: Usage
+    slowest_put_s: float
+
+
+class Fleet:
+    """Has published version 0 of the files. The watchers do not run until cold_start()."""
+
+    def __init__(self, sandbox: harness.Sandbox, tools: Path, files: Path, credentials: Credentials,
+                 count: int) -> None:
+        self.sandbox, self.tools, self.files, self.credentials, self.count = sandbox, tools, files, credentials, count
+        self.watchers: Watchers | None = None
+        credentials.sign_up_to(count)
+        self.start_nodes()
+        self.command("publish", files / "0", PREFIX)
+        self.published = harness.ask_until(self.leader.places()["api"], "head", "head_is")["id"]
+        self.puts = Path(sandbox.dir, "puts.out")
+        self.writer: subprocess.Popen[bytes] | None = None
+
+    def start_nodes(self) -> None:
+        cluster, authority = self.sandbox.cluster(3, start=False), self.credentials.authority
+        ports = harness.tool.free_ports(6)
+        addresses = ["tcp://127.0.0.1:%d" % port for port in ports]
+        self.nodes, self.endpoints = cluster.nodes, addresses[:3]
+        for node, api, stream in zip(self.nodes, addresses, addresses[3:]):
+            cli("authority", "sign", str(authority), "server", node.name, "--public-key", node.places()["key"])
+            cluster.write_config(node, cluster.members(), {"node": {"credentials": authority / (node.name + ".cred")},
+                                                           "api": {"keyed_listen": api, "keyed_stream": stream}})
+        count_bytes_from(ports[:3])
+        self.leader = cluster.up()
+        harness.wait_for("feature level 5", 60, lambda: all(feature_level(node) >= 5 for node in self.nodes))
+
+    def command(self, *words: object) -> None:
+        """Runs the command line as an operator. It uses the plain endpoints, so its bytes are not counted."""
+        log = Path(self.sandbox.dir, "command.log")
+        log.write_text("")
+        endpoints = ",".join(node.places()["api"] for node in self.nodes)
+        process = self.sandbox.run([CHANGEAGENT, *map(str, words), "-e", endpoints], stdout=log, stderr=log)
+
+        def has_exited() -> bool:
+            if self.watchers:
+                self.watchers.check_alive()
+            return process.poll() is not None
+        harness.wait_for(words[0], 2 * PATIENCE_S, has_exited, every=0.01)
+        harness.check(process.returncode == 0, "%s exited with code %d: %s" % (
+            words[0], process.returncode, log.read_text()[-2000:]))
+
+    def pids(self) -> Pids:
+        pids = {"watchers": self.watchers.pids() if self.watchers else []}
+        for node in self.nodes:
+            for kind, process in node.processes().items():
+                pids.setdefault(kind, []).append(process["pid"])
+        return pids
+
+    def peaks_mb(self) -> list[float]:
+        return [peak_mb(pids_of(node)) for node in self.nodes]
+
+    def put_times_ms(self) -> list[int]:
+        harness.check(self.writer is not None and self.writer.poll() is None, "the other client has exited")
+        return [int(word) for word in self.puts.read_text().split()]
+
+    def begin_event(self) -> Meter:
+        self.puts.write_text("")
+        self.writer = self.sandbox.run([self.tools / "fleet_writer", self.credentials.authority / "other.cred",
+                                        *self.endpoints], stdout=self.puts)
+        harness.wait_for("the first put of the other client", 60, self.put_times_ms)
+        return Meter(self.pids())
+
+    def end_event(self, meter: Meter, version: int) -> Event:
+        """The other client's first put precedes the event. Its put that is in flight at the end is included."""
+        assert self.watchers and self.writer
+        usage = meter.read(self.pids())
+        harness.check(self.watchers.have(version), "the rollout was confirmed before all watchers had the files")
+        done = len(self.put_times_ms())
+        harness.wait_for("a put of the other client", PATIENCE_S, lambda: len(self.put_times_ms()) > done)
+        slowest_ms = max(self.put_times_ms()[1:])
+        self.writer.kill()
+        self.writer.wait()
+        return Event(usage, slowest_ms / 1000)
+
+    def start_watchers(self) -> None:
+        self.watchers = Watchers(self.sandbox, self.count, lambda first, count: [
+            self.tools / "fleet_watchers", "signed", first, count, self.files, self.credentials.watchers,
+            *self.endpoints])
+
+    def wait_flags(self) -> list[object]:
+        return ["--expect", self.count, "--wait", "%ds" % PATIENCE_S]
+
+    def cold_start(self) -> Event:
+        meter = self.begin_event()
+        self.start_watchers()
+        self.command("rollout", self.published, "--consumers", "w*", *self.wait_flags())
+        return self.end_event(meter, 0)
+
+    def change(self) -> Event:
+        time.sleep(2)  # a watcher reports at most once a second
+        meter = self.begin_event()
+        self.command("publish", self.files / "1", PREFIX, "--wait-for", "w*", *self.wait_flags())
+        return self.end_event(meter, 1)

@@ -1,0 +1,77 @@
+"""The network namespace of fleet.py, and what it measures from outside: bytes, CPU time and memory."""
+import ctypes
+import os
+import re
+import resource
+import time
+from collections import Counter
+from collections.abc import Iterable
+from pathlib import Path
+from typing import NamedTuple
+
+from table import harness
+from kit.commands import execute
+
+CLONE_NEWNET = 0x40000000
+Pids = dict[str, list[int]]  # by kind of process
+
+
+class Usage(NamedTuple):
+    seconds: float
+    sent: int  # bytes from the servers to their clients
+    cpu_s: dict[str, float]
+
+    def describe_cpu(self) -> str:
+        return "CPU seconds: " + ", ".join("%s %.2f" % pair for pair in self.cpu_s.items() if pair[1] >= 0.005)
+
+
+def enter_namespace() -> None:
+    """Moves this thread into a new network namespace, whose loopback has the packet size of Ethernet."""
+    harness.check(ctypes.CDLL(None).unshare(CLONE_NEWNET) == 0, "cannot create a network namespace; run this as root")
+    execute("ip", "link", "set", "lo", "up", "mtu", "1500", code=0)
+    Path("/proc/sys/net/core/somaxconn").write_text("65535")
+    # The class only counts; its rate is never reached.
+    tc("qdisc add dev lo root handle 1: htb direct_qlen 100000")
+    tc("class add dev lo parent 1: classid 1:1 htb rate 1000gbit burst 1g cburst 1g quantum 200000")
+    tc("qdisc add dev lo parent 1:1 pfifo limit 100000")
+
+
+def tc(words: str) -> str:
+    return execute("tc", *words.split(), code=0).stdout
+
+
+def count_bytes_from(ports: Iterable[int]) -> None:
+    for port in ports:
+        tc("filter add dev lo parent 1: protocol ip u32 match ip sport %d 0xffff flowid 1:1" % port)
+
+
+def bytes_sent() -> int:
+    """Includes the Ethernet, IP and TCP headers of each segment, acknowledgements, and retransmissions."""
+    return int(re.findall(r"Sent (\d+) bytes", tc("-s class show dev lo"))[0])
+
+
+def cpu_seconds(pids: Pids) -> Counter[str]:
+    """The programs that have exited, such as `publish` and `ab`, count as commands."""
+    used: Counter[str] = Counter()
+    for kind, group in pids.items():
+        for pid in group:
+            fields = Path("/proc/%d/stat" % pid).read_bytes().rsplit(b")", 1)[1].split()
+            used[kind] += (int(fields[11]) + int(fields[12])) / os.sysconf("SC_CLK_TCK")
+    used["commands"] = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
+    return used
+
+
+def peak_mb(pids: Iterable[int]) -> float:
+    """The sum of the peaks, which is at least the peak of the sum. Shared libraries count once for each process."""
+    return sum(int(re.findall(r"VmHWM:\s*(\d+)", Path("/proc/%d/status" % pid).read_text())[0])
+               for pid in pids) * 1024 / 1e6
+
+
+class Meter:
+    """Measures from its creation on. A process that starts later counts from its start."""
+
+    def __init__(self, pids: Pids) -> None:
+        self.sent, self.cpu_s, self.begin = bytes_sent(), cpu_seconds(pids), time.monotonic()
+
+    def read(self, pids: Pids) -> Usage:
+        return Usage(time.monotonic() - self.begin, bytes_sent() - self.sent, dict(cpu_seconds(pids) - self.cpu_s))
