@@ -7,12 +7,14 @@
 #include "common/clock.h"
 
 #include <inttypes.h>
+#include <unistd.h>
 
 enum {
     RETRY_MIN_MS = 1000,
     RETRY_MAX_MS = 30000,
     CURSOR_SAVE_MS = 60000, /* while no key changes */
     CATCH_UP_MAX_MS = 200,
+    STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
     REPORT_WAIT_MS = 5000,
     STOP_REPORT_WAIT_MS = 1500,
     WAIT_MAX_MS = 1000,
@@ -35,7 +37,9 @@ struct sync_loop {
     /* After an error of the local copy, `restart` opens it and the watch again. */
     struct task restart, update, reload;
     uint64_t prune_ms, save_ms, give_up_ms;
-    uint64_t id;      /* of the last synced event */
+    uint64_t id;      /* of the last synced event that was not held back */
+    uint64_t held_id; /* of the last one that was */
+    uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
     bool is_synced;   /* this watch has had a synced event */
     bool is_current;  /* and it was not stale */
     uint64_t busy_ms; /* spent on updates and reloads since the watch last ran out of events */
@@ -119,6 +123,7 @@ static void restart(struct sync_loop *loop)
         return;
     ca_watch_close(loop->watch);
     loop->is_synced = loop->is_current = false;
+    loop->held_ms = 0;
     watch.cursor = loop->copy.cursor[0] != '\0' ? loop->copy.cursor : NULL;
     if (ca_watch_open(loop->options->ca, &watch, &loop->watch) != CA_OK)
         loop->exit = args_fail(ca_last_error(loop->options->ca));
@@ -230,7 +235,8 @@ static const struct task *failed_task(const struct sync_loop *loop)
 /* Returns true while the outcome for the last synced event is not known. */
 static bool is_pending(const struct sync_loop *loop)
 {
-    return !loop->is_synced || (loop->update.due_ms != 0 && !loop->update.is_retry) ||
+    return !loop->is_synced || loop->held_ms != 0 ||
+           (loop->update.due_ms != 0 && !loop->update.is_retry) ||
            (loop->reload.due_ms != 0 && !loop->reload.is_retry);
 }
 
@@ -251,10 +257,32 @@ static void report(struct sync_loop *loop)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
+static bool has_state_in_use(const struct sync_loop *loop)
+{
+    const struct directory *directory = loop->options->directory;
+    return directory != NULL ? access(directory->state->target, F_OK) == 0 : !loop->copy.is_draft;
+}
+
+/* A node that is catching up passes through states that the cluster has already replaced, such as
+ * a bad value before its rollback. Their changes stay staged, and become part of a later state. */
+static bool holds_back(struct sync_loop *loop, const struct ca_watch_event *event)
+{
+    uint64_t now_ms = clock_now_ms();
+    if (loop->held_ms == 0 || event->id != loop->held_id)
+        loop->held_ms = now_ms;
+    loop->held_id = event->id;
+    if (!event->stale || !loop->copy.has_staged || now_ms >= loop->held_ms + STALE_QUIET_MS ||
+        !has_state_in_use(loop))
+        loop->held_ms = 0;
+    return loop->held_ms != 0;
+}
+
 static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_synced = event->kind == CA_WATCH_SYNCED;
     enum err err = ERR_NONE;
+    if (is_synced && holds_back(loop, event))
+        return;
     if (has_copy(loop))
         err = is_synced ? store_state(loop, event) : local_copy_stage(&loop->copy, event);
     if (err != ERR_NONE)
