@@ -175,7 +175,7 @@ void ring_begin(struct ring *ring, const struct ring_position *base, uint64_t pe
     pthread_mutex_lock(&ring->lock);
     wake_all(ring);
     clear(ring);
-    ring->hidden_id = ring->confirmed.asked_ms = 0;
+    ring->hidden_id = ring->confirmed.received_ms = 0;
     ring->base = base->id;
     ring->head = *base;
     ring->permissions = permissions;
@@ -397,7 +397,7 @@ bool ring_has_ended(struct ring *ring, const struct ring_consumer *consumer)
 
 static bool is_recent(const struct ring_confirmation *confirmed, uint64_t now_ms)
 {
-    return confirmed->asked_ms > 0 && now_ms < confirmed->asked_ms + RING_CONFIRMED_MS;
+    return confirmed->received_ms > 0 && now_ms < confirmed->received_ms + RING_CONFIRMED_MS;
 }
 
 void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
@@ -405,7 +405,7 @@ void ring_confirm(struct ring *ring, const struct ring_consumer *consumer,
 {
     pthread_mutex_lock(&ring->lock);
     bool is_better = confirmed->position.id >= ring->confirmed.position.id ||
-                     !is_recent(&ring->confirmed, confirmed->asked_ms);
+                     !is_recent(&ring->confirmed, confirmed->received_ms);
     if (is_better && !is_behind(ring, consumer))
         ring->confirmed = *confirmed;
     pthread_mutex_unlock(&ring->lock);

@@ -43,7 +43,7 @@ struct ring_position {
 /* A position that a node has reported as the end of a put. */
 struct ring_confirmation {
     struct ring_position position;
-    uint64_t asked_ms;
+    uint64_t received_ms;
     bool is_stale; /* the node had no leader */
 };
 
@@ -76,7 +76,7 @@ struct ring {
     size_t bytes;
     bool live;                          /* false: no changes are being added */
     uint64_t hidden_id;                 /* the newest change that is missing in the ring; 0: none */
-    struct ring_confirmation confirmed; /* an `asked_ms` of 0: there is none */
+    struct ring_confirmation confirmed; /* a `received_ms` of 0: there is none */
     struct ring_consumer *consumers[2]; /* indexed by `by_key` */
     /* Consumers by key that wait at the head. Their positions move only when they are removed. */
     struct key_waiters waiters;

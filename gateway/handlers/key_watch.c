@@ -8,7 +8,7 @@
 #include "gateway/handlers/key_params.h"
 #include "protocol/export/change_json.h"
 
-enum { SYNCED_MS = 5000 };
+enum { SYNCED_MS = 5000, STALE_PAUSE_MS = 1000 };
 
 /* An event id that replaces the cursor in the address after a reset. */
 #define NO_CURSOR "-"
@@ -17,11 +17,13 @@ struct key_watch {
     /* The position of its consumer has no cursor while the next step needs `step.resume`. */
     struct event_stream stream;
     struct watch_step step;
-    uint64_t sent_id;   /* no synced event may have a lower id */
-    uint64_t synced_ms; /* when the next synced event is due; 0: as soon as possible */
-    bool has_cursor;    /* the client would resume with one */
-    bool was_stale;     /* as in the last synced event */
-    bool retries;       /* the step that is needed could not be taken for the moment */
+    uint64_t sent_id;      /* no synced event may have a lower id */
+    uint64_t synced_ms;    /* when the next synced event is due; 0: as soon as possible */
+    bool has_cursor;       /* the client would resume with one */
+    bool was_stale;        /* as in the last confirmation, whether or not it was sent */
+    bool has_ring_changes; /* were sent since the last synced event */
+    char synced_cursor[CURSOR_TEXT_MAX]; /* of that event */
+    bool retries; /* the next step must wait, after a failure or a stale reply */
 };
 
 static struct key_watch *watch_of(const struct http_request *request)
@@ -40,7 +42,7 @@ static void add_reset(struct http_request *request)
     if (watch->has_cursor)
         event_stream_add(&watch->stream, is_in_address ? "id: " NO_CURSOR "\n" : "id: \n");
     event_stream_add_data(&watch->stream, SPAN_TEXT("{\"reset\":true}"));
-    watch->has_cursor = false;
+    watch->has_cursor = watch->has_ring_changes = false;
     watch->synced_ms = 0;
 }
 
@@ -74,6 +76,8 @@ static void add_synced(struct http_request *request, const struct ring_confirmat
     watch->synced_ms = clock_now_ms() + SYNCED_MS;
     watch->has_cursor = true;
     watch->was_stale = confirmed->is_stale;
+    watch->has_ring_changes = false;
+    ring_copy_cursor(watch->synced_cursor, at->cursor);
 }
 
 /* ---- from the ring --------------------------------------------------------------------------- */
@@ -83,20 +87,25 @@ static bool take_change(void *owner, const struct ring_item *item)
     struct key_watch *watch = watch_of(owner);
     add_change(owner, item->json);
     watch->sent_id = item->id;
+    watch->has_ring_changes = true;
     return watch->stream.out.size < EVENT_STREAM_PAGE_BYTES;
 }
 
 /* Adds the changes that the ring has, and a synced event if one is due and a node has confirmed a
- * position that fits. */
+ * position that fits. The ring has every change that a stale node applies, including those that the
+ * node holds back from watches, so it is not used while the node is stale. */
 static enum ring_state read_ring(struct http_request *request)
 {
     struct key_watch *watch = watch_of(request);
     struct ring *ring = &request->gateway->ring;
     struct ring_confirmation confirmed;
+    if (watch->was_stale)
+        return ring_has_ended(ring, &watch->stream.consumer) ? RING_ENDED : RING_BEHIND;
     enum ring_state state = ring_read(ring, &watch->stream.consumer, take_change, request);
     uint64_t now_ms = clock_now_ms();
     if ((state == RING_READ || state == RING_AT_END) && now_ms >= watch->synced_ms &&
-        ring_find_confirmed(ring, &watch->stream.consumer, watch->sent_id, now_ms, &confirmed))
+        ring_find_confirmed(ring, &watch->stream.consumer, watch->sent_id, now_ms, &confirmed) &&
+        !(confirmed.is_stale && watch->has_ring_changes))
         add_synced(request, &confirmed);
     return state;
 }
@@ -116,7 +125,20 @@ static void add_changes(struct http_request *request, const struct ca_page *page
     }
 }
 
-static void finish_step(struct http_request *request, uint64_t began_ms)
+/* Returns true if a stale node would deliver changes to a watch that has not read from the ring. */
+static bool delivers_stale_changes(const struct key_watch *watch, struct ca *ca)
+{
+    struct watch_step probe = {.prefix = watch->step.prefix, .limit = 1};
+    struct ca_page *page;
+    ring_copy_cursor(probe.cursor, watch->synced_cursor);
+    if (watch_step(ca, &probe, &page) != CA_OK)
+        return false;
+    bool has_changes = ca_page_count(page) > 0 || probe.reset || !probe.synced;
+    ca_page_close(page);
+    return probe.stale && has_changes;
+}
+
+static void finish_step(struct http_request *request, struct ca *ca)
 {
     struct key_watch *watch = watch_of(request);
     struct ring_consumer *consumer = &watch->stream.consumer;
@@ -129,9 +151,12 @@ static void finish_step(struct http_request *request, uint64_t began_ms)
     }
     consumer->position.id = step->id;
     ring_copy_cursor(consumer->position.cursor, step->cursor);
-    const struct ring_confirmation confirmed = {consumer->position, began_ms, step->stale};
+    const struct ring_confirmation confirmed = {consumer->position, clock_now_ms(), step->stale};
     ring_confirm(&request->gateway->ring, consumer, &confirmed);
-    if (clock_now_ms() >= watch->synced_ms || step->stale != watch->was_stale)
+    watch->retries = step->stale;
+    if (step->stale && watch->has_ring_changes && !delivers_stale_changes(watch, ca))
+        watch->was_stale = true;
+    else if (clock_now_ms() >= watch->synced_ms || step->stale != watch->was_stale)
         add_synced(request, &confirmed);
 }
 
@@ -143,7 +168,6 @@ static enum ca_code take_step(struct http_request *request, struct reader *reade
     struct ring_consumer *consumer = &watch->stream.consumer;
     struct ca *ca = reader_handle(reader);
     struct ca_page *page;
-    uint64_t began_ms = clock_now_ms();
     ring_copy_cursor(watch->step.cursor, consumer->position.cursor);
     if (ca == NULL || watch_step(ca, &watch->step, &page) != CA_OK) {
         *error = ca != NULL ? *ca_last_error(ca) : (struct ca_error){.code = CA_NOMEM};
@@ -154,7 +178,7 @@ static enum ca_code take_step(struct http_request *request, struct reader *reade
         add_reset(request);
     add_changes(request, page);
     ca_page_close(page);
-    finish_step(request, began_ms);
+    finish_step(request, ca);
     return CA_OK;
 }
 
@@ -206,7 +230,8 @@ static bool advance(struct http_request *request, size_t max)
     struct ring *ring = &request->gateway->ring;
     bool pauses = stream->is_stuck, retries = watch->retries;
     stream->is_stuck = watch->retries = false;
-    if (retries && ring_sleep(ring, &stream->consumer, clock_now_ms() + RING_PAUSE_MS))
+    uint64_t pause_ms = watch->was_stale ? STALE_PAUSE_MS : RING_PAUSE_MS;
+    if (retries && ring_sleep(ring, &stream->consumer, clock_now_ms() + pause_ms))
         return true;
     if (pauses && ring_pause(ring, &stream->consumer, clock_now_ms()))
         return true;

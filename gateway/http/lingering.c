@@ -18,10 +18,14 @@ static void remove_at(struct lingering *lingering, uint32_t slot)
 }
 
 /* Returns false if no more input will come. */
-static bool discard_input(int fd)
+static bool discard_input(struct lingering_socket *socket)
 {
     char unused[64 << 10];
-    ssize_t size = recv(fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC); /* no copy */
+    ssize_t size = recv(socket->fd, unused, sizeof unused, MSG_DONTWAIT | MSG_TRUNC); /* no copy */
+    if (size > 0 && socket->discarded < LINGERING_BYTES) {
+        socket->discarded += (uint64_t)size;
+        socket->end_ms = clock_now_ms() + LINGERING_MS;
+    }
     return size > 0 || (size < 0 && (errno == EAGAIN || errno == EINTR));
 }
 
@@ -32,8 +36,8 @@ void lingering_add(struct lingering *lingering, int fd)
     int copy = fcntl(fd, F_DUPFD_CLOEXEC, 0);
     if (copy < 0)
         return;
-    lingering->at[lingering->count].fd = copy;
-    lingering->at[lingering->count++].end_ms = clock_now_ms() + LINGERING_MS;
+    lingering->at[lingering->count++] =
+        (struct lingering_socket){.fd = copy, .end_ms = clock_now_ms() + LINGERING_MS};
 }
 
 uint32_t lingering_fds(const struct lingering *lingering, struct pollfd fds[LINGERING_MAX])
@@ -46,7 +50,7 @@ uint32_t lingering_fds(const struct lingering *lingering, struct pollfd fds[LING
 void lingering_drain(struct lingering *lingering)
 {
     for (uint32_t slot = lingering->count; slot-- > 0;)
-        if (!discard_input(lingering->at[slot].fd) || clock_now_ms() >= lingering->at[slot].end_ms)
+        if (!discard_input(&lingering->at[slot]) || clock_now_ms() >= lingering->at[slot].end_ms)
             remove_at(lingering, slot);
 }
 

@@ -8,14 +8,17 @@
 #include <poll.h>
 #include <stdint.h>
 
-enum { LINGERING_MAX = 64, LINGERING_MS = 30000 };
+/* A socket is closed after LINGERING_MS without input. Only its first LINGERING_BYTES count. */
+enum { LINGERING_MAX = 64, LINGERING_MS = 30000, LINGERING_BYTES = 16 << 20 };
+
+struct lingering_socket {
+    int fd;
+    uint64_t end_ms, discarded;
+};
 
 /* Zeroed is empty. The oldest socket comes first. */
 struct lingering {
-    struct {
-        int fd;
-        uint64_t end_ms;
-    } at[LINGERING_MAX];
+    struct lingering_socket at[LINGERING_MAX];
     uint32_t count;
 };
 

@@ -6,8 +6,13 @@
 #include <arpa/inet.h>
 #include <errno.h>
 #include <netinet/in.h>
+#include <netinet/tcp.h>
 #include <stdio.h>
 #include <unistd.h>
+
+/* The server sees that a reply is moving only when it can write more. With megabytes waiting in the
+ * kernel, a client that reads slowly would look idle. */
+enum { UNSENT_BYTES_MAX = 128 << 10 };
 
 static enum err find(const char *listen, struct address *address)
 {
@@ -48,12 +53,14 @@ enum err listen_socket_check(const char *listen, bool *is_loopback)
 enum err listen_socket_open(const char *listen_at, int *fd)
 {
     struct address address;
-    int on = 1;
+    int on = 1, unsent = UNSENT_BYTES_MAX;
     *fd = -1;
     TRY(find(listen_at, &address));
     *fd = socket(address.at.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0);
-    if (*fd >= 0)
+    if (*fd >= 0) {
         setsockopt(*fd, SOL_SOCKET, SO_REUSEADDR, &on, sizeof on);
+        setsockopt(*fd, IPPROTO_TCP, TCP_NOTSENT_LOWAT, &unsent, sizeof unsent);
+    }
     if (*fd >= 0 && bind(*fd, (const struct sockaddr *)&address.at, address.size) == 0 &&
         listen(*fd, SOMAXCONN) == 0)
         return ERR_NONE;

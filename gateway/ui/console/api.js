@@ -4,7 +4,8 @@ import { query } from "./address.js";
 import { parseReply } from "./json.js";
 
 const TOKEN = `token ${location.pathname}`; // a proxy can serve several gateways under one host name
-const TIMEOUT_MS = 30000;
+const TIMEOUT_MS = 30000; // without a byte of the reply
+const UPLOAD_BYTES_PER_MS = 10; // a browser does not show the progress of an upload, so a slow link is assumed
 
 export const hasToken = () => sessionStorage.getItem(TOKEN) !== null;
 export const setToken = token => sessionStorage.setItem(TOKEN, token);
@@ -33,15 +34,26 @@ function errorOf(reply, bytes) {
   return new ApiError(reply.status, `The request failed with HTTP status ${reply.status}.`);
 }
 
+async function readBody(reply, onProgress) {
+  const parts = [], reader = reply.body?.getReader();
+  for (let part; reader && !(part = await reader.read()).done; onProgress()) parts.push(part.value);
+  return new Uint8Array(await new Blob(parts).arrayBuffer());
+}
+
 /**
  * Returns the headers and the bytes of a successful reply. Throws an ApiError, or the reason of `signal`.
  * @param {string} method
  * @param {string} path
  * @param {object} [params]
- * @param {{signal?: AbortSignal, headers?: Record<string, string>, body?: BodyInit, timeoutMs?: number}} [options]
+ * @param {{signal?: AbortSignal, headers?: Record<string, string>, body?: any, timeoutMs?: number}} [options]
  */
 export async function request(method, path, params, { signal, headers = {}, body, timeoutMs = TIMEOUT_MS } = {}) {
-  const limit = new AbortController(), abort = () => limit.abort(), timer = setTimeout(abort, timeoutMs);
+  const limit = new AbortController(), abort = () => limit.abort();
+  let timer = setTimeout(abort, timeoutMs + new Blob([body ?? ""]).size / UPLOAD_BYTES_PER_MS);
+  function restartTimer() {
+    clearTimeout(timer);
+    timer = setTimeout(abort, timeoutMs);
+  }
   /** @type {Record<string, string>} */
   const authorization = hasToken() ? { Authorization: `Bearer ${sessionStorage.getItem(TOKEN)}` } : {};
   let reply, bytes;
@@ -51,7 +63,7 @@ export async function request(method, path, params, { signal, headers = {}, body
     reply = await fetch(path + query(params), {
       method, body, headers: { ...headers, ...authorization }, cache: "no-store", redirect: "error", signal: limit.signal,
     });
-    bytes = new Uint8Array(await reply.arrayBuffer());
+    bytes = await readBody(reply, restartTimer);
   } catch {
     signal?.throwIfAborted();
     throw new ApiError(0, "The gateway does not reply. Check that it is running and that you can reach it.");

@@ -2,7 +2,7 @@
 
 import { call, pause } from "./api.js";
 
-const INTERVAL_MS = 1000, TIMEOUT_MS = 5000, KEPT_MS = 300000;
+const INTERVAL_MS = 1000, TIMEOUT_MS = 5000, TIMEOUT_MAX_MS = 30000, KEPT_MS = 300000;
 const GAP_MS = 15000; // after a longer time without a sample, such as in a hidden tab, the charts have a gap
 
 const listeners = new Set();
@@ -42,11 +42,12 @@ function sampleOf(before, after) {
 }
 
 export async function watchHealth(signal) {
-  let overview = null, samples = [];
+  let overview = null, samples = [], timeoutMs = TIMEOUT_MS;
   health = null;
   while (!signal.aborted) {
+    const beganMs = performance.now();
     try {
-      const next = await call("GET", "overview", {}, { signal, timeoutMs: TIMEOUT_MS }), ms = performance.now();
+      const next = await call("GET", "overview", {}, { signal, timeoutMs }), ms = performance.now();
       if (overview && next.timeMs !== overview.timeMs)
         samples = [...samples.filter(sample => ms - sample.ms < KEPT_MS), { ms, ...sampleOf(overview, next) }];
       overview = next;
@@ -55,6 +56,8 @@ export async function watchHealth(signal) {
       if (signal.aborted) return;
       health = { verdict: { level: "bad", text: error.message }, overview, samples, isStale: true };
     }
+    // A gateway that is far from its nodes needs many round trips for a reply.
+    timeoutMs = Math.min(TIMEOUT_MS + 2 * (performance.now() - beganMs), TIMEOUT_MAX_MS);
     for (const listener of listeners) listener(health);
     await pause(INTERVAL_MS, signal);
   }
