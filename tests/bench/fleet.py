@@ -23,6 +23,7 @@ line of another build. Run as `make bench-fleet FLEET="..."`, as root.
 """
 import argparse
 import resource
+import shutil
 import signal
 import sys
 import tempfile
@@ -32,13 +33,14 @@ import fleet_consumers
 import fleet_delivery
 from fleet_meters import enter_namespace
 from fleet_run import Run
+from rivals import systems
 from table import ROOT
 
 SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.catch_up, "idle": fleet_delivery.idle,
                "growth": fleet_delivery.growth}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
               "memory": fleet_consumers.memory}
-CONTROLS = ["nginx"]
+CONTROLS = ["nginx", "etcd"]
 
 
 def read_options() -> argparse.Namespace:
@@ -62,10 +64,19 @@ def read_options() -> argparse.Namespace:
     return options
 
 
+def install_controls(options: argparse.Namespace) -> None:
+    controls = options.controls if "delivery" in options.rows else []
+    if "nginx" in controls and not (shutil.which("nginx") and shutil.which("ab")):
+        sys.exit("the control nginx needs the packages nginx-light and apache2-utils")
+    if "etcd" in controls and not shutil.which("etcd"):
+        systems.install([systems.Etcd])
+
+
 def main() -> int:
     options = read_options()
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     signal.signal(signal.SIGTERM, lambda *unused: sys.exit(1))
+    install_controls(options)
     enter_namespace()
     # In memory, because each file of credentials is synced.
     with tempfile.TemporaryDirectory(prefix="ca-fleet.", dir="/dev/shm") as folder:

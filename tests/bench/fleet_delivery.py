@@ -1,6 +1,7 @@
 """The rows of fleet.py in which watchers with certificates get 200 files."""
 import time
 
+import fleet_etcd
 import fleet_files
 import fleet_nginx
 from fleet_cluster import Event
@@ -44,12 +45,23 @@ def compare_with_nginx(run: Run, events: list[Event], content: bytes, count: int
                  "%.2f s; nginx: %.2f s" % (event.usage.seconds, nginx.seconds))
 
 
+def compare_with_etcd(run: Run, events: list[Event], count: int) -> None:
+    with run.sandbox() as sandbox:
+        usages, peak_mb = fleet_etcd.measure(sandbox, run.options.tools, run.files, count)
+    for name, event, etcd in zip(EVENTS, events, usages):
+        print_usage("etcd, " + name, etcd, count)
+        print("    changeagent takes %.2f times as long" % (event.usage.seconds / etcd.seconds))
+    print("    peak of an etcd member: %.0f MB" % peak_mb, flush=True)
+
+
 def delivery(run: Run) -> None:
     count, content = run.scaled(WATCHERS), fleet_files.joined(run.files / "0")
     print("%d files, %d bytes; zstd -3 shrinks them %.2f times" % (
         fleet_files.COUNT, len(content), fleet_files.zstd_ratio(content)), flush=True)
     events, peaks = measure_events(run, count)
     cold, change = events
+    if "etcd" in run.options.controls:
+        compare_with_etcd(run, events, count)
     if "nginx" in run.options.controls:
         compare_with_nginx(run, events, content, count)
     run.show("bytes sent per watcher for the added lines", change.usage.sent / count / 1e6, "MB", 0.4, 0.3,

@@ -62,9 +62,11 @@ bench-consumers: all
 	@/usr/bin/python3 tests/bench/consumers.py
 
 # make bench-fleet        1 MB to 2000 watchers beside nginx and etcd; FLEET="--scale 0.1 delivery" for less, or --help
-FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer)
+FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer fleet_etcd_watchers)
 $(FLEET_TOOLS): %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
+
+$(OUT)/tests/bench/fleet_etcd_watchers: private LIBS += -lnghttp2 -lssl -lcrypto
 
 .PHONY: bench-fleet
 bench-fleet: all $(FLEET_TOOLS)
