@@ -17,6 +17,10 @@ bool error_is_temporary(const struct ca_error *error);
  * if none has. */
 uint64_t history_survey_delay_ms(const struct ca *ca);
 
+/* Makes the timeout that the handle was opened with count like the default one: the time in which a
+ * request or its reply is travelling does not count. */
+void timeout_restart_on_progress(struct ca *ca);
+
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
 

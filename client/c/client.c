@@ -30,6 +30,7 @@ static bool check_options(struct ca *ca, const struct ca_options *options)
     ca->options = options != NULL ? *options : none;
     if (!parse_keys(ca, &ca->options))
         return false;
+    ca->is_timeout_fixed = ca->options.timeout_ms != 0;
     if (ca->options.timeout_ms == 0)
         ca->options.timeout_ms = TIMEOUT_MS;
     if (ca->options.patience_ms == 0)
@@ -84,6 +85,11 @@ enum ca_code ca_open(const char *const *endpoints, size_t count, const struct ca
     else
         *handle = ca;
     return code;
+}
+
+void timeout_restart_on_progress(struct ca *ca)
+{
+    ca->is_timeout_fixed = false;
 }
 
 static void free_request(struct client_request *request)

@@ -12,12 +12,18 @@
 
 enum {
     REQUEST_BYTES_MAX = 5 << 20,
+    SUBSCRIPTION_BYTES_MAX = 16 << 10, /* libzmq allows this much before it checks the key */
     HANDSHAKE_MS = 5000,
     HEARTBEAT_MS = 1000,
     HEARTBEAT_TIMEOUT_MS = 5000,
+    QUIET_HEARTBEAT_MS = 30000,
+    PART_BYTES = 16 << 10,
     PATH_CHECK_MS = 1000,
     DISCONNECT_MS = 1000, /* between two times that all keyed followers are disconnected */
 };
+
+/* In conn->flags: what the last hello has asked for, and whether it had an empty frame in front. */
+enum { TAKES_NOTICES = 1, TAKES_PARTS = 2, HAS_DELIMITER = 4 };
 
 /* ---- requests -------------------------------------------------------------------------------- */
 
@@ -64,12 +70,37 @@ static void refuse(struct frontend *frontend, const struct frontend_route *route
     frontend->handlers->refuse(frontend->owner, route, request, err, field);
 }
 
+static struct conn *conn_of(const struct frontend *frontend, const struct frontend_route *route)
+{
+    return conn_find(route->keyed ? &frontend->keyed : &frontend->plain, route->conn);
+}
+
+/* A ZeroMQ proxy adds a routing id, and shares its connection among clients of any release. */
+static bool is_direct(const struct frontend_route *route)
+{
+    return route->frames == 0 || (route->frames == 1 && route->sizes[0] == 0);
+}
+
+static void note_hello(struct frontend *frontend, const struct frontend_route *route,
+                       const struct message_hello *hello)
+{
+    struct conn *conn = conn_of(frontend, route);
+    if (conn == NULL || !is_direct(route))
+        return;
+    conn->flags =
+        (uint8_t)((hello->notices ? TAKES_NOTICES : 0) | (hello->parts ? TAKES_PARTS : 0) |
+                  (route->frames > 0 ? HAS_DELIMITER : 0));
+    conn_set_quiet(conn, hello->quiet);
+}
+
 /* `err` and `field` are those of decoding the message. */
 static void handle(struct frontend *frontend, const struct frontend_route *route,
                    const struct message *message, enum err err, const char *field)
 {
     if (err == ERR_NONE && !message_info(message->type)->is_request)
         err = ERR_UNKNOWN_VERB;
+    if (err == ERR_NONE && message->type == MESSAGE_HELLO)
+        note_hello(frontend, route, &message->hello);
     if (err == ERR_NONE && message->type == MESSAGE_BATCH) /* inside another one */
         refuse(frontend, route, message->request, ERR_BAD_REQUEST, "verb");
     else if (err != ERR_NONE)
@@ -210,6 +241,66 @@ static void on_down(void *owner, struct conn *conn, enum err err)
     detach(owner, conn);
 }
 
+static void append_envelope(const struct frontend *frontend, const struct frontend_route *route,
+                            struct zmtp *zmtp)
+{
+    const struct zmtp_message *refused = frontend->refused_frames;
+    const uint8_t *at = route->bytes;
+    uint32_t count = refused != NULL ? refused->count - 1 : route->frames;
+    for (uint32_t i = 0; i < count; i++) {
+        struct span frame = refused != NULL ? refused->frames[i] : SPAN(at, route->sizes[i]);
+        enum err err = zmtp_frame_append(zmtp, frame, true);
+        assert(err == ERR_NONE); /* its memory is not soft */
+        at += refused != NULL ? 0 : frame.size;
+    }
+}
+
+static void end_reply(struct conn *conn)
+{
+    enum err err = zmtp_frame_end(&conn->zmtp, false);
+    assert(err == ERR_NONE); /* its memory is not soft */
+    conn_flush_later(conn);
+}
+
+static void append_reply(const struct frontend *frontend, const struct frontend_route *route,
+                         struct conn *conn, const struct message *message)
+{
+    append_envelope(frontend, route, &conn->zmtp);
+    message_encode_map(message, zmtp_frame_begin(&conn->zmtp));
+    end_reply(conn);
+}
+
+static void append_in_parts(struct frontend *frontend, const struct frontend_route *route,
+                            struct conn *conn, const struct message *message)
+{
+    struct bytes *whole = &frontend->whole_reply;
+    bytes_clear(whole);
+    message_encode_map(message, whole);
+    if (whole->size <= PART_BYTES) {
+        append_envelope(frontend, route, &conn->zmtp);
+        bytes_append_span(zmtp_frame_begin(&conn->zmtp), bytes_span(whole));
+        end_reply(conn);
+        return;
+    }
+    struct message part = {.type = MESSAGE_REPLY_PART, .request = message->request};
+    for (size_t at = 0; at < whole->size; at += PART_BYTES) {
+        part.reply_part = (struct message_reply_part){
+            .size = whole->size,
+            .offset = at,
+            .data = SPAN(whole->data + at, min_u64(PART_BYTES, whole->size - at))};
+        append_reply(frontend, route, conn, &part);
+    }
+}
+
+static void on_arriving(void *owner, struct conn *conn)
+{
+    const struct frontend_route route = {
+        .conn = conn->id, .keyed = conn->zmtp.secure, .frames = (conn->flags & HAS_DELIMITER) != 0};
+    const struct message working = {.type = MESSAGE_WORKING, .working.wait_ms = CONN_ARRIVING_MS};
+    if ((conn->flags & TAKES_NOTICES) != 0 && conn->waiting == 0)
+        append_reply(owner, &route, conn, &working);
+}
+
 #define REQUEST_HANDLERS(title, zmtp)       \
     {                                       \
         .name = title,                      \
@@ -219,6 +310,9 @@ static void on_down(void *owner, struct conn *conn, enum err err)
         .handshake_ms = HANDSHAKE_MS,       \
         .heartbeat_ms = HEARTBEAT_MS,       \
         .silence_ms = HEARTBEAT_TIMEOUT_MS, \
+        .quiet_ms = QUIET_HEARTBEAT_MS,     \
+        .expects_proxies = true,            \
+        .arriving = on_arriving,            \
         .message = on_message,              \
         .up = on_up,                        \
         .down = on_down,                    \
@@ -231,11 +325,6 @@ static const struct zmtp_options keyed_options = {
 static const struct zmtp_socket_handlers plain_handlers = REQUEST_HANDLERS("asks", plain_options);
 static const struct zmtp_socket_handlers keyed_handlers =
     REQUEST_HANDLERS("asks with a key", keyed_options);
-
-static struct conn *conn_of(const struct frontend *frontend, const struct frontend_route *route)
-{
-    return conn_find(route->keyed ? &frontend->keyed : &frontend->plain, route->conn);
-}
 
 bool frontend_is_connected(const struct frontend *frontend, const struct frontend_route *route)
 {
@@ -283,20 +372,6 @@ void *frontend_attachment(const struct frontend *frontend, const struct frontend
     return conn != NULL ? conn->user : NULL;
 }
 
-static void append_envelope(const struct frontend *frontend, const struct frontend_route *route,
-                            struct zmtp *zmtp)
-{
-    const struct zmtp_message *refused = frontend->refused_frames;
-    const uint8_t *at = route->bytes;
-    uint32_t count = refused != NULL ? refused->count - 1 : route->frames;
-    for (uint32_t i = 0; i < count; i++) {
-        struct span frame = refused != NULL ? refused->frames[i] : SPAN(at, route->sizes[i]);
-        enum err err = zmtp_frame_append(zmtp, frame, true);
-        assert(err == ERR_NONE); /* its memory is not soft */
-        at += refused != NULL ? 0 : frame.size;
-    }
-}
-
 static bool is_over_limit(const struct message *reply)
 {
     return reply->type == MESSAGE_FAILED && (span_is(reply->failed.error, err_name(ERR_BUSY)) ||
@@ -314,13 +389,29 @@ bool frontend_reply(struct frontend *frontend, const struct frontend_route *rout
     }
     if (conn->group != NULL && is_over_limit(message))
         conn->group->turns.rejected_slices = CONN_GROUP_REJECTED_SLICES;
-    append_envelope(frontend, route, &conn->zmtp);
-    message_encode_map(message, zmtp_frame_begin(&conn->zmtp));
-    enum err err = zmtp_frame_end(&conn->zmtp, false);
-    assert(err == ERR_NONE); /* its memory is not soft */
-    conn_flush_later(conn);
+    if ((conn->flags & TAKES_PARTS) != 0 && is_direct(route))
+        append_in_parts(frontend, route, conn, message);
+    else
+        append_reply(frontend, route, conn, message);
     frontend->answered++;
     return true;
+}
+
+bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL && (conn->flags & TAKES_NOTICES) != 0 && is_direct(route);
+}
+
+size_t frontend_unsent(const struct frontend *frontend)
+{
+    return frontend->plain.waiting_bytes + frontend->keyed.waiting_bytes;
+}
+
+size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL ? conn->waiting : 0;
 }
 
 /* ---- the stream ------------------------------------------------------------------------------ */
@@ -458,7 +549,7 @@ enum err frontend_open(struct frontend *frontend, struct loop *loop, void *conte
     frontend->newcomer_group =
         (struct conn_group){.unsent_max = MiB(32), .incomplete_max = MiB(64)};
     TRY(zap_open(&frontend->zap, loop, context, may_follow, frontend));
-    TRY(pub_socket_open(&frontend->stream, context, REQUEST_BYTES_MAX));
+    TRY(pub_socket_open(&frontend->stream, context, SUBSCRIPTION_BYTES_MAX));
     TRY(zap_protect(frontend->stream.socket, ZAP_CLIENT));
     TRY(zap_watch_open(&frontend->stream_watch, loop, context, frontend->stream.socket, "stream"));
     TRY(open_socket(frontend, &frontend->plain, &plain_handlers, NULL, options->listen,
@@ -482,6 +573,7 @@ void frontend_close(struct frontend *frontend)
     zap_watch_close(&frontend->stream_watch);
     pub_socket_close(&frontend->stream);
     bytes_close(&frontend->stream_keys);
+    bytes_close(&frontend->whole_reply);
     zap_close(&frontend->zap);
     *frontend = (struct frontend){0};
 }

@@ -67,6 +67,7 @@ struct frontend {
     struct zap zap;
     struct zap_watch stream_watch;
     struct bytes stream_keys; /* accepted at the stream since all were disconnected last */
+    struct bytes whole_reply; /* that is sent in parts */
     uint64_t disconnected_ms;
     uint32_t disconnect_timer;
     struct frontend_endpoints endpoints;
@@ -107,11 +108,18 @@ void *frontend_attachment(const struct frontend *frontend, const struct frontend
 bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
                     const struct message *message);
 
-/* To all subscribers of the topic. */
+/* Returns true if the hello of this connection has allowed `working`. */
+bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route);
+
+/* Return the bytes of replies that wait in this process, for all connections or for one. */
+size_t frontend_unsent(const struct frontend *frontend);
+size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route);
+
 /* Rights have changed. If a key may not follow any more, all who follow with a key are disconnected
  * within a second; the others connect again. */
 void frontend_check_keys(struct frontend *frontend);
 
+/* To all subscribers of the topic. */
 void frontend_publish(struct frontend *frontend, struct span topic, struct span body);
 
 #endif

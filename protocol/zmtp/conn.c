@@ -13,6 +13,8 @@
 #include <unistd.h>
 
 enum { SETTLE_MS = 500, TURN_RECEIVE_MAX = 256 << 10 };
+enum { HANDSHAKE_FACTOR = 4, HANDSHAKE_DOUBLINGS_MAX = 2 };
+enum { KEPT_MAX = 16 << 20, SMALL_WRITE_MAX = 256 };
 
 /* ---- the table of connections ---------------------------------------------------------------- */
 
@@ -25,9 +27,7 @@ struct conn_slot *conn_slots(const struct zmtp_socket *socket)
 /* ERR_NOMEM. */
 static enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn)
 {
-    uint32_t slot = 0;
-    while (slot < socket->slot_count && conn_slots(socket)[slot].conn != NULL)
-        slot++;
+    uint32_t slot = socket->first_free > 0 ? socket->first_free - 1 : socket->slot_count;
     if (slot == socket->slot_count) {
         struct conn_slot *fresh = (void *)bytes_reserve(&socket->slots, sizeof *fresh);
         socket->slots.failed = false;
@@ -37,6 +37,7 @@ static enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn)
         socket->slots.size += sizeof *fresh;
         socket->slot_count++;
     }
+    socket->first_free = conn_slots(socket)[slot].next_free;
     conn_slots(socket)[slot].conn = conn;
     conn->id = (uint64_t)++conn_slots(socket)[slot].generation << 32 | slot;
     return ERR_NONE;
@@ -52,7 +53,11 @@ struct conn *conn_find(const struct zmtp_socket *socket, uint64_t id)
 
 static void release_id(struct conn *conn)
 {
-    conn_slots(conn->socket)[(uint32_t)conn->id].conn = NULL;
+    struct conn_slot *slot = &conn_slots(conn->socket)[(uint32_t)conn->id];
+    conn_timers_cancel(conn);
+    slot->conn = NULL;
+    slot->next_free = conn->socket->first_free;
+    conn->socket->first_free = (uint32_t)conn->id + 1;
     conn->id = 0;
 }
 
@@ -76,41 +81,47 @@ void conn_set_ready(struct conn *conn)
         return;
     conn->is_ready = true;
     conn->next_ready = NULL;
+    conn->ready_link = conn->socket->ready_last;
     *conn->socket->ready_last = conn;
     conn->socket->ready_last = &conn->next_ready;
 }
 
 void conn_clear_ready(struct conn *conn)
 {
-    struct zmtp_socket *socket = conn->socket;
-    struct conn **at = &socket->ready;
     if (!conn->is_ready)
         return;
-    while (*at != conn)
-        at = &(*at)->next_ready;
-    *at = conn->next_ready;
-    if (*at == NULL)
-        socket->ready_last = at;
+    *conn->ready_link = conn->next_ready;
+    *(conn->next_ready != NULL ? &conn->next_ready->ready_link : &conn->socket->ready_last) =
+        conn->ready_link;
     conn->is_ready = false;
+}
+
+static void set_waiting(struct conn *conn, size_t waiting)
+{
+    conn->socket->waiting_bytes = conn->socket->waiting_bytes - conn->waiting + waiting;
+    conn->waiting = waiting;
 }
 
 void conn_flush_later(struct conn *conn)
 {
+    set_waiting(conn, zmtp_waiting(&conn->zmtp).size);
     if (conn->needs_flush)
         return;
     conn->needs_flush = true;
     conn->next_to_flush = conn->socket->to_flush;
+    conn->flush_link = &conn->socket->to_flush;
+    if (conn->next_to_flush != NULL)
+        conn->next_to_flush->flush_link = &conn->next_to_flush;
     conn->socket->to_flush = conn;
 }
 
 void conn_cancel_flush(struct conn *conn)
 {
-    struct conn **at = &conn->socket->to_flush;
     if (!conn->needs_flush)
         return;
-    while (*at != conn)
-        at = &(*at)->next_to_flush;
-    *at = conn->next_to_flush;
+    *conn->flush_link = conn->next_to_flush;
+    if (conn->next_to_flush != NULL)
+        conn->next_to_flush->flush_link = conn->flush_link;
     conn->needs_flush = false;
 }
 
@@ -122,6 +133,7 @@ void conn_enqueue(struct conn *conn)
         conn->socket->waiting = conn->group;
     }
     conn->next_paused = NULL;
+    conn->previous_paused = turns->first != NULL ? turns->last : NULL;
     *(turns->first != NULL ? &turns->last->next_paused : &turns->first) = conn;
     turns->last = conn;
 }
@@ -129,12 +141,9 @@ void conn_enqueue(struct conn *conn)
 void conn_dequeue(struct conn *conn)
 {
     struct conn_group_turns *turns = &conn->group->turns;
-    struct conn *previous = NULL;
-    for (struct conn *at = turns->first; at != conn; at = at->next_paused)
-        previous = at;
+    struct conn *previous = conn->previous_paused;
     *(previous != NULL ? &previous->next_paused : &turns->first) = conn->next_paused;
-    if (turns->last == conn)
-        turns->last = previous;
+    *(turns->last != conn ? &conn->next_paused->previous_paused : &turns->last) = previous;
     if (turns->first != NULL)
         return;
     struct conn_group **link = &conn->socket->waiting;
@@ -152,6 +161,32 @@ static void set_unsent(struct conn *conn, size_t unsent)
     if (conn->group != NULL)
         conn->group->unsent = conn->group->unsent - conn->unsent + unsent;
     conn->unsent = unsent;
+    set_waiting(conn, unsent);
+}
+
+static void count_buffers(struct conn *conn)
+{
+    size_t kept = conn->zmtp.in.capacity + conn->zmtp.out.capacity;
+    conn->socket->kept = conn->socket->kept - conn->kept + kept;
+    conn->kept = kept;
+}
+
+void conn_free_buffers(struct conn *conn)
+{
+    if (!conn->is_ready && !conn->has_message && conn->turn_end_us == 0)
+        zmtp_free_buffers(&conn->zmtp);
+    count_buffers(conn);
+}
+
+/* A few busy connections keep their buffers until they are idle. The others allocate each time. */
+static void limit_buffers(struct conn *conn)
+{
+    bool had_none = conn->kept == 0;
+    count_buffers(conn);
+    if (conn->socket->kept > KEPT_MAX && conn->accepted)
+        conn_free_buffers(conn);
+    if (had_none && conn->kept > 0 && conn->up)
+        conn_heartbeat_schedule(conn, clock_now_ms());
 }
 
 bool conn_count_incomplete(struct conn *conn)
@@ -198,10 +233,11 @@ static void shut_down(struct conn *conn)
     set_unsent(conn, 0);
     conn_set_group(conn, NULL);
     zmtp_close(&conn->zmtp);
+    count_buffers(conn);
     address_lookup_close(conn->lookup);
     conn->lookup = NULL;
     conn->fd = -1;
-    conn->up = conn->ended = conn->blocked = false;
+    conn->up = conn->ended = conn->blocked = conn->is_quiet = conn->is_arriving = false;
     conn->state = CONN_CLOSED;
 }
 
@@ -212,7 +248,7 @@ static void conn_retry_later(struct conn *conn)
     conn->retry_ms *= 2;
     if (conn->retry_ms > handlers->retry_max_ms)
         conn->retry_ms = handlers->retry_max_ms;
-    conn_schedule_tick(conn->socket, conn->due_ms);
+    conn_timers_set(conn, conn->due_ms);
 }
 
 /* They are logged together, once the handshakes that began with the first one must have ended. */
@@ -276,6 +312,8 @@ void conn_end(struct conn *conn, enum err err)
         note_unproven(conn);
     if (conn->state == CONN_CONNECTING && err == ERR_TIMEOUT)
         conn->failure = strerrordesc_np(ETIMEDOUT);
+    if (conn->state == CONN_OPEN)
+        conn->timeouts = !was_up && err == ERR_TIMEOUT ? conn->timeouts + 1 : 0;
     bool refused = conn->state == CONN_OPEN && zmtp_handshake_is_refusal(&conn->zmtp, err);
     conn->refusals = !accepted && !was_up && refused ? conn->refusals + 1 : 0;
     shut_down(conn);
@@ -329,10 +367,28 @@ enum err conn_check_writable(const struct conn *conn)
                                                                                  : ERR_BUSY;
 }
 
+static void note_flush(struct conn *conn, size_t written, size_t left)
+{
+    if (written + left <= SMALL_WRITE_MAX && left == 0) { /* saves reading the clock */
+        conn->motion.written += written;
+        set_unsent(conn, 0);
+        return;
+    }
+    uint64_t now_ms = clock_now_ms();
+    if (conn->unsent == 0 && left > 0)
+        conn_wake(conn, now_ms);
+    conn->written_ms = now_ms;
+    motion_note_written(&conn->motion, written, now_ms);
+    set_unsent(conn, left);
+    if (conn->up)
+        conn_heartbeat_schedule(conn, now_ms);
+}
+
 /* An error of send(2) is left to recv(2): messages that arrived before it are delivered first. */
 void conn_flush(struct conn *conn)
 {
     struct span left = zmtp_waiting(&conn->zmtp);
+    size_t waiting = left.size;
     while (left.size > 0) {
         ssize_t size = send(conn->fd, left.data, left.size, MSG_NOSIGNAL | MSG_DONTWAIT);
         if (size < 0 && errno == EINTR)
@@ -344,7 +400,8 @@ void conn_flush(struct conn *conn)
         zmtp_sent(&conn->zmtp, (size_t)size);
         left = zmtp_waiting(&conn->zmtp);
     }
-    set_unsent(conn, left.size);
+    note_flush(conn, waiting - left.size, left.size);
+    limit_buffers(conn);
     if (conn->blocked == (left.size > 0))
         return;
     conn->blocked = !conn->blocked;
@@ -362,7 +419,7 @@ void conn_receive(struct conn *conn)
     ssize_t size = at != NULL ? recv(conn->fd, at, capacity, MSG_DONTWAIT) : 0;
     if (size > 0) {
         zmtp_received(&conn->zmtp, (size_t)size);
-        conn->heard_ms = clock_now_ms();
+        conn->heard_ms = conn->received_ms = clock_now_ms();
     } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
         conn->ended = true;
     }
@@ -371,17 +428,45 @@ void conn_receive(struct conn *conn)
 enum err conn_next(struct conn *conn, struct zmtp_message *message)
 {
     enum err err = zmtp_next(&conn->zmtp, message);
+    if (err == ERR_NONE) {
+        conn->moved_ms = conn->received_ms;
+        conn->is_arriving = false;
+    }
+    if (conn->zmtp.has_pong)
+        conn_heartbeat_on_pong(conn);
     if (zmtp_waiting(&conn->zmtp).size > 0)
         conn_flush_later(conn); /* a step of the handshake, or a PONG */
     return err;
+}
+
+static void note_arriving(struct conn *conn)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    bool was_arriving = conn->is_arriving;
+    conn->is_arriving = conn->up && zmtp_incomplete_size(&conn->zmtp) > 0;
+    if (!conn->is_arriving)
+        return;
+    conn->moved_ms = conn->received_ms;
+    if (!was_arriving) {
+        conn->arriving_ms = conn->received_ms;
+        conn_heartbeat_schedule(conn, conn->received_ms);
+    } else if (handlers->arriving != NULL &&
+               conn->received_ms >= conn->arriving_ms + CONN_ARRIVING_MS) {
+        conn->arriving_ms = conn->received_ms;
+        handlers->arriving(conn->socket->owner, conn);
+    }
 }
 
 void conn_end_delivery(struct conn *conn, enum err err)
 {
     if (err == ERR_NOT_FOUND && !conn_count_incomplete(conn))
         err = ERR_LIMIT;
-    if (err != ERR_NOT_FOUND || conn->ended)
+    if (err != ERR_NOT_FOUND || conn->ended) {
         conn_end(conn, err == ERR_NOT_FOUND ? ERR_CLOSED : err);
+        return;
+    }
+    note_arriving(conn);
+    limit_buffers(conn);
 }
 
 /* The time in which a connection was not read is no silence of its peer. */
@@ -402,6 +487,18 @@ bool conn_turn_is_over(const struct conn *conn)
 
 /* ---- the handshake --------------------------------------------------------------------------- */
 
+/* A peer that accepts a connection and does not greet may be working through a storm of them. To
+ * connect again would only put us at the end of its queue. */
+uint64_t conn_handshake_due_ms(const struct conn *conn)
+{
+    uint64_t limit_ms = conn->socket->handlers->handshake_ms;
+    if (conn->state == CONN_OPEN && conn->zmtp.step != ZMTP_GREETING)
+        limit_ms *= HANDSHAKE_FACTOR;
+    else if (conn->state == CONN_OPEN)
+        limit_ms <<= min_u64(conn->timeouts, HANDSHAKE_DOUBLINGS_MAX);
+    return conn->began_ms + limit_ms;
+}
+
 static void conn_begin_handshake(struct conn *conn)
 {
     struct zmtp_socket *socket = conn->socket;
@@ -412,8 +509,9 @@ static void conn_begin_handshake(struct conn *conn)
     setsockopt(conn->fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on); /* fails for ipc:// */
     zmtp_open(&conn->zmtp, options, keys, socket->owner);
     conn->state = CONN_OPEN;
+    conn->motion = (struct motion){0};
     conn->began_ms = conn->heard_ms = conn->pinged_ms = clock_now_ms();
-    conn_schedule_tick(socket, conn->began_ms + socket->handlers->handshake_ms);
+    conn_timers_set(conn, conn_handshake_due_ms(conn));
     conn_flush_later(conn);
 }
 
@@ -469,7 +567,7 @@ static void connect_to(struct conn *conn, const struct address *address)
     if (rc == 0) /* ipc:// */
         conn_on_connected(conn);
     else
-        conn_schedule_tick(conn->socket, conn->began_ms + conn->socket->handlers->handshake_ms);
+        conn_timers_set(conn, conn_handshake_due_ms(conn));
 }
 
 void conn_try_connect(struct conn *conn)
@@ -487,7 +585,7 @@ void conn_try_connect(struct conn *conn)
     }
     conn->state = CONN_LOOKUP;
     conn->due_ms = clock_now_ms() + LOOKUP_MS / 4;
-    conn_schedule_tick(conn->socket, conn->due_ms);
+    conn_timers_set(conn, conn->due_ms);
 }
 
 /* A name with several addresses is tried address by address. */
@@ -498,7 +596,7 @@ void conn_check_lookup(struct conn *conn)
     enum err err = address_lookup_result(conn->lookup, found, &count);
     if (err == ERR_BUSY) {
         conn->due_ms = clock_now_ms() + LOOKUP_MS;
-        conn_schedule_tick(conn->socket, conn->due_ms);
+        conn_timers_set(conn, conn->due_ms);
         return;
     }
     if (err != ERR_NONE) {
@@ -553,6 +651,6 @@ enum err conn_connect(struct zmtp_socket *socket, struct conn *conn, const char 
     if (err != ERR_NONE)
         conn->socket = NULL;
     else
-        conn_schedule_tick(socket, conn->due_ms);
+        conn_timers_set(conn, conn->due_ms);
     return err;
 }

@@ -61,6 +61,26 @@ void conn_clear_ready(struct conn *conn);
 /* The next tick of the socket is at that time, or earlier. */
 void conn_schedule_tick(struct zmtp_socket *socket, uint64_t at_ms);
 
+/* The next tick of the connection is at that time, or earlier. */
+void conn_timers_set(struct conn *conn, uint64_t at_ms);
+void conn_timers_cancel(struct conn *conn);
+/* Returns the connection whose tick is due first, or NULL. */
+struct conn *conn_timers_first(const struct zmtp_socket *socket);
+
+/* For a connection that is up. A tick may end it. */
+void conn_heartbeat_schedule(struct conn *conn, uint64_t now_ms);
+void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms);
+void conn_heartbeat_on_pong(struct conn *conn);
+
+/* Call this before a quiet connection gets work: its rest so far was not silence. */
+void conn_wake(struct conn *conn, uint64_t now_ms);
+
+/* Frees its empty buffers, unless a message in them is in use. */
+void conn_free_buffers(struct conn *conn);
+
+/* Returns when a connection that is not up yet has taken too long. */
+uint64_t conn_handshake_due_ms(const struct conn *conn);
+
 struct conn_slot *conn_slots(const struct zmtp_socket *socket);
 
 #endif

@@ -11,7 +11,7 @@
 #include <sys/un.h>
 #include <unistd.h>
 
-enum { BACKLOG = 512 };
+enum { BACKLOG = 16384 }; /* the kernel lowers it to net.core.somaxconn */
 
 /* ---- addresses ------------------------------------------------------------------------------- */
 

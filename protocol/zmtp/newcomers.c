@@ -11,6 +11,18 @@ static void end_oldest(struct newcomers *newcomers, const struct zmtp_socket *so
         conn_end(conn, ERR_DENIED);
 }
 
+/* A connection that is paused may have sent its certificate, which we have not read yet. */
+static uint64_t oldest_due_ms(const struct newcomers *newcomers, const struct zmtp_socket *socket)
+{
+    const struct newcomer *oldest = &newcomers->at[newcomers->first];
+    const struct conn *conn = conn_find(socket, oldest->conn);
+    if (conn == NULL)
+        return 0;
+    bool is_crowded = newcomers->count > NEWCOMERS_CROWD && !conn->is_paused;
+    return oldest->began_ms + (is_crowded ? NEWCOMERS_CROWDED_MS : NEWCOMERS_MS) +
+           motion_allowance_ms(&conn->motion);
+}
+
 void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket, struct conn *conn,
                    uint64_t now_ms)
 {
@@ -19,12 +31,12 @@ void newcomers_add(struct newcomers *newcomers, const struct zmtp_socket *socket
     if (newcomers->count == NEWCOMERS_MAX)
         end_oldest(newcomers, socket);
     uint32_t at = (newcomers->first + newcomers->count++) % NEWCOMERS_MAX;
-    newcomers->at[at] = (struct newcomer){conn->id, now_ms + NEWCOMERS_MS};
+    newcomers->at[at] = (struct newcomer){conn->id, now_ms};
 }
 
 void newcomers_expire(struct newcomers *newcomers, const struct zmtp_socket *socket,
                       uint64_t now_ms)
 {
-    while (newcomers->count > 0 && newcomers->at[newcomers->first].due_ms <= now_ms)
+    while (newcomers->count > 0 && oldest_due_ms(newcomers, socket) <= now_ms)
         end_oldest(newcomers, socket);
 }

@@ -5,10 +5,15 @@
 
 #include "protocol/zmtp/zmtp_socket.h"
 
-enum { NEWCOMERS_MAX = 1024, NEWCOMERS_MS = 10000 };
+/* The maximum allows for a fleet that connects all at once, and whose certificates are still on
+ * their way. */
+enum { NEWCOMERS_MAX = 16384, NEWCOMERS_MS = 10000 };
+
+/* Beyond this number, they have less time. */
+enum { NEWCOMERS_CROWD = 1024, NEWCOMERS_CROWDED_MS = 5000 };
 
 struct newcomer {
-    uint64_t conn, due_ms;
+    uint64_t conn, began_ms;
 };
 
 /* A ring. Zeroed is empty. */

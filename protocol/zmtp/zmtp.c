@@ -47,8 +47,13 @@ static enum err parse_frame_head(const struct zmtp *zmtp, struct frame *frame)
 static void receive_command(struct zmtp *zmtp, struct span command)
 {
     struct span name, rest = command;
-    if (command.size < PING_HEAD || !zmtp_handshake_read_name(&rest, &name) ||
-        !span_is(name, "PING"))
+    if (command.size < PING_HEAD || !zmtp_handshake_read_name(&rest, &name))
+        return;
+    if (span_is(name, "PONG") && rest.size == sizeof zmtp->pong) {
+        zmtp->pong = load_u32(rest.data);
+        zmtp->has_pong = true;
+    }
+    if (!span_is(name, "PING"))
         return;
     struct span context = SPAN(command.data + PING_HEAD, command.size - PING_HEAD);
     /* Replies to a peer that does not read must not fill the memory. */
@@ -183,6 +188,16 @@ void zmtp_decrypt_ahead(struct zmtp *zmtp)
         return;
     size_t begin = zmtp->parsed + frame.head;
     curve_unseal_ahead(&zmtp->curve, zmtp->in.data + begin, zmtp->in.size - begin);
+}
+
+void zmtp_free_buffers(struct zmtp *zmtp)
+{
+    if (zmtp_incomplete_size(zmtp) == 0) {
+        drop_delivered(zmtp);
+        bytes_close(&zmtp->in);
+    }
+    if (zmtp->out.size == 0)
+        bytes_close(&zmtp->out);
 }
 
 struct span zmtp_waiting(const struct zmtp *zmtp)

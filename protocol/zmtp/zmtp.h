@@ -44,6 +44,8 @@ struct zmtp {
         size_t at, size;
     } frames[ZMTP_FRAMES_MAX]; /* in `in`: of the message that is arriving */
     uint32_t count;            /* of its frames, also of those that did not fit */
+    bool has_pong;             /* the owner clears it */
+    uint32_t pong;             /* the stamp of the last PING that the peer has answered */
     struct curve curve;
 };
 
@@ -74,6 +76,9 @@ void zmtp_decrypt_ahead(struct zmtp *zmtp);
  * ERR_BAD_MESSAGE: not ZMTP 3, or not allowed here.  ERR_LIMIT: a frame or message is too large.
  * ERR_DENIED: another mechanism, or a key that is not allowed.  ERR_NOMEM. */
 MUST_USE enum err zmtp_next(struct zmtp *zmtp, struct zmtp_message *message);
+
+/* Frees the buffers that are empty. No message may be borrowed. */
+void zmtp_free_buffers(struct zmtp *zmtp);
 
 /* Lends the bytes that wait to be sent. zmtp_sent says how much was sent. */
 struct span zmtp_waiting(const struct zmtp *zmtp);

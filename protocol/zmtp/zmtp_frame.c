@@ -99,3 +99,10 @@ void zmtp_ping(struct zmtp *zmtp)
     static const uint8_t no_time_to_live[2];
     zmtp_command_append(zmtp, "PING", SPAN(no_time_to_live, sizeof no_time_to_live));
 }
+
+void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp)
+{
+    uint8_t body[2 + sizeof stamp] = {0}; /* no time to live, and the context */
+    save_u32(body + 2, stamp);
+    zmtp_command_append(zmtp, "PING", SPAN(body, sizeof body));
+}

@@ -31,6 +31,9 @@ void zmtp_command_append(struct zmtp *zmtp, const char *name, struct span body);
 /* The peer answers with a PONG. */
 void zmtp_ping(struct zmtp *zmtp);
 
+/* The PONG repeats the stamp, which then appears in zmtp->pong. */
+void zmtp_ping_stamped(struct zmtp *zmtp, uint32_t stamp);
+
 /* A command of the handshake, which is not encrypted here. It is ended, or dropped. */
 struct bytes *zmtp_command_begin(struct zmtp *zmtp);
 MUST_USE enum err zmtp_command_end(struct zmtp *zmtp);

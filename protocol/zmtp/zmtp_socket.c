@@ -6,7 +6,6 @@
 #include "protocol/zmtp/conn.h"
 #include "protocol/zmtp/conn_turns.h"
 #include "protocol/zmtp/listener.h"
-#include "protocol/zmtp/zmtp_frame.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -14,7 +13,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64 };
+enum { EVENTS_MAX = 64, CURVE_ROUND_TRIPS = 2 };
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
@@ -58,14 +57,6 @@ void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms)
         on_event(socket, &events[i]);
 }
 
-/* A tick visits every connection. Heartbeats are rounded up to eighths of their time, so that those
- * of many connections share a tick. */
-static void schedule_heartbeat(struct conn *conn, uint64_t last_ms)
-{
-    uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
-    conn_schedule_tick(conn->socket, (last_ms + heartbeat_ms + grid_ms - 1) / grid_ms * grid_ms);
-}
-
 /* False: the handler closed the connection. */
 static bool report_up(struct conn *conn)
 {
@@ -79,7 +70,9 @@ static bool report_up(struct conn *conn)
     conn->unproven = conn->refusals = 0;
     if (!conn->zmtp.knows_ping)
         conn_keep_alive(conn);
-    schedule_heartbeat(conn, conn->heard_ms);
+    motion_note_round_trip(&conn->motion, sub_or_zero(conn->received_ms, conn->began_ms) /
+                                              (conn->zmtp.secure ? CURVE_ROUND_TRIPS : 1));
+    conn_heartbeat_schedule(conn, conn->heard_ms);
     if (socket->handlers->up != NULL)
         socket->handlers->up(socket->owner, conn);
     return conn_find(socket, id) == conn;
@@ -105,42 +98,34 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
 
 /* ---- ticks ----------------------------------------------------------------------------------- */
 
-static void tick_up(struct conn *conn, uint64_t now_ms)
-{
-    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
-    if (!conn->zmtp.knows_ping && !conn->blocked)
-        conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
-    uint64_t last_ms = conn->heard_ms > conn->pinged_ms ? conn->heard_ms : conn->pinged_ms;
-    if (now_ms >= conn->heard_ms + handlers->silence_ms && !conn->is_paused) {
-        conn_end(conn, ERR_TIMEOUT);
-        return;
-    }
-    if (now_ms >= last_ms + handlers->heartbeat_ms) {
-        conn->pinged_ms = last_ms = now_ms;
-        /* Else it would wait behind what the peer does not read. */
-        if (zmtp_waiting(&conn->zmtp).size == 0)
-            zmtp_ping(&conn->zmtp);
-        conn_flush_later(conn);
-    }
-    schedule_heartbeat(conn, last_ms);
-}
-
 static void tick(struct conn *conn, uint64_t now_ms)
 {
-    uint64_t until_ms = conn->began_ms + conn->socket->handlers->handshake_ms;
+    uint64_t until_ms = conn_handshake_due_ms(conn);
     bool waits = conn->state == CONN_CLOSED || conn->state == CONN_LOOKUP;
     if (conn->up)
-        tick_up(conn, now_ms);
+        conn_heartbeat_tick(conn, now_ms);
     else if (waits && now_ms < conn->due_ms)
-        conn_schedule_tick(conn->socket, conn->due_ms);
+        conn_timers_set(conn, conn->due_ms);
     else if (conn->state == CONN_CLOSED)
         conn_try_connect(conn);
     else if (conn->state == CONN_LOOKUP)
         conn_check_lookup(conn);
     else if (now_ms < until_ms)
-        conn_schedule_tick(conn->socket, until_ms);
+        conn_timers_set(conn, until_ms);
     else
         conn_end(conn, ERR_TIMEOUT);
+}
+
+static void tick_due(struct zmtp_socket *socket, uint64_t now_ms)
+{
+    struct conn *conn = conn_timers_first(socket);
+    for (uint32_t left = socket->timed_count; left > 0 && conn != NULL && conn->tick_ms <= now_ms;
+         left--, conn = conn_timers_first(socket)) {
+        conn_timers_cancel(conn);
+        tick(conn, now_ms);
+    }
+    if (conn != NULL)
+        conn_schedule_tick(socket, conn->tick_ms);
 }
 
 /* Logged when the first ones are complete, and each time their number has doubled. */
@@ -177,9 +162,7 @@ void zmtp_socket_tick(struct zmtp_socket *socket)
     socket->due_ms = UINT64_MAX;
     zmtp_socket_accept_again(socket, now_ms);
     zmtp_socket_keep_path(socket, now_ms);
-    for (uint32_t slot = 0; slot < socket->slot_count; slot++)
-        if (conn_slots(socket)[slot].conn != NULL)
-            tick(conn_slots(socket)[slot].conn, now_ms);
+    tick_due(socket, now_ms);
     report_unfinished(socket, now_ms);
 }
 

@@ -12,6 +12,7 @@
 #include "common/loop.h"
 #include "common/address.h"
 #include "protocol/zmtp/conn_group.h"
+#include "protocol/zmtp/motion.h"
 #include "protocol/zmtp/zmtp.h"
 
 /* Of TCP, for peers that get no PING: one that is gone is noticed after 30 s. */
@@ -22,6 +23,8 @@ enum {
     KEEPALIVE_TIMEOUT_MS = 30000, /* for bytes that are not acknowledged */
 };
 
+enum { CONN_ARRIVING_MS = 500 };
+
 struct conn;
 
 struct zmtp_socket_handlers {
@@ -30,12 +33,18 @@ struct zmtp_socket_handlers {
     const struct zmtp_options *connect_options;
     size_t waiting_max; /* bytes that may wait for a peer that does not read */
     size_t unsent_max;  /* the same for all connections together; 0: no limit */
-    uint32_t handshake_ms, heartbeat_ms, silence_ms;
+    uint32_t
+        handshake_ms; /* until the peer's greeting; the whole handshake may take four times that */
+    uint32_t heartbeat_ms, silence_ms; /* the round trip of a connection is added to the silence */
+    uint32_t quiet_ms;                 /* replaces heartbeat_ms; see conn_set_quiet */
+    bool expects_proxies; /* silence begins when a slow link would have delivered what was sent */
     /* The pause between attempts to connect doubles up to the maximum. */
     uint32_t retry_ms, retry_max_ms;
 
     /* With a loop. Must not close `from`. */
     void (*message)(void *owner, struct conn *from, const struct zmtp_message *message);
+    /* Called every CONN_ARRIVING_MS while bytes of an incomplete message arrive. May be NULL. */
+    void (*arriving)(void *owner, struct conn *conn);
     /* The handshake is complete. May be NULL. */
     void (*up)(void *owner, struct conn *conn);
     /* A connection that was up has ended. ERR_CLOSED: by the peer.  ERR_TIMEOUT: by silence.  Else:
@@ -61,14 +70,29 @@ struct conn {
     bool ended;   /* the peer closed it; messages that it sent before are still to be delivered */
     bool blocked; /* the kernel takes no more until the peer reads */
     bool is_ready, needs_flush, is_paused;
-    struct conn *next_ready, *next_to_flush;
+    bool is_quiet, is_timed;
+    bool is_arriving; /* a message has arrived in part */
+    uint8_t flags;    /* the owner's */
+    struct conn *next_ready, **ready_link, *next_to_flush, **flush_link;
+    size_t waiting;           /* bytes to be sent, as of the last flush or conn_flush_later */
+    size_t kept;              /* capacity of its buffers, as counted in the socket */
     size_t unsent;            /* bytes left by the last flush */
     size_t incomplete;        /* bytes of a message that has arrived in part */
     struct conn_group *group; /* NULL: none */
-    uint64_t heard_ms;
+    uint64_t heard_ms;        /* the start of its silence */
+    uint64_t received_ms;     /* any bytes */
+    uint64_t moved_ms;        /* bytes of a message have arrived, or as uploaded_ms */
+    uint64_t uploaded_ms;     /* a backlog of ours was seen to advance */
+    uint64_t written_ms;      /* the kernel took more than a few bytes */
+    struct motion motion;
     struct zmtp zmtp;
-    uint64_t began_ms, pinged_ms;
-    uint64_t due_ms; /* of the next attempt to connect, or look at the name lookup */
+    uint64_t began_ms, pinged_ms, probed_ms;
+    uint64_t confirmed_ms; /* when the last PING that the peer has answered was sent */
+    uint64_t arriving_ms;  /* of the last call of `arriving`, or when the message began */
+    uint64_t tick_ms;
+    uint32_t timer_position;
+    uint32_t timeouts; /* handshakes in a row in which the peer did not greet in time */
+    uint64_t due_ms;   /* of the next attempt to connect, or look at the name lookup */
     uint32_t retry_ms, tries;
     uint32_t unproven; /* handshakes in a row that ended before a key was proven */
     uint32_t refusals; /* handshakes in a row that the peer refused */
@@ -78,7 +102,7 @@ struct conn {
     uint8_t server_key[KEY_SIZE];
     struct address_lookup *lookup;
     /* The turns of a connection with a group. */
-    struct conn *next_paused;
+    struct conn *next_paused, *previous_paused;
     uint64_t turn_end_us; /* 0: it is not having its turn */
     struct span rest;     /* see conn_turn_is_over */
     bool has_message;     /* `message` is not completely handled yet */
@@ -87,7 +111,9 @@ struct conn {
 
 struct conn_slot {
     struct conn *conn;
+    struct conn *timed; /* see conn_timers.c */
     uint32_t generation;
+    uint32_t next_free; /* as first_free */
 };
 
 struct zmtp_socket {
@@ -102,7 +128,9 @@ struct zmtp_socket {
     uint64_t due_ms;              /* of the next tick */
     struct bytes slots;
     uint32_t slot_count, accepted; /* accepted: connections that we did not open */
-    size_t unsent;
+    uint32_t first_free;           /* a slot plus 1; 0: none is free */
+    uint32_t timed_count;
+    size_t unsent, waiting_bytes, kept; /* the sums over its connections */
     struct conn *ready, **ready_last, *to_flush;
     const struct conn *lending; /* whose message the caller has */
     uint64_t paused_until_ms;   /* no descriptor is free to accept with; 0: there is */
@@ -155,6 +183,14 @@ bool conn_turn_is_over(const struct conn *conn);
 MUST_USE enum err conn_check_writable(const struct conn *conn);
 /* Called after it: the message leaves with the next flush. */
 void conn_flush_later(struct conn *conn);
+
+/* A quiet connection is pinged after quiet_ms of silence, unless a message is in transit. */
+void conn_set_quiet(struct conn *conn, bool is_quiet);
+
+/* Sends a PING after everything that waits, unless it has just done so, and returns its time. Once
+ * confirmed_ms reaches that time, the peer has read all that was sent before, and all that it had
+ * sent by then has arrived. */
+uint64_t conn_probe(struct conn *conn, uint64_t now_ms);
 
 /* ---- without a loop -------------------------------------------------------------------------- */
 

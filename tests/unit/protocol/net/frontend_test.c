@@ -18,6 +18,7 @@ struct fixture {
     bool keyed;
     enum err err; /* that was refused with */
     uint8_t asker[KEY_SIZE];
+    struct frontend_route route; /* of the last request */
 };
 
 static void on_ask(void *owner, const struct frontend_route *route, const struct message *message)
@@ -26,6 +27,7 @@ static void on_ask(void *owner, const struct frontend_route *route, const struct
     struct message answer = {.type = MESSAGE_HELLO_IS, .request = message->request};
     const uint8_t *key = frontend_peer_key(&fixture->frontend, route);
     fixture->asked++;
+    fixture->route = *route;
     fixture->keyed = key != NULL;
     if (key != NULL)
         memcpy(fixture->asker, key, KEY_SIZE);
@@ -313,6 +315,99 @@ TEST(who_is_gone_has_nobodys_key)
     static const uint8_t zeros[KEY_SIZE];
     const uint8_t *key = frontend_peer_key(&fixture->frontend, &gone);
     CHECK(key != NULL && memcmp(key, zeros, KEY_SIZE) == 0);
+    fixture_close(fixture);
+}
+
+/* ---- the flags of hello ---------------------------------------------------------------------- */
+
+static void send_hello(void *socket, struct message_hello flags)
+{
+    SCOPED(bytes) body = {0};
+    message_encode_map(&(struct message){.type = MESSAGE_HELLO, .request = 1, .hello = flags},
+                       &body);
+    CHECK(zmq_send(socket, "", 0, ZMQ_SNDMORE) == 0 &&
+          zmq_send(socket, body.data, body.size, 0) >= 0);
+}
+
+/* The reply is valid until the next call. */
+static struct message receive_reply(struct fixture *fixture, void *socket)
+{
+    static uint8_t body[KiB(256)];
+    struct message reply;
+    CHECK(hears(fixture, socket, 20000)); /* the empty frame */
+    int size = zmq_recv(socket, body, sizeof body, 0);
+    CHECK(size > 0 && message_decode_map(SPAN(body, (size_t)size), &reply, NULL) == ERR_NONE);
+    return reply;
+}
+
+static void *greet(struct fixture *fixture, struct message_hello flags)
+{
+    void *socket = call(ZMQ_DEALER, fixture->frontend.endpoints.listen, fixture, NULL);
+    send_hello(socket, flags);
+    CHECK(receive_reply(fixture, socket).type == MESSAGE_HELLO_IS);
+    return socket;
+}
+
+TEST(a_large_reply_is_sent_in_parts_only_on_request)
+{
+    static const uint8_t data[KiB(50)] = {1, 2, 3};
+    const struct message large = {
+        .type = MESSAGE_REPLY_PART, .request = 7, .reply_part.data = SPAN(data, sizeof data)};
+    SCOPED(bytes) expected = {0};
+    SCOPED(bytes) joined = {0};
+    struct fixture *fixture = fixture_open();
+    struct frontend *frontend = &fixture->frontend;
+    void *socket = greet(fixture, (struct message_hello){.parts = true});
+    message_encode_map(&large, &expected);
+    CHECK(frontend_reply(frontend, &fixture->route, &large));
+    CHECK(frontend_unsent(frontend) > sizeof data);
+    CHECK(frontend_unsent(frontend) == frontend_unsent_to(frontend, &fixture->route));
+    while (joined.size < expected.size) {
+        struct message part = receive_reply(fixture, socket);
+        CHECK(part.request == 7 && part.reply_part.size == expected.size);
+        CHECK(part.reply_part.offset == joined.size && part.reply_part.data.size <= KiB(16));
+        bytes_append_span(&joined, part.reply_part.data);
+    }
+    CHECK(span_equal(bytes_span(&joined), bytes_span(&expected)));
+    CHECK(frontend_unsent(frontend) == 0);
+
+    send_hello(socket, (struct message_hello){0});
+    CHECK(receive_reply(fixture, socket).type == MESSAGE_HELLO_IS);
+    CHECK(frontend_reply(frontend, &fixture->route, &large));
+    CHECK(receive_reply(fixture, socket).reply_part.data.size == sizeof data);
+    zmq_close(socket);
+    fixture_close(fixture);
+}
+
+TEST(a_client_behind_a_zeromq_proxy_does_not_set_the_flags_of_its_connection)
+{
+    struct fixture *fixture = fixture_open();
+    void *socket = greet(fixture, (struct message_hello){0});
+    struct frontend_route direct = fixture->route;
+    CHECK(zmq_send(socket, "id", 2, ZMQ_SNDMORE) == 2);
+    send_hello(socket, (struct message_hello){.notices = true});
+    CHECK(hears(fixture, socket, 20000));
+    CHECK(!frontend_takes_notices(&fixture->frontend, &direct));
+    send_hello(socket, (struct message_hello){.notices = true});
+    while (fixture->asked < 3)
+        loop_turn(&fixture->loop, 5);
+    CHECK(frontend_takes_notices(&fixture->frontend, &direct));
+    zmq_close(socket);
+    fixture_close(fixture);
+}
+
+TEST(an_idle_connection_holds_no_buffers)
+{
+    struct fixture *fixture = fixture_open();
+    void *socket = greet(fixture, (struct message_hello){.quiet = true});
+    const struct conn *conn = conn_find(&fixture->frontend.plain, fixture->route.conn);
+    for (uint64_t end_ms = clock_now_ms() + 20000; fixture->frontend.plain.kept > 0;) {
+        CHECK(clock_now_ms() < end_ms);
+        loop_turn(&fixture->loop, 50);
+    }
+    CHECK(conn->zmtp.in.capacity == 0 && conn->zmtp.out.capacity == 0);
+    CHECK(conn->pinged_ms == conn->began_ms);
+    zmq_close(socket);
     fixture_close(fixture);
 }
 

@@ -1,0 +1,17 @@
+/* tcp_sample.h - the kernel's counters of a TCP connection. */
+#ifndef PROTOCOL_ZMTP_TCP_SAMPLE_H
+#define PROTOCOL_ZMTP_TCP_SAMPLE_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct tcp_sample {
+    uint32_t unacknowledged;                        /* bytes in the send buffer */
+    uint32_t segments_delivered, segments_received; /* with data, also out of order */
+    uint32_t round_trip_ms;
+};
+
+/* Returns false if the descriptor is not a TCP socket. Counters that the kernel lacks are 0. */
+bool tcp_sample_read(int fd, struct tcp_sample *sample);
+
+#endif
