@@ -94,7 +94,7 @@ $(foreach p,$(PROGRAMS),$(eval $(call PROGRAM,$(p))))
 $(addprefix $(OUT)/bin/changeagent-,api consensus storage): $(OUT)/cmd/cached_pid.o
 
 # The client library and the static program need only some of the libraries.
-NEEDED_pic    := libczmq libzmq msgpack-c libsodium libxxhash sqlite3 libcurl
+NEEDED_pic    := libczmq libzmq msgpack-c libsodium libxxhash libzstd sqlite3 libcurl
 NEEDED_static := $(NEEDED_pic)
 $(OUT)/libraries-found:
 	@$(LIBRARIES) check $(NEEDED_$(VARIANT))

@@ -163,6 +163,13 @@ static void on_state_thread_down(void *owner, uint32_t neighbour)
     status_on_storage_lost(api);
 }
 
+static enum err on_read_index(void *owner, uint32_t neighbour, const struct message *message)
+{
+    TRY(read_barrier_on_reply(owner, neighbour, message));
+    node_state_update(owner);
+    return ERR_NONE;
+}
+
 static enum err on_members(void *owner, uint32_t neighbour, const struct message *message)
 {
     return requesters_on_members(owner, &message->members_are)
@@ -175,7 +182,7 @@ static enum err on_members(void *owner, uint32_t neighbour, const struct message
 static link_handler *const consensus_handlers[MESSAGE_TYPE_MAX] = {
     ON(LEADER_IS, node_state_on_leader),       ON(REFUSED, writes_on_refused),
     ON(COUNTED, status_on_consensus_counters), ON(TRANSFERRED, admin_on_transferred),
-    ON(READ_INDEX_IS, read_barrier_on_reply),  ON(MEMBERS_ARE, on_members)};
+    ON(READ_INDEX_IS, on_read_index),          ON(MEMBERS_ARE, on_members)};
 static link_handler *const apply_handlers[MESSAGE_TYPE_MAX] = {
     ON(WATCHING, node_state_on_watching), ON(FEED, node_state_on_feed),
     ON(OUTCOMES_ARE, outcomes_on_reply), ON(KEY_TAGS_ARE, deletions_on_tags),
@@ -186,7 +193,7 @@ static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(KEYS_ARE, reads_on_keys),
     ON(TAG_HEADS_ARE, subscriptions_on_tag_heads),
     ON(SNAPSHOT_PART, backup_on_part),
-    ON(WATCH_READ, reads_on_watch),
+    ON(WATCH_READ, downloads_on_result),
     ON(PAST_READ, key_reads_on_past),
     ON(CONSUMER_PAGE_READ, consumers_on_read),
     ON(WEIGHED, reads_on_estimate)};
@@ -208,12 +215,14 @@ static const struct frontend_handlers frontend_handlers = {on_request,
 static void on_flush(void *owner)
 {
     struct api *api = owner;
-    if (pending_reads_is_busy(&api->pending_reads)) {
+    if (pending_reads_is_busy(&api->pending_reads) || api->catch_up.needs_index) {
         reads_wake(api);
         read_barrier_flush(api);
     }
     hello_reply_to_early(api);
+    downloads_serve(api);
     reads_start_due(api);
+    downloads_start_due(api);
     interest_raise(api);
     deletions_flush(api);
     writes_flush(api);
@@ -226,6 +235,7 @@ static void on_expire(void *owner)
     node_state_update(api);
     writes_expire(api);
     write_queues_set_all_ready(&api->write_queues);
+    downloads_expire(api);
     reads_expire(api);
     admin_expire(api);
     admin_members_expire(api);
@@ -285,6 +295,7 @@ static enum err api_open(void *owner)
     api->write_queues.ticket = random_u64() / 2;
     read_barrier_open(api);
     ack_all_open(api);
+    downloads_open(api);
     subscriptions_open(api);
     TRY(limits_open(api));
     TRY(connect_links(api));
@@ -309,6 +320,7 @@ static void api_close(void *owner)
     admin_members_close(api);
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);
+    downloads_close(api);
     recent_changes_close(&api->recent_changes);
     subscriptions_close(api);
     stream_limits_close(api);

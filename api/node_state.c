@@ -35,6 +35,23 @@ static void update_replica(struct api *api, uint64_t now)
         writes_give_up_all(api, REQUEST_CUT_OFF);
 }
 
+static void update_catch_up(struct api *api, uint64_t now)
+{
+    struct node_state *state = &api->state;
+    const struct catch_up_facts facts = {.commit = state->leader_commit,
+                                         .regained = api->regained_commit,
+                                         .received = state->last_index,
+                                         .applied = state->applied_index,
+                                         .behind_ms = state->behind_ms,
+                                         .has_leader = state->leader != 0,
+                                         .entry_ms = state->ts / 1000000,
+                                         .log_ms = state->log_now / 1000000,
+                                         .log_heard_ms = api->log_now_ms,
+                                         .index = api->barrier.known_index,
+                                         .index_asked_ms = api->barrier.known_ms};
+    state->holds_back = catch_up_update(&api->catch_up, &facts, now);
+}
+
 void node_state_update(struct api *api)
 {
     struct node_state *state = &api->state;
@@ -47,6 +64,7 @@ void node_state_update(struct api *api)
                                         .received = state->last_index,
                                         .applied = state->applied_index};
     state->behind_ms = apply_lag_update(&api->lag, indexes, now);
+    update_catch_up(api, now);
     update_replica(api, now);
 }
 

@@ -5,7 +5,7 @@ static:
 	@scripts/static $(or $(ARCHITECTURES),amd64 arm64)
 
 ifeq ($(VARIANT),static)
-STATIC_ARCHIVES := $(foreach name,czmq zmq sodium sqlite3 bsd,$(SYSROOT_LIBRARIES)/lib$(name).a)
+STATIC_ARCHIVES := $(foreach name,czmq zmq sodium sqlite3 zstd bsd,$(SYSROOT_LIBRARIES)/lib$(name).a)
 
 # The symbols that these archives take from libraries which are left out; see cmd/static_build.c. libzmq starts and
 # stops its multicast library whether it is used or not.

@@ -164,6 +164,9 @@ void cpu_limits_shorten(struct api *api, struct pending_read *pending, uint64_t 
 uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uint64_t cpu_us,
                               uint64_t rows, size_t reply_bytes);
 
+/* Counts the measured time for sending a large page of a watch, which may have been compressed. */
+void cpu_limits_charge_reply(struct api *api, const struct frontend_route *route, uint64_t cost_us);
+
 /* ---- log_time.c ------------------------------------------------------------------------------ */
 
 /* Log time of this moment; the own clock while no leader has reported it. */

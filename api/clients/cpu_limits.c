@@ -213,3 +213,10 @@ uint64_t cpu_limits_end_query(struct api *api, struct pending_read *pending, uin
     pending->used_us += cost_us;
     return pending->query.limit_us > 0 ? pending->used_us : 0;
 }
+
+void cpu_limits_charge_reply(struct api *api, const struct frontend_route *route, uint64_t cost_us)
+{
+    struct usage *usage = limits_usage(api, route);
+    if (usage != NULL && usage->limits.at[LIMIT_CPU_PERCENT] < CPU_UNLIMITED_PERCENT)
+        charge(api, usage, cost_us);
+}

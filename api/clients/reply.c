@@ -1,14 +1,21 @@
 /* reply.c - sends replies and errors to clients. */
 #include "api/clients/clients.h"
 
+/* `query` is NULL unless the message is the reply to a read. Compression comes after the filter, so
+ * that its input is only what this client may see. */
 static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
-                          struct span key, bool is_stale, struct message *message)
+                          const struct read_query *query, bool is_stale, struct message *message)
 {
     message->request = request;
     if (!limits_check_reply(api, route, message))
         return false;
     if (route->keyed)
-        requesters_filter(api, route, key, message);
+        requesters_filter(api, route, query != NULL ? auth_key_of(query) : (struct span){0},
+                          message);
+    if (query != NULL && message->type == MESSAGE_WATCH_PAGE &&
+        message->watch_page.changes.size <= query->decoded_max)
+        page_encoder_apply(&api->page_encoder, query->encoding, api_now_ms(api),
+                           &message->watch_page);
     bool *stale = is_stale ? message_stale_field(message) : NULL;
     if (stale != NULL)
         *stale = true;
@@ -18,13 +25,13 @@ static bool send_filtered(struct api *api, const struct frontend_route *route, u
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,
                 struct message *message)
 {
-    send_filtered(api, route, request, (struct span){0}, api->state.is_stale, message);
+    send_filtered(api, route, request, NULL, api->state.is_stale, message);
 }
 
 bool reply_to_read(struct api *api, const struct pending_read *pending, struct message *message)
 {
     bool is_stale = api->state.is_stale || pending->query.may_be_partial;
-    return send_filtered(api, &pending->route, pending->request, auth_key_of(&pending->query),
+    return send_filtered(api, &pending->route, pending->request, &pending->query,
                          is_stale && !pending->query.linearizable, message);
 }
 

@@ -46,7 +46,10 @@ static struct refusal read_position(const struct message_watch_keys *watch, stru
 struct refusal key_requests_watch(const struct node_state *state,
                                   const struct message_watch_keys *watch, struct read_query *out)
 {
-    *out = (struct read_query){.limit_us = watch->limit_us, .push = watch->push};
+    *out = (struct read_query){.limit_us = watch->limit_us,
+                               .push = watch->push,
+                               .encoding = page_encoding_choose(&watch->encodings),
+                               .decoded_max = watch->decoded_max};
     struct refusal refusal = set_page(watch->limit, REQUEST_LIMIT_MAX, watch->bytes, out);
     if (watch->block_ms > REQUEST_BLOCK_MAX_MS)
         return REFUSED(ERR_LIMIT, "block_ms: at most 60000");
@@ -61,6 +64,7 @@ struct refusal key_requests_watch(const struct node_state *state,
     if (memcmp(out->watch.cluster, state->cluster, CLUSTER_ID_SIZE) != 0)
         return REFUSED(ERR_HISTORY, "the cursor belongs to another cluster");
     out->linearizable = out->watch.history != state->history;
+    out->has_cursor = watch->cursor.size > 0 && !out->linearizable;
     if (out->linearizable)
         out->block_ms = 0;
     else

@@ -17,6 +17,7 @@ struct node_state {
     bool is_stale;      /* a replica that has no leader, or has not caught up with it */
     bool serves_stale;  /* it has been stale for a while, and has applied what it has */
     bool is_cut_off;    /* a replica that has had no leader for a while */
+    bool holds_back;    /* see catch_up.h */
     uint64_t behind_ms; /* see apply_lag.h */
     uint64_t log_now;   /* log time when the leader was last reported; 0: not known */
     uint64_t epoch;     /* grows when the leader or the link to it changes */

@@ -56,6 +56,8 @@ struct pending_read {
     uint32_t term_count;
     uint64_t matched_id; /* of a change that may match, and came while storage was asked */
     uint64_t pushed_id, pushed_bytes; /* of a watch: its last reply, and all of them together */
+    uint64_t queued_ms, noticed_ms;   /* when it last began to wait for storage, and was told so */
+    bool is_held;                     /* a watch at the barrier, until the node has caught up */
 };
 
 struct pending_reads {

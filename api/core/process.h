@@ -10,6 +10,7 @@
 #include "api/core/answer.h"
 #include "api/core/apply_lag.h"
 #include "api/core/auth.h"
+#include "api/core/catch_up.h"
 #include "api/core/feed.h"
 #include "api/core/pending_reads.h"
 #include "api/core/pending_writes.h"
@@ -17,6 +18,7 @@
 #include "api/core/quota.h"
 #include "api/core/recent_changes.h"
 #include "api/core/reply_filter.h"
+#include "api/core/shared_pages.h"
 #include "api/core/usage.h"
 #include "api/core/write_queues.h"
 #include "common/service.h"
@@ -134,6 +136,17 @@ struct stream_limits {
     uint64_t check_ms; /* they are not checked for closed ones before this time */
 };
 
+/* The pages of watches that need storage (downloads.c). */
+struct downloads {
+    struct shared_pages pages;
+    uint64_t version, log[3]; /* see shared_pages.h; the log that has this version */
+    struct bytes sending;     /* the large pages that have not left this process */
+    uint64_t sending_bytes;
+    uint64_t served_ms;
+    uint64_t memory_page_bytes; /* that were read from recent_changes in this turn */
+    uint32_t timer;
+};
+
 /* Since the start of this process; part of the reply to `status`. */
 struct api_counters {
     uint64_t puts, puts_done, puts_refused, puts_open, puts_over_quota, proposed_again;
@@ -169,6 +182,8 @@ struct api {
     struct pending_reads pending_reads;
     struct recent_changes recent_changes;
     uint64_t watched_until_ms; /* they are kept until then */
+    struct downloads downloads;
+    struct page_encoder page_encoder;
     struct admin admin;
     struct backup backup;
     struct read_barrier barrier;
@@ -177,6 +192,7 @@ struct api {
     struct ack_all ack_all;
     struct feed feed;
     struct apply_lag lag;
+    struct catch_up catch_up;
     struct tag_heads_request tag_heads;
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;

@@ -60,26 +60,48 @@ void recent_changes_add(struct recent_changes *recent, const struct effect *effe
     }
 }
 
-bool recent_changes_read(const struct recent_changes *recent, const struct recent_query *query,
-                         struct bytes *rows, uint64_t *count)
+/* Returns the change after `since`, or NULL if the range is not here or the hash differs. */
+static const struct recent_change *find_first(const struct recent_changes *recent,
+                                              const struct recent_query *query)
 {
     if (query->since + 1 < recent->first_id ||
         query->last_id + 1 != recent->first_id + recent->count)
-        return false;
+        return NULL;
     const struct recent_change *change = &recent->changes[query->since + 1 - recent->first_id];
-    if (query->since_hash != NULL &&
-        memcmp(query->since_hash, change->previous_hash, HASH_SIZE) != 0)
+    bool is_same = query->since_hash == NULL ||
+                   memcmp(query->since_hash, change->previous_hash, HASH_SIZE) == 0;
+    return is_same ? change : NULL;
+}
+
+static bool matches(const struct recent_changes *recent, const struct recent_change *change,
+                    const struct recent_query *query)
+{
+    return change->key_size > 0 &&
+           key_filter_matches(query->key, SPAN(recent->texts.data + change->at, change->key_size));
+}
+
+bool recent_changes_read(const struct recent_changes *recent, const struct recent_query *query,
+                         struct bytes *rows, uint64_t *count)
+{
+    const struct recent_change *change = find_first(recent, query);
+    if (change == NULL)
         return false;
     for (*count = 0; change < recent->changes + recent->count; change++) {
-        if (change->key_size == 0)
-            continue;
-        const uint8_t *key = recent->texts.data + change->at;
-        if (!key_filter_matches(query->key, SPAN(key, change->key_size)))
+        if (!matches(recent, change, query))
             continue;
         if (change->row_size == 0 || ++*count > query->limit ||
             rows->size + change->row_size > query->bytes)
             return false;
-        bytes_append(rows, key + change->key_size, change->row_size);
+        bytes_append(rows, recent->texts.data + change->at + change->key_size, change->row_size);
     }
     return true;
+}
+
+uint64_t recent_changes_skip(const struct recent_changes *recent, const struct recent_query *query)
+{
+    const struct recent_change *change = find_first(recent, query);
+    uint64_t id = query->since;
+    while (change != NULL && id < query->last_id && !matches(recent, change++, query))
+        id++;
+    return id;
 }

@@ -47,4 +47,7 @@ struct recent_query {
 bool recent_changes_read(const struct recent_changes *recent, const struct recent_query *query,
                          struct bytes *rows, uint64_t *count);
 
+/* Returns the id before the first match, or `since` if that is not known. */
+uint64_t recent_changes_skip(const struct recent_changes *recent, const struct recent_query *query);
+
 #endif

@@ -7,6 +7,7 @@
 #define API_CORE_REQUEST_H
 
 #include "api/core/node_state.h"
+#include "api/core/page_encoder.h"
 #include "protocol/log/entry.h"
 #include "protocol/log/watch_position.h"
 #include "protocol/message.h"
@@ -62,7 +63,10 @@ struct read_query {
     uint64_t limit_us;             /* the time limit that the client has asked for; 0: none */
     bool from_head;                /* read.since is the newest change when the read begins */
     struct watch_position watch;   /* of watch_keys */
+    bool has_cursor;               /* watch_keys: the client has a state of this history */
     bool push;                     /* watch_keys: the poll may continue after a reply */
+    enum page_encoding encoding;   /* watch_keys: how changes up to decoded_max are compressed */
+    uint64_t decoded_max;
 };
 
 struct refusal request_list(const struct node_state *state, const struct message_list *list,

@@ -9,18 +9,21 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-/* A larger page goes through storage, where it counts toward the client's CPU time. */
-enum { MEMORY_PAGE_BYTES = 128 << 10 };
+/* A larger page goes through storage, where it counts toward the client's CPU time. So do the pages
+ * beyond the limit for one turn, which are then sent a few at a time. */
+enum { MEMORY_PAGE_BYTES = 128 << 10, MEMORY_TURN_BYTES = 4 << 20 };
+
+enum { HELD_MS = 500 }; /* then the client is better served by another node */
 
 enum { PAGE_OVERHEAD_BYTES = 256 }; /* about the size of a reply without changes */
 
 /* ---- queries --------------------------------------------------------------------------------- */
 
-/* A long poll has moved `read.since` past the changes that did not match. */
+/* For a watch with a cursor, `read.since` is moved past the changes that did not match. */
 static struct watch_position position_of(const struct read_query *query)
 {
     struct watch_position position = query->watch;
-    if (query->block_ms > 0)
+    if (query->has_cursor)
         position.id = query->read.since;
     return position;
 }
@@ -134,6 +137,8 @@ static bool reply_to_watch(struct api *api, struct pending_read *pending,
     page->cpu_us = cpu_us;
     page->since = pending->pushed_id;
     pending->pushed_id = page->id;
+    if (read->synced && read->hash.size == HASH_SIZE)
+        memcpy(pending->query.since_hash, read->hash.data, HASH_SIZE); /* for a held reply */
     pending->pushed_bytes += PAGE_OVERHEAD_BYTES + read->rows.size;
     page->more = may_wait && may_push(api, pending, page);
     if (reply_to_read(api, pending, &reply) && page->more)
@@ -164,8 +169,12 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     struct message reply;
     if (pending == NULL)
         return NULL;
-    uint64_t cpu_us =
-        cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
+    /* downloads.c measures what a page costs that was read for somebody else. */
+    bool is_shared = read->cpu_us == 0 && pending->query.limit_us == 0;
+    uint64_t cpu_us = cpu_limits_end_query(api, pending, read->cpu_us, is_shared ? 0 : read->count,
+                                           is_shared ? 0 : read->rows.size);
+    if (key_reads_hold(api, pending))
+        return NULL;
     enum err err = answer_error_of(read->error);
     if (err == ERR_NONE)
         err = watch_position_decode(read->position, &position);
@@ -178,19 +187,28 @@ struct pending_read *key_reads_on_watch(struct api *api, const struct message_wa
     return reply_to_watch(api, pending, read, &position, cpu_us) ? NULL : pending;
 }
 
-static bool read_recent(struct api *api, const struct read_query *query, uint64_t since,
+/* If that fails, the watch is moved to its first match, so that watches with different cursors have
+ * the same query for storage. */
+static bool read_recent(struct api *api, struct pending_read *pending, uint64_t since,
                         struct bytes *rows, uint64_t *count)
 {
+    const struct read_query *query = &pending->query;
+    uint64_t *turn_bytes = &api->downloads.memory_page_bytes;
+    uint64_t bytes_max = *turn_bytes < MEMORY_TURN_BYTES ? MEMORY_PAGE_BYTES : 0;
     const struct recent_query recent = {.since = since,
                                         .last_id = api->state.last_id,
                                         .since_hash =
                                             query->has_since_hash ? query->since_hash : NULL,
                                         .key = {query->read.key, true},
                                         .limit = query->read.limit,
-                                        .bytes = min_u64(query->read.bytes, MEMORY_PAGE_BYTES)};
-    if (since < recent.last_id)
-        return recent_changes_read(&api->recent_changes, &recent, rows, count);
-    return !query->has_since_hash || memcmp(query->since_hash, api->state.hash, HASH_SIZE) == 0;
+                                        .bytes = min_u64(query->read.bytes, bytes_max)};
+    if (since >= recent.last_id)
+        return !query->has_since_hash || memcmp(query->since_hash, api->state.hash, HASH_SIZE) == 0;
+    bool is_read = recent_changes_read(&api->recent_changes, &recent, rows, count);
+    *turn_bytes += rows->size;
+    if (!is_read && query->has_cursor)
+        pending_reads_advance(pending, recent_changes_skip(&api->recent_changes, &recent));
+    return is_read;
 }
 
 bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending, bool *is_quiet)
@@ -202,12 +220,35 @@ bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending,
     api->watched_until_ms = api->base.loop.now_ms + REQUEST_BLOCK_MAX_MS;
     if (position.phase != WATCH_LOG || !state->storage_up || position.history != state->history ||
         watch_position_needed_id(&position) > state->last_id || position.id + 1 < state->first_id ||
-        !read_recent(api, &pending->query, position.id, &rows, &read.count))
+        !read_recent(api, pending, position.id, &rows, &read.count))
         return false;
     read.rows = bytes_span(&rows);
     position.id = state->last_id;
     *is_quiet = !reply_to_watch(api, pending, &read, &position, 0);
     return true;
+}
+
+bool key_reads_hold(struct api *api, struct pending_read *pending)
+{
+    pending->is_held = api->state.holds_back && pending->query.has_cursor;
+    if (pending->is_held) {
+        pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_BARRIER);
+        pending->deadline_ms = api_now_ms(api) + HELD_MS;
+    }
+    return pending->is_held;
+}
+
+void key_reads_reply_held(struct api *api, struct pending_read *pending)
+{
+    const struct message_watch_read nothing = {.synced = true,
+                                               .hash = SPAN(pending->query.since_hash, HASH_SIZE)};
+    struct watch_position position = pending->query.watch;
+    struct message reply;
+    position.id = max_u64(position.id, pending->pushed_id);
+    answer_watch(api, &nothing, &position, &reply);
+    reply.watch_page.since = pending->pushed_id;
+    reply.watch_page.stale = true;
+    reply_finish_read(api, pending, &reply);
 }
 
 void key_reads_on_effect(struct api *api, const struct effect *effect)

@@ -26,7 +26,8 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
 void reads_query_storage(struct api *api, struct pending_read *pending);
 void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
-link_handler reads_on_keys, reads_on_estimate, reads_on_watch;
+link_handler reads_on_keys, reads_on_estimate;
+void reads_on_watch(struct api *api, const struct message_watch_read *result);
 void reads_on_effect(struct api *api, const struct effect *effect);
 void reads_on_storage_lost(struct api *api);
 void reads_check_keys(struct api *api); /* refuses those of clients that lost their rights */
@@ -48,9 +49,27 @@ bool key_reads_answer_from_memory(struct api *api, struct pending_read *pending,
 /* Answers a watch, or returns it if it is to wait for a change after *id. */
 struct pending_read *key_reads_on_watch(struct api *api, const struct message_watch_read *read,
                                         uint64_t *id);
+/* Returns true if the watch has a state, and this node holds back its own (catch_up.h). It then
+ * waits at the barrier. If that takes long, key_reads_reply_held tells it to try another node. */
+bool key_reads_hold(struct api *api, struct pending_read *pending);
+void key_reads_reply_held(struct api *api, struct pending_read *pending);
 /* To be called before the state of the node includes the effect. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
 link_handler key_reads_on_past;
+
+/* ---- downloads.c ----------------------------------------------------------------------------- */
+
+void downloads_open(struct api *api);
+void downloads_close(struct api *api);
+/* The result goes to reads_on_watch, in a later turn or at the end of this one. */
+void downloads_add(struct api *api, const struct message_read_watch *query);
+link_handler downloads_on_result;
+/* Once per turn, in this order: sends pages to clients, and queries to storage. */
+void downloads_serve(struct api *api);
+void downloads_start_due(struct api *api);
+/* Tells a watch that waits for storage why it does. May answer it. */
+void downloads_check_waiting(struct api *api, struct pending_read *pending);
+void downloads_expire(struct api *api);
 
 /* ---- checkpoint_replies.c -------------------------------------------------------------------- */
 

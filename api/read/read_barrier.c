@@ -40,7 +40,7 @@ void read_barrier_flush(struct api *api)
 {
     struct read_barrier *barrier = &api->barrier;
     uint64_t now = api->base.loop.now_ms;
-    bool needed = false;
+    bool needed = api->catch_up.needs_index;
     if (barrier->in_flight && now >= barrier->due_ms)
         send_request(api);
     if (barrier->in_flight || now < barrier->due_ms)

@@ -71,7 +71,10 @@ static void send_query(struct api *api, struct pending_read *pending)
             page_slices_continue(pending->slices, &message.read);
         cpu_limits_shorten(api, pending, &message.read.limit_us, &message.read.bytes);
     }
-    send_or_fail(api, pending, &api->state_thread, &message);
+    if (message.type == MESSAGE_READ_WATCH)
+        downloads_add(api, &message.read_watch);
+    else
+        send_or_fail(api, pending, &api->state_thread, &message);
 }
 
 /* Outcomes are in the memory of the apply thread. */
@@ -111,8 +114,11 @@ static void begin_waiting(struct api *api, struct pending_read *pending)
 static bool continue_in_memory(struct api *api, struct pending_read *pending)
 {
     bool is_quiet;
-    if (pending->verb != MESSAGE_WATCH_KEYS ||
-        !key_reads_answer_from_memory(api, pending, &is_quiet))
+    if (pending->verb != MESSAGE_WATCH_KEYS)
+        return false;
+    if (key_reads_hold(api, pending))
+        return true;
+    if (!key_reads_answer_from_memory(api, pending, &is_quiet))
         return false;
     if (is_quiet) {
         pending_reads_advance(pending, api->state.last_id);
@@ -124,6 +130,7 @@ static bool continue_in_memory(struct api *api, struct pending_read *pending)
 void reads_query_storage(struct api *api, struct pending_read *pending)
 {
     pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
+    pending->queued_ms = api_now_ms(api);
     pending->deadline_ms =
         pending->slices != NULL ? pending->sliced_until_ms : api_now_ms(api) + STORAGE_REPLY_MS;
     if (pending->born != 0)
@@ -274,13 +281,12 @@ static void wait_for_match(struct api *api, struct pending_read *pending, uint64
         begin_waiting(api, pending);
 }
 
-enum err reads_on_watch(void *owner, uint32_t neighbour, const struct message *message)
+void reads_on_watch(struct api *api, const struct message_watch_read *result)
 {
     uint64_t id;
-    struct pending_read *quiet = key_reads_on_watch(owner, &message->watch_read, &id);
+    struct pending_read *quiet = key_reads_on_watch(api, result, &id);
     if (quiet != NULL)
-        wait_for_match(owner, quiet, id, id);
-    return ERR_NONE;
+        wait_for_match(api, quiet, id, id);
 }
 
 /* Returns the page that this reply of storage completes, or NULL if another slice is needed. */
@@ -408,6 +414,8 @@ void reads_wake(struct api *api)
         struct pending_read *pending = api->pending_reads.slots[i];
         if (pending == NULL)
             continue;
+        if (pending->is_held && api->state.holds_back)
+            continue;
         if (pending->state == PENDING_READ_BARRIER && is_applied(api, pending))
             continue_read(api, pending);
         else if (pending->state == PENDING_READ_BARRIER && is_ahead(api, pending))
@@ -441,7 +449,9 @@ static void give_up_barrier(struct api *api, struct pending_read *pending)
 
 static void expire(struct api *api, struct pending_read *pending)
 {
-    if (pending->state == PENDING_READ_BARRIER) {
+    if (pending->is_held) {
+        key_reads_reply_held(api, pending);
+    } else if (pending->state == PENDING_READ_BARRIER) {
         give_up_barrier(api, pending);
     } else if (pending->verb == MESSAGE_STATUS) {
         status_reply(api, pending);
@@ -467,12 +477,15 @@ void reads_expire(struct api *api)
             pending_reads_remove(&api->pending_reads, pending);
         else if (pending->deadline_ms <= api_now_ms(api))
             expire(api, pending);
+        else if (pending->verb == MESSAGE_WATCH_KEYS && pending->state == PENDING_READ_STORAGE)
+            downloads_check_waiting(api, pending);
     }
 }
 
 void reads_on_storage_lost(struct api *api)
 {
     api->pending_reads.seen_id = 0; /* storage may apply those changes again, for new polls */
+    shared_pages_close(&api->downloads.pages);
     for (uint32_t i = 0; i < api->pending_reads.high; i++) {
         struct pending_read *pending = api->pending_reads.slots[i];
         if (pending == NULL || pending->verb == MESSAGE_STATUS)

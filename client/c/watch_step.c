@@ -1,5 +1,6 @@
 #include "client/c/watch_step.h"
 
+#include "client/c/page_decoder.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
 
@@ -26,6 +27,7 @@ struct client_request *watch_step_open_request(struct ca *ca, const struct watch
         .bytes = step->bytes,
         .block_ms = step->cursor[0] != 0 ? step->block_ms : 0,
     };
+    page_decoder_offer(&request->message.watch_keys);
     request->patience_ms = ca->options.patience_ms + request->message.watch_keys.block_ms;
     request->was_supported = step->synced || step->resume_size > 0;
     return request;
@@ -52,7 +54,10 @@ enum err watch_step_accept(struct ca *ca, const struct client_request *request,
     struct span position = reply->synced ? reply->cursor : reply->resume;
     if (position.size == 0 || reply->resume.size > sizeof step->resume)
         return ERR_BAD_MESSAGE;
-    TRY(page_open(reply->changes, false, page));
+    SCOPED(bytes) decoded = {.soft = true};
+    struct span changes;
+    TRY(page_decoder_read(reply, &decoded, &changes));
+    TRY(page_open(changes, false, page));
     page_set_info(*page, &(struct message_list_is){.cpu_us = reply->cpu_us});
     move_past(step, reply);
     client_note_seen(ca, reply->id);

@@ -235,7 +235,10 @@ FIELDS = {
     "prefix": among_prefixes,
     "watch_keys.resume": Draw.resume,
     "watch_keys.push": among(False),  # otherwise the number of replies depends on the load
-    "allow_stale": among(True),
+    "watch_keys.encodings": among(["zstd"], ["other", "deflate"]),
+    "watch_keys.decoded_max": among(1),  # compressed bytes contain log times, which differ; see keys/downloads.py
+    **each("hello.notices hello.parts", among(False)),  # as for push
+    **each("allow_stale hello.quiet", among(True)),
     **each("consumers.name consumer_page.after", Draw.consumer),
     "consumer_page.pattern": lambda draw: draw.one("*", "*.?", draw.consumer() + "*"),
     "consumer_page.change": Draw.id,

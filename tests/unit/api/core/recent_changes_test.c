@@ -59,6 +59,26 @@ TEST(only_a_complete_range_with_the_right_hash_is_answered)
     recent_changes_close(&recent);
 }
 
+static uint64_t skipped_to(uint64_t since, uint64_t hash_of, const char *prefix)
+{
+    uint8_t hash[HASH_SIZE] = {0};
+    save_u64(hash, hash_of);
+    const struct recent_query query = {since, 8, hash, {SPAN_TEXT(prefix), true}, 3, 0};
+    return recent_changes_skip(&recent, &query);
+}
+
+TEST(a_cursor_is_moved_to_the_first_match_only_if_its_hash_is_right)
+{
+    add(5, "b", 1, true);
+    add(6, "b", 1, true);
+    add(7, "a", RECENT_CHANGES_DATA_MAX + 1, true);
+    add(8, "b", 1, true);
+    CHECK(skipped_to(4, 4, "a") == 6 && skipped_to(5, 5, "a") == 6 && skipped_to(6, 6, "a") == 6);
+    CHECK(skipped_to(7, 7, "a") == 8 && skipped_to(4, 4, "c") == 8);
+    CHECK(skipped_to(4, 9, "a") == 4 && skipped_to(3, 3, "a") == 3);
+    recent_changes_close(&recent);
+}
+
 TEST(the_newest_changes_stay_when_it_is_full)
 {
     for (uint64_t id = 1; id <= (uint64_t)3 * RECENT_CHANGES_MAX; id++) {

@@ -1,0 +1,49 @@
+/* page_encoder.h - PURE: compresses the changes of a reply for a client that asks for it.
+ *
+ * A fleet reads the same changes many times, so recent results are kept. One is reused only if the
+ * input is equal byte for byte, and the input is what the client may see. Sharing therefore needs
+ * no rules about permissions. */
+#ifndef API_CORE_PAGE_ENCODER_H
+#define API_CORE_PAGE_ENCODER_H
+
+#include "protocol/message.h"
+
+enum page_encoding { PAGE_ENCODING_NONE, PAGE_ENCODING_ZSTD, PAGE_ENCODING_DEFLATE };
+
+enum {
+    PAGE_ENCODER_INPUT_MIN = 4 << 10, /* less is not worth the time */
+    PAGE_ENCODER_RESULTS_MAX = 64,
+    PAGE_ENCODER_BYTES_MAX = 12 << 20, /* of their inputs */
+    PAGE_ENCODER_KEEP_MS = 5000,
+};
+
+struct encoded_page {
+    enum page_encoding encoding;
+    struct blob *input;
+    struct blob *output; /* NULL if the input does not compress */
+    uint64_t used_ms;
+};
+
+/* Zeroed is empty. */
+struct page_encoder {
+    struct encoded_page results[PAGE_ENCODER_RESULTS_MAX]; /* the most recently used one is last */
+    uint32_t count;
+    size_t bytes;
+    struct ZSTD_CCtx_s *zstd;
+    uint64_t compressed; /* how many inputs were not found among the results */
+};
+
+void page_encoder_close(struct page_encoder *encoder);
+
+/* Returns the first of these encodings that is supported. */
+enum page_encoding page_encoding_choose(const struct texts *names);
+
+/* Replaces the changes of the page with their compressed form, unless that saves little. The page
+ * borrows it until the next call. */
+void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encoding, uint64_t now_ms,
+                        struct message_watch_page *page);
+
+/* Frees the results that were not used for PAGE_ENCODER_KEEP_MS. */
+void page_encoder_expire(struct page_encoder *encoder, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,84 @@
+/* shared_pages.h - PURE: watches that have the same query for storage share one result.
+ *
+ * Each distinct query has a queue of readers. Only a few queries are in storage at a time, and the
+ * queues whose result has arrived take turns. A result is not filtered for anybody: each reader's
+ * permissions are applied when its reply is sent.
+ *
+ * `version` is a number that grows whenever the log of this node changes. A reader never gets a
+ * result that was requested at a lower version than the one at which the reader arrived. */
+#ifndef API_CORE_SHARED_PAGES_H
+#define API_CORE_SHARED_PAGES_H
+
+#include "common/hash_table.h"
+#include "protocol/message.h"
+
+enum {
+    /* No query starts while results that have readers, and the largest possible results of the
+     * queries in storage, exceed this. */
+    SHARED_PAGES_BUSY_BYTES = 16 << 20,
+    SHARED_PAGES_IDLE_BYTES = 8 << 20, /* of results that are kept for readers yet to come */
+    /* After this time, a result is read again if the log has changed, so that the end of a long
+     * queue does not get a value that has been replaced. */
+    SHARED_PAGES_FRESH_MS = 1000,
+    SHARED_PAGES_STORAGE_MS = 10000, /* a query without a result is sent again */
+};
+
+enum shared_page_state {
+    SHARED_PAGE_DUE,     /* its query is yet to be sent */
+    SHARED_PAGE_READING, /* it is in storage */
+    SHARED_PAGE_READY,   /* the result is there for its first reader */
+    SHARED_PAGE_IDLE,    /* it has a result, but no reader */
+    SHARED_PAGE_STATES
+};
+
+struct shared_page {
+    enum shared_page_state state;
+    struct shared_page *previous, *next; /* in the list of that state */
+    struct hash_link link;
+    struct bytes query;   /* a message read_watch without ticket and applied_index */
+    struct bytes readers; /* of struct page_reader; those before `served` are gone */
+    size_t served;
+    uint64_t bytes_max, bytes;         /* of a result; what it counts toward its state */
+    uint64_t ticket, version, sent_ms; /* of the last query */
+    struct message_watch_read result;
+    struct blob *rows, *position, *hash, *error; /* that `result` borrows */
+};
+
+struct shared_page_list {
+    struct shared_page *first, *last;
+    uint32_t count;
+    uint64_t bytes;
+};
+
+/* Zeroed is empty. */
+struct shared_pages {
+    struct hash_table by_query;
+    struct shared_page_list lists[SHARED_PAGE_STATES];
+    uint64_t last_ticket;
+};
+
+/* Forgets all queries, results and readers. */
+void shared_pages_close(struct shared_pages *pages);
+
+/* Adds the reader `query->ticket` to the queue of this query. */
+void shared_pages_add(struct shared_pages *pages, const struct message_read_watch *query,
+                      uint64_t version);
+
+/* Returns false if no query may be sent now. Otherwise the caller sets `applied_index` and sends
+ * the message, which is valid until the next call. */
+bool shared_pages_next_query(struct shared_pages *pages, uint64_t version, uint64_t now_ms,
+                             struct message *query);
+
+/* Copies the result of a query. One with an unknown ticket is ignored. */
+void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result);
+
+/* Takes the next reader whose result has at most `bytes_max` of rows. Returns false if there is
+ * none. The result has the ticket of the reader, and is valid until the next call. Only its first
+ * reader gets its `cpu_us`. */
+bool shared_pages_next_reader(struct shared_pages *pages, uint64_t bytes_max, uint64_t version,
+                              uint64_t now_ms, struct message_watch_read *result);
+
+/* Frees old results, and repeats queries that storage has not answered. */
+void shared_pages_expire(struct shared_pages *pages, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,110 @@
+/* shared_pages_test.c - one query serves many readers, and none of them gets an older result than a
+ * query of its own would have had. */
+#include "api/core/shared_pages.h"
+#include "tests/kit/test.h"
+
+static struct shared_pages pages;
+static const uint8_t rows[MiB(1)];
+
+static void add(uint64_t ticket, const char *prefix, uint64_t version)
+{
+    const struct message_read_watch query = {
+        .ticket = ticket, .prefix = SPAN_TEXT(prefix), .bytes = MiB(1), .applied_index = ticket};
+    shared_pages_add(&pages, &query, version);
+}
+
+/* Answers all queries that may be sent, with the version as `count`. Returns their number. */
+static uint32_t answer(uint64_t version, uint64_t now_ms, size_t size)
+{
+    struct message query;
+    uint32_t count = 0;
+    for (; shared_pages_next_query(&pages, version, now_ms, &query); count++)
+        shared_pages_on_result(&pages,
+                               &(struct message_watch_read){.ticket = query.read_watch.ticket,
+                                                            .rows = SPAN(rows, size),
+                                                            .count = version,
+                                                            .cpu_us = 7});
+    return count;
+}
+
+static struct message_watch_read serve(uint64_t version, uint64_t now_ms)
+{
+    struct message_watch_read result = {0};
+    (void)shared_pages_next_reader(&pages, UINT64_MAX, version, now_ms, &result);
+    return result;
+}
+
+TEST(equal_queries_are_sent_once_and_their_queues_take_turns)
+{
+    add(1, "a", 1);
+    add(2, "a", 1);
+    add(3, "b", 1);
+    CHECK(answer(1, 0, 10) == 2);
+    struct message_watch_read first = serve(1, 0), second = serve(1, 0), third = serve(1, 0);
+    CHECK(first.ticket == 1 && second.ticket == 3 && third.ticket == 2 && serve(1, 0).ticket == 0);
+    CHECK(first.cpu_us == 7 && third.cpu_us == 0 && third.rows.size == 10);
+    add(4, "a", 1);
+    CHECK(answer(1, 0, 10) == 0 && serve(1, 0).ticket == 4);
+    shared_pages_expire(&pages, SHARED_PAGES_FRESH_MS);
+    CHECK(pages.by_query.count == 0);
+}
+
+TEST(a_reader_that_arrives_after_a_change_gets_a_new_result)
+{
+    add(1, "a", 1);
+    CHECK(answer(1, 0, 10) == 1);
+    add(2, "a", 2);
+    CHECK(serve(2, 0).count == 1 && serve(2, 0).ticket == 0);
+    CHECK(answer(2, 0, 10) == 1 && serve(2, 0).count == 2);
+    add(3, "a", 3);
+    CHECK(serve(3, 0).ticket == 0 && answer(3, 0, 10) == 1 && serve(3, 0).count == 3);
+    shared_pages_close(&pages);
+}
+
+TEST(the_end_of_a_long_queue_gets_the_present_state)
+{
+    for (uint64_t ticket = 1; ticket <= 4; ticket++)
+        add(ticket, "a", 1);
+    CHECK(answer(1, 0, 10) == 1);
+    CHECK(serve(2, 9000).ticket == 1 && serve(1, 9000).ticket == 2);
+    CHECK(serve(2, SHARED_PAGES_FRESH_MS - 1).ticket == 3 && serve(2, 9000).ticket == 0);
+    CHECK(answer(2, 9000, 10) == 1 && serve(2, 9000).count == 2);
+    shared_pages_close(&pages);
+}
+
+TEST(distinct_queries_wait_until_earlier_results_are_sent)
+{
+    struct message_watch_read result;
+    uint32_t served = 0;
+    for (uint64_t ticket = 1; ticket <= 100; ticket++)
+        add(ticket, (char[]){(char)ticket, 0}, 1);
+    CHECK(answer(1, 0, MiB(1)) == SHARED_PAGES_BUSY_BYTES / MiB(1));
+    CHECK(!shared_pages_next_reader(&pages, MiB(1) - 1, 1, 0, &result));
+    while (serve(1, 0).ticket == served + 1) {
+        served++;
+        CHECK(answer(1, 0, MiB(1)) <= 1);
+        CHECK(pages.lists[SHARED_PAGE_IDLE].bytes <= SHARED_PAGES_IDLE_BYTES + MiB(2));
+    }
+    CHECK(served == 100);
+    shared_pages_close(&pages);
+}
+
+TEST(a_lost_query_is_repeated_and_an_error_is_not_kept)
+{
+    struct message lost, again;
+    add(1, "a", 1);
+    CHECK(shared_pages_next_query(&pages, 1, 0, &lost));
+    shared_pages_expire(&pages, SHARED_PAGES_STORAGE_MS);
+    CHECK(shared_pages_next_query(&pages, 1, SHARED_PAGES_STORAGE_MS, &again));
+    struct message_watch_read result = {.ticket = lost.read_watch.ticket, .error = SPAN_TEXT("E")};
+    shared_pages_on_result(&pages, &result);
+    CHECK(serve(1, 0).ticket == 0);
+    result.ticket = again.read_watch.ticket;
+    shared_pages_on_result(&pages, &result);
+    CHECK(span_is(serve(1, 0).error, "E"));
+    add(2, "a", 1);
+    CHECK(answer(1, 0, 10) == 1 && serve(1, 0).error.size == 0);
+    shared_pages_close(&pages);
+}
+
+TEST_MAIN()
