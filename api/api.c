@@ -220,7 +220,7 @@ static void on_flush(void *owner)
         read_barrier_flush(api);
     }
     hello_reply_to_early(api);
-    downloads_serve(api);
+    downloads_serve(api, reads_on_watch);
     reads_start_due(api);
     downloads_start_due(api);
     interest_raise(api);

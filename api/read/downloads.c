@@ -101,17 +101,18 @@ void downloads_start_due(struct api *api)
     }
 }
 
-static void send_large_page(struct api *api, const struct frontend_route *route,
+static void send_large_page(struct api *api, download_reply *reply,
+                            const struct frontend_route *route,
                             const struct message_watch_read *result)
 {
     uint64_t began_us = clock_thread_us(), unsent = unsent_to(api, route->conn, route->keyed);
-    reads_on_watch(api, result);
+    reply(api, result);
     cpu_limits_charge_reply(api, route, clock_thread_us() - began_us);
     add_sending(api, route, unsent_to(api, route->conn, route->keyed) - unsent);
 }
 
 /* Returns false if no reader can be served. */
-static bool serve_reader(struct api *api)
+static bool serve_reader(struct api *api, download_reply *reply)
 {
     struct downloads *downloads = &api->downloads;
     struct message_watch_read result;
@@ -128,13 +129,13 @@ static bool serve_reader(struct api *api)
     if (!frontend_is_connected(&api->frontend, &route))
         pending_reads_remove(&api->pending_reads, pending);
     else if (result.rows.size > SMALL_PAGE_BYTES)
-        send_large_page(api, &route, &result);
+        send_large_page(api, reply, &route, &result);
     else
-        reads_on_watch(api, &result);
+        reply(api, &result);
     return true;
 }
 
-void downloads_serve(struct api *api)
+void downloads_serve(struct api *api, download_reply *reply)
 {
     struct downloads *downloads = &api->downloads;
     downloads->memory_page_bytes = 0;
@@ -143,7 +144,7 @@ void downloads_serve(struct api *api)
     if (downloads->sending_bytes >= SENDING_BYTES_MAX)
         count_sending(api);
     for (uint64_t until_us = clock_now_us() + TURN_US; clock_now_us() < until_us;)
-        if (!serve_reader(api))
+        if (!serve_reader(api, reply))
             return;
     loop_move_timer(&api->base.loop, downloads->timer, 0);
 }

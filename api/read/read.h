@@ -59,13 +59,15 @@ link_handler key_reads_on_past;
 
 /* ---- downloads.c ----------------------------------------------------------------------------- */
 
+typedef void download_reply(struct api *api, const struct message_watch_read *result);
+
 void downloads_open(struct api *api);
 void downloads_close(struct api *api);
-/* The result goes to reads_on_watch, in a later turn or at the end of this one. */
+/* The result goes to the `reply` of downloads_serve, with the ticket of the query. */
 void downloads_add(struct api *api, const struct message_read_watch *query);
 link_handler downloads_on_result;
 /* Once per turn, in this order: sends pages to clients, and queries to storage. */
-void downloads_serve(struct api *api);
+void downloads_serve(struct api *api, download_reply *reply);
 void downloads_start_due(struct api *api);
 /* Tells a watch that waits for storage why it does. May answer it. */
 void downloads_check_waiting(struct api *api, struct pending_read *pending);

@@ -20,7 +20,8 @@ def changes_of(page):
     if "encoding" not in page:
         return page["changes"]
     decoded = zlib.decompress(page["encoded"])
-    check(page["encoding"] == "deflate" and len(decoded) == page["decoded_size"] and "changes" not in page, "%.200r" % page)
+    check((page["encoding"], page["decoded_size"], page.get("changes")) == ("deflate", len(decoded), None),
+          "%.200r" % page)
     return msgpack.unpackb(decoded)
 
 
@@ -63,8 +64,8 @@ def request_without_reading(endpoint, request):
     connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_MAXSEG, 536)  # the node's kernel then takes little
     connection.connect((host, int(port)))
     ready, body = b"\x05READY\x0bSocket-Type\0\0\0\x06DEALER", msgpack.packb(request)
-    connection.sendall(b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(52, b"\0") + bytes([4, len(ready)]) + ready +
-                       bytes([0, len(body)]) + body)
+    greeting = b"\xff" + bytes(8) + b"\x7f\x03\x00" + b"NULL".ljust(52, b"\0")
+    connection.sendall(greeting + bytes([4, len(ready)]) + ready + bytes([0, len(body)]) + body)
     return connection
 
 
