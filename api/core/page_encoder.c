@@ -6,19 +6,21 @@
 /* Other clients wait while a page is compressed, so these are among the fastest levels. */
 enum { ZSTD_LEVEL = 3, DEFLATE_LEVEL = 2 };
 
+/* A page that is sent this often is worth compressing again, at three times the cost. */
+enum { POPULAR_USES = 32, POPULAR_ZSTD_LEVEL = 7, POPULAR_BYTES_MAX = 2 << 20 };
+
 static const char *const encoding_names[] = {
     [PAGE_ENCODING_ZSTD] = "zstd", [PAGE_ENCODING_DEFLATE] = "deflate"};
 
 /* These two return 0 if the output does not fit. */
-static size_t compress_zstd(struct page_encoder *encoder, struct span input, uint8_t *output,
-                            size_t capacity)
+static size_t compress_zstd(struct page_encoder *encoder, int level, struct span input,
+                            uint8_t *output, size_t capacity)
 {
     if (encoder->zstd == NULL)
         encoder->zstd = ZSTD_createCCtx();
     if (encoder->zstd == NULL)
         return 0;
-    size_t size =
-        ZSTD_compressCCtx(encoder->zstd, output, capacity, input.data, input.size, ZSTD_LEVEL);
+    size_t size = ZSTD_compressCCtx(encoder->zstd, output, capacity, input.data, input.size, level);
     return ZSTD_isError(size) ? 0 : size;
 }
 
@@ -31,12 +33,12 @@ static size_t compress_deflate(struct span input, uint8_t *output, size_t capaci
 /* Returns NULL unless a tenth is saved. zstd gives up on random bytes about fifty times as fast as
  * deflate, so it also decides whether deflate is tried. */
 static struct blob *compress_input(struct page_encoder *encoder, enum page_encoding encoding,
-                                   struct span input)
+                                   int zstd_level, struct span input)
 {
     SCOPED(bytes) scratch = {0};
     size_t capacity = input.size - input.size / 10;
     uint8_t *output = bytes_reserve(&scratch, capacity);
-    size_t size = compress_zstd(encoder, input, output, capacity);
+    size_t size = compress_zstd(encoder, zstd_level, input, output, capacity);
     if (size > 0 && encoding == PAGE_ENCODING_DEFLATE)
         size = compress_deflate(input, output, capacity);
     encoder->compressed++;
@@ -78,7 +80,7 @@ static struct encoded_page take_or_compress(struct page_encoder *encoder,
     }
     return (struct encoded_page){.encoding = encoding,
                                  .input = blob_copy(input),
-                                 .output = compress_input(encoder, encoding, input)};
+                                 .output = compress_input(encoder, encoding, ZSTD_LEVEL, input)};
 }
 
 void page_encoder_close(struct page_encoder *encoder)
@@ -104,6 +106,11 @@ void page_encoder_apply(struct page_encoder *encoder, enum page_encoding encodin
     if (encoding == PAGE_ENCODING_NONE || page->changes.size < PAGE_ENCODER_INPUT_MIN)
         return;
     struct encoded_page result = take_or_compress(encoder, encoding, page->changes);
+    if (++result.uses == POPULAR_USES && encoding == PAGE_ENCODING_ZSTD && result.output != NULL &&
+        page->changes.size <= POPULAR_BYTES_MAX) {
+        blob_release(result.output);
+        result.output = compress_input(encoder, encoding, POPULAR_ZSTD_LEVEL, page->changes);
+    }
     result.used_ms = now_ms;
     add_result(encoder, result);
     if (result.output == NULL)

@@ -21,7 +21,7 @@ struct encoded_page {
     enum page_encoding encoding;
     struct blob *input;
     struct blob *output; /* NULL if the input does not compress */
-    uint64_t used_ms;
+    uint64_t uses, used_ms;
 };
 
 /* Zeroed is empty. */

@@ -26,13 +26,13 @@ static enum err decode(const struct message_watch_page *page, size_t size)
 TEST(a_result_is_reused_only_for_the_same_bytes_and_encoding)
 {
     uint64_t before = encoder.compressed;
-    for (uint32_t turn = 0; turn < 6; turn++) {
+    for (uint32_t turn = 0; turn < 100; turn++) {
         input[KiB(50)] = turn % 2;
         struct message_watch_page page = encode(PAGE_ENCODING_ZSTD, KiB(100));
         CHECK(page.changes.size == 0 && decode(&page, KiB(100)) == ERR_NONE);
     }
     CHECK(span_is(encode(PAGE_ENCODING_DEFLATE, KiB(100)).encoding, "deflate"));
-    CHECK(encoder.compressed == before + 3);
+    CHECK(encoder.compressed == before + 5); /* the first two again, when they became popular */
     page_encoder_expire(&encoder, PAGE_ENCODER_KEEP_MS);
     CHECK(encoder.count == 0 && encoder.bytes == 0);
 }
