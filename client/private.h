@@ -46,6 +46,11 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
  * reports to *cpu_us. A node may do neither. 0 asks for nothing. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
+/* Like ca_backup, for a slice of at most `bytes`, which may be up to 1 MiB. */
+struct ca_slice;
+enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
+                         uint32_t bytes, struct ca_slice *slice);
+
 /* Gives the nodes at `endpoint` a second endpoint to try; see fallback.h. Call it right after the
  * handle is opened. Returns CA_USAGE if the handle has no keys, or CA_NOMEM. */
 enum ca_code fallback_add(struct ca *ca, const char *endpoint, const char *other);

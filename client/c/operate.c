@@ -67,8 +67,8 @@ static enum err copy_slice(void *into, const struct message *reply)
     return ERR_NONE;
 }
 
-enum ca_code ca_backup(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
-                       struct ca_slice *slice)
+enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
+                         uint32_t bytes, struct ca_slice *slice)
 {
     *slice = (struct ca_slice){0};
     if (client_pin_slot(ca, slot) != CA_OK)
@@ -79,10 +79,16 @@ enum ca_code ca_backup(struct ca *ca, int slot, const uint8_t id[32], uint64_t o
     if (id != NULL)
         request->message.backup.id = SPAN(id, 32);
     request->message.backup.offset = offset;
-    request->message.backup.bytes = SLICE_BYTES;
+    request->message.backup.bytes = bytes;
     request->pinned = true;
     request->preferred = (uint32_t)slot;
     return client_call(ca, request, copy_slice, slice);
+}
+
+enum ca_code ca_backup(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
+                       struct ca_slice *slice)
+{
+    return backup_read(ca, slot, id, offset, SLICE_BYTES, slice);
 }
 
 void ca_slice_close(struct ca_slice *slice)

@@ -8,6 +8,7 @@
 #include "client/private.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
+#include "common/clock.h"
 #include "common/digest.h"
 #include "common/file.h"
 #include "common/progress.h"
@@ -25,6 +26,11 @@
 enum { NAME_MAX_BYTES = 96, PATH_BYTES = 4096, LINE_BYTES = 256 };
 enum { FIRST_SLICE_CALLS = 120 }; /* of 30 s each */
 
+/* A node keeps its snapshot for a reader only while that keeps asking, and a lost connection costs
+ * a whole slice. So slices are sized to take a few seconds. */
+enum { SLICE_BYTES_MIN = 32 << 10, SLICE_BYTES_FIRST = 128 << 10, SLICE_BYTES_MAX = 1 << 20 };
+enum { SLICE_QUICK_MS = 5000, SLICE_SLOW_MS = 12000 };
+
 struct backup {
     const char *directory;
     struct ca_slice first; /* identifies the snapshot; its data is freed */
@@ -36,6 +42,7 @@ struct backup {
     char digest[2 * DIGEST_SIZE_MAX + 1]; /* of that file, according to the manifest */
     struct digest_state state;
     uint64_t done;        /* bytes of the stream received */
+    uint32_t slice_bytes; /* to ask for next */
     bool has_node_failed; /* another node may succeed */
 };
 
@@ -207,7 +214,7 @@ static enum ca_code fetch_first_slice(struct ca *ca, const struct args *args, in
                                       struct ca_slice *slice)
 {
     for (uint32_t calls = 1;; calls++) {
-        enum ca_code code = ca_backup(ca, slot, NULL, 0, slice);
+        enum ca_code code = backup_read(ca, slot, NULL, 0, SLICE_BYTES_FIRST, slice);
         const struct ca_error *error = ca_last_error(ca);
         if (code == CA_OK || strcmp(error->name, "E_NOT_READY") != 0 || args->timeout_ms > 0 ||
             calls == FIRST_SLICE_CALLS)
@@ -217,14 +224,28 @@ static enum ca_code fetch_first_slice(struct ca *ca, const struct args *args, in
     }
 }
 
+static enum ca_code fetch_next_slice(struct backup *backup, struct ca *ca, int slot,
+                                     struct ca_slice *slice)
+{
+    uint64_t began_ms = clock_now_ms();
+    enum ca_code code =
+        backup_read(ca, slot, backup->first.id, backup->done, backup->slice_bytes, slice);
+    uint64_t took_ms = clock_now_ms() - began_ms;
+    if (took_ms < SLICE_QUICK_MS && backup->slice_bytes < SLICE_BYTES_MAX)
+        backup->slice_bytes *= 2;
+    else if (took_ms > SLICE_SLOW_MS && backup->slice_bytes > SLICE_BYTES_MIN)
+        backup->slice_bytes /= 2;
+    return code;
+}
+
 static int receive(struct backup *backup, struct ca *ca, const struct args *args, int slot)
 {
     struct progress progress = {0};
+    backup->slice_bytes = SLICE_BYTES_FIRST;
     do {
         struct ca_slice slice;
-        enum ca_code code = backup->done == 0
-                                ? fetch_first_slice(ca, args, slot, &slice)
-                                : ca_backup(ca, slot, backup->first.id, backup->done, &slice);
+        enum ca_code code = backup->done == 0 ? fetch_first_slice(ca, args, slot, &slice)
+                                              : fetch_next_slice(backup, ca, slot, &slice);
         backup->has_node_failed = code != CA_OK && strcmp(ca_last_error(ca)->name, "E_DENIED") != 0;
         if (code != CA_OK)
             return args_fail(ca_last_error(ca));
