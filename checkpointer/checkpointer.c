@@ -4,6 +4,7 @@
 #include "checkpointer/maker.h"
 #include "checkpointer/paced_io.h"
 #include "checkpointer/schedule.h"
+#include "client/private.h"
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
@@ -243,6 +244,8 @@ static enum err open_handle(struct checkpointer *self)
     const struct ca_options options = {.timeout_ms = TIMEOUT_MS, .log = log_library};
     enum ca_code code = client_config_open(&self->options.client, &options, &self->context.ca);
     client_config_close(&self->options.client);
+    if (code == CA_OK)
+        timeout_restart_on_progress(self->context.ca);
     return code == CA_OK ? ERR_NONE : code == CA_USAGE ? ERR_CONFIG : ERR_NOMEM;
 }
 

@@ -1,5 +1,6 @@
 #include "outbox/relay.h"
 
+#include "client/private.h"
 #include "common/log.h"
 #include "common/service.h"
 #include "outbox/outbox_options.h"
@@ -180,8 +181,10 @@ static int open_client(struct relay *relay)
     const struct ca_options options = {.timeout_ms = PUT_MS, .log = log_line};
     enum ca_code code = client_config_open(&relay->options.client, &options, &relay->ca);
     client_config_close(&relay->options.client);
-    if (code == CA_OK)
+    if (code == CA_OK) {
+        timeout_restart_on_progress(relay->ca);
         return EXIT_DONE;
+    }
     fprintf(stderr, "changeagent-outbox: cannot create a client for the cluster; check "
                     "outbox/endpoints, and the credentials or keys\n");
     return EXIT_CONFIG;

@@ -64,6 +64,7 @@ struct args {
     const char *at_point, *from_point, *to_point, *ttl, *authority;
     bool once, no_wait, in_parts;
     uint64_t check_timeout_ms;
+    uint32_t default_timeout_ms; /* set by a command: see args_open */
     struct confirm_args confirm; /* of delete */
     struct publish_args publish;
     struct rollback_args rollback;
@@ -94,7 +95,9 @@ int args_usage(const struct args *args, const char *format, ...)
 #define ARGS_REJECT(...) (args_usage(__VA_ARGS__), false)
 
 /* Gives a handle for the endpoints and keys of the flags; `base` (may be NULL) has the options that
- * no flag sets, and may ask for linearizable reads. Other than CA_OK: reported on stderr. */
+ * no flag sets, and may ask for linearizable reads. Without --timeout, a call fails after
+ * args->default_timeout_ms without progress, or after the library's default if that is 0.
+ * Other than CA_OK: reported on stderr. */
 enum ca_code args_open(const struct args *args, const struct ca_options *base, struct ca **ca);
 
 /* Closes the handle and flushes stdout. Returns `exit`, or EXIT_SYSTEM if output was lost. */

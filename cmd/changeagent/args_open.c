@@ -2,6 +2,7 @@
 #include "cmd/changeagent/args.h"
 
 #include "client/config/client_config.h"
+#include "client/private.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
@@ -145,6 +146,8 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     SCOPED(client_config) config = {0};
     struct ca_options options = base != NULL ? *base : (struct ca_options){0};
     options.timeout_ms = args->timeout_ms < UINT32_MAX ? (uint32_t)args->timeout_ms : UINT32_MAX;
+    if (args->timeout_ms == 0)
+        options.timeout_ms = args->default_timeout_ms;
     if (args->verbose)
         progress_log();
     if (args->verbose || options.log == NULL)
@@ -157,6 +160,8 @@ enum ca_code args_open(const struct args *args, const struct ca_options *base, s
     enum ca_code code = client_config_open(&config, &options, ca);
     if (code != CA_OK)
         print_stderr("cannot create a client: %s", ca_code_name(code));
+    else if (args->timeout_ms == 0)
+        timeout_restart_on_progress(*ca);
     return code;
 }
 

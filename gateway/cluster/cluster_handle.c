@@ -23,6 +23,7 @@ static void reopen(struct cluster_handle *handle)
     if (cluster_access_open(handle->access, &handle->options, handle->only, handle->endpoint,
                             &ca) != CA_OK)
         return;
+    timeout_restart_on_progress(ca);
     ca_close(handle->ca);
     handle->ca = ca;
     handle->version = handle->tried;

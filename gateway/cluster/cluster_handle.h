@@ -9,7 +9,7 @@
 #include "gateway/cluster/cluster_access.h"
 
 struct cluster_handle {
-    /* Set by the owner, as for cluster_access_open. */
+    /* Set by the owner, as for cluster_access_open. The timeout is the time without progress. */
     const struct cluster_access *access;
     struct ca_options options;
     int only;

@@ -74,7 +74,7 @@ static int run_probe(void *self)
     pthread_mutex_lock(&watch->lock);
     while (!watch->stops) {
         if (!probe->is_busy) {
-            if (probe->endpoint[0] == '\0' || !probe->has_worked)
+            if (probe->endpoint[0] == '\0' || (probe->slot < 0 && !probe->has_worked))
                 cluster_handle_close(&handle);
             pthread_cond_wait(&watch->has_work, &watch->lock);
             continue;
@@ -84,6 +84,10 @@ static int run_probe(void *self)
         pthread_mutex_unlock(&watch->lock);
         struct node_reply reply = {0};
         node_probe_ask(&handle, is_srv(probe->endpoint), &reply);
+        if (!probe->has_worked && probe->slot < 0 && reply.error.code == CA_TIMEOUT) {
+            reply = (struct node_reply){0}; /* a distant member may still be connecting */
+            node_probe_ask(&handle, false, &reply);
+        }
         pthread_mutex_lock(&watch->lock);
         keep_reply(probe, &reply);
         pthread_cond_signal(&watch->has_reply);

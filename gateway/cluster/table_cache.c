@@ -2,7 +2,7 @@
 
 #include "common/clock.h"
 
-enum { FRESH_MS = 900, TIMEOUT_MS = 1000, PATIENCE_MS = 400 };
+enum { FRESH_MS = 900, TIMEOUT_MS = 1000, TIMEOUT_MAX_MS = 4000, PATIENCE_MS = 400 };
 
 static void free_tables(struct doctor_tables *tables)
 {
@@ -15,6 +15,7 @@ static void read_tables(struct table_cache *cache)
 {
     struct doctor_tables *tables = bytes_zeroed(1, sizeof *tables);
     struct doctor_facts facts = {0};
+    bool is_new = cache->handle.ca == NULL;
     struct ca *ca = cluster_handle_get(&cache->handle);
     if (ca != NULL && doctor_ask_tables(ca, tables, &facts)) {
         free_tables(cache->tables);
@@ -23,6 +24,11 @@ static void read_tables(struct table_cache *cache)
     } else {
         free_tables(tables);
     }
+    /* A new handle that fails may have had too little time to connect to a distant node. */
+    uint32_t *timeout_ms = &cache->handle.options.timeout_ms;
+    *timeout_ms = is_new && facts.settings == NULL
+                      ? (uint32_t)min_u64(2ULL * *timeout_ms, TIMEOUT_MAX_MS)
+                      : TIMEOUT_MS;
     if (facts.settings == NULL)
         cluster_handle_close(&cache->handle); /* the log may have been replaced */
     cache->due_ms = clock_now_ms() + FRESH_MS;

@@ -25,8 +25,7 @@ struct visit {
 static bool open_handles(const struct args *args, struct visit *visit)
 {
     struct args one = *args;
-    if (one.timeout_ms == 0)
-        one.timeout_ms = TIMEOUT_MS;
+    one.default_timeout_ms = TIMEOUT_MS;
     one.endpoints.count = 1;
     one.awaits_hosts = true; /* an unknown host is a finding */
     for (uint32_t i = 0; i < args->endpoints.count; i++) {

@@ -18,6 +18,7 @@ struct request_context {
     struct ca *ca;
     const struct args *args;
     struct ca_members members;
+    uint64_t reply_ms; /* that it took to connect and to read them */
 };
 
 struct requests {
@@ -147,12 +148,12 @@ static bool lacks_names(const struct ca_members *members)
 }
 
 /* A name in the configuration file of a node is known only to that node. The timeout is short, so
- * that a node that is down hardly delays the list. */
-static void add_names(const struct args *args, struct ca_members *members)
+ * that a node that is down hardly delays the list. `reply_ms` is how long the first list took. */
+static void add_names(const struct args *args, uint64_t reply_ms, struct ca_members *members)
 {
     struct args quick = *args;
     struct ca *ca;
-    quick.timeout_ms = NAME_TIMEOUT_MS;
+    quick.timeout_ms = NAME_TIMEOUT_MS + reply_ms;
     if (!lacks_names(members) || args_open(&quick, NULL, &ca) != CA_OK)
         return;
     for (uint32_t slot = 0; slot < args->endpoints.count && lacks_names(members); slot++) {
@@ -169,10 +170,11 @@ static void add_names(const struct args *args, struct ca_members *members)
 }
 
 /* JSON has only the names that the cluster stores. */
-static void show_members(const struct args *args, struct ca_members *members)
+static void show_members(const struct request_context *context, struct ca_members *members)
 {
+    const struct args *args = context->args;
     if (args->output == OUTPUT_TABLE)
-        add_names(args, members);
+        add_names(args, context->reply_ms, members);
     print_members(members, args->output);
 }
 
@@ -188,8 +190,10 @@ static void show_progress(struct progress *progress, const struct ca_members *me
     progress_show(progress, least, 100, what);
 }
 
-static int submit(struct ca *ca, const struct args *args, const struct requests *requests)
+static int submit(const struct request_context *context, const struct requests *requests)
 {
+    struct ca *ca = context->ca;
+    const struct args *args = context->args;
     uint64_t until = clock_now_ms() + (args->block_ms > 0 ? args->block_ms : WAIT_MS), since = 0;
     struct progress progress = {0};
     struct ca_members members;
@@ -203,7 +207,7 @@ static int submit(struct ca *ca, const struct args *args, const struct requests 
     progress_wipe(&progress);
     if (code != CA_OK)
         return args_fail(ca_last_error(ca));
-    show_members(args, &members);
+    show_members(context, &members);
     if (members.done)
         return EXIT_OK;
     print_stderr("not done yet: it waits %s. The change continues by itself: repeat the "
@@ -216,14 +220,16 @@ static int run(struct ca *ca, const struct args *args)
 {
     struct request_context context = {.ca = ca, .args = args};
     struct requests requests = {0};
+    uint64_t began_ms = clock_now_ms();
     if (ca_members(ca, NULL, 0, 0, 0, &context.members) != CA_OK)
         return args_fail(ca_last_error(ca));
+    context.reply_ms = clock_now_ms() - began_ms;
     if (strcmp(args->action->name, "list") == 0) {
-        show_members(args, &context.members);
+        show_members(&context, &context.members);
         return EXIT_OK;
     }
     int exit = read_requests(&context, &requests);
-    return exit == EXIT_OK ? submit(ca, args, &requests) : exit;
+    return exit == EXIT_OK ? submit(&context, &requests) : exit;
 }
 
 int verb_member(const struct args *args)

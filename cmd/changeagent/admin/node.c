@@ -21,7 +21,7 @@ enum { SEARCH_TIMEOUT_MS = 2000, POLL_MS = 50 };
 static enum ca_code open_for_search(const struct args *args, struct ca **ca)
 {
     struct args search_args = *args;
-    search_args.timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : SEARCH_TIMEOUT_MS;
+    search_args.default_timeout_ms = SEARCH_TIMEOUT_MS;
     return args_open(&search_args, NULL, ca);
 }
 

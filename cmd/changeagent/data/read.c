@@ -233,7 +233,6 @@ static int status_of_one(struct ca *ca, const struct args *args)
 int verb_status(const struct args *args)
 {
     struct args with_timeout = *args; /* a node that replies later is as good as down */
-    if (with_timeout.timeout_ms == 0)
-        with_timeout.timeout_ms = 5000;
+    with_timeout.default_timeout_ms = 5000;
     return args_run(&with_timeout, NULL, args->all ? status_of_all : status_of_one);
 }
