@@ -63,14 +63,19 @@ static void on_watch_page(struct conn *conn, const struct message *reply)
                                                         .push = true}});
 }
 
-/* The result only counts the failures. */
-static void print_first_failure(const struct message_failed *failed)
+/* The result only counts the failures of requests with a slot, so the first one is printed. The
+ * others, a hello or a watch, end the run. */
+static void on_failure(const struct message *reply)
 {
     static bool is_printed;
-    if (!is_printed)
-        fprintf(stderr, "rival-load: %.*s: %.*s\n", (int)failed->error.size,
-                (const char *)failed->error.data, (int)failed->detail.size,
+    const struct message_failed *failed = &reply->failed;
+    bool is_fatal = reply->request == 0;
+    if (is_fatal || !is_printed)
+        fprintf(stderr, "rival-load: %s%.*s: %.*s\n", is_fatal ? "a hello or a watch failed: " : "",
+                (int)failed->error.size, (const char *)failed->error.data, (int)failed->detail.size,
                 (const char *)failed->detail.data);
+    if (is_fatal)
+        exit(1);
     is_printed = true;
 }
 
@@ -80,16 +85,16 @@ static void on_reply(struct conn *conn, struct span frame)
     struct message reply;
     const char *field;
     require(message_decode_map(frame, &reply, &field));
+    if (reply.type == MESSAGE_WORKING)
+        return;
+    if (reply.type == MESSAGE_FAILED)
+        on_failure(&reply);
     if (reply.type == MESSAGE_HELLO_IS)
         ours->born = reply.hello_is.born;
     else if (reply.type == MESSAGE_WATCH_PAGE)
         on_watch_page(conn, &reply);
-    else if (reply.request == 0)
-        require(ERR_BAD_REQUEST); /* a watch has failed */
     else
         load_acked((uint32_t)reply.request - 1, reply.type != MESSAGE_FAILED);
-    if (reply.type == MESSAGE_FAILED)
-        print_first_failure(&reply.failed);
     if (reply.type == MESSAGE_PUT_DONE)
         ours->born = reply.put_done.born;
 }
@@ -129,7 +134,8 @@ static bool open_ours(struct conn *conn)
     while (ours->zmtp.step != ZMTP_READY)
         if (!exchange(conn))
             return false;
-    send_message(ours, &(struct message){.type = MESSAGE_HELLO});
+    /* Without notices, a watch that waits for its turn to download would fail with E_BUSY. */
+    send_message(ours, &(struct message){.type = MESSAGE_HELLO, .hello.notices = true});
     while (ours->born == 0)
         if (!exchange(conn))
             return false;
