@@ -452,7 +452,8 @@ static void expire(struct api *api, struct pending_read *pending)
     if (pending->is_held) {
         key_reads_reply_held(api, pending);
     } else if (pending->state == PENDING_READ_BARRIER) {
-        give_up_barrier(api, pending);
+        if (!is_applied(api, pending)) /* otherwise reads_wake continues it in this turn */
+            give_up_barrier(api, pending);
     } else if (pending->verb == MESSAGE_STATUS) {
         status_reply(api, pending);
     } else if (pending->state == PENDING_READ_MATCH) {

@@ -1,0 +1,40 @@
+/* reads_test.c - what becomes of a read at its deadline. */
+#include "api/read/read.h"
+
+#include "tests/kit/test.h"
+
+/* Returns true if a watch that waits for change 7 is still pending after its deadline. Its read
+ * index is 10. */
+static bool survives_deadline(uint64_t applied_index, uint64_t last_id)
+{
+    const struct read_query query = {.wait_for_id = 7, .read.since = 7};
+    struct api *api = bytes_zeroed(1, sizeof *api);
+    struct pending_read *pending;
+    CHECK(pending_reads_add(&api->pending_reads, &(struct frontend_route){0}, 1, MESSAGE_WATCH_KEYS,
+                            &query, &pending) == ERR_NONE);
+    pending->state = PENDING_READ_BARRIER;
+    pending->needs_index = pending->has_index = true;
+    pending->read_index = 10;
+    pending->deadline_ms = api->base.loop.now_ms = PENDING_READS_BARRIER_MS;
+    api->state.applied_index = applied_index;
+    api->state.last_id = last_id;
+    reads_expire(api);
+    bool survives = pending_reads_is_busy(&api->pending_reads);
+    pending_reads_close(&api->pending_reads);
+    bytes_free(api);
+    return survives;
+}
+
+/* In a turn of the loop, timers run after the feed is read, and before reads_wake. */
+TEST(a_position_that_is_reached_in_the_turn_of_the_deadline_is_not_ahead)
+{
+    CHECK(survives_deadline(10, 7));
+}
+
+TEST(a_position_that_is_not_reached_fails_at_the_deadline)
+{
+    CHECK(!survives_deadline(9, 6));
+    CHECK(!survives_deadline(10, 6));
+}
+
+TEST_MAIN()
