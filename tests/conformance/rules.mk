@@ -50,6 +50,7 @@ conformance: all $(OUT)/tests/conformance/driver $(if $(CLIENTS),$(if $(filter n
 	@/usr/bin/python3 tests/conformance/vectors.py
 	@/usr/bin/python3 tests/conformance/python_test.py
 	@/usr/bin/python3 tests/conformance/python_engine_test.py
+	@/usr/bin/python3 tests/conformance/engines_test.py
 	@[ ! -e build/node/index.js ] || node tests/conformance/vectors.mjs
 	@tests/conformance/mistakes --check
 	@tests/conformance/run $(CLIENTS) $(SCENARIOS)

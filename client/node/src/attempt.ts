@@ -6,6 +6,8 @@
 const PAUSE_MS = 20, PAUSE_MAX_MS = 500;
 /** How long a write that missed its end without a reply is asked about: as an election may take. */
 const SETTLE_MS = 1000;
+/** A transfer that is cut again and again must not postpone the timeout forever. */
+const MOVING_SENDS_MAX = 5;
 
 export type Outcome = "none" | "open" | "final";
 
@@ -32,6 +34,11 @@ export class Attempt {
   error = "";
   retryable = false;
   outcome: Outcome = "none";
+  /** The timeout if it counts from the last progress, otherwise 0. */
+  renewalMs = 0;
+  /** How many sends made progress, and the last of them. */
+  movingSends = 0;
+  #movingSend = -1;
   #deadlineMs: number;
   #unsettled = new Set<number>();
   /** The error is news: no send was left without a reply since. */
@@ -51,6 +58,7 @@ export class Attempt {
   setEnd(endMs: number, replyMs: number): void {
     this.#endMs = endMs;
     this.#replyMs = replyMs;
+    this.renewalMs = 0;
     this.#deadlineMs = Math.min(this.#deadlineMs, endMs + replyMs + SETTLE_MS);
   }
 
@@ -83,6 +91,22 @@ export class Attempt {
     this.#unsettled.add(++this.count);
     this.otherNode = this.sameNode = false;
     this.dueMs = nowMs < this.#endMs ? this.#endMs + this.#replyMs : nowMs + patienceMs;
+  }
+
+  /** Bytes moved at the first time, so no other copy is sent before the second. */
+  progress(movedMs: number, dueMs: number): void {
+    if (this.state === "sent") this.dueMs = Math.max(this.dueMs, dueMs);
+    if (this.#movingSend !== this.count) this.movingSends++;
+    this.#movingSend = this.count;
+    if (this.renewalMs && this.movingSends <= MOVING_SENDS_MAX)
+      this.#deadlineMs = Math.max(this.#deadlineMs, movedMs + this.renewalMs, dueMs);
+  }
+
+  /** Starts the timeout again and returns true, if it has passed and no node has returned an error. */
+  renew(nowMs: number): boolean {
+    if (this.#hasError || nowMs < this.#deadlineMs) return false;
+    this.#deadlineMs = nowMs + this.renewalMs;
+    return true;
   }
 
   done(): void {

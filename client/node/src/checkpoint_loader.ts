@@ -52,6 +52,7 @@ export class CheckpointLoader {
   /** Each further attempt asks another node, which may have a newer list. Returns undefined if none has answered. */
   async #list(attempt: number): Promise<Listed[] | undefined> {
     const request = new Request("checkpoints", {});
+    request.isCall = false;
     if (attempt > 0) request.preferred = attempt % this.engine.nodes.length;
     try {
       const list = await this.ask(request, this.signal);

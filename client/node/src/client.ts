@@ -31,7 +31,7 @@ export interface ClientOptions {
   serverKey?: string;
   publicKey?: string;
   secretKey?: string;
-  /** Milliseconds for one call, with all its retries; 30000. */
+  /** Milliseconds for one call, with all its retries. Without it, a call ends after 30000 ms without progress. */
   timeout?: number;
   /** Reads show every write that was acknowledged before the call. */
   linearizable?: boolean;
@@ -93,14 +93,15 @@ export class Client {
 
   constructor(endpoints: string | readonly string[] = [], options: ClientOptions = {}) {
     checkNames("Client", options, OPTION_NAMES);
-    const { timeout = 30000, linearizable, maxLag, log = () => {} } = options;
+    const { timeout, linearizable, maxLag, log = () => {} } = options;
     this.#reads = maxLag !== undefined ? { consistency: "bounded", max_lag_ms: checkMs("maxLag", maxLag, 3600000) }
       : linearizable ? { consistency: "linearizable" } : {};
     const found = findEndpoints(typeof endpoints === "string" ? [endpoints] : endpoints), own = findKeys(options);
     if (own && options.credentials !== undefined) throw new UsageError("credentials: the keys are in the file; leave them out");
     const path = own ? undefined : (options.credentials ?? (process.env.CHANGEAGENT_CREDENTIALS || undefined));
     const file = path === undefined ? undefined : readCredentials(path);
-    this.engine = new Engine(found, checkMs("timeout", timeout, 86400000), PATIENCE_MS, logOnce(log, nowMs));
+    const timeoutMs = timeout === undefined ? undefined : checkMs("timeout", timeout, 86400000);
+    this.engine = new Engine(found, timeoutMs, PATIENCE_MS, logOnce(log, nowMs));
     this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);
     this.engine.wallMs = () => Date.now();
     this.engine.certificate = file?.certificate ?? "";

@@ -9,14 +9,17 @@ import { IS_POLLED, Reader } from "./reader.js";
 
 const PROBE_MS = 250, PROBE_MAX_MS = 1000, END_EVENT_MS = 1000;
 /** An address that has vanished sends no reset, and TCP alone would wait for minutes. The keepalive times are seconds. */
-const TIMEOUTS = { connectTimeout: 3000, tcpMaxRetransmitTimeout: 5000, tcpKeepalive: 1, tcpKeepaliveIdle: 5, tcpKeepaliveInterval: 1 };
+const TIMEOUTS = { connectTimeout: 3000, tcpMaxRetransmitTimeout: 5000, tcpKeepalive: 1, tcpKeepaliveIdle: 30, tcpKeepaliveInterval: 5 };
+const SLOW_TIMEOUTS = { ...TIMEOUTS, tcpMaxRetransmitTimeout: 30000 };
+/** A check takes up to two round trips and a handshake five, so the pause is at least this many times as long as the check. */
+const PROBE_PAUSES = 3;
 
 // The default of 1023 sockets is enough for only 341 connections, since each has two more for its events.
 context.maxSockets = context.maxSocketsLimit;
 
-export function socketOptions(keys: Keys | undefined, serverKey: string | undefined) {
+export function socketOptions(keys: Keys | undefined, serverKey: string | undefined, isSlow: boolean) {
   const curve = keys && { curveServerKey: serverKey, curvePublicKey: keys.publicKey, curveSecretKey: keys.secretKey };
-  return { linger: 0, reconnectInterval: 50, reconnectMaxInterval: 1000, ...TIMEOUTS, ...curve };
+  return { linger: 0, reconnectInterval: 50, reconnectMaxInterval: 1000, ...(isSlow ? SLOW_TIMEOUTS : TIMEOUTS), ...curve };
 }
 
 export interface ConnectionOwner {
@@ -43,6 +46,7 @@ export class Connection {
   #reader: Reader | undefined;
   #timer: NodeJS.Timeout | undefined;
   #closed = false;
+  #isSlow = false;
 
   /** Throws if no socket can be created. */
   constructor(readonly endpoint: string, keys: Keys | undefined, private readonly owner: ConnectionOwner) {
@@ -58,7 +62,7 @@ export class Connection {
 
   #open(): void {
     // It takes a message while it has a connection, and only then. Without a time-out, each send ends immediately.
-    const dealer = new Dealer({ ...socketOptions(this.#keys, this.serverKey), immediate: true, sendTimeout: 0,
+    const dealer = new Dealer({ ...socketOptions(this.#keys, this.serverKey, this.#isSlow), immediate: true, sendTimeout: 0,
       sendHighWaterMark: 0, receiveHighWaterMark: 0 });
     try {
       if (!IS_POLLED) void this.#watch(dealer, (this.#events = dealer.events));
@@ -97,6 +101,13 @@ export class Connection {
     } catch (error) {
       this.owner.log("cannot create a socket for", `${this.endpoint}: ${(error as Error).message}`);
     }
+  }
+
+  /** libzmq keeps the limits that a socket was connected with, so call this when the connection has been lost. */
+  fitTimeLimits(isSlow: boolean): void {
+    if (isSlow === this.#isSlow) return;
+    this.#isSlow = isSlow;
+    this.reopen(this.#keys, this.serverKey);
   }
 
   #setUp(up: boolean): void {
@@ -179,9 +190,10 @@ export class Connection {
 
   async #probe(timer: NodeJS.Timeout, pauseMs: number): Promise<void> {
     if (this.up) return;
-    const address = await this.#findServer();
+    const beganMs = performance.now(), address = await this.#findServer();
     if (this.up || this.#closed || timer !== this.#timer) return;
-    this.#probeLater(address ? PROBE_MS : Math.min(2 * pauseMs, PROBE_MAX_MS));
+    const handshakeMs = Math.max(PROBE_MS, PROBE_PAUSES * (performance.now() - beganMs));
+    this.#probeLater(address ? handshakeMs : Math.min(2 * pauseMs, PROBE_MAX_MS));
     if (address === undefined) {
       this.failures = 0;
     } else if (address !== this.address) {

@@ -3,16 +3,22 @@
  * Pure: it gets the time, the replies and the state of the connections, and returns the messages to send. */
 import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
-import type { ChangeagentError } from "./errors.js";
+import { TimedOut, type ChangeagentError } from "./errors.js";
+import { PAGE_BYTES_MAX, PART_BYTES, PageSize, SLOW_MS, STALL_MS } from "./link.js";
 import { encode, type Fields } from "./msgpack.js";
 import { Node, Refresh, updateMembers } from "./nodes.js";
-import { decode, errorOf, REPAIRABLE } from "./replies.js";
+import { decode, errorOf, REPAIRABLE, SENTENCES } from "./replies.js";
 import { StaleNodes } from "./stale.js";
 import { WriteId, type Write } from "./types.js";
 
-const HELLO_MS = 500, BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
+const BORN_MS = 50, OLD_MS = 5000, TOO_OLD_MS = 10000, UNDER_WAY_MAX = 4096;
 /** After this time an estimate of the log time is refreshed. */
 const DRIFT_MS = 60000;
+/** The default, and the longest `wait_ms` of a node that is accepted. */
+const TIMEOUT_MS = 30000, WAIT_MAX_MS = 60000;
+const HELLO = { verb: "hello", notices: true, parts: true, quiet: true };
+/** `req` of a hello is this plus the time at which it was sent. Other requests stay below it. */
+const HELLO_NUMBER = 2 ** 32;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
   head: "head_is", status: "status_is", consumers: "consumers_are", watch_keys: "watch_page", scan_at: "scan_at_is",
@@ -53,6 +59,19 @@ export class Request {
   /** See stale.ts. */
   tried: Set<number> | undefined;
   isForFollower = false;
+  /** It is a call of the program, so a timeout that the program has set bounds it. */
+  isCall = true;
+  /** Of a watch or a follower; the engine sets its `bytes`. */
+  isPage = false;
+  /** The first and the last send. */
+  startMs = 0;
+  sentMs = 0;
+  /** The last send has no reply yet, and its connection still exists. */
+  isPending = false;
+  /** The parts of its reply took long. */
+  wasSlow = false;
+  /** Called instead of `done` if a page reaches its timeout while it may still be arriving. */
+  onOverdue: ((error: TimedOut) => void) | undefined;
   done: (request: Request, reply: Fields | undefined) => void = () => {};
 
   constructor(readonly verb: string, readonly fields: Fields) {
@@ -90,6 +109,10 @@ export class Engine {
   wallMs: () => number = () => 0;
   /** Only such clients are told the members. */
   hasKeys = false;
+  readonly timeoutMs: number;
+  /** The last sign that a page is arriving, or waiting for its turn. */
+  pageMovedMs = -Infinity;
+  readonly #pageSize = new PageSize();
   readonly #refresh = new Refresh();
   #current = 0;
   /** When a reply last contained `born`, by both clocks. */
@@ -107,7 +130,9 @@ export class Engine {
   /** No request has a timeout before this. */
   #dueMs = Infinity;
 
-  constructor(endpoints: readonly string[], readonly timeoutMs: number, readonly patienceMs: number, readonly log: Log) {
+  /** `givenTimeoutMs` bounds each call. Without it, a call ends after TIMEOUT_MS without progress. */
+  constructor(endpoints: readonly string[], readonly givenTimeoutMs: number | undefined, readonly patienceMs: number, readonly log: Log) {
+    this.timeoutMs = givenTimeoutMs ?? TIMEOUT_MS;
     this.nodes = endpoints.map((endpoint) => new Node(endpoint));
   }
 
@@ -118,11 +143,18 @@ export class Engine {
     return this.#queue.length;
   }
 
+  /** What a time limit adds for the most distant node. */
+  get slackMs(): number {
+    return Math.max(...this.nodes.map(({ link }) => link.slackMs));
+  }
+
   start(request: Request, nowMs: number): void {
-    const attempt = (request.attempt = new Attempt(request.verb === "put", nowMs, request.timeoutMs || this.timeoutMs));
+    const timeoutMs = (request.timeoutMs || this.timeoutMs) + (request.isCall ? 0 : this.slackMs);
+    const attempt = (request.attempt = new Attempt(request.verb === "put", nowMs, timeoutMs));
+    if (!request.timeoutMs && !(request.isCall && this.givenTimeoutMs)) attempt.renewalMs = timeoutMs;
     attempt.staysOpen = request.named;
     if (request.deadlineMs) {
-      attempt.setEnd(nowMs + request.deadlineMs, request.replyMs);
+      attempt.setEnd(nowMs + request.deadlineMs, request.replyMs + this.slackMs);
     }
     request.patienceMs ||= this.patienceMs;
     if (request.pinned) this.nodes[request.preferred]!.isGiven = true;
@@ -177,19 +209,23 @@ export class Engine {
 
   // ---- replies ----
 
-  receive(slot: number, body: Uint8Array, nowMs: number): void {
+  /** `isJoined`: the body was assembled from parts. */
+  receive(slot: number, body: Uint8Array, nowMs: number, isJoined = false): void {
     this.nowMs = nowMs;
     const reply = decode(body);
-    if (reply === undefined) {
+    if (reply === undefined || (isJoined && reply.verb === "reply_part")) {
       this.log("invalid reply from", this.nodes[slot]!.endpoint);
       return;
     }
+    if (reply.verb === "reply_part") return this.#onPart(slot, reply, nowMs);
+    if (reply.verb === "working") return this.#onWorking(slot, reply, nowMs);
     if (reply.born) this.#noteBorn(BigInt(reply.born), nowMs);
     if (reply.verb === "hello_is") this.#onHello(slot, reply, nowMs);
-    else if (reply.verb === "failed" && !reply.req) this.#onHelloFailed(slot, reply);
+    else if (reply.verb === "failed" && !(reply.req > 0 && reply.req < HELLO_NUMBER)) this.#onHelloFailed(slot, reply);
     const found = this.#sends.get(reply.req ?? 0);
     if (found === undefined) return; // it has finished; this reply was late
     const { request, send } = found;
+    if (send === request.attempt.count) request.isPending = false;
     const checked = this.staleNodes.check(request, send, slot, reply);
     if (checked === undefined) {
       request.attempt.again();
@@ -205,9 +241,47 @@ export class Engine {
       this.#onOutdated(request, send, slot, "a filter by key or prefix");
     } else if (reply.verb === REPLIES[request.verb]) {
       this.#noteSeen(reply);
+      if (send === request.attempt.count) this.#noteSpeed(request, reply, nowMs);
+      if (request.isPage && !isJoined && body.length > PART_BYTES && !request.fields.block_ms)
+        this.#pageSize.onWholePage(nowMs - (send === request.attempt.count ? request.sentMs : request.startMs));
       request.attempt.done();
       this.#finish(request, reply);
     }
+  }
+
+  #noteSpeed(request: Request, reply: Fields, nowMs: number): void {
+    const { link } = this.nodes[request.slot]!, tookMs = nowMs - request.sentMs;
+    link.replied(tookMs, request.fields.block_ms ?? 0, nowMs);
+    if (request.isPage && !reply.synced && !reply.at_end) this.#pageSize.onFullPage(tookMs, link);
+  }
+
+  #noteProgress(request: Request, waitMs: number, nowMs: number): void {
+    if (request.isPage) [this.pageMovedMs, request.attempt.movingSends] = [nowMs, 0]; // a page is never given up while it moves
+    request.attempt.progress(nowMs, nowMs + waitMs + this.patienceMs);
+  }
+
+  #onPart(slot: number, part: Fields, nowMs: number): void {
+    const { link, endpoint } = this.nodes[slot]!, request = this.#sends.get(part.req)?.request;
+    const body = link.addPart(part.req ?? 0, part.size ?? 0, part.offset ?? 0, part.data ?? Buffer.alloc(0), nowMs);
+    if (body === "invalid") return this.log("invalid reply from", endpoint);
+    if (request) {
+      request.wasSlow = nowMs - link.beganMs >= SLOW_MS;
+      if (nowMs - request.sentMs >= SLOW_MS) link.movedMs = nowMs;
+      this.#noteProgress(request, link.slackMs + STALL_MS, nowMs);
+    }
+    if (body !== "more") this.receive(slot, body, nowMs, true);
+  }
+
+  #onWorking(slot: number, working: Fields, nowMs: number): void {
+    const { link } = this.nodes[slot]!, request = this.#sends.get(working.req)?.request;
+    if (!working.req) link.movesSlowly(nowMs);
+    else if (request) this.#noteProgress(request, Math.min(working.wait_ms ?? 0, WAIT_MAX_MS) + link.slackMs, nowMs);
+  }
+
+  /** Whether a long poll can be repeated without the risk that a slow link carries its reply twice. */
+  mayReplace(request: Request): boolean {
+    const link = this.nodes[request.slot]?.link;
+    return !request.isPending || !(link!.isReceiving || link!.isSlow(this.nowMs));
   }
 
   /** Tries the other nodes. One that is unreachable may be newer, so the request fails only when all have replied. */
@@ -250,6 +324,7 @@ export class Engine {
 
   #onHello(slot: number, hello: Fields, nowMs: number): void {
     const node = this.nodes[slot]!, cluster: string = hello.cluster ?? "";
+    node.link.helloAnswered(nowMs - (hello.req - HELLO_NUMBER));
     if (cluster && this.cluster && cluster !== this.cluster) {
       node.state = "foreign";
       this.log("endpoint belongs to another cluster, not used:", node.endpoint);
@@ -273,6 +348,7 @@ export class Engine {
 
   /** What one node says of a certificate, the others say as well. The second time the file was read anew. */
   #onHelloFailed(slot: number, failed: Fields): void {
+    this.nodes[slot]!.link.helloAnswered(-1);
     if (failed.error !== "E_DENIED") return;
     this.nodes[slot]!.denials++;
     this.renew();
@@ -356,12 +432,17 @@ export class Engine {
     if (this.nodes[slot]!.state === "answers") this.log("connection lost to", this.nodes[slot]!.endpoint);
     this.#silent(slot, nowMs);
     this.nodes[slot]!.state = "unknown"; // the next connection may reach another node, also after a foreign one
+    const { link } = this.nodes[slot]!;
     for (const request of this.#requests) {
-      if (request.slot === slot && request.attempt.state === "sent") {
+      if (request.slot !== slot) continue;
+      if (request.isPage && request.isPending && (link.isReceiving || !request.fields.block_ms)) this.#pageSize.onLost();
+      request.isPending = false;
+      if (request.attempt.state === "sent") {
         request.attempt.lost();
         this.#enqueue(request);
       }
     }
+    link.reset();
   }
 
   /** When step() has something to do, if nothing arrives. */
@@ -381,10 +462,21 @@ export class Engine {
     this.#refresh.restart(nowMs);
   }
 
+  /** A request also waits while other bytes move on its connection. One that is not sent yet may be behind any. */
+  #allowForMotion(request: Request, nowMs: number): void {
+    const { attempt } = request, nodes = attempt.count === 0 ? this.nodes : request.isPending ? [this.nodes[request.slot]!] : [];
+    for (const { link } of nodes)
+      if (link.movedMs > (attempt.count > 0 ? request.sentMs : -Infinity)) attempt.progress(link.movedMs, link.expectedMs + this.patienceMs);
+    // An older node does not show that the page is moving.
+    if (request.isPage && request.isPending && attempt.renew(nowMs))
+      request.onOverdue?.(new TimedOut("E_TIMEOUT", SENTENCES.E_TIMEOUT + this.#unreachable(request)));
+  }
+
   #tick(nowMs: number): void {
     this.#dueMs = Infinity;
     for (const request of [...this.#requests]) {
       const attempt = request.attempt, wasSent = attempt.state === "sent";
+      if (nowMs >= attempt.nextMs()) this.#allowForMotion(request, nowMs);
       attempt.tick(nowMs);
       if (attempt.state === "failed") {
         this.#finish(request);
@@ -394,6 +486,7 @@ export class Engine {
         if (wasSent) {
           this.log("no reply from", this.nodes[request.slot]!.endpoint);
           this.#silent(request.slot, nowMs);
+          if (request.isPage) this.#pageSize.onLost();
         }
         this.#enqueue(request);
       }
@@ -410,9 +503,10 @@ export class Engine {
     const allOfThem = this.#needsHello() && nowMs >= this.#bornDueMs;
     const refreshed = this.hasKeys ? this.#refresh.take(this.nodes, nowMs) : -1;
     this.nodes.forEach((node, slot) => {
-      if (!node.up || !(allOfThem || slot === refreshed || (node.state === "unknown" && nowMs >= node.helloDueMs))) return;
-      out.push([slot, encode({ verb: "hello", req: 0, ...(this.certificate && { certificate: this.certificate }) })]);
-      node.helloDueMs = nowMs + HELLO_MS;
+      const isDue = nowMs >= node.helloDueMs, isWanted = allOfThem || slot === refreshed || node.link.isDoubted;
+      if (!node.up || !((isDue && node.state === "unknown") || (isWanted && (isDue || !node.link.awaitsHello)))) return;
+      out.push([slot, encode({ ...HELLO, req: HELLO_NUMBER + nowMs, ...(this.certificate && { certificate: this.certificate }) })]);
+      node.helloDueMs = node.link.helloSent(nowMs);
     });
     if (allOfThem) this.#bornDueMs = nowMs + BORN_MS;
   }
@@ -488,7 +582,11 @@ export class Engine {
       request.began = now > this.born ? now : this.born;
       this.#needsLogNow ||= nowMs - this.#logNowMs > DRIFT_MS;
     }
-    attempt.sent(nowMs, request.patienceMs);
+    if (request.isPage) fields.bytes = this.#pageSize.bytes % PAGE_BYTES_MAX; // 0 stands for the largest
+    attempt.sent(nowMs, request.patienceMs + this.nodes[slot]!.link.slackMs + (request.isPage ? this.#pageSize.transferMs : 0));
+    request.startMs ||= nowMs;
+    request.sentMs = nowMs;
+    request.isPending = true;
     request.numbers.push(this.#number);
     this.#sends.set(this.#number, { request, send: attempt.count });
     this.#dueMs = Math.min(this.#dueMs, attempt.nextMs());

@@ -9,9 +9,11 @@ import { SENTENCES, decode, REPAIR_PAUSE_MS, REPAIRABLE } from "./replies.js";
 import { CONTACT_MS, Rules } from "./rules.js";
 import { Change } from "./types.js";
 
-const LIST_BYTES = 1 << 20, LIST_LIMIT = 1000, BLOCK_MS = 5000;
+const LIST_LIMIT = 1000, BLOCK_MS = 5000;
 /** Between two moves; before a silent node is left; between two requests to a node that lags. */
 const STEP_MS = 50, MOVE_MS = 1000, LAG_MS = 50;
+/** How long the stream is avoided after a page that was slow. */
+const POLL_MS = 600000;
 
 /** A SUB socket. `open` replaces the connection that it had. */
 export interface Stream {
@@ -122,6 +124,8 @@ export class FollowerCore {
   #movedMs = -MOVE_MS;
   #pauseMs = 0;
   #aheadDueMs = 0;
+  /** When to return to the stream; 0 unless it was left because the link is slow. */
+  #streamDueMs = 0;
   /** Whether the last read was denied. */
   #wasDenied = false;
   #request: Request | undefined;
@@ -240,7 +244,8 @@ export class FollowerCore {
     if (this.#slot < 0) return nowMs >= this.#movedMs + STEP_MS;
     if (this.engine.nodes[this.#slot]!.state !== "answers")
       return this.rules.state === "live" && nowMs >= this.#movedMs + STEP_MS;
-    return this.rules.isSilent(nowMs) && nowMs >= this.#movedMs + MOVE_MS;
+    const { link } = this.engine.nodes[this.#slot]!;
+    return this.rules.isSilent(nowMs, link.slackMs) && nowMs >= Math.max(this.#movedMs + MOVE_MS, link.expectedMs);
   }
 
   #findNode(nowMs: number): void {
@@ -251,6 +256,17 @@ export class FollowerCore {
     if (slot === undefined) return;
     if (this.#slot >= 0) this.engine.log("follower leaves silent node", nodes[this.#slot]!.endpoint);
     this.#moveTo(slot, nowMs);
+  }
+
+  /** On a slow link the stream would repeat what the pages bring, and a large event looks like silence. */
+  #avoidStream(nowMs: number): void {
+    if (this.#byPages && !this.#streamDueMs) return;
+    this.stream.close();
+    [this.#slot, this.#byPages, this.rules.topics, this.#streamDueMs] = [-1, true, 0, nowMs + POLL_MS];
+  }
+
+  #returnToStream(): void {
+    if (this.#streamDueMs) [this.#byPages, this.rules.topics, this.#streamDueMs] = [false, this.#topics.length, 0];
   }
 
   // ---- pages ----
@@ -270,7 +286,10 @@ export class FollowerCore {
       this.#startAt(error.firstId - 1, Buffer.alloc(0));
       return;
     }
-    if (error instanceof Truncated) error = this.#advise(error);
+    if (error instanceof Truncated) {
+      error = this.#advise(error);
+      this.#returnToStream();
+    }
     this.#pauseMs = nowMs + LAG_MS;
     if (error instanceof Truncated && this.start.tags.length > 0 && !this.#byPages) {
       // What was cut may all have been of other tags. A new subscription tells.
@@ -299,6 +318,7 @@ export class FollowerCore {
 
   #ask(request: Request, nowMs: number, onReply: (reply: Fields) => void): void {
     this.#request = request;
+    request.isCall = false;
     request.done = (done, reply) => {
       if (this.#request !== done) return;
       this.#request = undefined;
@@ -315,7 +335,7 @@ export class FollowerCore {
 
   #requestPage(nowMs: number): void {
     const { rules, start, engine } = this;
-    const fields: Fields = { limit: LIST_LIMIT, bytes: LIST_BYTES, min_id: rules.target };
+    const fields: Fields = { limit: LIST_LIMIT, min_id: rules.target };
     const from = this.position.start || (this.#aheadDueMs ? "" : this.position.request(engine.cluster, rules.position));
     if (from) fields.cursor = from;
     else fields.since = rules.position;
@@ -330,7 +350,7 @@ export class FollowerCore {
     const request = new Request("list", fields);
     request.patienceMs = engine.patienceMs + blockMs;
     request.preferred = this.#slot;
-    request.isForFollower = true;
+    request.isForFollower = request.isPage = true;
     this.#ask(request, nowMs, (page) => {
       const cursor = parseCursor(page.next ?? "");
       if (cursor && !this.position.accepts(cursor.history)) {
@@ -343,6 +363,8 @@ export class FollowerCore {
       this.#fromOldest = false;
       this.position.start = "";
       this.#aheadDueMs = 0;
+      if (request.wasSlow) this.#avoidStream(engine.nowMs);
+      else if (engine.nowMs >= this.#streamDueMs) this.#returnToStream();
       this.onPage();
     });
   }

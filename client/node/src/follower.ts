@@ -168,7 +168,7 @@ export class Follower implements AsyncIterableIterator<Change> {
   }
 
   async #close(): Promise<void> {
-    const { place, position } = this.#core, end = nowMs() + END_MS;
+    const { place, position } = this.#core, end = nowMs() + END_MS + this.#client.engine.slackMs;
     this.#signal?.removeEventListener("abort", this.#onAbort);
     clearInterval(this.#keeper);
     this.#client.followers.add(this);

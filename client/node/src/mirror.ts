@@ -10,6 +10,8 @@ import { ChangeagentError, NoLeader, Refused, TimedOut, UsageError } from "./err
 import { MirrorFile, type SavedState } from "./mirror_file.js";
 import { Reporter } from "./reporter.js";
 import { Snapshot, toEntry, type Entry, type Updates } from "./snapshot.js";
+import { nowMs } from "./sockets.js";
+import { StaleHold } from "./stale.js";
 import type { Change, WatchEvent } from "./types.js";
 import { Watcher, type Ask } from "./watcher.js";
 
@@ -39,12 +41,15 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   readonly #running: Promise<void>;
   /** Each checks whether its wait has ended. */
   readonly #waiting = new Set<() => void>();
+  readonly #hold = new StaleHold();
   #snapshot: Snapshot | undefined;
   #cursor = "";
   /** The last confirmation, by the wall clock and by the monotonic one. */
   #confirmed = 0;
   #confirmedMs = -Infinity;
   #error: ChangeagentError | undefined;
+  /** When the last event of a state that is still incomplete arrived. */
+  #eventMs = -Infinity;
   /** The current watch, unless it is in the middle of a state. */
   #idleWatcher: Watcher | undefined;
   /** What the listeners made of the last state that changed: undefined, or the reason for their failure. */
@@ -158,11 +163,14 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     const { engine } = this.#client;
     // Ids of another cluster, or from before a restore, cannot be compared.
     const isComparable = (): boolean => ["", historyOf(this.#cursor)].includes(positionOf(engine.cluster, engine.history));
-    const refresh = setTimeout(() => void this.#idleWatcher?.close(), REFRESH_MS);
+    const refresh = setTimeout(() => void (this.#idleWatcher?.isReplaceable && this.#idleWatcher.close()), REFRESH_MS);
     await this.#wait(`change ${id}`, () => this.ready && this.id >= id && isComparable(), options).finally(() => clearTimeout(refresh));
   }
 
-  #wait(what: string, isReached: () => boolean, { timeout = this.#client.engine.timeoutMs, signal }: WaitOptions): Promise<void> {
+  /** Unless the program has set a timeout, it counts from the last progress of a download. */
+  #wait(what: string, isReached: () => boolean, options: WaitOptions): Promise<void> {
+    const { engine } = this.#client, { timeout = engine.timeoutMs, signal } = options;
+    const isFixed = (options.timeout ?? engine.givenTimeoutMs) !== undefined;
     const timeoutMs = timeout === 0 || timeout === Infinity ? timeout : checkMs("timeout", timeout, TIMER_MAX_MS);
     const timedOut = (): TimedOut => new TimedOut("E_TIMEOUT", `the mirror of ${JSON.stringify(this.prefix)} did not receive ${what} ` +
       `within ${timeoutMs} ms${this.#error ? ` (${this.#error.message})` : ""}; check that a node is reachable, or wait longer`);
@@ -180,7 +188,12 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
         else if (this.#closing.signal.aborted) end(new UsageError("the mirror is closed", "E_CLOSED"));
         else if (this.#error instanceof Refused) end(this.#error);
       };
-      const timer = timeoutMs === Infinity ? undefined : setTimeout(() => end(timedOut()), timeoutMs);
+      const expire = (): void => {
+        const leftMs = isFixed ? 0 : Math.max(this.#eventMs, engine.pageMovedMs) + timeoutMs - nowMs();
+        if (leftMs > 0) timer = setTimeout(expire, leftMs);
+        else end(timedOut());
+      };
+      let timer = timeoutMs === Infinity ? undefined : setTimeout(expire, timeoutMs);
       this.#waiting.add(check);
       signal?.addEventListener("abort", check);
       check();
@@ -228,13 +241,18 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   /** Returns when the watcher is closed. Events after the last "synced" are then dropped, and the next watch repeats them. */
   async #watch(): Promise<void> {
-    const start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
+    const { engine } = this.#client, start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
     const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
     watcher.onRetry = (error) => (this.#error = error);
     let updates: Updates = new Map(), isReset = false;
     for await (const event of watcher) {
       this.#idleWatcher = this.#error = undefined;
+      this.#eventMs = event.type === "synced" ? -Infinity : engine.nowMs;
       if (event.type === "synced") {
+        if (this.#hold.holds(event.id, event.stale, this.ready && (isReset || updates.size > 0), nowMs())) {
+          this.#error = new NoLeader("E_NO_LEADER", STALE);
+          continue;
+        }
         await this.#publish(event, updates, isReset);
         this.#idleWatcher = watcher;
       } else if (event.type === "change") {

@@ -196,14 +196,20 @@ class Reader {
   }
 }
 
-/** Undefined: it is no map in msgpack. */
-export function decodeMap(bytes: Uint8Array): Fields | undefined {
+/** Undefined: it is not exactly one value in msgpack. */
+export function decodeValue(bytes: Uint8Array): unknown {
   const reader = new Reader(Buffer.isBuffer(bytes) ? bytes : Buffer.from(bytes));
   try {
     const value = reader.value(0);
-    return reader.atEnd && typeof value === "object" && value !== null && !Array.isArray(value) &&
-      !(value instanceof Uint8Array) ? (value as Fields) : undefined;
+    return reader.atEnd ? value : undefined;
   } catch {
     return undefined;
   }
+}
+
+/** Undefined: it is no map in msgpack. */
+export function decodeMap(bytes: Uint8Array): Fields | undefined {
+  const value = decodeValue(bytes);
+  return typeof value === "object" && value !== null && !Array.isArray(value) && !(value instanceof Uint8Array)
+    ? (value as Fields) : undefined;
 }

@@ -1,7 +1,8 @@
 /** The nodes that a client knows: those that the program named, and those that other nodes name in a hello. Pure. */
+import { Link } from "./link.js";
 
 export const NODES_MAX = 64;
-const REFRESH_MIN_MS = 250, REFRESH_MAX_MS = 10000;
+const REFRESH_MIN_MS = 250, REFRESH_MAX_MS = 300000;
 const ENDPOINT = /^(tcp:\/\/(\[[0-9A-Fa-f:.%\w]+\]|[^\s:/,]+):([0-9]{1,5})|ipc:\/\/\S{1,107})$/;
 
 /** An endpoint. It is used after it has replied to a hello, until it leaves a request without reply. */
@@ -18,6 +19,7 @@ export class Node {
   /** Of its hellos in a row. */
   denials = 0;
   knowsBatch = false;
+  readonly link = new Link();
 
   /** `isGiven`: the program named it, so it keeps its slot. */
   constructor(readonly endpoint: string, public isGiven = true) {

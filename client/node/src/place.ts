@@ -80,6 +80,7 @@ export class Place {
 
   #start(request: Request, nowMs: number, onEnd: (reply: Fields | undefined, error: ChangeagentError) => void): void {
     this.#request = request;
+    request.isCall = false;
     request.done = (_, reply) => {
       if (this.#request !== request) return; // it was cancelled
       this.#request = this.#sending = undefined;

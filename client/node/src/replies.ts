@@ -1,7 +1,8 @@
 /** Checks what nodes send, and turns failures into exceptions. Pure. */
 import type { Attempt } from "./attempt.js";
+import { DECODED_MAX, decompress } from "./encodings.js";
 import { ChangeagentError, Conflict, NoLeader, OutcomeOpen, Refused, TimedOut, Truncated } from "./errors.js";
-import { decodeMap, type Fields } from "./msgpack.js";
+import { decodeMap, decodeValue, type Fields } from "./msgpack.js";
 import type { Write } from "./types.js";
 
 type Kind = "text" | "number" | "time" | "flag" | "bytes" | "list" | "map" | "data" | "text or number";
@@ -26,7 +27,8 @@ const REPLY: { [name: string]: Kind } = {
   next: "text or number", prev: "text or number", at_start: "flag", at_end: "flag", scanned_to: "number", count: "number",
   bytes: "number", exact: "flag", stale: "flag", head: "number", contact_ms: "number", parent: "text",
   fork_id: "number", unmet: "number", current: "number", verbs: "list", consumers: "list", endpoints: "list",
-  reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number", checkpoints: "list",
+  reset: "flag", synced: "flag", resume: "bytes", earliest_id: "number", checkpoints: "list", wait_ms: "number",
+  size: "number", offset: "number", data: "bytes", encoding: "text", encoded: "bytes", decoded_size: "number",
 };
 const ROW: { [name: string]: Kind } = {
   ts: "time", type: "time", key: "text", tags: "list", ctype: "text", headers: "map", delete: "flag", writer: "bytes",
@@ -45,12 +47,21 @@ function rowIsValid(row: unknown): boolean {
   return typeof row === "object" && row !== null && Number.isSafeInteger((row as Fields).id) && fits(row as Fields, ROW);
 }
 
+/** Returns the page with its `changes`, or a failure in its place. */
+function expand({ encoded, ...page }: Fields): Fields {
+  const decoded = decompress(page.encoding, encoded, page.decoded_size), changes = decoded && decodeValue(decoded);
+  if (Array.isArray(changes) && changes.every(rowIsValid)) return { ...page, changes };
+  return { verb: "failed", req: page.req, error: "E_BAD_MESSAGE",
+    detail: `a node sent a compressed page that is corrupt or larger than ${DECODED_MAX} bytes` };
+}
+
 /** Undefined: it is no message of this protocol. */
 export function decode(body: Uint8Array): Fields | undefined {
   const reply = decodeMap(body);
   if (reply === undefined || typeof reply.verb !== "string") return undefined;
   if (reply.verb === "event") return rowIsValid(reply) ? reply : undefined;
   if (!fits(reply, REPLY)) return undefined;
+  if (reply.verb === "watch_page" && reply.encoding) return expand(reply);
   const rows: unknown[] = reply.changes ?? (reply.change ? [reply.change] : []);
   return rows.every(rowIsValid) ? reply : undefined;
 }

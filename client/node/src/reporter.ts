@@ -76,8 +76,10 @@ export class Reporter {
     if (this.#position !== undefined && this.#moves) [body.move, this.#moves] = [true, false];
     this.#hasNews = false;
     this.#earliestMs = nowMs() + SEND_MS;
+    const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
+    request.isCall = false;
     try {
-      await this.ask(new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) }), this.#closing.signal);
+      await this.ask(request, this.#closing.signal);
       this.#pauseMs = SEND_MS;
     } catch (error) {
       this.#hasNews = true;
@@ -102,7 +104,7 @@ export class Reporter {
   async close(): Promise<void> {
     this.#isEnding = true;
     clearTimeout(this.#timer);
-    sleep(END_MS, undefined, { signal: this.#closing.signal }).then(() => this.#closing.abort(), () => {});
+    sleep(END_MS + this.engine.slackMs, undefined, { signal: this.#closing.signal }).then(() => this.#closing.abort(), () => {});
     await this.#sending;
     if (this.#hasNews && !this.#closing.signal.aborted) await this.#send();
     this.#closing.abort();

@@ -116,9 +116,11 @@ export class Rules {
     return true;
   }
 
-  /** Another node should be used: this one is silent, has not joined in time, or has no leader. */
-  isSilent(nowMs: number): boolean {
+  /** Another node should be used: this one is silent, has not joined in time, or has no leader. `slackMs` allows for the
+   * distance, and counts twice for joining, which takes a handshake. */
+  isSilent(nowMs: number, slackMs = 0): boolean {
     if (this.state === "catching up") return false;
+    nowMs -= this.isJoined() ? slackMs : 2 * slackMs;
     if (!this.isJoined() && nowMs >= this.#joinDueMs) return true;
     return nowMs >= this.#heardMs + SILENCE_MS || this.#contactMs > CONTACT_MS;
   }

@@ -98,7 +98,7 @@ export class Sockets {
 
   /** For a socket to this node: with the key that it has shown. */
   options(slot: number) {
-    return socketOptions(this.keys, this.#connections[slot]!.serverKey);
+    return socketOptions(this.keys, this.#connections[slot]!.serverKey, this.engine.nodes[slot]!.link.isSlow(nowMs()));
   }
 
   /** The endpoint of the stream of this node. */
@@ -116,7 +116,11 @@ export class Sockets {
         work();
       },
       changed: () => {
-        if (!this.#connections[slot]!.up) engine.lost(slot, nowMs()); // the node must see a hello again, before anything else
+        const connection = this.#connections[slot]!;
+        if (!connection.up) {
+          engine.lost(slot, nowMs()); // the node must see a hello again, before anything else
+          connection.fitTimeLimits(node.link.isSlow(nowMs()));
+        }
         work();
       },
       resolved: (failure) => {

@@ -9,6 +9,23 @@ import type { Fields } from "./msgpack.js";
 const NEED_CONSENT = new Set(["get", "list", "scan", "estimate", "scan_at", "key_history"]);
 const TRY_OTHERS = { verb: "failed", error: "E_BEHIND", retryable: true, detail: "the node has stale data, and no other node has replied yet" };
 
+const STILL_MS = 10000;
+
+/** A node of an earlier release reports each state that it passes while it catches up, including values that were rolled
+ * back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS. */
+export class StaleHold {
+  #id = -1;
+  #sinceMs = 0;
+
+  /** Call it for every "synced" event. `replacesState`: the mirror has a state, and events have arrived since then. */
+  holds(id: number, isStale: boolean, replacesState: boolean, nowMs: number): boolean {
+    if (id !== this.#id) this.#sinceMs = nowMs;
+    const holds = isStale && replacesState && nowMs < this.#sinceMs + STILL_MS;
+    this.#id = holds ? id : -1;
+    return holds;
+  }
+}
+
 export class StaleNodes {
   /** The result of the last read. */
   isStale = false;
@@ -19,8 +36,8 @@ export class StaleNodes {
 
   /** Nodes that are still connecting count for a limited time, since they may never reply. */
   #hasOther(request: Request): boolean {
-    const { nodes, nowMs, patienceMs, timeoutMs } = this.engine;
-    const waits = nowMs < (this.#sinceMs ??= nowMs) + Math.min(patienceMs, timeoutMs / 2);
+    const { nodes, nowMs, patienceMs, timeoutMs, slackMs } = this.engine;
+    const waits = nowMs < (this.#sinceMs ??= nowMs) + Math.min(patienceMs, timeoutMs / 2) + slackMs;
     return nodes.some((node, slot) => (node.state === "answers" || (waits && node.state === "unknown")) && !request.tried?.has(slot));
   }
 

@@ -213,7 +213,7 @@ export class StateFollower implements AsyncIterableIterator<StateEvent> {
   async #askUntilAnswered(verb: string, fields: () => Fields): Promise<Fields> {
     for (;;) {
       try {
-        return await this.#ask(new Request(verb, fields()), this.#closing.signal);
+        return await this.#ask(Object.assign(new Request(verb, fields()), { isCall: false }), this.#closing.signal);
       } catch (error) {
         if (!(error instanceof TimedOut || error instanceof NoLeader || error instanceof OutcomeOpen)) throw error;
       }

@@ -24,6 +24,7 @@ export async function findHistory(engine: Engine, ask: (request: Request) => Pro
     request.timeoutMs = request.patienceMs = SURVEY_MS;
     request.preferred = slot;
     request.pinned = true;
+    request.isCall = false;
     const head = ask(request);
     node.isGiven = isGiven; // the slot is not reserved forever
     requests.push(request);

@@ -2,6 +2,7 @@
  * the position of the last page, to any node. */
 import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import type { Client } from "./client.js";
+import { DECODED_MAX, ENCODINGS } from "./encodings.js";
 import { Request } from "./engine.js";
 import { NoLeader, Refused, TimedOut, type ChangeagentError } from "./errors.js";
 import { Handover } from "./handover.js";
@@ -41,6 +42,7 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
   #error: unknown;
   /** The node to ask next; -1 leaves the choice to the engine. */
   #slot = -1;
+  #request: Request | undefined;
   /** @internal Called when no node has answered for the timeout of the client, or none can read its data. The watch continues. */
   onRetry: (error: ChangeagentError) => void = () => {};
 
@@ -88,7 +90,10 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
   async #readPage(fields: Fields): Promise<Fields> {
     const { engine } = this.#client;
     for (let wasDenied = false; ;) {
-      const request = new Request("watch_keys", { ...fields });
+      const request = (this.#request = new Request("watch_keys", { ...fields, encodings: ENCODINGS, decoded_max: DECODED_MAX }));
+      request.isCall = false;
+      request.isPage = true;
+      request.onOverdue = (error) => this.onRetry(error);
       request.patienceMs = engine.patienceMs + (fields.block_ms ?? 0);
       request.preferred = this.#slot;
       try {
@@ -127,6 +132,11 @@ export class Watcher implements AsyncIterableIterator<WatchEvent> {
     this.#client.engine.warn("waiting for a repair:", error.message);
     this.onRetry(new TimedOut(error.code, error.detail));
     await sleep(REPAIR_PAUSE_MS, undefined, { signal: this.#closing.signal });
+  }
+
+  /** @internal Whether a new watch can take over without the risk that a slow link carries a page twice. */
+  get isReplaceable(): boolean {
+    return this.#request === undefined || this.#client.engine.mayReplace(this.#request);
   }
 
   /** Returns the next node that answers, which is the same one if no other does, or -1. */

@@ -10,12 +10,12 @@ from typing import (Any, AsyncIterator, Generic, Literal, Mapping, Optional, Seq
 
 from ._async_session import AsyncSession
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
-                     check_seconds, check_watch, first_page, next_page, result_of)
+                     check_watch, first_page, next_page, result_of)
 from ._engine import Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._mirror import AsyncMirror, Mirrors, Path, close_soon
-from ._options import find_access, find_endpoints, find_max_lag
+from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._sockets import Subscription, clock_ms
 from ._watch import Watcher as WatchCore
 from .errors import Refused
@@ -30,10 +30,10 @@ class AsyncClient:
     """As Client, for one event loop: each call is awaited, and cancelling its task ends it at once. A put that was sent
     may still be done then: draw its `write` before, and ask for the outcome."""
 
-    def __init__(self, *endpoints: str, timeout: float = 30.0, linearizable: bool = False,
+    def __init__(self, *endpoints: str, timeout: Optional[float] = None, linearizable: bool = False,
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
                  secret_key: Optional[str] = None, credentials: Union[str, "os.PathLike[str]", None] = None) -> None:
-        self._engine = Engine(find_endpoints(endpoints), check_seconds("timeout", timeout, 86400), 1500, Log(clock_ms))
+        self._engine = Engine(find_endpoints(endpoints), find_timeout(timeout), 1500, Log(clock_ms))
         access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
         self._session = AsyncSession(self._engine, access)

@@ -8,6 +8,7 @@ from typing import Any, Mapping, NamedTuple, Set
 
 PAUSE_MS, PAUSE_MAX_MS = 20, 500
 SETTLE_MS = 1000  # how long a write that missed its end without a reply is asked about: as an election may take
+MOVING_SENDS_MAX = 5  # a transfer that is cut again and again must not postpone the timeout forever
 
 READY, SENT, PAUSED, DONE, FAILED = "ready", "sent", "paused", "done", "failed"
 
@@ -30,7 +31,8 @@ class Attempt:
     """States: ready to be sent, sent and waiting until `due_ms`, paused until then, done, failed."""
 
     __slots__ = ("state", "is_write", "other_node", "same_node", "count", "deadline_ms", "due_ms", "end_ms",
-                 "reply_ms", "unsettled", "stays_open", "error", "retryable", "outcome", "has_error", "pauses")
+                 "reply_ms", "unsettled", "stays_open", "error", "retryable", "outcome", "has_error", "pauses",
+                 "renewal_ms", "moving_send", "moving_sends")
 
     def __init__(self, is_write: bool, now_ms: int, timeout_ms: int) -> None:
         self.state = READY
@@ -44,6 +46,8 @@ class Attempt:
         self.error, self.retryable, self.outcome = "", False, ""
         self.has_error = False                    # the error is news: no send was left without a reply since
         self.pauses = 0
+        self.renewal_ms = 0                       # the timeout if it counts from the last progress, otherwise 0
+        self.moving_send, self.moving_sends = -1, 0  # the last send that made progress, and how many did
 
     def is_open(self) -> bool:
         """A write that may have been done, or may still be."""
@@ -63,6 +67,7 @@ class Attempt:
     def set_end(self, end_ms: int, reply_ms: int) -> None:
         """A write not done by then never will be. The reply may come so much later; without one, it is open soon."""
         self.end_ms, self.reply_ms = end_ms, reply_ms
+        self.renewal_ms = 0
         self.deadline_ms = min(self.deadline_ms, end_ms + reply_ms + SETTLE_MS)
 
     def sent(self, now_ms: int, patience_ms: int) -> None:
@@ -72,6 +77,15 @@ class Attempt:
         self.unsettled.add(self.count)
         self.other_node = self.same_node = False
         self.due_ms = self.end_ms + self.reply_ms if now_ms < self.end_ms else now_ms + patience_ms
+
+    def progress(self, moved_ms: int, due_ms: int) -> None:
+        """Bytes moved at the first time, so no other copy is sent before the second."""
+        if self.state == SENT:
+            self.due_ms = max(self.due_ms, due_ms)
+        if self.moving_send != self.count:
+            self.moving_send, self.moving_sends = self.count, self.moving_sends + 1
+        if self.renewal_ms and self.moving_sends <= MOVING_SENDS_MAX:
+            self.deadline_ms = max(self.deadline_ms, moved_ms + self.renewal_ms, due_ms)
 
     def done(self) -> None:
         self.state = DONE

@@ -10,14 +10,14 @@ from typing import (Any, Deque, Generic, Iterable, Iterator, Literal, Mapping, O
                     overload)
 
 from ._calls import (Call, Calls, Expects, Point, Time, check_follow, check_history, check_query, check_scan,
-                     check_seconds, check_watch, first_page, next_page, result_of)
+                     check_watch, first_page, next_page, result_of)
 from ._codec import check_number, encode_body
 from ._engine import NEVER, Engine
 from ._followers import FollowerCore, Source, open_follower
 from ._log import Log
 from ._loop import Started, Waiter
 from ._mirror import Mirror, Mirrors, Path
-from ._options import find_access, find_endpoints, find_max_lag
+from ._options import find_access, find_endpoints, find_max_lag, find_timeout
 from ._session import Session
 from ._sockets import Subscription, clock_ms
 from ._updater import close_all
@@ -36,14 +36,14 @@ class Client:
     needed: a write is sent again until its outcome is known or the time is up, and takes effect at most once. A read
     shows at least what this client has seen before, at whichever node."""
 
-    def __init__(self, *endpoints: str, timeout: float = 30.0, linearizable: bool = False,
+    def __init__(self, *endpoints: str, timeout: Optional[float] = None, linearizable: bool = False,
                  max_lag: Optional[float] = None, server_key: Optional[str] = None, public_key: Optional[str] = None,
                  secret_key: Optional[str] = None, credentials: Union[str, "os.PathLike[str]", None] = None) -> None:
-        self._engine = Engine(find_endpoints(endpoints), check_seconds("timeout", timeout, 86400), 1500, Log(clock_ms))
+        self._engine = Engine(find_endpoints(endpoints), find_timeout(timeout), 1500, Log(clock_ms))
         access = find_access(server_key, public_key, secret_key, credentials)
         self._calls = Calls(self._engine, linearizable, find_max_lag(max_lag))
         self._session = Session(self._engine, access)
-        self._ask, self._mirrors = self._session.ask, Mirrors(self._engine, access)
+        self._ask, self._mirrors = self._session.ask, Mirrors(self._engine, access, self._session)
         weakref.finalize(self, self._session.release).atexit = False  # exit handlers may still use the client
 
     def __enter__(self) -> "Client":

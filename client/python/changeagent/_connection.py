@@ -18,7 +18,8 @@ FAILED = int(zmq.EVENT_HANDSHAKE_FAILED_NO_DETAIL | zmq.EVENT_HANDSHAKE_FAILED_P
              | zmq.EVENT_HANDSHAKE_FAILED_AUTH)
 
 # An address that has vanished sends no reset, and TCP alone would wait for minutes.
-CONNECT_MS, ACKNOWLEDGE_MS, KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S = 3000, 5000, 5, 1
+CONNECT_MS, ACKNOWLEDGE_MS, KEEPALIVE_IDLE_S, KEEPALIVE_INTERVAL_S = 3000, 5000, 30, 5
+SLOW_ACKNOWLEDGE_MS = 30000
 
 # Attributes of a socket take more time, and have no type.
 events_of: Callable[[zmq.Socket[bytes]], int] = operator.methodcaller("getsockopt", zmq.EVENTS)
@@ -43,12 +44,13 @@ class Target(NamedTuple):
     endpoint: str        # empty while the host name of the node has no address
     server: bytes = b""  # the key that the node is expected to have
     ipv6: bool = False   # a host name stands for its IPv6 address; libzmq tries only one address of a name
+    is_slow: bool = False  # the link to the node
 
     def connect(self, socket: zmq.Socket[bytes], keys: Optional[Keys]) -> None:
         if not self.endpoint:
             return
         socket.reconnect_ivl, socket.reconnect_ivl_max = 50, 1000
-        socket.connect_timeout, socket.tcp_maxrt = CONNECT_MS, ACKNOWLEDGE_MS
+        socket.connect_timeout, socket.tcp_maxrt = CONNECT_MS, SLOW_ACKNOWLEDGE_MS if self.is_slow else ACKNOWLEDGE_MS
         socket.tcp_keepalive, socket.tcp_keepalive_idle = 1, KEEPALIVE_IDLE_S
         socket.tcp_keepalive_intvl = KEEPALIVE_INTERVAL_S
         socket.ipv6 = self.ipv6 or "[" in self.endpoint

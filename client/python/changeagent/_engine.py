@@ -11,23 +11,32 @@ from typing import Callable, Deque, Dict, List, Optional, Sequence, Tuple
 
 from ._attempt import DONE, FAILED, PAUSED, READY, SENT, Attempt, Refusal
 from ._codec import pack, set_deadline
+from ._link import LONG_AGO, NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, ROUND_TRIP_MAX_MS, SLOW_MS, STALL_MS, PageSize
 from ._log import Log
-from ._nodes import ANSWERS, FOREIGN, UNKNOWN, Node, Refresh, describe_unreachable, resolve_stream, update_members
+from ._nodes import (ANSWERS, FOREIGN, UNKNOWN, Node, Refresh, describe_unreachable, resolve_stream, slack_ms,
+                     update_members)
 from ._replies import (REPLIES, decode, error_of, highest_id, is_from_older_node, is_worth_retry, needs_newer_born,
                        upgrade_needed)
 from ._request import Reply, Request, ignore
 from ._stale import StaleNodes
 
-HELLO_MS, BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 500, 50, 5000, 10000, 1 << 60
+BORN_MS, OLD_MS, TOO_OLD_MS, NEVER = 50, 5000, 10000, 1 << 60
 UNDER_WAY_MAX = 4096
 DRIFT_MS = 60000  # after this time an estimate of the log time is refreshed
+TIMEOUT_MS, WAIT_MAX_MS = 30000, 60000  # the default; the longest `wait_ms` of a node that is accepted
+AWAY_MS = 400     # after this time without a step, a reply may have been left unread
+HELLO: Reply = {"verb": "hello", "notices": True, "parts": True, "quiet": True}
+HELLO_NUMBER = 1 << 32  # `req` of a hello is this plus the time at which it was sent; other requests stay below it
 
 
 class Engine:
-    def __init__(self, endpoints: Sequence[str], timeout_ms: int, patience_ms: int, log: Log) -> None:
+    """`timeout_ms` bounds each call. If it is None, a call ends after TIMEOUT_MS without progress."""
+
+    def __init__(self, endpoints: Sequence[str], timeout_ms: Optional[int], patience_ms: int, log: Log) -> None:
         self.nodes = [Node(endpoint) for endpoint in endpoints]
-        self.timeout_ms, self.patience_ms, self.log = timeout_ms, patience_ms, log
-        self.stale_nodes = StaleNodes(self.nodes, min(patience_ms, timeout_ms // 2), log)
+        self.timeout_ms, self.patience_ms, self.log = timeout_ms or TIMEOUT_MS, patience_ms, log
+        self.given_timeout_ms = timeout_ms
+        self.stale_nodes = StaleNodes(self.nodes, min(patience_ms, self.timeout_ms // 2), log)
         self.current = 0
         self.cluster = self.history = ""
         self.born = self.seen = 0  # highest log time, and highest id, of all replies
@@ -46,6 +55,8 @@ class Engine:
         self.renew: Callable[[], None] = lambda: None  # called when it was refused: there may be a new one
         self.has_keys = False  # only such clients are told the members
         self._refresh = Refresh()
+        self._page_size, self._stepped_ms = PageSize(), 0
+        self.page_moved_ms = LONG_AGO  # the last sign that a page is arriving, or waiting for its turn
 
     # ---- the beginning and the end of a request ----
 
@@ -62,10 +73,13 @@ class Engine:
             self._enqueue(request)
 
     def _add(self, request: Request, now_ms: int) -> None:
-        attempt = request.attempt = Attempt(request.verb == "put", now_ms, request.timeout_ms or self.timeout_ms)
+        timeout_ms = (request.timeout_ms or self.timeout_ms) + (0 if request.is_call else self.slack_ms())
+        attempt = request.attempt = Attempt(request.verb == "put", now_ms, timeout_ms)
+        if not request.timeout_ms and not (request.is_call and self.given_timeout_ms):
+            attempt.renewal_ms = timeout_ms
         attempt.stays_open = request.named
         if request.deadline_ms:
-            attempt.set_end(now_ms + request.deadline_ms, request.reply_ms)
+            attempt.set_end(now_ms + request.deadline_ms, request.reply_ms + self.slack_ms())
         request.patience_ms = request.patience_ms or self.patience_ms
         if request.pinned:
             self.nodes[request.preferred].is_given = True  # it keeps its slot
@@ -76,7 +90,7 @@ class Engine:
         """Gives the plain puts the state that they would have as any other request."""
         for number, put in self._untracked.items():
             self._add(put, put.start_ms)
-            self._note_send(put, number, put.sent_ms)
+            self._note_send(put, number, put.sent_ms, 0)
         for put in self._unsent:
             self._add(put, put.start_ms)
             self._enqueue(put)
@@ -85,6 +99,9 @@ class Engine:
     def under_way(self) -> int:
         """Requests that have begun and not ended."""
         return len(self._requests) + len(self._untracked) + len(self._unsent)
+
+    def slack_ms(self) -> int:
+        return slack_ms(self.nodes)
 
     def _enqueue(self, request: Request) -> None:
         if not request.queued:
@@ -112,6 +129,7 @@ class Engine:
             self.seen = last
         if put.sent_ms > self._born_ms:
             self._born_ms = put.sent_ms
+        self.nodes[put.slot].link.replied(self.now_ms - put.sent_ms, 0, self.now_ms)
         put.done(put, reply)
         del self._untracked[number]
         put.done = ignore
@@ -151,10 +169,11 @@ class Engine:
 
     # ---- replies ----
 
-    def receive(self, slot: int, body: bytes, now_ms: int) -> Optional[Reply]:
+    def receive(self, slot: int, body: bytes, now_ms: int, is_joined: bool = False) -> Optional[Reply]:
+        """`is_joined`: the body was assembled from parts."""
         self.now_ms = now_ms
         reply = decode(body)
-        if reply is None:
+        if reply is None or (is_joined and reply["verb"] == "reply_part"):
             self.log("invalid reply from", self.nodes[slot].endpoint)
             return None
         born = reply.get("born") or 0
@@ -166,14 +185,20 @@ class Engine:
                 self._finish_plain(number, reply)
                 return reply
             self._track()
+        if verb == "reply_part":
+            return self._on_part(slot, reply, now_ms)
+        if verb == "working":
+            return self._on_working(slot, reply, now_ms)
         if verb == "hello_is":
             self._on_hello(slot, reply, now_ms)
-        elif verb == "failed" and not number:
+        elif verb == "failed" and not 0 < number < HELLO_NUMBER:
             self._on_hello_failed(slot, reply)
         found = self._sends.get(number)
         if found is None:
             return None  # it has finished; this reply was late
         request, send = found
+        if send == request.attempt.count:
+            request.is_pending = False
         if born:
             self._born_ms = max(self._born_ms, request.sent_ms)
         checked = self.stale_nodes.check(request, send, slot, reply, now_ms)
@@ -186,9 +211,55 @@ class Engine:
             self._on_failed(request, send, checked, now_ms)
         elif verb == REPLIES[request.verb]:
             self.seen = max(self.seen, highest_id(reply))
+            if send == request.attempt.count:
+                self._note_speed(request, reply, now_ms)
+            if request.is_page and not is_joined and len(body) > PART_BYTES and not request.fields.get("block_ms"):
+                self._page_size.on_whole_page(now_ms - (request.sent_ms if send == request.attempt.count
+                                                        else request.start_ms))
             request.attempt.done()
             self._finish(request, reply)
         return reply
+
+    def _note_speed(self, request: Request, reply: Reply, now_ms: int) -> None:
+        link, took_ms = self.nodes[request.slot].link, now_ms - request.sent_ms
+        link.replied(took_ms, request.fields.get("block_ms") or 0, now_ms)
+        if request.is_page and not (reply.get("synced") or reply.get("at_end")):
+            self._page_size.on_full_page(took_ms, link)
+
+    def _note_progress(self, request: Request, wait_ms: int, now_ms: int) -> None:
+        if request.is_page:
+            self.page_moved_ms, request.attempt.moving_sends = now_ms, 0  # a page is never given up while it moves
+        request.attempt.progress(now_ms, now_ms + wait_ms + self.patience_ms)
+
+    def _on_part(self, slot: int, part: Reply, now_ms: int) -> Optional[Reply]:
+        link, number = self.nodes[slot].link, part.get("req") or 0
+        size, offset = part.get("size") or 0, part.get("offset") or 0
+        try:
+            body = link.add_part(number, size, offset, part.get("data") or b"", now_ms)
+        except ValueError:
+            self.log("invalid reply from", self.nodes[slot].endpoint)
+            return None
+        if number in self._sends:
+            request = self._sends[number][0]
+            request.was_slow = now_ms - link.began_ms >= SLOW_MS
+            if now_ms - request.sent_ms >= SLOW_MS:
+                link.moved_ms = now_ms
+            self._note_progress(request, link.slack_ms() + STALL_MS, now_ms)
+        return None if body is None else self.receive(slot, body, now_ms, True)
+
+    def _on_working(self, slot: int, working: Reply, now_ms: int) -> Reply:
+        link, number = self.nodes[slot].link, working.get("req") or 0
+        if not number:
+            link.moves_slowly(now_ms)
+        elif number in self._sends:
+            wait_ms = min(working.get("wait_ms") or 0, WAIT_MAX_MS)
+            self._note_progress(self._sends[number][0], wait_ms + link.slack_ms(), now_ms)
+        return working
+
+    def may_replace(self, request: Request) -> bool:
+        """Whether a long poll can be repeated without the risk that a slow link carries its reply twice."""
+        link = self.nodes[request.slot].link
+        return not request.is_pending or not (link.is_receiving() or link.is_slow(self.now_ms))
 
     def has_fresh_born(self, now_ms: int) -> bool:
         """Its age counts from the request, because a reply may stay unread for as long as the program is idle."""
@@ -204,12 +275,17 @@ class Engine:
 
     def _on_hello(self, slot: int, hello: Reply, now_ms: int) -> None:
         node, cluster = self.nodes[slot], hello.get("cluster") or ""
+        sent_ms, is_timely = (hello.get("req") or 0) - HELLO_NUMBER, now_ms - self._stepped_ms < AWAY_MS
+        if not is_timely and not node.link.round_trip_ms:
+            node.link.round_trip_ms = self.nodes[self.current].link.round_trip_ms  # the best guess
+        node.link.hello_answered(now_ms - sent_ms if is_timely else -1)
         if cluster and self.cluster and cluster != self.cluster:
             node.state = FOREIGN
             self.log("endpoint belongs to another cluster, not used:", node.endpoint)
             return
         if hello.get("born"):
-            self._born_ms = max(self._born_ms, node.hello_ms)
+            self._born_ms = max(self._born_ms, now_ms if is_timely else min(sent_ms, now_ms))
+            self._needs_born = False
         self.cluster = cluster or self.cluster
         self._note_history(hello.get("history") or self.history)
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
@@ -222,6 +298,7 @@ class Engine:
 
     def _on_hello_failed(self, slot: int, failed: Reply) -> None:
         """What one node says of a certificate, the others say as well. The second time the file was read anew."""
+        self.nodes[slot].link.hello_answered(-1)
         if failed.get("error") != "E_DENIED":
             return
         self.nodes[slot].denials += 1
@@ -284,7 +361,7 @@ class Engine:
 
     def step(self, now_ms: int) -> List[Tuple[int, bytes]]:
         """Handles timeouts and lost connections (`up` of the nodes), and returns what to send to which node."""
-        self.now_ms = now_ms
+        self.now_ms = self._stepped_ms = now_ms
         for slot, node in enumerate(self.nodes):
             if node.state != UNKNOWN and not node.up:
                 self.lost(slot, now_ms)
@@ -304,14 +381,26 @@ class Engine:
         self._silent(slot, now_ms)
         self.nodes[slot].state = UNKNOWN  # the next connection may reach another node, also after a foreign one
         self._track()
+        link = self.nodes[slot].link
         for request in self._requests:
-            if request.slot == slot and request.attempt.state == SENT:
+            if request.slot != slot:
+                continue
+            if request.is_page and request.is_pending and (link.is_receiving() or not request.fields.get("block_ms")):
+                self._page_size.on_lost()
+            request.is_pending = False
+            if request.attempt.state == SENT:
                 request.attempt.lost()
                 self._enqueue(request)
+        link.reset()
 
     def next_ms(self) -> int:
         """When step() has something to do, if nothing arrives."""
-        due = min([self._due_ms] + [node.hello_due_ms for node in self.nodes if self._lacks_hello(node)])
+        due = self._due_ms
+        for node in self.nodes:
+            if self._lacks_hello(node):
+                due = min(due, node.hello_due_ms)
+            if node.link.awaits_hello() and self.now_ms < node.link.asked_ms + ROUND_TRIP_MAX_MS:
+                due = min(due, self._stepped_ms + AWAY_MS // 2)  # so that the reply counts as timely
         if self.has_keys and self._refresh.due_ms < due and any(node.state == ANSWERS for node in self.nodes):
             due = self._refresh.due_ms
         return min(due, self._born_due_ms) if self._needs_hello() else due
@@ -323,12 +412,23 @@ class Engine:
             node.knows_batch = False  # it may come back with another version
             self._refresh.restart(now_ms)
 
+    def _allow_for_motion(self, request: Request, now_ms: int) -> None:
+        """A request also waits while other bytes move on its connection. One that is not sent yet may be behind any."""
+        attempt = request.attempt
+        for node in self.nodes if not attempt.count else [self.nodes[request.slot]] if request.is_pending else []:
+            if node.link.moved_ms > (request.sent_ms if attempt.count else LONG_AGO):
+                attempt.progress(node.link.moved_ms, node.link.expected_ms() + self.patience_ms)
+        if request.is_page and request.is_pending and not attempt.has_error and now_ms >= attempt.deadline_ms:
+            attempt.deadline_ms = now_ms + attempt.renewal_ms  # an older node does not show that the page is moving
+
     def _tick(self, now_ms: int) -> None:
         self._track()
         self._due_ms = NEVER
         for request in list(self._requests):
             attempt = request.attempt
             was_sent = attempt.state == SENT
+            if now_ms >= attempt.next_ms():
+                self._allow_for_motion(request, now_ms)
             attempt.tick(now_ms)
             if attempt.state == FAILED:
                 self._finish(request, None)
@@ -337,6 +437,8 @@ class Engine:
                 if was_sent:
                     self.log("no reply from", self.nodes[request.slot].endpoint)
                     self._silent(request.slot, now_ms)
+                    if request.is_page:
+                        self._page_size.on_lost()
                 self._enqueue(request)
             self._due_ms = min(self._due_ms, attempt.next_ms())
 
@@ -353,9 +455,10 @@ class Engine:
         refreshed = self._refresh.take(self.nodes, now_ms) if self.has_keys else -1
         for slot, node in enumerate(self.nodes):
             is_due = now_ms >= node.hello_due_ms and self._lacks_hello(node)
-            if node.up and (all_of_them or is_due or slot == refreshed):
-                out.append((slot, pack({"verb": "hello", "req": 0, **self._shown_certificate()})))
-                node.hello_ms, node.hello_due_ms = now_ms, now_ms + HELLO_MS
+            is_wanted = all_of_them or slot == refreshed or node.link.is_doubted
+            if node.up and (is_due or (is_wanted and (now_ms >= node.hello_due_ms or not node.link.awaits_hello()))):
+                out.append((slot, pack({**HELLO, "req": HELLO_NUMBER + now_ms, **self._shown_certificate()})))
+                node.hello_due_ms = node.link.hello_sent(now_ms)
         if all_of_them:
             self._born_due_ms = now_ms + BORN_MS
 
@@ -429,6 +532,7 @@ class Engine:
         """That part of step(). Nothing: something is in the way, and they wait for step()."""
         slot, puts = self.current, self._unsent
         if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or now_ms - self._born_ms > OLD_MS
+                or self.nodes[slot].link.round_trip_ms >= NEAR_MS
                 or len(self._sends) + len(self._untracked) + len(puts) > UNDER_WAY_MAX):
             self._track()
             return []
@@ -440,20 +544,25 @@ class Engine:
         self._number = self._number % 0xffffffff + 1
         request.slot, request.sent_ms, fields = slot, now_ms, request.fields
         fields["req"] = self._number
+        if request.is_page:
+            fields["bytes"] = self._page_size.bytes % PAGE_BYTES_MAX  # 0 stands for the largest
         if is_tracked:
-            self._note_send(request, self._number, now_ms)
+            self._note_send(request, self._number, now_ms, self.nodes[slot].link.slack_ms())
         else:
             self._untracked[self._number], fields["attempt"], fields["born"] = request, 1, self.born
         return pack(fields)
 
-    def _note_send(self, request: Request, number: int, now_ms: int) -> None:
+    def _note_send(self, request: Request, number: int, now_ms: int, slack_ms: int) -> None:
         attempt = request.attempt
         if attempt.is_open():
             request.fields["settle"] = True
         if request.named and attempt.count == 0:
             request.began = max(self.born, self.log_now + (now_ms - self.log_now_ms) * 1000000)
             self._needs_log_now = self._needs_log_now or now_ms - self.log_now_ms > DRIFT_MS
-        attempt.sent(now_ms, request.patience_ms)
+        if request.is_page:
+            request.start_ms, slack_ms = request.start_ms or now_ms, slack_ms + self._page_size.transfer_ms
+        attempt.sent(now_ms, request.patience_ms + slack_ms)
+        request.is_pending = True
         request.numbers.append(number)
         self._sends[number] = (request, attempt.count)
         self._due_ms = min(self._due_ms, attempt.next_ms())

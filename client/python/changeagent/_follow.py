@@ -15,9 +15,10 @@ from ._request import Reply, Request
 from .errors import Error, NoLeader, Refused, TimedOut, Truncated
 from .types import Change
 
-LIST_BYTES, LIST_LIMIT, BLOCK_MS = 1 << 20, 1000, 5000
+LIST_LIMIT, BLOCK_MS = 1000, 5000
 STEP_MS, MOVE_MS = 50, 1000  # between two moves; before a silent node is left
 LAG_MS = 50                  # between two requests to a node that lags
+POLL_MS = 600000             # how long the stream is avoided after a page that was slow
 NEW_CONSUMER = "E_NO_START"  # ends a follower whose consumer has no position yet and must start from a checkpoint
 
 
@@ -97,6 +98,7 @@ class Follower:
         self._from_now, self._from_oldest = start.now, start.oldest
         self._slot, self._tried = -1, len(engine.nodes) - 1  # of the stream; tried last
         self._moved_ms, self._pause_ms, self._ahead_due_ms = -MOVE_MS, 0, 0
+        self._stream_due_ms = 0  # when to return to the stream; 0 unless it was left because the link is slow
         self._request: Optional[Request] = None
         self._page: Optional[Reply] = None
         self._rows: List[Dict[str, Any]] = []
@@ -236,7 +238,9 @@ class Follower:
             return now_ms >= self._moved_ms + STEP_MS
         if self._engine.nodes[self._slot].state != ANSWERS:
             return self.rules.state == rules.LIVE and now_ms >= self._moved_ms + STEP_MS
-        return self.rules.is_silent(now_ms) and now_ms >= self._moved_ms + MOVE_MS
+        link = self._engine.nodes[self._slot].link
+        return (self.rules.is_silent(now_ms, link.slack_ms())
+                and now_ms >= max(self._moved_ms + MOVE_MS, link.expected_ms()))
 
     def _find_node(self, now_ms: int) -> None:
         if not self._should_move(now_ms):
@@ -249,6 +253,16 @@ class Follower:
         if self._slot >= 0:
             self._engine.log("follower leaves silent node", nodes[self._slot].endpoint)
         self._move_to(slot, now_ms)
+
+    def _avoid_stream(self, now_ms: int) -> None:
+        """On a slow link the stream would repeat what the pages bring, and a large event looks like silence."""
+        if self._stream_due_ms or not self._by_pages:
+            self._stream.close()
+            self._slot, self._by_pages, self.rules.topics, self._stream_due_ms = -1, True, 0, now_ms + POLL_MS
+
+    def _return_to_stream(self) -> None:
+        if self._stream_due_ms:
+            self._by_pages, self.rules.topics, self._stream_due_ms = False, len(self._topics), 0
 
     # ---- pages ----
 
@@ -269,6 +283,7 @@ class Follower:
                 self._begin_at(error.first_id - 1, b"")
                 return
             self._advise(error)
+            self._return_to_stream()
         self._pause_ms = now_ms + LAG_MS
         if isinstance(error, Truncated) and self._start.tags and not self._by_pages:
             # What was cut may all have been of other tags. A new subscription tells.
@@ -292,7 +307,7 @@ class Follower:
 
     def _request_page(self, now_ms: int) -> None:
         block_ms = min(self._engine.timeout_ms // 2, BLOCK_MS) if self.rules.state == rules.LIVE else 0
-        fields: Reply = {"verb": "list", "limit": LIST_LIMIT, "bytes": LIST_BYTES, "min_id": self.rules.target}
+        fields: Reply = {"verb": "list", "limit": LIST_LIMIT, "min_id": self.rules.target}
         if self.position.start:
             fields["cursor"] = self.position.start
         else:
@@ -308,6 +323,7 @@ class Follower:
         request = Request("list", fields, self._on_page)
         request.patience_ms = self._engine.patience_ms + (block_ms if self._by_pages else 0)
         request.preferred, request.is_for_follower = self._slot, True
+        request.is_call, request.is_page = False, True
         self._engine.start(request, now_ms)
         self._request = request
 
@@ -326,9 +342,14 @@ class Follower:
             return
         self._page, self._rows, self._next_row = page, page.get("changes") or [], 0
         self.position.start, self._ahead_due_ms, self._from_oldest, self._was_denied = "", 0, False, False
+        if request.was_slow:
+            self._avoid_stream(self._engine.now_ms)
+        elif self._engine.now_ms >= self._stream_due_ms:
+            self._return_to_stream()
 
     def _request_head(self, now_ms: int) -> None:
         request = Request("head", {"verb": "head", "min_id": self._engine.seen}, self._on_head)
+        request.is_call = False
         self._engine.start(request, now_ms)
         self._request = request
 

@@ -18,6 +18,7 @@ from ._codec import KEY_BYTES_MAX, check_number, check_text, cursor_parse
 from ._engine import NEVER, Engine
 from ._options import Access
 from ._report import Consumer
+from ._session import Session
 from ._sockets import clock_ms
 from ._state import Snapshot, State
 from ._updater import Abandoned, Callback, Origin, Updater, close_all
@@ -291,14 +292,16 @@ async def close_soon(updaters: List[Updater]) -> None:
 class Mirrors:
     """The mirrors of a client. They run until they or the client are closed, or neither is referenced any longer."""
 
-    def __init__(self, engine: Engine, access: Access) -> None:
+    def __init__(self, engine: Engine, access: Access, session: Optional[Session] = None) -> None:
         self._engine, self._access = engine, access
+        self._session = None if session is None else weakref.ref(session)
         self._open: List[_Mirror] = []
 
     def open(self, kind: Type[M], prefix: Any, file: Any, consumer: Any, hold: Any) -> M:
         name, hold_s = check_consumer(consumer, hold)
         engine = self._engine
-        origin = Origin([node.endpoint for node in engine.nodes], engine.timeout_ms, engine.patience_ms, self._access)
+        origin = Origin([node.endpoint for node in engine.nodes], engine.timeout_ms, engine.patience_ms, self._access,
+                        self._session)
         updater = Updater(origin, check_text("prefix", prefix, KEY_BYTES_MAX),
                           None if file is None else _check_path(file), Consumer(name, prefix, hold_s) if name else None)
         mirror = kind(updater, engine)

@@ -4,27 +4,29 @@ from __future__ import annotations
 import re
 from typing import Any, Iterable, List
 
+from ._link import Link
+
 UNKNOWN, ANSWERS, FOREIGN = "unknown", "answers", "foreign"
 NODES_MAX = 64
 ENDPOINT = re.compile(r"(tcp://(\[[:.%\w]+\]|\w[\w.%;*-]*):([0-9]{1,5}))|(ipc://\S{1,107})", re.ASCII)
-REFRESH_MIN_MS, REFRESH_MAX_MS = 250, 10000
+REFRESH_MIN_MS, REFRESH_MAX_MS = 250, 300000
 
 
 class Node:
     """An endpoint. It is used after it has replied to a hello, until it leaves a request without reply."""
 
-    __slots__ = ("endpoint", "state", "hello_due_ms", "hello_ms", "up", "stream", "denials", "knows_batch",
-                 "is_given", "is_member", "failure")
+    __slots__ = ("endpoint", "state", "hello_due_ms", "up", "stream", "denials", "knows_batch",
+                 "is_given", "is_member", "failure", "link")
 
     def __init__(self, endpoint: str, is_given: bool = True) -> None:
         self.endpoint = endpoint
         self.is_given, self.is_member = is_given, not is_given  # named by the program; by the last hello
         self.failure = ""  # why its host name has no address
         self.state, self.hello_due_ms, self.up = UNKNOWN, 0, False
-        self.hello_ms = 0  # when the last hello was sent
         self.stream = ""
         self.denials = 0  # of its hellos in a row
         self.knows_batch = False
+        self.link = Link()
 
     def is_obsolete(self) -> bool:
         return not (self.is_given or self.is_member or self.up)
@@ -51,6 +53,11 @@ class Refresh:
         self.due_ms, self._slot = now_ms + self._pause_ms, slot
         self._pause_ms = min(2 * self._pause_ms, REFRESH_MAX_MS)
         return -1 if is_first else slot
+
+
+def slack_ms(nodes: Iterable[Node]) -> int:
+    """What a time limit adds for the most distant node."""
+    return max(node.link.slack_ms() for node in nodes)
 
 
 def is_endpoint(text: Any) -> bool:

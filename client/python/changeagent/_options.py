@@ -59,5 +59,9 @@ def find_access(server_key: Optional[str], public_key: Optional[str], secret_key
     return Access(Keys((server,), public, secret))
 
 
+def find_timeout(timeout: Optional[float]) -> Optional[int]:
+    return None if timeout is None else check_seconds("timeout", timeout, 86400)
+
+
 def find_max_lag(max_lag: Optional[float]) -> int:
     return 0 if max_lag is None else check_seconds("max_lag", max_lag, 3600)

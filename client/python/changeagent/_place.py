@@ -117,7 +117,7 @@ class Place:
                 self._owner.wake()
 
         request = Request(fields["verb"], fields, ended)
-        request.timeout_ms = timeout_ms
+        request.timeout_ms, request.is_call = timeout_ms, False
         self._engine.start(request, now_ms)
         self.request = request
 

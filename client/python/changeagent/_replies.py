@@ -9,6 +9,7 @@ import msgpack
 from . import errors
 from ._attempt import Attempt
 from ._codec import describe_needs
+from ._encodings import DECODED_MAX, decompress
 from ._request import Reply, Request
 from .types import Write
 
@@ -23,7 +24,8 @@ REPLY_TYPES: Dict[str, Any] = {
     "prev": (str, int), "at_start": bool, "at_end": bool, "scanned_to": int, "count": int, "bytes": int, "exact": bool,
     "stale": bool, "head": int, "contact_ms": int, "parent": str, "fork_id": int, "unmet": int, "current": int,
     "verbs": list, "consumers": list, "endpoints": list, "reset": bool, "synced": bool, "resume": bytes,
-    "earliest_id": int, "checkpoints": list}
+    "earliest_id": int, "checkpoints": list, "wait_ms": int, "size": int, "offset": int, "data": bytes,
+    "encoding": str, "encoded": bytes, "decoded_size": int}
 ROW_TYPES: Dict[str, Any] = {
     "id": int, "ts": int, "type": int, "key": str, "tags": list, "ctype": str, "headers": dict, "delete": bool,
     "writer": bytes, "hash": bytes, "data": (bytes, str), "size": int, "prev": int, "verb": str}
@@ -67,6 +69,19 @@ def row_is_valid(row: Any) -> bool:
             and _row_fits(tuple(row), tuple(map(type, row.values()))))
 
 
+def _expand(page: Reply) -> Reply:
+    """Returns the page with its `changes`, or a failure in its place."""
+    try:
+        rows = msgpack.unpackb(decompress(page["encoding"], page.pop("encoded"), page["decoded_size"]), raw=False,
+                               strict_map_key=True)
+    except Exception:  # each codec has its own
+        rows = None
+    if isinstance(rows, list) and all(map(row_is_valid, rows)):
+        return {**page, "changes": rows}
+    return {"verb": "failed", "req": page.get("req"), "error": "E_BAD_MESSAGE",
+            "detail": "a node sent a compressed page that is corrupt or larger than %d bytes" % DECODED_MAX}
+
+
 def decode(body: bytes) -> Optional[Dict[str, Any]]:
     """None: it is no message of this protocol."""
     try:
@@ -81,8 +96,10 @@ def decode(body: bytes) -> Optional[Dict[str, Any]]:
         reply["next"] = str(reply["next"]) if isinstance(reply.get("next"), int) else ""
     if len(reply) > FIELDS_MAX or not _reply_fits(tuple(reply), tuple(map(type, reply.values()))):
         return None
-    if "changes" not in reply and "change" not in reply:
+    if "changes" not in reply and "change" not in reply and "encoding" not in reply:
         return reply
+    if reply.get("encoding") and reply["verb"] == "watch_page":
+        return _expand(reply)
     rows = reply.get("changes") or ([reply["change"]] if reply.get("change") else [])
     return reply if all(map(row_is_valid, rows)) else None
 

@@ -98,6 +98,7 @@ class Reporter:
         self._renew_ms = now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)
         self.request = Request("put", {"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
                                        "body": pack(body)}, done)
+        self.request.is_call = False
         engine.start(self.request, now_ms)
 
     def _on_failed(self, engine: Engine, request: Request) -> None:

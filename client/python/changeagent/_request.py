@@ -20,7 +20,8 @@ class Request:
 
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
-                 "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old", "tried", "is_for_follower")
+                 "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old", "tried", "is_for_follower",
+                 "is_call", "is_page", "is_pending", "was_slow")
 
     def __init__(self, verb: str, fields: Reply,
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
@@ -38,9 +39,13 @@ class Request:
         self.has_deadline = self.queued = False
         self.renewed = False                     # it was denied, and tried again with another certificate
         self.is_plain = False                    # a put with all its fields, and with none of the settings above
-        self.start_ms = self.sent_ms = 0         # the start of a plain put, and the last send
+        self.start_ms = self.sent_ms = 0         # the start of a plain put or a page's first send; the last send
         self.too_old: Tuple[int, ...] = ()       # slots of the nodes that do not support this request
         self.tried, self.is_for_follower = NO_SLOTS, False  # see _stale.py
+        self.is_call = True                      # of the program, so a timeout that the program has set bounds it
+        self.is_page = False                     # of a watch or a follower; the engine sets its `bytes`
+        self.is_pending = False                  # the last send has no reply yet, and its connection still exists
+        self.was_slow = False                    # the parts of its reply took long
 
     def write(self) -> Write:
         """Of a put, or the one whose outcome is asked for."""

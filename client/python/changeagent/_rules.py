@@ -114,10 +114,12 @@ class Rules:
         self.join_due_ms = self.join_due_ms or now_ms + SILENCE_MS
         return True
 
-    def is_silent(self, now_ms: int) -> bool:
-        """Another node should be used: this one is silent, has not joined in time, or has no leader."""
+    def is_silent(self, now_ms: int, slack_ms: int = 0) -> bool:
+        """Another node should be used: this one is silent, has not joined in time, or has no leader. `slack_ms` allows
+        for the distance, and counts twice for joining, which takes a handshake."""
         if self.state == CATCHING_UP:
             return False
+        now_ms -= slack_ms if self.is_joined() else 2 * slack_ms
         if not self.is_joined() and now_ms >= self.join_due_ms:
             return True
         return now_ms >= self.heard_ms + SILENCE_MS or self.contact_ms > CONTACT_MS

@@ -69,6 +69,16 @@ class Session:
         self.followers.stop_dropped(now)
         return self.sockets.work(now)
 
+    def tend(self) -> None:
+        """For the thread of a mirror: greets the nodes while the program makes no calls, because a node pings a
+        connection every second until it has sent a hello."""
+        if self._pid == os.getpid() and self.loop.lock.acquire(blocking=False):
+            try:
+                if not self.loop.is_watched() and not self.engine.under_way():
+                    self.work()
+            finally:
+                self.loop.lock.release()
+
     def recover(self) -> None:
         """After an exception that may have come from a signal handler. The caller holds the lock."""
         if not self._closed:
@@ -98,7 +108,7 @@ class Session:
     def _ask_aside(self, request: Request) -> Reply:
         self.check_open()
         own = self.engine
-        engine = Engine([node.endpoint for node in own.nodes], own.timeout_ms, own.patience_ms, own.log)
+        engine = Engine([node.endpoint for node in own.nodes], own.given_timeout_ms, own.patience_ms, own.log)
         engine.cluster = own.cluster
         other = Session(engine, Access(self.sockets.keys, own.certificate, self._path))
         try:

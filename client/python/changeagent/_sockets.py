@@ -148,6 +148,7 @@ class Sockets:
     def stream_target(self, slot: int) -> Target:
         """A stream on the host name of its node is at the address that we are connected to."""
         node, own = self.engine.nodes[slot], self.connections[slot].target
+        own = own._replace(is_slow=node.link.is_slow(clock_ms()))
         host, _, port = node.stream.rpartition(":")
         if slot in self._names and own.endpoint and host == node.endpoint.rpartition(":")[0]:
             return own._replace(endpoint="%s:%s" % (own.endpoint.rpartition(":")[0], port))
@@ -260,6 +261,14 @@ class Sockets:
         up = self.engine.nodes[slot].up = bool(events & POLLOUT)
         if up == bool(connection.down_ms):
             connection.down_ms, self._rival_ms = 0 if up else now, now
+            if not up:
+                self._fit_time_limits(slot, now)
+
+    def _fit_time_limits(self, slot: int, now: int) -> None:
+        """libzmq keeps the limits that a socket was connected with, so they change when a connection has been lost."""
+        target, is_slow = self.connections[slot].target, self.engine.nodes[slot].link.is_slow(now)
+        if is_slow != target.is_slow:
+            self._replace(slot, self._connect(target._replace(is_slow=is_slow), self.connections[slot].failures))
 
     def work(self, now: int) -> int:
         """Receives all that has arrived, handles timeouts, and sends. Returns when it is due again."""

@@ -7,13 +7,30 @@ from __future__ import annotations
 from typing import List, Optional
 
 from ._log import Log
-from ._nodes import ANSWERS, UNKNOWN, Node
+from ._nodes import ANSWERS, UNKNOWN, Node, slack_ms
 from ._request import Reply, Request
 
 NEED_CONSENT = ("get", "list", "scan", "estimate", "scan_at", "key_history")  # they have the field `allow_stale`
 READS = NEED_CONSENT + ("head", "watch_keys")
 TRY_OTHERS: Reply = {"verb": "failed", "error": "E_BEHIND", "retryable": True,
                      "detail": "the node has stale data, and no other node has replied yet"}
+STILL_MS = 10000
+
+
+class StaleHold:
+    """A node of an earlier release reports each state that it passes while it catches up, including values that were
+    rolled back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS."""
+
+    def __init__(self) -> None:
+        self._id, self._since_ms = -1, 0
+
+    def holds(self, id: int, is_stale: bool, replaces_state: bool, now_ms: int) -> bool:
+        """Call it for every Synced event. `replaces_state`: the mirror has a state, and events have arrived since."""
+        if id != self._id:
+            self._since_ms = now_ms
+        holds = is_stale and replaces_state and now_ms < self._since_ms + STILL_MS
+        self._id = id if holds else -1
+        return holds
 
 
 class StaleNodes:
@@ -26,7 +43,8 @@ class StaleNodes:
 
     def _has_other(self, request: Request, now_ms: int) -> bool:
         self._since_ms = now_ms if self._since_ms is None else self._since_ms
-        states = (ANSWERS, UNKNOWN) if now_ms < self._since_ms + self._wait_ms else (ANSWERS,)
+        waits = now_ms < self._since_ms + self._wait_ms + slack_ms(self._nodes)
+        states = (ANSWERS, UNKNOWN) if waits else (ANSWERS,)
         return any(node.state in states and slot not in request.tried for slot, node in enumerate(self._nodes))
 
     def check(self, request: Request, send: int, slot: int, reply: Reply, now_ms: int) -> Optional[Reply]:

@@ -83,7 +83,7 @@ class StateFollower:
                 self.wake()
 
         request = Request(fields["verb"], fields, ended)
-        request.preferred = self._slot
+        request.preferred, request.is_call = self._slot, False
         self._engine.start(request, now_ms)
         self._request = request
 

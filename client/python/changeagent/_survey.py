@@ -36,6 +36,7 @@ class Survey:
     def _ask(self, slot: int) -> None:
         request = Request("head", {"verb": "head", "consistency": "linearizable"}, self._on_head)
         request.timeout_ms = request.patience_ms = SURVEY_MS
+        request.is_call = False
         self._engine.start(request, self._engine.now_ms)
         request.preferred, request.pinned = slot, True  # after start(), which would reserve the slot forever
         self._pending.append(request)

@@ -23,6 +23,7 @@ from ._report import Consumer, Reporter, describe_failure
 from ._saver import Saver
 from ._session import Session
 from ._sockets import clock_ms
+from ._stale import StaleHold
 from ._state import State, Update
 from ._watch import Watcher
 from .errors import Error, NoLeader, Refused, TimedOut, UsageError
@@ -36,6 +37,7 @@ STUCK_MS = 10000     # a callback that runs longer is the reason why the mirror 
 RETRY_S = 5          # after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
 FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
+STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes"
 
 
 class Origin(NamedTuple):
@@ -45,6 +47,7 @@ class Origin(NamedTuple):
     timeout_ms: int
     patience_ms: int
     access: Access
+    session: Optional[weakref.ReferenceType[Session]]  # of a blocking client
 
 
 class Abandoned(Exception):
@@ -65,6 +68,7 @@ class Updater:
         self._failure = ""                               # of the callbacks, for the current state
         self.task: object = None                         # the asyncio task of the callback that is running
         self._call_ms = NEVER                            # when the callback that is running began
+        self._tend_ms = 0                                # when the client's connections are looked after next
         self._threads: List[threading.Thread] = []
         self._session: Optional[Session] = None
         self._waiter, self._stop = Waiter(), threading.Event()
@@ -187,17 +191,25 @@ class Updater:
             state.publish(update, changed, synced.id, synced.cursor)
             if self._saver is not None:
                 self._saver.note(update)
-        self._set_error(NoLeader("E_NO_LEADER", "the node has no leader or has fallen behind it, so the cluster may "
-                                                "have newer changes") if synced.stale else None)
+        self._set_error(NoLeader("E_NO_LEADER", STALE) if synced.stale else None)
         self._run_callbacks()
 
     # ---- the watch ----
 
     def _check_silence(self, engine: Engine, silent_ms: int) -> None:
         is_connected = any(node.state == ANSWERS for node in engine.nodes)
-        if silent_ms >= (2 * BLOCK_MS if is_connected else TICK_MS) and not isinstance(self.error, Refused):
+        limit_ms = (2 * BLOCK_MS if is_connected else TICK_MS) + engine.slack_ms()
+        if engine.now_ms - engine.page_moved_ms < min(limit_ms, silent_ms):
+            self.error = None if isinstance(self.error, TimedOut) else self.error
+        elif silent_ms >= limit_ms and not isinstance(self.error, Refused):
             unreachable = describe_unreachable(engine.nodes, bool(engine.cluster))
             self.error = TimedOut("E_TIMEOUT", "no node replies" + unreachable)
+
+    def _tend_client(self, now_ms: int) -> None:
+        session = self._origin.session() if self._origin.session is not None and now_ms >= self._tend_ms else None
+        if session is not None:
+            self._tend_ms = now_ms + TICK_MS
+            session.tend()
 
     def _receive(self, session: Session, watcher: Watcher, reporter: Optional[Reporter]) -> List[WatchEvent]:
         """Returns the events of the next page, or none if the mirror is stopped or a new callback is due."""
@@ -219,6 +231,7 @@ class Updater:
                 if reporter is not None:
                     reporter.step(session.engine, now)
                     due_ms = min(due_ms, reporter.next_ms())
+                self._tend_client(now)
                 session.work()
                 session.loop.wait(self._waiter, due_ms, session.work)
         return []
@@ -227,12 +240,15 @@ class Updater:
         watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
         watcher.wake = lambda: session.loop.notify(self._waiter)
         synced: Optional[Synced] = None
+        hold = StaleHold()
         while not self.is_stopped:
             for event in self._receive(session, watcher, reporter):
                 if isinstance(event, Change):
                     update.add(event)
                 elif isinstance(event, Reset):
                     update = Update(True)
+                elif hold.holds(event.id, event.stale, bool(self.state.cursor) and not update.is_empty(), clock_ms()):
+                    self._set_error(NoLeader("E_NO_LEADER", STALE))
                 else:
                     self._publish(update, event)
                     if reporter is not None:
@@ -244,7 +260,7 @@ class Updater:
                     reporter.note(synced, True, False, self._failure)
 
     def _send_last_report(self, session: Session, reporter: Reporter) -> None:
-        end_ms = clock_ms() + LAST_REPORT_MS
+        end_ms = clock_ms() + LAST_REPORT_MS + session.engine.slack_ms()
         with session.loop.lock:
             for _ in range(2):  # the one in flight, and a newer one
                 reporter.finish(session.engine, clock_ms())

@@ -6,6 +6,7 @@ import copy
 from typing import Callable, List, Optional
 
 from ._codec import decode_change
+from ._encodings import DECODED_MAX, ENCODINGS
 from ._engine import Engine
 from ._follow import BLOCK_MS, LAG_MS
 from ._nodes import ANSWERS
@@ -90,7 +91,9 @@ class Watcher:
 
     def _request_page(self, now_ms: int) -> None:
         request = Request("watch_keys", {"verb": "watch_keys", "prefix": self._prefix, "limit": self._page_size,
-                                         "block_ms": self._block_ms, **self._position}, self._on_reply)
+                                         "block_ms": self._block_ms, "encodings": ENCODINGS,
+                                         "decoded_max": DECODED_MAX, **self._position}, self._on_reply)
+        request.is_call, request.is_page = False, True
         request.patience_ms, request.preferred = self._engine.patience_ms + self._block_ms, self._slot
         self._engine.start(request, now_ms)
         self._request = request
@@ -123,7 +126,8 @@ class Watcher:
         """Gets the next Synced event soon even if the prefix is quiet. A request that would wait longer than `block_ms`
         for a change is replaced with one that does not wait."""
         self._block_ms, request = min(self._block_ms, block_ms), self._request
-        if request is not None and request.fields["block_ms"] > block_ms and "cursor" in request.fields:
+        if (request is not None and request.fields["block_ms"] > block_ms and "cursor" in request.fields
+                and self._engine.may_replace(request)):
             self._request, self._block_ms = None, 0
             self._engine.cancel(request)
 

@@ -97,7 +97,8 @@ def test_python_client_survives_an_interrupt_at_any_step(sandbox):
         client, left, is_over = changeagent.Client(api, timeout=10), 0, False
         client._engine.patience_ms = 50  # for the replies that an interrupt drops
         client.put("first")
-        changeagent._engine.HELLO_MS = 60000  # a hello that an interrupt drops must be repeated at once
+        # A hello that an interrupt drops must be repeated at once.
+        changeagent._link.HELLO_MS = changeagent._link.HELLO_MAX_MS = 60000
 
         def interrupt(frame, event, result):
             global left

@@ -1,0 +1,33 @@
+"""The compressed changes of a watch page, in the formats that the standard library has. Pure."""
+from __future__ import annotations
+
+import importlib
+import zlib
+from typing import Any, Callable, Dict
+
+DECODED_MAX = 6 << 20
+WINDOW_LOG_MAX = 23  # the smallest window of zstd that holds DECODED_MAX
+
+
+def _find_decompressors() -> Dict[str, Callable[[], Any]]:
+    try:
+        zstd = importlib.import_module("compression.zstd")  # Python 3.14 and later
+        options = {zstd.DecompressionParameter.window_log_max: WINDOW_LOG_MAX}
+    except (ImportError, AttributeError):
+        return {"deflate": zlib.decompressobj}
+    return {"zstd": lambda: zstd.ZstdDecompressor(options=options), "deflate": zlib.decompressobj}
+
+
+_DECOMPRESSORS = _find_decompressors()
+ENCODINGS = list(_DECOMPRESSORS)  # best first
+
+
+def decompress(encoding: str, encoded: bytes, size: int) -> bytes:
+    """Raises an exception unless the result has exactly this size. At most one byte more is produced."""
+    if not 0 < size <= DECODED_MAX:
+        raise ValueError("%d bytes; the limit is %d" % (size, DECODED_MAX))
+    decompressor = _DECOMPRESSORS[encoding]()
+    decoded: bytes = decompressor.decompress(encoded, size + 1)
+    if len(decoded) != size or not decompressor.eof:
+        raise ValueError("not the size that was announced")
+    return decoded

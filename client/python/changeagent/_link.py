@@ -1,0 +1,115 @@
+"""What the connection to a node has shown: its round trip, and bytes in motion. Pure: time is an argument.
+
+Time limits measure silence, but libzmq shows only whole messages. So the node sends a large reply in parts, and
+`working` while a large request arrives. Replies that come quickly do not count as motion: they cannot have delayed
+another one, and must not hide that a request was lost."""
+from __future__ import annotations
+
+from typing import List, Optional
+
+LONG_AGO = -1 << 60
+HELLO_MS, HELLO_MAX_MS = 500, 3000      # between hellos without reply; older nodes disconnect a client silent for 5 s
+NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000  # shorter round trips need no allowance, and longer ones are not believed
+SLOW_MS = 500                           # a transfer that takes longer can delay other requests
+STALL_MS = 5000                         # such a transfer may pause this long while TCP recovers from a loss
+REMEMBER_MS = 600000                    # a link counts as slow for this long after such a transfer
+REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # only an older node sends a reply above PART_BYTES in one piece
+PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
+
+
+class Link:
+    __slots__ = ("round_trip_ms", "moved_ms", "asked_ms", "is_doubted", "began_ms", "_slow_ms", "_hellos", "_parts",
+                 "_number", "_size", "_received")
+
+    def __init__(self) -> None:
+        self.round_trip_ms = 0
+        self.moved_ms = self._slow_ms = LONG_AGO  # the last motion, and the last one in the middle of a slow transfer
+        self.asked_ms = self._hellos = 0          # when the first of the hellos without reply was sent, and their count
+        self.is_doubted = False                   # the round trip has jumped, so another hello measures it again
+        self._parts: List[bytes] = []
+        self.began_ms = self._number = self._size = self._received = 0  # of the reply that the parts belong to
+
+    def reset(self) -> None:
+        """The connection is lost. The next one probably takes the same path."""
+        self.moved_ms, self._hellos, self._parts, self.is_doubted = LONG_AGO, 0, [], False
+
+    # ---- the round trip ----
+
+    def slack_ms(self) -> int:
+        """What a time limit adds for the distance: enough for a lost packet to be sent again."""
+        return 4 * self.round_trip_ms if self.round_trip_ms >= NEAR_MS else 0
+
+    def awaits_hello(self) -> bool:
+        return self._hellos > 0
+
+    def hello_sent(self, now_ms: int) -> int:
+        """Returns when to send another one if there is no reply."""
+        if not self._hellos:
+            self.asked_ms = now_ms
+        self._hellos, self.is_doubted = self._hellos + 1, False
+        return now_ms + min((HELLO_MS << min(self._hellos - 1, 3)) + self.slack_ms(), HELLO_MAX_MS)
+
+    def hello_answered(self, took_ms: int) -> None:
+        """`took_ms` is negative if it is not known."""
+        if 0 <= took_ms <= ROUND_TRIP_MAX_MS:
+            self.round_trip_ms, self.is_doubted = took_ms, took_ms >= 2 * self.round_trip_ms + NEAR_MS
+        self._hellos = 0
+
+    def replied(self, took_ms: int, block_ms: int, now_ms: int) -> None:
+        """A request has succeeded. It allowed the node to wait for `block_ms`."""
+        if took_ms < self.round_trip_ms:
+            self.round_trip_ms = took_ms
+        elif took_ms >= SLOW_MS + self.round_trip_ms + block_ms:
+            self.moved_ms = now_ms
+
+    # ---- motion ----
+
+    def moves_slowly(self, now_ms: int) -> None:
+        self.moved_ms = self._slow_ms = now_ms
+
+    def expected_ms(self) -> int:
+        """Until this time, silence says nothing about the node."""
+        return self.moved_ms + self.slack_ms() + (STALL_MS if self._slow_ms == self.moved_ms else 0)
+
+    def is_slow(self, now_ms: int) -> bool:
+        return self.round_trip_ms >= NEAR_MS or now_ms - self._slow_ms < REMEMBER_MS
+
+    def is_receiving(self) -> bool:
+        return bool(self._parts)
+
+    def add_part(self, number: int, size: int, offset: int, data: bytes, now_ms: int) -> Optional[bytes]:
+        """Returns the reply after its last part. Raises ValueError for a part that does not continue a reply."""
+        if offset == 0:
+            self._parts, self._number, self._size, self._received, self.began_ms = [], number, size, 0, now_ms
+        if (not data or (offset and not self._parts) or not offset + len(data) <= size <= REPLY_BYTES_MAX
+                or (number, size, offset) != (self._number, self._size, self._received)):
+            self._parts = []
+            raise ValueError("the part does not continue a reply")
+        self._parts.append(data)
+        self._received += len(data)
+        if now_ms - self.began_ms >= SLOW_MS:
+            self.moves_slowly(now_ms)
+        if self._received < size:
+            return None
+        parts, self._parts = self._parts, []
+        return b"".join(parts)
+
+
+class PageSize:
+    """The `bytes` that watches and followers ask for."""
+
+    def __init__(self) -> None:
+        self.bytes = PAGE_BYTES_MAX
+        self.transfer_ms = 0  # what the patience for a page adds, because an older node does not show its motion
+
+    def on_lost(self) -> None:
+        self.bytes = PAGE_BYTES_MIN
+
+    def on_whole_page(self, took_ms: int) -> None:
+        """A large page has arrived in one piece."""
+        self.transfer_ms = min(2 * took_ms, 2 * STALL_MS) if took_ms >= SLOW_MS else 0
+
+    def on_full_page(self, took_ms: int, link: Link) -> None:
+        """A page twice as large must still arrive within the patience, because an older node sends no parts."""
+        if took_ms < SLOW_MS + 2 * link.round_trip_ms:
+            self.bytes = min(2 * self.bytes, PAGE_BYTES_MAX)

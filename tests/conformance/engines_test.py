@@ -1,0 +1,314 @@
+#!/usr/bin/python3
+"""engines_test.py: the pure engines of the Python and Node libraries on slow and distant links, in virtual time. Both
+get the same tests. zstd is tested with each runtime that has it."""
+import heapq
+import json
+import os
+import subprocess
+import sys
+import zlib
+from typing import Any, Callable, Optional
+
+import msgpack
+
+sys.dont_write_bytecode = True
+HERE = os.path.dirname(os.path.realpath(__file__))
+sys.path.insert(0, os.path.join(HERE, "..", "..", "client", "python"))
+from changeagent._encodings import ENCODINGS  # noqa: E402
+from changeagent._engine import Engine  # noqa: E402
+from changeagent._request import Request  # noqa: E402
+from changeagent._stale import StaleHold  # noqa: E402
+
+Message = dict[str, Any]
+Driver = Callable[..., Any]
+KIB, MIB = 1 << 10, 1 << 20
+
+
+class PythonDriver:
+    """The calls of engine_driver.mjs."""
+
+    def __call__(self, name: str, *given: Any) -> Any:
+        return getattr(self, name)(*given)
+
+    def open(self, count: int, timeout_ms: Optional[int]) -> list[str]:
+        self.engine = Engine(["tcp://node:%d" % (slot + 1) for slot in range(count)], timeout_ms, 1500, self.log)
+        self.engine.has_keys, self.holds = True, StaleHold().holds
+        self.ends: list[Any] = []
+        return ENCODINGS
+
+    def log(self, *_: str) -> None:
+        pass
+
+    def set_up(self, slot: int, up: bool) -> None:
+        self.engine.nodes[slot].up = up
+
+    def done(self, request: Request, reply: Optional[Message]) -> None:
+        self.ends.append(request.error.name if request.error else len((reply or {}).get("changes", ())))
+
+    def start(self, verb: str, now_ms: int) -> None:
+        request = Request(verb, {"verb": verb, **({"txid": bytes(16), "born": 0} if verb == "put" else {})}, self.done)
+        request.is_page, request.is_call = verb == "watch_keys", verb != "watch_keys"
+        self.engine.start(request, now_ms)
+
+    def receive(self, slot: int, body: str, now_ms: int) -> None:
+        self.engine.receive(slot, bytes.fromhex(body), now_ms)
+
+    def step(self, now_ms: int) -> list[Any]:
+        out = [(slot, body.hex()) for slot, body in self.engine.step(now_ms)]
+        ends, self.ends = self.ends, []
+        return [out, ends, self.engine.next_ms()]
+
+
+def node_driver(process: "subprocess.Popen[str]") -> Driver:
+    def call(*command: Any) -> Any:
+        assert process.stdin is not None and process.stdout is not None
+        print(json.dumps(command), file=process.stdin, flush=True)
+        return json.loads(process.stdout.readline())
+    return call
+
+
+class Play:
+    """An engine whose nodes answer hellos after `rtt_ms`. The test sends all other replies."""
+
+    def __init__(self, driver: Driver, nodes: int = 2, rtt_ms: int = 1, timeout_ms: Optional[int] = None) -> None:
+        self.driver, self.rtt_ms, self.now, self.answers_hellos = driver, rtt_ms, 1000, True
+        self.sent: list[Message] = []
+        self.hellos: list[Message] = []
+        self.ends: list[Any] = []  # the name of each error, or the number of changes
+        self.arriving: list[tuple[int, int, int]] = []
+        self.encodings = driver("open", nodes, timeout_ms)
+        for slot in range(nodes):
+            driver("set_up", slot, True)
+        self.wait(3 * rtt_ms)
+
+    def step(self) -> int:
+        out, ends, due_ms = self.driver("step", self.now)
+        self.ends += ends
+        for slot, body in out:
+            message = dict(msgpack.unpackb(bytes.fromhex(body)), slot=slot)
+            (self.hellos if message["verb"] == "hello" else self.sent).append(message)
+            if message["verb"] == "hello" and self.answers_hellos:
+                heapq.heappush(self.arriving, (self.now + self.rtt_ms, slot, message["req"]))
+        return int(due_ms)
+
+    def wait(self, ms: int) -> None:
+        end_ms = self.now + ms
+        while self.now < end_ms:
+            due_ms = max(self.step(), self.now + 1)
+            self.now = min([due_ms, end_ms] + [first[0] for first in self.arriving[:1]])
+            while self.arriving and self.arriving[0][0] <= self.now:
+                _, slot, number = heapq.heappop(self.arriving)
+                self.receive({"verb": "hello_is", "req": number, "born": 1}, slot)
+        self.step()
+
+    def start(self, verb: str) -> None:
+        self.driver("start", verb, self.now)
+        self.step()
+
+    def receive(self, message: Message, slot: int) -> None:
+        self.driver("receive", slot, msgpack.packb(message).hex(), self.now)
+
+    def reply(self, verb: str, to: int = -1, **fields: Any) -> None:
+        self.receive({"verb": verb, "req": self.sent[to]["req"], **fields}, self.sent[to]["slot"])
+        self.step()
+
+    def parts(self, verb: str, count: int, pause_ms: int, to: int = -1, only: Optional[int] = None) -> None:
+        body = msgpack.packb({"verb": verb, "req": self.sent[to]["req"], "changes": [{"id": 1, "data": bytes(999)}]})
+        for part in range(count)[:only]:
+            begin, end = len(body) * part // count, len(body) * (part + 1) // count
+            self.wait(pause_ms)
+            self.reply("reply_part", to, size=len(body), offset=begin, data=body[begin:end])
+
+    def cut(self) -> None:
+        slot = self.sent[-1]["slot"]
+        for up in (False, True):
+            self.driver("set_up", slot, up)
+            self.wait(2 * self.rtt_ms)
+
+
+# ---- time limits ----
+
+def test_a_reply_that_moves_is_awaited_and_so_are_those_behind_it(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("get")
+    play.start("head")
+    play.parts("get_is", 100, 700, 0)
+    play.reply("head_is")
+    assert (play.ends, len(play.sent)) == ([1, 0], 2)
+    assert all(hello["notices"] and hello["parts"] and hello["quiet"] for hello in play.hellos)
+
+
+def test_an_upload_that_moves_is_sent_once(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("put")
+    for _ in range(340):
+        play.wait(500)
+        play.reply("working", req=0, wait_ms=500)
+    play.reply("put_done")
+    assert (play.ends, len(play.sent)) == ([0], 1)
+
+
+def test_a_timeout_that_was_set_bounds_a_call_but_not_a_page(driver: Driver) -> None:
+    for verb, reply, early, late in (("get", "get_is", ["E_TIMEOUT"], ["E_TIMEOUT"]),
+                                     ("watch_keys", "watch_page", [], [1])):
+        play = Play(driver, timeout_ms=1000)
+        play.start(verb)
+        play.parts(reply, 20, 250, only=4)
+        assert play.ends == early
+        play.parts(reply, 20, 1200)
+        assert (play.ends, len(play.sent)) == (late, 1)
+
+
+def test_the_default_timeout_counts_from_the_last_progress(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("get")
+    play.parts("get_is", 100, 1000, only=40)
+    play.wait(29999)
+    assert play.ends == [] and len(play.sent) > 1
+    play.wait(1)
+    assert play.ends == ["E_TIMEOUT"]
+
+
+def test_a_call_that_is_always_cut_ends(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("get")
+    for _ in range(8):
+        play.parts("get_is", 100, 1000, only=20)
+        play.cut()
+    assert play.ends == ["E_TIMEOUT"]
+
+
+def test_patience_allows_for_the_round_trip(driver: Driver) -> None:
+    for rtt_ms, patience_ms in ((1, 1500), (60, 1500), (600, 3900), (1500, 7500)):
+        play = Play(driver, rtt_ms=rtt_ms)
+        play.start("put")
+        play.wait(patience_ms - 1)
+        assert len(play.sent) == 1
+        play.wait(1)
+        assert [message["slot"] for message in play.sent] == [0, 1]
+
+
+def test_quick_replies_do_not_hide_a_lost_request(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("head")
+    for _ in range(15):
+        play.start("get")
+        play.parts("get_is", 2, 49)
+    play.wait(30)
+    assert [message["slot"] for message in play.sent if message["verb"] == "head"] == [0, 1]
+
+
+def test_a_page_waits_for_its_turn(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("watch_keys")
+    for _ in range(10):
+        play.reply("working", wait_ms=5000)
+        play.wait(6499)
+    assert (play.ends, len(play.sent)) == ([], 1)
+    play.wait(1)
+    assert len(play.sent) == 2
+
+
+def test_the_page_of_an_older_node_outlives_the_timeout(driver: Driver) -> None:
+    play = Play(driver, nodes=1)
+    play.answers_hellos = False  # their replies are behind the page
+    play.start("watch_keys")
+    play.wait(45000)
+    play.reply("watch_page")
+    assert (play.ends, len(play.sent)) == ([0], 1) and len(play.hellos) < 25
+
+
+def test_slow_pages_of_older_nodes_are_repeated_only_at_first(driver: Driver) -> None:
+    play = Play(driver)
+    for _ in range(5):
+        first = len(play.sent)
+        play.start("watch_keys")
+        play.wait(2600)
+        play.reply("watch_page", first, changes=[{"id": 1, "data": bytes(32 * KIB)}])
+    assert (play.ends, len(play.sent)) == ([1] * 5, 6)
+
+
+def test_hellos_are_rare(driver: Driver) -> None:
+    play = Play(driver, nodes=3, rtt_ms=1500)
+    play.wait(3600000)
+    assert len(play.hellos) < 35
+    play.hellos = []
+    play.start("put")
+    play.wait(1550)
+    assert len(play.sent) == 1 and len(play.hellos) <= 4
+
+
+# ---- pages ----
+
+def test_pages_shrink_after_a_cut_and_grow_while_they_are_quick(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("watch_keys")
+    play.parts("watch_page", 10, 500, only=3)
+    play.cut()
+    for took_ms in (1300, 10, 10, 10, 10, 10, 10):
+        play.wait(took_ms)
+        play.reply("watch_page")
+        play.start("watch_keys")
+    assert [message["bytes"] // KIB for message in play.sent] == [0, 32, 32, 64, 128, 256, 512, 0, 0]
+
+
+def test_parts_that_do_not_fit_are_dropped(driver: Driver) -> None:
+    play = Play(driver)
+    play.start("get")
+    body = msgpack.packb({"verb": "get_is", "req": play.sent[0]["req"]})
+    size, large = len(body), msgpack.packb({"verb": "get_is", "req": play.sent[0]["req"], "x": bytes(8 * MIB)})
+    nested = msgpack.packb({"verb": "reply_part", "req": play.sent[0]["req"], "size": size, "offset": 0, "data": body})
+    for parts in ([(size, 5, body[5:])], [(size - 1, 0, body)], [(size, 0, body[:5]), (size + 1, 5, body[5:])],
+                  [(size, 0, body[:5]), (size, 4, body[5:]), (size, 5, body[5:])], [(len(large), 0, large)],
+                  [(len(nested), 0, nested)]):
+        for whole, offset, data in parts:
+            play.reply("reply_part", size=whole, offset=offset, data=data)
+        assert play.ends == []
+    play.reply("reply_part", size=size, offset=0, data=body)
+    assert play.ends == [0]
+
+
+def zstd_frame(data: bytes) -> bytes:
+    """Of raw blocks, as RFC 8878 defines them, with a window of 1 MiB."""
+    blocks = [data[at:at + 128 * KIB] for at in range(0, len(data), 128 * KIB)]
+    return b"\x28\xb5\x2f\xfd\x00\x50" + b"".join(
+        (len(block) << 3 | (number == len(blocks))).to_bytes(3, "little") + block
+        for number, block in enumerate(blocks, 1))
+
+
+def test_compressed_pages_must_keep_their_size(driver: Driver) -> None:
+    play = Play(driver)
+    small, large = (msgpack.packb([{"id": 1, "data": bytes(size)}] * 2) for size in (KIB, 3 * MIB))
+    for encoding in play.encodings:
+        compress = {"deflate": zlib.compress, "zstd": zstd_frame}[encoding]
+        play.ends, encoded = [], compress(small)
+        pages = [(encoding, encoded, len(small) + wrong) for wrong in (0, -1, 1)] + [
+            (encoding, encoded[:-3], len(small)), (encoding, compress(large), len(large)),
+            (encoding, compress(large), len(small)), (encoding, compress(b"\x91\x01"), 2), ("?", encoded, len(small))]
+        for name, data, size in pages:
+            play.start("watch_keys")
+            play.reply("watch_page", encoding=name, encoded=data, decoded_size=size)
+        assert play.ends == [2] + ["E_BAD_MESSAGE"] * 7, play.ends
+
+
+def test_stale_states_wait_until_the_node_is_current_or_stands_still(driver: Driver) -> None:
+    Play(driver)
+    for id, is_stale, replaces_state, now_ms, holds in (
+            (1, True, False, 0, False), (2, True, True, 50000, True), (3, True, True, 59000, True),
+            (3, True, True, 68999, True), (3, True, True, 69000, False), (4, True, True, 70000, True),
+            (4, False, True, 70001, False)):
+        assert driver("holds", id, is_stale, replaces_state, now_ms) == holds, now_ms
+
+
+def run_all(driver: Driver) -> None:
+    for name, test in globals().items():
+        if name.startswith("test_"):
+            test(driver)
+
+
+if __name__ == "__main__":
+    run_all(PythonDriver())
+    if os.path.exists(os.path.join(HERE, "..", "..", "build", "node", "index.js")):
+        with subprocess.Popen(["node", os.path.join(HERE, "engine_driver.mjs")], stdin=subprocess.PIPE,
+                              stdout=subprocess.PIPE, text=True) as child:
+            run_all(node_driver(child))
