@@ -66,8 +66,8 @@ struct ca_error {
 
 /* All zero is a good choice. */
 struct ca_options {
-    uint32_t timeout_ms;  /* for one call, with all its retries; 0: 30000 */
-    uint32_t patience_ms; /* another node is tried if one does not reply for so long; 0: 1500 */
+    uint32_t timeout_ms;  /* for one call, with all its retries; 0: 30000 without progress */
+    uint32_t patience_ms; /* another node is tried if one is silent for this long; 0: 1500 */
     uint32_t outstanding; /* pipelined puts at a time, at most 16384; 0: 4096 */
     bool linearizable;    /* reads show every write that was acknowledged before the call */
     uint32_t max_lag_ms;  /* linearizable: except those of the last so many ms, at most 3600000 */

@@ -21,6 +21,10 @@ uint64_t history_survey_delay_ms(const struct ca *ca);
  * request or its reply is travelling does not count. */
 void timeout_restart_on_progress(struct ca *ca);
 
+/* Returns the clock_now_ms at which a handshake or a long message last advanced, or a node said
+ * that it is working; 0 if never. Heartbeats do not count. */
+uint64_t timeout_progress_ms(const struct ca *ca);
+
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
 

@@ -78,6 +78,7 @@ void attempt_assume_sent(struct attempt *attempt)
 
 void attempt_set_end(struct attempt *attempt, uint64_t end_ms, uint64_t reply_ms)
 {
+    attempt->counts_silence = false;
     attempt->end_ms = end_ms;
     attempt->reply_ms = reply_ms;
     if (attempt->deadline_ms > end_ms + reply_ms + SETTLE_MS)
@@ -92,6 +93,23 @@ void attempt_sent(struct attempt *attempt, uint64_t now_ms, uint64_t patience_ms
     attempt->due_ms = now_ms + patience_ms;
     if (now_ms < attempt->end_ms)
         attempt->due_ms = attempt->end_ms + attempt->reply_ms;
+}
+
+uint64_t attempt_limit_ms(const struct attempt *attempt)
+{
+    uint64_t due_ms = attempt->state == ATTEMPT_SENT ? attempt->due_ms : UINT64_MAX;
+    return attempt->counts_silence && attempt->deadline_ms < due_ms ? attempt->deadline_ms : due_ms;
+}
+
+void attempt_hold(struct attempt *attempt, uint64_t until_ms)
+{
+    uint64_t limit_ms = attempt_limit_ms(attempt);
+    if (until_ms <= limit_ms)
+        return;
+    if (attempt->counts_silence)
+        attempt->deadline_ms += until_ms - limit_ms;
+    if (attempt->state == ATTEMPT_SENT && attempt->due_ms < until_ms)
+        attempt->due_ms = until_ms;
 }
 
 void attempt_on_reply(struct attempt *attempt)

@@ -24,6 +24,7 @@ struct attempt {
     enum attempt_state state;
     bool is_write, other_node; /* other_node: the next send should go to another node */
     bool same_node;            /* the next send should go to the same node */
+    bool counts_silence;       /* attempt_hold also moves the deadline */
     uint32_t count;            /* sends so far, numbered from 1 */
     uint64_t deadline_ms, due_ms;
     uint64_t end_ms;          /* a write that is not done by then never will be; 0: no end */
@@ -60,6 +61,13 @@ void attempt_set_end(struct attempt *attempt, uint64_t end_ms, uint64_t reply_ms
 /* It was sent; `patience_ms` is the time for the reply. Until the end of the write, and a little
  * longer, only one node is asked: then its "not done" is certain. */
 void attempt_sent(struct attempt *attempt, uint64_t now_ms, uint64_t patience_ms);
+
+/* Returns when a time limit expires that attempt_hold can move; UINT64_MAX if there is none. */
+uint64_t attempt_limit_ms(const struct attempt *attempt);
+
+/* The request is making progress: stops its clocks, so that no such limit expires before
+ * `until_ms`. The time that was left until a later deadline is preserved, not renewed. */
+void attempt_hold(struct attempt *attempt, uint64_t until_ms);
 
 /* A reply to any of the sends that completes the request. */
 void attempt_on_reply(struct attempt *attempt);

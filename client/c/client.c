@@ -5,7 +5,7 @@
 
 #include <stdlib.h>
 
-enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096 };
+enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096, TABLE_SIZE_MIN = 64 };
 
 static bool parse_keys(struct ca *ca, const struct ca_options *options)
 {
@@ -48,19 +48,33 @@ static void on_unproven(void *owner, struct conn *conn, bool is_theirs)
     credentials_renewal_switch_server_key(owner, conn->server_key);
 }
 
+static void on_up(void *owner, struct conn *conn)
+{
+    struct ca *ca = owner;
+    struct node *node = conn->user;
+    node->hello_ms = node->hello_repeats = 0;
+    ca->progress_ms = conn->received_ms;
+    ca->tick_due_ms = 0;
+}
+
+static void on_down(void *owner, struct conn *conn, enum err err)
+{
+    struct ca *ca = owner;
+    ca->tick_due_ms = 0;
+}
+
 static enum ca_code open_parts(struct ca *ca, const char *const *endpoints, size_t count)
 {
     ca->txids = txid_open();
     ca->change_bytes_max = MiB(1);
     ca->body_bytes_max = MiB(4);
-    ca->table_size = 256;
-    while (ca->table_size < 2 * (uint64_t)ca->options.outstanding + 128)
-        ca->table_size *= 2;
+    ca->table_size = TABLE_SIZE_MIN;
     ca->handlers = rpc_handlers;
     ca->handlers.unproven = on_unproven;
+    ca->handlers.up = on_up;
+    ca->handlers.down = on_down;
     ca->table = calloc(ca->table_size, sizeof(struct client_request *));
-    ca->context = sub_socket_context_open();
-    if (ca->table == NULL || ca->context == NULL ||
+    if (ca->table == NULL ||
         zmtp_socket_open(&ca->socket, &ca->handlers, ca->keys.server != NULL ? &ca->own_keys : NULL,
                          NULL, ca) != ERR_NONE)
         return CA_NOMEM;
@@ -85,11 +99,6 @@ enum ca_code ca_open(const char *const *endpoints, size_t count, const struct ca
     else
         *handle = ca;
     return code;
-}
-
-void timeout_restart_on_progress(struct ca *ca)
-{
-    ca->is_timeout_fixed = false;
 }
 
 static void free_request(struct client_request *request)

@@ -13,6 +13,7 @@
 #include "client/c/fallback.h"
 #include "client/c/history_survey.h"
 #include "client/c/node_list.h"
+#include "client/c/patience.h"
 #include "client/c/srv_name.h"
 #include "client/operate.h"
 #include "client/private.h"
@@ -57,6 +58,10 @@ struct client_request {
     bool named;           /* a write that an earlier call may have sent under the same identity */
     uint64_t began;       /* log time at the first send of a named write */
     uint64_t patience_ms;
+    struct patience patience;
+    uint64_t first_deadline_ms; /* when its time was first over while it was unsent; 0: never */
+    bool is_background;         /* no call waits for it, so its timeout always counts silence */
+    uint32_t *page_bytes;       /* of its watch or follower; see page_size.h. NULL: it has none */
     uint64_t *retry_after_ms; /* see put_limit_wait; NULL: it waits for a quota until its timeout */
     const char *unsupported;  /* a constant that replaces the detail of E_UNSUPPORTED, or NULL */
     uint64_t older_nodes;     /* a bit for each endpoint that is too old for the request */
@@ -75,6 +80,10 @@ struct node {
     char stream[CLIENT_TEXT_MAX + 1]; /* endpoint of its stream, from the reply to hello */
     uint32_t denials;                 /* hellos in a row that it refused for our certificate */
     struct fallback *fallback;        /* NULL: it has no second endpoint */
+    uint64_t hello_ms;                /* when the last hello was sent; 0: it has been answered */
+    uint32_t hello_repeats;           /* since the last answer */
+    uint64_t used_ms, asked_ms;       /* see standby.h */
+    bool is_standby;
 };
 
 struct request_queue {
@@ -90,7 +99,7 @@ struct pipeline {
 };
 
 struct ca {
-    void *context; /* ZeroMQ, for the sockets of followers */
+    void *context; /* ZeroMQ, for the sockets of followers; NULL until one is needed */
     struct zmtp_socket socket;
     struct zmtp_socket_handlers handlers; /* of the socket */
     struct node *nodes; /* in the order given to ca_open, as `endpoints`; then those found later */
@@ -105,7 +114,7 @@ struct ca {
     bool denied;                         /* by every node */
     char denial[CLIENT_TEXT_MAX + 1];    /* why, in the words of the last one; may be empty */
     struct ca_options options;
-    bool is_timeout_fixed; /* the program has set it, so progress does not extend it */
+    bool is_timeout_fixed;         /* the program has set it, so progress does not extend it */
     struct client_request **table; /* of those in progress, by number */
     uint64_t table_size, last_number;
     uint64_t first_place;   /* where a walk through the table begins */
@@ -122,6 +131,10 @@ struct ca {
     bool is_stale;           /* the result of the last read */
     uint64_t stale_since_ms; /* the first stale reply since the last current one; 0: none */
     uint64_t tick_due_ms, born_due_ms;
+    uint64_t born_asked_ms;       /* since when the log time has been needed; 0: it is not */
+    uint64_t requests_due_ms;     /* when a request needs a tick, unless `has_changed` */
+    bool has_changed;             /* something was started, sent or received since the last tick */
+    uint64_t progress_ms;         /* of the last handshake or `working` */
     uint64_t received_ms;         /* when the sockets were last read: later replies are no older */
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
     bool needs_log_now;           /* a new hello */
@@ -141,6 +154,21 @@ struct ca {
 static inline bool client_has_fresh_born(const struct ca *ca, uint64_t now_ms)
 {
     return ca->born != 0 && now_ms - ca->born_ms < CLIENT_BORN_AGE_MS;
+}
+
+/* The time that is added to each limit for a reply from this node. */
+static inline uint64_t client_allowance_ms(const struct node *node)
+{
+    return motion_allowance_ms(&node->conn.motion);
+}
+
+/* Returns true if a long message to or from the node has advanced in the last `within_ms`. */
+static inline bool client_is_transferring(const struct node *node, uint64_t now_ms,
+                                          uint64_t within_ms)
+{
+    const struct conn *conn = &node->conn;
+    return conn->up &&
+           now_ms < (conn->is_arriving ? conn->moved_ms : conn->uploaded_ms) + within_ms;
 }
 
 /* Reads show at least this change from now on. */
@@ -195,6 +223,9 @@ void requests_close(struct ca *ca, struct client_request *request);
 void requests_start(struct ca *ca, struct client_request *request, client_request_done *done,
                     void *owner);
 
+/* Sets the `bytes` of a watch or list from *request->page_bytes. */
+void requests_set_page_size(struct client_request *request);
+
 /* Fails the request now. */
 void requests_cancel(struct ca *ca, struct client_request *request);
 
@@ -209,6 +240,8 @@ uint32_t requests_receive(struct ca *ca);
 uint32_t requests_send(struct ca *ca);
 void requests_enqueue(struct ca *ca, struct client_request *request); /* to be sent (again) */
 void requests_finish(struct ca *ca, struct client_request *request, const struct message *reply);
+
+/* Returns false if it was not sent, as when the node has yet to answer the previous one. */
 bool requests_send_hello(struct ca *ca, uint32_t slot);
 
 /* ---- pipeline.c: puts of ca_put_begin and ca_put_body ---------------------------------------- */

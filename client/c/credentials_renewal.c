@@ -69,6 +69,7 @@ static void greet_again(struct ca *ca, uint64_t now_ms)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         ca->nodes[slot].denials = 0; /* they were about the earlier certificate */
+        ca->nodes[slot].hello_ms = 0;
         endpoints_silent(&ca->endpoints, slot, now_ms);
     }
 }

@@ -16,6 +16,14 @@ void endpoints_hello_sent(struct endpoints *endpoints, uint32_t slot, uint64_t n
     endpoints->at[slot].hello_due_ms = now_ms + ENDPOINTS_HELLO_MS;
 }
 
+static bool are_all_ready(const struct endpoints *endpoints)
+{
+    for (uint32_t slot = 0; slot < endpoints->count; slot++)
+        if (endpoints->at[slot].state == ENDPOINT_UNKNOWN && endpoints->at[slot].sources != 0)
+            return false;
+    return true;
+}
+
 bool endpoints_refresh_due(struct endpoints *endpoints, uint64_t now_ms, uint32_t *slot)
 {
     if (now_ms < endpoints->refresh_due_ms ||
@@ -23,10 +31,14 @@ bool endpoints_refresh_due(struct endpoints *endpoints, uint64_t now_ms, uint32_
         return false;
     bool is_first = endpoints->refresh_due_ms == 0; /* the first hello has just been answered */
     uint64_t pause_ms = 2 * endpoints->refresh_pause_ms;
+    uint64_t pause_max_ms =
+        are_all_ready(endpoints) ? ENDPOINTS_REFRESH_CALM_MS : ENDPOINTS_REFRESH_MAX_MS;
+    if (is_first)
+        pause_ms = ENDPOINTS_REFRESH_FIRST_MS;
     if (pause_ms < ENDPOINTS_REFRESH_MIN_MS)
         pause_ms = ENDPOINTS_REFRESH_MIN_MS;
-    if (pause_ms > ENDPOINTS_REFRESH_MAX_MS)
-        pause_ms = ENDPOINTS_REFRESH_MAX_MS;
+    if (pause_ms > pause_max_ms)
+        pause_ms = pause_max_ms;
     endpoints->refresh_pause_ms = pause_ms;
     endpoints->refresh_due_ms = now_ms + pause_ms;
     endpoints->refreshed = *slot;
@@ -94,6 +106,30 @@ static bool is_ready(const struct endpoints *endpoints, uint32_t slot)
     return slot < endpoints->count && endpoints->at[slot].state == ENDPOINT_READY;
 }
 
+void endpoints_draw(struct endpoints *endpoints, uint32_t random)
+{
+    if (endpoints->has_chosen || endpoints->count == 0)
+        return;
+    uint32_t slot = random % endpoints->count;
+    for (uint32_t each = 0; each < endpoints->count; each++)
+        if ((endpoints->at[each].sources & ENDPOINT_FROM_DNS) != 0)
+            return;
+    if ((endpoints->at[slot].sources & ENDPOINT_FROM_PROGRAM) == 0)
+        return;
+    endpoints->current = slot;
+    endpoints->is_drawn = true;
+}
+
+bool endpoints_awaits_drawn(struct endpoints *endpoints, uint64_t now_ms)
+{
+    uint32_t other;
+    if (!endpoints->is_drawn || endpoints->at[endpoints->current].state != ENDPOINT_UNKNOWN)
+        return false;
+    if (endpoints->drawn_due_ms == 0 && endpoints_next(endpoints, endpoints->current, &other))
+        endpoints->drawn_due_ms = now_ms + ENDPOINTS_DRAWN_MS;
+    return now_ms < endpoints->drawn_due_ms;
+}
+
 bool endpoints_choose(struct endpoints *endpoints, bool spread, uint32_t avoid, uint32_t *slot)
 {
     bool stay = !spread && is_ready(endpoints, endpoints->current) && endpoints->current != avoid;
@@ -105,6 +141,8 @@ bool endpoints_choose(struct endpoints *endpoints, bool spread, uint32_t avoid, 
             return false;
         endpoints->current = next;
     }
+    endpoints->has_chosen = true;
+    endpoints->is_drawn = false;
     *slot = endpoints->current;
     return true;
 }

@@ -13,8 +13,16 @@ enum { ENDPOINTS_MAX = 64, ENDPOINTS_HELLO_MS = 500 };
 enum endpoint_state { ENDPOINT_UNKNOWN, ENDPOINT_READY, ENDPOINT_FOREIGN };
 
 /* After a node is lost, the others are asked for the members. The pause between two such hellos
- * doubles from the minimum to the maximum. */
-enum { ENDPOINTS_REFRESH_MIN_MS = 250, ENDPOINTS_REFRESH_MAX_MS = 10000 };
+ * doubles from the minimum to the maximum, and further while all endpoints are ready. */
+enum {
+    ENDPOINTS_REFRESH_MIN_MS = 250,
+    ENDPOINTS_REFRESH_FIRST_MS = 5000, /* after the handle has connected */
+    ENDPOINTS_REFRESH_MAX_MS = 10000,
+    ENDPOINTS_REFRESH_CALM_MS = 160000,
+};
+
+/* An endpoint that was drawn is passed over if it replies this much later than another. */
+enum { ENDPOINTS_DRAWN_MS = 20 };
 
 enum endpoint_source { ENDPOINT_FROM_PROGRAM = 1, ENDPOINT_FROM_DNS = 2, ENDPOINT_FROM_HELLO = 4 };
 
@@ -30,6 +38,9 @@ struct endpoints {
     uint32_t count, current;
     uint32_t refreshed; /* the slot that was last asked for the members */
     uint64_t refresh_due_ms, refresh_pause_ms;
+    bool has_chosen;
+    bool is_drawn;         /* `current` is from endpoints_draw, and has not been used yet */
+    uint64_t drawn_due_ms; /* 0: no other endpoint is ready yet */
 };
 
 /* The first slot, from `from` on, that needs a hello now; `count`: none. Call endpoints_hello_sent
@@ -53,6 +64,13 @@ void endpoints_silent(struct endpoints *endpoints, uint32_t slot, uint64_t now_m
 
 /* Its connection is lost. The next one may reach another node, also after a foreign one. */
 void endpoints_disconnected(struct endpoints *endpoints, uint32_t slot, uint64_t now_ms);
+
+/* Makes a random endpoint the current one, so that clients with the same list use different nodes.
+ * It does nothing if an endpoint has been chosen, or if DNS decides. */
+void endpoints_draw(struct endpoints *endpoints, uint32_t random);
+
+/* Returns true if endpoints_choose should be put off, because that endpoint may still reply. */
+bool endpoints_awaits_drawn(struct endpoints *endpoints, uint64_t now_ms);
 
 /* Chooses a ready endpoint; false: there is none. With `spread` they take turns, else the current
  * one is kept while it is ready. `avoid` (a slot, or `count`) is chosen only if it is alone. */

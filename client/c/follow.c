@@ -94,6 +94,13 @@ void follow_on_heartbeat(struct follow *follow, uint64_t head, uint64_t contact_
         catch_up(follow, follow->position);
 }
 
+void follow_on_bytes(struct follow *follow, uint64_t now_ms)
+{
+    follow->heard_ms = now_ms;
+    if (follow->join_due_ms != 0)
+        follow->join_due_ms = now_ms + FOLLOW_SILENCE_MS;
+}
+
 enum follow_verdict follow_on_row(struct follow *follow, uint64_t id)
 {
     if (id <= follow->position)

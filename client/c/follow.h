@@ -63,6 +63,9 @@ enum follow_verdict follow_on_progress(struct follow *follow, uint32_t topic, ui
 void follow_on_heartbeat(struct follow *follow, uint64_t head, uint64_t contact_ms,
                          uint64_t now_ms);
 
+/* Bytes of an incomplete frame have arrived. */
+void follow_on_bytes(struct follow *follow, uint64_t now_ms);
+
 /* A change of a page. */
 enum follow_verdict follow_on_row(struct follow *follow, uint64_t id);
 

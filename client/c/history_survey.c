@@ -44,7 +44,7 @@ static bool begin(struct ca *ca, uint32_t except, uint64_t now_ms)
             return ca->survey.pending > 0;
         request->message.head.consistency = SPAN_TEXT("linearizable");
         request->preferred = slot;
-        request->pinned = true;
+        request->pinned = request->is_background = true;
         request->patience_ms = SURVEY_MS;
         requests_start(ca, request, on_head, NULL);
         request->attempt.deadline_ms = now_ms + SURVEY_MS;
@@ -83,7 +83,7 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
     if (present == 0 || offered == 0 || offered == present)
         return false;
 
-    uint64_t now_ms = clock_now_ms(), sent_ms = request->attempt.due_ms - request->patience_ms;
+    uint64_t now_ms = clock_now_ms(), sent_ms = request->patience.sent_ms;
     bool has_survey =
         survey->pending > 0 || sent_ms < survey->expires_ms || begin(ca, slot, now_ms);
     survey->histories[slot] = offered;
@@ -104,5 +104,6 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
 
 uint64_t history_survey_delay_ms(const struct ca *ca)
 {
-    return ca->survey.began_ms != 0 ? SURVEY_MS + PAUSE_MAX_MS : 0;
+    uint64_t allowance_ms = client_allowance_ms(&ca->nodes[ca->endpoints.current]);
+    return ca->survey.began_ms != 0 ? SURVEY_MS + PAUSE_MAX_MS + allowance_ms : 0;
 }

@@ -1,19 +1,31 @@
 /* poll.c - the event loop of a handle: receives, handles timeouts, sends. */
 #include "client/c/stream.h"
 
+#include "client/c/page_size.h"
+#include "client/c/standby.h"
+#include "client/c/time_limits.h"
 #include "client/c/watch.h"
 #include "common/clock.h"
 
 enum {
     TICK_MS = 10,
-    START_MS = 2,    /* between ticks, until the first node has replied */
-    QUIET_MS = 1000, /* the longest wait when nothing is in progress */
-    BORN_MS = 50,    /* between hellos while a put needs the log time */
+    SLOW_TICK_MS = 50,       /* while the next step depends on a reply, but has timers too */
+    WAITING_MS = 250,        /* the longest wait while a request is in flight */
+    BORN_ELSEWHERE_MS = 200, /* after this, all nodes are asked for the log time */
+    QUIET_MS = 1000,         /* the longest wait when nothing is in progress */
+    BORN_MS = 50,            /* between hellos while a put needs the log time */
     DENIED_COUNT = 7,
     HELLO_DENIED_COUNT = 2, /* the second one with the file read anew */
 };
 
 /* ---- timeouts -------------------------------------------------------------------------------- */
+
+static bool is_asked_for_born(const struct ca *ca, uint32_t slot, uint64_t now)
+{
+    uint32_t current = ca->endpoints.current;
+    return slot == current || ca->endpoints.at[current].state != ENDPOINT_READY ||
+           now >= ca->born_asked_ms + BORN_ELSEWHERE_MS + client_allowance_ms(&ca->nodes[current]);
+}
 
 static void send_hellos(struct ca *ca, uint64_t now)
 {
@@ -22,9 +34,14 @@ static void send_hellos(struct ca *ca, uint64_t now)
                      (ca->to_send.first != NULL && ca->to_send.first->message.type == MESSAGE_PUT);
     bool lacks_born = (waiting && ca->born == 0) || (put_waits && !client_has_fresh_born(ca, now));
     bool need_born = (lacks_born || ca->needs_log_now) && now >= ca->born_due_ms;
+    if (!lacks_born && !ca->needs_log_now)
+        ca->born_asked_ms = 0;
+    else if (ca->born_asked_ms == 0)
+        ca->born_asked_ms = now;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         bool due = endpoints_hello_due(&ca->endpoints, slot, now) == slot;
-        if ((due || need_born) && requests_send_hello(ca, slot))
+        if ((due || (need_born && is_asked_for_born(ca, slot, now))) &&
+            requests_send_hello(ca, slot))
             endpoints_hello_sent(&ca->endpoints, slot, now);
     }
     if (need_born)
@@ -57,12 +74,40 @@ static void find_disconnected(struct ca *ca, bool *disconnected, uint64_t now)
     }
 }
 
+static void on_lost(const struct ca *ca, struct client_request *request)
+{
+    attempt_lost(&request->attempt);
+    if (request->page_bytes == NULL || !ca->nodes[request->slot].conn.was_cut)
+        return;
+    *request->page_bytes = page_size_after_cut(*request->page_bytes);
+    requests_set_page_size(request);
+}
+
+/* A request that waits for a handshake or a hello is sent as soon as that arrives. */
+static uint64_t due_ms_of(const struct ca *ca, const struct client_request *request, uint64_t now)
+{
+    const struct attempt *attempt = &request->attempt;
+    uint64_t due_ms = attempt->due_ms;
+    uint32_t slot;
+    if (attempt->state == ATTEMPT_READY) {
+        bool awaits_hello = ca->born_asked_ms != 0 || !endpoints_next(&ca->endpoints, 0, &slot);
+        bool is_resolving = ca->srv.lookup != NULL || ca->nodes[0].fallback != NULL;
+        due_ms = now + (awaits_hello && !is_resolving ? SLOW_TICK_MS : TICK_MS);
+    }
+    if (attempt->state != ATTEMPT_SENT && attempt->end_ms > now)
+        due_ms = min_u64(due_ms, attempt->end_ms);
+    return min_u64(due_ms, attempt->deadline_ms);
+}
+
 static void tick_request(struct ca *ca, struct client_request *request, const bool *disconnected,
                          uint64_t now)
 {
     bool was_sent = request->attempt.state == ATTEMPT_SENT;
     if (is_disconnected(ca, request, disconnected))
-        attempt_lost(&request->attempt);
+        on_lost(ca, request);
+    else if (was_sent)
+        ca->nodes[request->slot].used_ms = now;
+    time_limits_tick(ca, request, now);
     attempt_tick(&request->attempt, now);
     if (request->attempt.state == ATTEMPT_READY) {
         if (was_sent && request->slot < ca->endpoints.count) {
@@ -75,6 +120,7 @@ static void tick_request(struct ca *ca, struct client_request *request, const bo
         return;
     }
     wait_log_note(ca, request);
+    ca->requests_due_ms = min_u64(ca->requests_due_ms, due_ms_of(ca, request, now));
 }
 
 /* True if every node has refused so many handshakes in a row that it is no passing problem, such as
@@ -135,7 +181,9 @@ static void tick(struct ca *ca)
         zmtp_socket_tick(&ca->socket);
     if (now < ca->tick_due_ms)
         return;
-    ca->tick_due_ms = now + (ca->born == 0 ? START_MS : TICK_MS);
+    ca->tick_due_ms = now + TICK_MS;
+    ca->requests_due_ms = now + WAITING_MS;
+    ca->has_changed = false;
     credentials_renewal_tick(ca, now);
     node_list_tick(ca, now);
     ca->denied = is_denied(ca);
@@ -145,9 +193,13 @@ static void tick(struct ca *ca)
     pipeline_tick(ca);
     send_hellos(ca, now);
     refresh_members(ca, now);
-    for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next)
+    for (struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
+        if (follow->slot != CLIENT_ANY)
+            ca->nodes[follow->slot].used_ms = now;
         if (follow->tick != NULL)
             follow->tick(follow, now);
+    }
+    standby_tick(ca, now);
     for (struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next)
         if (watch->tick != NULL)
             watch->tick(watch, now);
@@ -160,6 +212,7 @@ static uint32_t run_once(struct ca *ca)
     uint32_t found = requests_receive(ca);
     tick(ca);
     found += requests_send(ca);
+    ca->has_changed = ca->has_changed || found > 0;
     zmtp_socket_flush(&ca->socket);
     return found;
 }
@@ -234,18 +287,18 @@ static uint32_t longest_wait(const struct ca *ca, uint64_t now)
         has_timers |= !waits || follow->place != NULL || follow->tick != NULL;
     }
     for (const struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next) {
-        bool waits = is_long_polling(ca, watch->request, now);
-        long_polls += waits;
-        has_timers |= !waits && !watch->has_reported_error;
+        long_polls += is_long_polling(ca, watch->request, now);
+        has_timers |= watch->request == NULL && !watch->has_reported_error;
         has_timers |= watch->tick != NULL && watch->tick_due_ms < now + QUIET_MS;
     }
-    if (ca->request_count > long_polls)
-        return ca->born == 0 ? START_MS : TICK_MS;
     has_timers |= ca->srv.lookup != NULL;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
-        if (ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN)
-            return 5 * TICK_MS;
-    return has_timers ? 5 * TICK_MS : QUIET_MS;
+        has_timers |= ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN;
+    uint32_t wait_ms = has_timers ? SLOW_TICK_MS : QUIET_MS;
+    if (ca->request_count <= long_polls)
+        return wait_ms;
+    uint64_t due_ms = ca->has_changed ? 0 : ca->requests_due_ms;
+    return (uint32_t)min_u64(wait_ms, max_u64(sub_or_zero(due_ms, now), TICK_MS));
 }
 
 uint32_t ca_wait_ms(const struct ca *ca)

@@ -2,6 +2,9 @@
  * choice of a node. Replies are handled in requests_receive.c. */
 #include "client/c/client.h"
 
+#include "client/c/page_size.h"
+#include "client/c/standby.h"
+#include "client/c/time_limits.h"
 #include "common/clock.h"
 #include "common/text.h"
 
@@ -28,10 +31,28 @@ struct client_request *requests_pop(struct request_queue *queue)
 
 /* ---- the table ------------------------------------------------------------------------------- */
 
+/* Numbers with different slots also have different ones in a table of twice the size. */
+static bool grow_table(struct ca *ca)
+{
+    uint64_t size = 2 * ca->table_size;
+    if (ca->table_size >= 2 * (uint64_t)ca->options.outstanding + 128)
+        return false;
+    struct client_request **table = calloc(size, sizeof *table);
+    if (table == NULL)
+        return false;
+    for (uint64_t at = 0; at < ca->table_size; at++)
+        if (ca->table[at] != NULL)
+            table[ca->table[at]->number % size] = ca->table[at];
+    free(ca->table);
+    ca->table = table;
+    ca->table_size = size;
+    return true;
+}
+
 struct client_request *requests_open(struct ca *ca, enum message_type type)
 {
     struct client_request *request = ca->unused;
-    if (2 * (uint64_t)ca->request_count >= ca->table_size)
+    if (2 * (uint64_t)ca->request_count >= ca->table_size && !grow_table(ca))
         return NULL;
     if (request != NULL)
         ca->unused = request->next;
@@ -103,6 +124,8 @@ void requests_start(struct ca *ca, struct client_request *request, client_reques
     if (request->patience_ms == 0)
         request->patience_ms = ca->options.patience_ms;
     attempt_begin(&request->attempt, is_write, clock_now_ms(), ca->options.timeout_ms);
+    request->attempt.counts_silence = !ca->is_timeout_fixed || request->is_background;
+    ca->has_changed = true;
     if (request->named)
         attempt_assume_sent(&request->attempt);
     if (request->deadline_ms > 0)
@@ -113,6 +136,15 @@ void requests_start(struct ca *ca, struct client_request *request, client_reques
         pipeline_add(ca, request);
     else
         requests_enqueue(ca, request);
+}
+
+void requests_set_page_size(struct client_request *request)
+{
+    uint32_t bytes = *request->page_bytes;
+    if (request->message.type == MESSAGE_WATCH_KEYS)
+        request->message.watch_keys.bytes = bytes;
+    else
+        request->message.list.bytes = bytes != 0 ? bytes : PAGE_SIZE_MAX;
 }
 
 /* ---- the end of a request -------------------------------------------------------------------- */
@@ -172,6 +204,9 @@ void requests_finish(struct ca *ca, struct client_request *request, const struct
         explain(ca, request);
     else
         wait_log_end(ca);
+    if (reply != NULL && request->page_bytes != NULL)
+        *request->page_bytes =
+            page_size_after_page(*request->page_bytes, clock_now_ms() - request->patience.sent_ms);
     request->result.attempts = request->attempt.count;
     request->result.number = request->number;
     request->done(ca, request, reply);
@@ -187,11 +222,27 @@ void requests_cancel(struct ca *ca, struct client_request *request)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
+/* A connection loses nothing, so a hello is repeated only in case the node has dropped it. */
+static bool awaits_hello(const struct node *node, uint64_t now_ms)
+{
+    enum { REPEAT_MS = 2000, DOUBLINGS_MAX = 2 };
+    uint64_t wait_ms = ((uint64_t)REPEAT_MS << min_u64(node->hello_repeats, DOUBLINGS_MAX)) +
+                       client_allowance_ms(node);
+    return node->hello_ms != 0 &&
+           (now_ms < node->hello_ms + wait_ms || client_is_transferring(node, now_ms, wait_ms));
+}
+
 bool requests_send_hello(struct ca *ca, uint32_t slot)
 {
-    struct message hello = {.type = MESSAGE_HELLO};
+    struct node *node = &ca->nodes[slot];
+    struct message hello = {.type = MESSAGE_HELLO, .hello = {.notices = true, .quiet = true}};
+    uint64_t now_ms = clock_now_ms();
     hello.hello.certificate = client_text(credentials_renewal_certificate(ca));
-    return rpc_send(&ca->nodes[slot].conn, &hello) == ERR_NONE;
+    if (awaits_hello(node, now_ms) || rpc_send(&node->conn, &hello) != ERR_NONE)
+        return false;
+    node->hello_repeats += node->hello_ms != 0;
+    node->hello_ms = now_ms;
+    return true;
 }
 
 /* Identities of writes expire by log time, so a put needs one from a node before it is first sent,
@@ -230,6 +281,12 @@ static bool has_deadline(struct ca *ca, struct client_request *request)
     return true;
 }
 
+static bool awaits_drawn(struct ca *ca)
+{
+    return ca->endpoints.is_drawn && ca->nodes[ca->endpoints.current].conn.failure == NULL &&
+           endpoints_awaits_drawn(&ca->endpoints, clock_now_ms());
+}
+
 static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t *slot)
 {
     bool is_ready = request->preferred < ca->endpoints.count && !request->attempt.other_node &&
@@ -244,7 +301,7 @@ static bool choose_slot(struct ca *ca, struct client_request *request, uint32_t 
         *slot = request->slot;
         return true;
     }
-    if (srv_name_awaits_preferred(ca))
+    if (srv_name_awaits_preferred(ca) || awaits_drawn(ca))
         return false;
     uint32_t avoid = request->attempt.other_node ? request->slot : CLIENT_ANY;
     bool spread = ca->options.spread && request->message.type == MESSAGE_PUT;
@@ -265,7 +322,8 @@ static enum err send_to(struct ca *ca, struct client_request *request, uint32_t 
     }
     TRY(rpc_send(&ca->nodes[slot].conn, &request->message));
     request->slot = slot;
-    attempt_sent(&request->attempt, clock_now_ms(), request->patience_ms);
+    ca->nodes[slot].used_ms = clock_now_ms();
+    time_limits_on_sent(ca, request, ca->nodes[slot].used_ms);
     return ERR_NONE;
 }
 
@@ -278,7 +336,10 @@ static bool send_to_any(struct ca *ca, struct client_request *request)
         uint32_t slot;
         if (!choose_slot(ca, request, &slot))
             return false;
-        if (send_to(ca, request, slot) == ERR_NONE)
+        enum standby_proof proof = request->pinned ? STANDBY_ALIVE : standby_prove(ca, slot);
+        if (proof == STANDBY_ASKED)
+            return false;
+        if (proof == STANDBY_ALIVE && send_to(ca, request, slot) == ERR_NONE)
             return true;
         if (request->pinned)
             return false;

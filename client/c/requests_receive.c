@@ -4,6 +4,7 @@
 #include "client/c/client.h"
 #include "client/c/older_nodes.h"
 #include "client/c/stale_nodes.h"
+#include "client/c/time_limits.h"
 
 #include "common/clock.h"
 #include "common/text.h"
@@ -83,6 +84,14 @@ static void note_history(struct ca *ca, struct span history)
         if (min_id != NULL)
             *min_id = 0;
     }
+}
+
+static void note_hello_answered(struct node *node)
+{
+    if (node->hello_ms != 0 && node->hello_repeats == 0)
+        motion_note_round_trip(&node->conn.motion,
+                               sub_or_zero(node->conn.received_ms, node->hello_ms));
+    node->hello_ms = node->hello_repeats = 0;
 }
 
 static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
@@ -309,6 +318,9 @@ static void note_progress(struct ca *ca, const struct message *reply)
         note_born(ca, reply->head_is.born);
         client_note_seen(ca, reply->head_is.id);
         break;
+    case MESSAGE_WATCH_PAGE:
+        note_born(ca, reply->watch_page.born);
+        break;
     case MESSAGE_FAILED:
         note_born(ca, reply->failed.born);
         break;
@@ -326,6 +338,8 @@ static bool accept_push(struct ca *ca, struct client_request *request, uint32_t 
         !request->push(ca, request, &reply->watch_page))
         return false;
     request->attempt.former = send - 1;
+    request->patience.probe_ms =
+        0; /* the node owes another reply, which an earlier PONG predates */
     return true;
 }
 
@@ -336,7 +350,13 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         client_log(ca, "invalid reply from", ca->nodes[slot].endpoint);
         return;
     }
+    if (reply.type == MESSAGE_WORKING) {
+        time_limits_on_working(ca, slot, requests_find(ca, reply.request >> 8), &reply);
+        return;
+    }
     note_progress(ca, &reply);
+    if (reply.request == 0)
+        note_hello_answered(&ca->nodes[slot]);
     if (reply.type == MESSAGE_HELLO_IS)
         on_hello(ca, slot, &reply.hello_is);
     if (reply.type == MESSAGE_FAILED && reply.request == 0)

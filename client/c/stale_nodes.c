@@ -27,7 +27,9 @@ static bool *allow_stale_of(struct message *request)
 /* Nodes that are still connecting count for a limited time, since they may never reply. */
 static bool has_other_node(const struct ca *ca, const struct client_request *request, uint64_t now)
 {
-    uint64_t wait_ms = min_u64(ca->options.patience_ms, ca->options.timeout_ms / 2);
+    uint64_t wait_ms =
+        min_u64(ca->options.patience_ms + client_allowance_ms(&ca->nodes[request->slot]),
+                ca->options.timeout_ms / 2);
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         enum endpoint_state state = ca->endpoints.at[slot].state;
         bool is_connecting = state == ENDPOINT_UNKNOWN && ca->nodes[slot].conn.failure == NULL &&

@@ -13,7 +13,7 @@
 
 /* Pages of the log for followers: to catch up, and where there is no stream. */
 
-enum { LIST_BYTES = 1 << 20, LIST_LIMIT = 2000, BLOCK_MS = 5000 };
+enum { LIST_LIMIT = 2000, BLOCK_MS = 5000 };
 
 /* Ends the follower. */
 static void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err)
@@ -149,7 +149,8 @@ static void stream_request_page(struct ca_follow *follow)
     list->since = follow->core.position;
     list->cursor = SPAN_TEXT(follow->position.start);
     list->limit = LIST_LIMIT;
-    list->bytes = LIST_BYTES;
+    request->page_bytes = &follow->page_bytes;
+    requests_set_page_size(request);
     list->min_id = follow->core.target;
     for (uint32_t i = 0; i < follow->topics.tags; i++)
         list->tags.at[list->tags.count++] = topics_tag(&follow->topics, i);
@@ -158,7 +159,7 @@ static void stream_request_page(struct ca_follow *follow)
     list->key = SPAN_TEXT(follow->key);
     list->prefix = SPAN_TEXT(follow->prefix);
     request->was_supported = follow->has_had_page;
-    request->is_for_follower = true;
+    request->is_for_follower = request->is_background = true;
     if (follow->topics.by_pages)
         wait_for_match(follow, request);
     request->preferred = follow->slot;
@@ -173,13 +174,15 @@ static void stream_request_head(struct ca_follow *follow)
     if (request == NULL)
         return;
     request->message.head.min_id = follow->ca->seen;
+    request->is_background = true;
     follow->request = request;
     requests_start(follow->ca, request, on_head, follow);
 }
 
 /* ---- moving to a node ------------------------------------------------------------------------ */
 
-enum { STEP_MS = 50, MOVE_MS = 1000 };
+enum { STEP_MS = 50, MOVE_MS = 1000, SAMPLE_MS = 500 };
+enum { JOIN_ALLOWANCES = 3 /* libzmq needs five round trips to subscribe */ };
 
 static bool subscribe_all(struct ca_follow *follow)
 {
@@ -210,7 +213,11 @@ static bool move_to(struct ca_follow *follow, uint32_t slot, uint64_t now)
         keys_print(ca->nodes[slot].conn.server_key, server_key);
         keys.server = server_key;
     }
-    enum err err = sub_socket_open(&follow->socket, ca->context, ca->nodes[slot].stream, &keys);
+    if (ca->context == NULL)
+        ca->context = sub_socket_context_open();
+    enum err err = ca->context == NULL ? ERR_NOMEM
+                                       : sub_socket_open(&follow->socket, ca->context,
+                                                         ca->nodes[slot].stream, &keys);
     if (err != ERR_NONE || !subscribe_all(follow)) {
         client_log(ca, "no stream at", ca->nodes[slot].stream);
         sub_socket_close(&follow->socket);
@@ -229,13 +236,28 @@ static bool should_move(const struct ca_follow *follow, uint64_t now)
     bool gone = follow->ca->endpoints.at[follow->slot].state != ENDPOINT_READY;
     if (gone)
         return follow->core.state == FOLLOW_LIVE && now >= follow->moved_ms + STEP_MS;
-    return follow_is_silent(&follow->core, now) && now >= follow->moved_ms + MOVE_MS;
+    uint64_t allowance_ms = client_allowance_ms(&follow->ca->nodes[follow->slot]) *
+                            (follow_is_joined(&follow->core) ? 1 : JOIN_ALLOWANCES);
+    return follow_is_silent(&follow->core, sub_or_zero(now, allowance_ms)) &&
+           now >= follow->moved_ms + MOVE_MS;
+}
+
+/* A large change takes long on a slow link, and the heartbeats wait behind it. */
+static void note_arriving(struct ca_follow *follow, uint64_t now)
+{
+    if (follow->slot == CLIENT_ANY ||
+        now < max_u64(follow->core.heard_ms, follow->sampled_ms) + SAMPLE_MS)
+        return;
+    follow->sampled_ms = now;
+    if (sub_socket_is_receiving(&follow->socket))
+        follow_on_bytes(&follow->core, now);
 }
 
 static void find_node(struct ca_follow *follow, uint64_t now)
 {
     struct ca *ca = follow->ca;
     uint32_t slot;
+    note_arriving(follow, now);
     if (!should_move(follow, now))
         return;
     if (!endpoints_next(&ca->endpoints, follow->tried, &slot))

@@ -133,6 +133,7 @@ static void request_row(struct ca_follow *follow, const char *consistency,
         return;
     place->request->message.consumers.consistency = client_text(consistency);
     place->request->message.consumers.name = SPAN_TEXT(place->name);
+    place->request->is_background = true;
     requests_start(follow->ca, place->request, done, follow);
 }
 
@@ -194,6 +195,7 @@ static bool send_body(struct ca_follow *follow, const struct consumer_report *bo
     if (put_set_body(ca, request) != CA_OK)
         return false;
     follow->place->request = request;
+    request->is_background = true;
     requests_start(ca, request, done, follow);
     return true;
 }

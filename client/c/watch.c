@@ -77,6 +77,8 @@ static void start_request(struct ca_watch *watch)
     watch->request = request;
     request->message.watch_keys.push = true;
     request->push = accept_page;
+    request->is_background = true;
+    request->page_bytes = &watch->step.bytes;
     requests_start(watch->ca, request, on_reply, watch);
     /* The handle's timeout may be shorter than a long poll. */
     request->attempt.deadline_ms += request->message.watch_keys.block_ms;
@@ -182,6 +184,9 @@ enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options
     span_to_string(watch->step.cursor, sizeof watch->step.cursor, client_text(cursor));
     watch->step.prefix = watch->prefix;
     watch->received.soft = true;
+    uint32_t random;
+    txid_draw(ca->txids, (uint8_t *)&random, sizeof random);
+    endpoints_draw(&ca->endpoints, random);
     watch->ca = ca;
     watch->next = ca->watches;
     ca->watches = watch;

@@ -24,7 +24,7 @@ struct synced_state {
 
 struct watch_report {
     struct ca *ca;
-    const char *prefix;
+    struct ca_watch *watch;
     char name[CONSUMER_LONG_NAME_MAX + 1];
     uint32_t hold_s;
 
@@ -79,6 +79,13 @@ static void on_rejected(struct watch_report *report, const struct ca_error *erro
     client_log(report->ca, "consumer", about);
 }
 
+static uint64_t due_ms(const struct watch_report *report)
+{
+    if (report->version == 0 || report->request != NULL)
+        return UINT64_MAX;
+    return max_u64(report->not_before_ms, report->version > report->stored ? 0 : report->idle_ms);
+}
+
 static void on_sent(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct watch_report *report = request->owner;
@@ -92,6 +99,7 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
                !client_forgives(ca, error, &report->was_denied)) {
         on_rejected(report, error);
     }
+    report->watch->tick_due_ms = due_ms(report);
 }
 
 /* A position of an earlier history is left out: it may not exist in the present one. */
@@ -107,7 +115,7 @@ static void encode(const struct watch_report *report, struct bytes *out)
         .position = has_position ? report->used.id : CONSUMER_UNCHANGED,
         .hold_s = report->hold_s > 0 ? report->hold_s : CONSUMER_UNCHANGED,
         .move = has_position && report->move_version > report->stored,
-        .prefix = SPAN_TEXT(report->prefix),
+        .prefix = SPAN_TEXT(report->watch->prefix),
         .failure = SPAN_TEXT(report->failure),
         .failed_at = report->failed.id,
     };
@@ -122,6 +130,7 @@ static void send_report(struct watch_report *report, uint64_t now_ms)
     if (put_open(report->ca, NULL, &request) != CA_OK)
         return;
     request->message.put.consumer = true;
+    request->is_background = true;
     encode(report, &request->buffer);
     if (put_set_body(report->ca, request) != CA_OK)
         return;
@@ -130,16 +139,9 @@ static void send_report(struct watch_report *report, uint64_t now_ms)
     requests_start(report->ca, request, on_sent, report);
 }
 
-static uint64_t due_ms(const struct watch_report *report)
-{
-    if (report->version == 0)
-        return UINT64_MAX;
-    return max_u64(report->not_before_ms, report->version > report->stored ? 0 : report->idle_ms);
-}
-
 static void tick(struct ca_watch *watch, uint64_t now_ms)
 {
-    if (watch->report->request == NULL && now_ms >= due_ms(watch->report))
+    if (now_ms >= due_ms(watch->report))
         send_report(watch->report, now_ms);
     watch->tick_due_ms = due_ms(watch->report);
 }
@@ -206,7 +208,7 @@ enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *opt
     struct watch_report *report = calloc(1, sizeof *report);
     if (report == NULL)
         return client_no_memory(ca);
-    *report = (struct watch_report){.ca = ca, .prefix = watch->prefix, .hold_s = options->hold_s};
+    *report = (struct watch_report){.ca = ca, .watch = watch, .hold_s = options->hold_s};
     span_to_string(report->name, sizeof report->name, SPAN_TEXT(options->consumer));
     watch->report = report;
     watch->tick = tick;

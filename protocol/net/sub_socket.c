@@ -2,6 +2,7 @@
 #include "protocol/net/sub_socket.h"
 
 #include "protocol/message.h"
+#include "protocol/zmtp/tcp_sample.h"
 
 #include <errno.h>
 #include <string.h>
@@ -11,7 +12,7 @@ enum {
     STREAM_QUEUE = 1000, /* messages; the client reads what is lost beyond from the log */
     RECONNECT_MS = 50,
     RECONNECT_MAX_MS = 1000,
-    HANDSHAKE_MS = 3000,
+    HANDSHAKE_MS = 12000, /* four round trips on a distant link, with loss */
     DRAIN_MAX = 64,
 };
 
@@ -146,6 +147,8 @@ bool sub_socket_receive(struct sub_socket *sub, struct span *topic, struct span 
         int count = receive_frames(sub);
         if (count == 0)
             return false;
+        sub->source_fd = zmq_msg_get(frame_of(sub, 0), ZMQ_SRCFD);
+        sub->has_sample = false;
         if (count != 2)
             continue;
         *topic = SPAN(zmq_msg_data(frame_of(sub, 0)), zmq_msg_size(frame_of(sub, 0)));
@@ -165,6 +168,20 @@ static int events_of(struct sub_socket *sub)
 bool sub_socket_readable(struct sub_socket *sub)
 {
     return (events_of(sub) & ZMQ_POLLIN) != 0;
+}
+
+/* libzmq may have closed the descriptor, which is why it is only looked at. */
+bool sub_socket_is_receiving(struct sub_socket *sub)
+{
+    struct tcp_sample sample;
+    if (sub->source_fd <= 0 || !tcp_sample_read(sub->source_fd, &sample)) {
+        sub->source_fd = 0;
+        return false;
+    }
+    bool has_advanced = sub->has_sample && sample.segments_received > sub->segments;
+    sub->has_sample = true;
+    sub->segments = sample.segments_received;
+    return has_advanced;
 }
 
 enum err sub_socket_subscribe(struct sub_socket *sub, struct span topic)

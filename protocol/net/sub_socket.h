@@ -18,6 +18,9 @@ struct sub_socket {
     int fd;                             /* readable when there may be a message */
     _Alignas(16) uint8_t frames[2][64]; /* the message that is lent */
     bool holds;                         /* frames are in use */
+    int source_fd;     /* libzmq's connection, by which the last message came; 0: unknown */
+    bool has_sample;   /* since the last message */
+    uint32_t segments; /* that had arrived at that sample */
 };
 
 /* Gives a context; NULL: out of memory or descriptors. */
@@ -36,6 +39,9 @@ bool sub_socket_receive(struct sub_socket *sub_socket, struct span *topic, struc
 
 /* Would sub_socket_receive find a message? Also makes `fd` report the next one. */
 bool sub_socket_readable(struct sub_socket *sub_socket);
+
+/* Returns true if bytes have arrived since the last call, but no message. */
+bool sub_socket_is_receiving(struct sub_socket *sub_socket);
 
 MUST_USE enum err sub_socket_subscribe(struct sub_socket *sub_socket, struct span topic);
 

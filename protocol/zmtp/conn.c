@@ -316,6 +316,8 @@ void conn_end(struct conn *conn, enum err err)
         conn->timeouts = !was_up && err == ERR_TIMEOUT ? conn->timeouts + 1 : 0;
     bool refused = conn->state == CONN_OPEN && zmtp_handshake_is_refusal(&conn->zmtp, err);
     conn->refusals = !accepted && !was_up && refused ? conn->refusals + 1 : 0;
+    if (was_up)
+        conn->was_cut = conn->is_arriving;
     shut_down(conn);
     if (!accepted)
         conn_retry_later(conn);
@@ -631,6 +633,9 @@ void conn_on_connected(struct conn *conn)
     }
     conn_watch(conn, EPOLL_CTL_MOD, EPOLLIN);
     conn_begin_handshake(conn);
+    struct tcp_sample sample;
+    if (tcp_sample_read(conn->fd, &sample))
+        motion_note_kernel_round_trip(&conn->motion, &sample);
 }
 
 enum err conn_connect(struct zmtp_socket *socket, struct conn *conn, const char *endpoint,

@@ -10,6 +10,12 @@ void motion_note_round_trip(struct motion *motion, uint64_t round_trip_ms)
     motion->has_round_trip = true;
 }
 
+void motion_note_kernel_round_trip(struct motion *motion, const struct tcp_sample *sample)
+{
+    motion->kernel_round_trip_ms =
+        (uint32_t)min_u64(sample->round_trip_ms, MOTION_ROUND_TRIP_MAX_MS);
+}
+
 uint32_t motion_allowance_ms(const struct motion *motion)
 {
     uint64_t shown_ms = min_u64(motion->round_trips_ms[0], motion->round_trips_ms[1]);
@@ -32,8 +38,7 @@ bool motion_is_sending(struct motion *motion, const struct tcp_sample *sample, u
     motion->acknowledged = acknowledged;
     motion->queued = motion->written + waiting;
     motion->segments_delivered = sample->segments_delivered;
-    motion->kernel_round_trip_ms =
-        (uint32_t)min_u64(sample->round_trip_ms, MOTION_ROUND_TRIP_MAX_MS);
+    motion_note_kernel_round_trip(motion, sample);
     return has_advanced && has_backlog;
 }
 

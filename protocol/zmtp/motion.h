@@ -24,6 +24,7 @@ struct motion {
 };
 
 void motion_note_round_trip(struct motion *motion, uint64_t round_trip_ms);
+void motion_note_kernel_round_trip(struct motion *motion, const struct tcp_sample *sample);
 
 /* Returns the time to add to a limit for silence. A single slow reply does not raise it. */
 uint32_t motion_allowance_ms(const struct motion *motion);

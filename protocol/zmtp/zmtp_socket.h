@@ -72,6 +72,7 @@ struct conn {
     bool is_ready, needs_flush, is_paused;
     bool is_quiet, is_timed;
     bool is_arriving; /* a message has arrived in part */
+    bool was_cut;     /* it last ended in that state */
     uint8_t flags;    /* the owner's */
     struct conn *next_ready, **ready_link, *next_to_flush, **flush_link;
     size_t waiting;           /* bytes to be sent, as of the last flush or conn_flush_later */

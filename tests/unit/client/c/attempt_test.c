@@ -331,4 +331,29 @@ TEST(with_another_identity_earlier_sends_count_no_more)
     CHECK(attempt_is_open(&attempt));
 }
 
+TEST(progress_postpones_a_retry_but_not_a_timeout_that_was_set)
+{
+    struct attempt attempt;
+    attempt_begin(&attempt, true, 0, 5000);
+    attempt_sent(&attempt, 0, 1500);
+    attempt_hold(&attempt, 9000);
+    attempt_tick(&attempt, 4999);
+    CHECK(attempt.state == ATTEMPT_SENT);
+    attempt_tick(&attempt, 5000);
+    CHECK(attempt.state == ATTEMPT_FAILED && attempt.outcome == ERR_OUTCOME_OPEN);
+}
+
+TEST(the_default_timeout_counts_only_the_time_without_progress)
+{
+    struct attempt attempt;
+    attempt_begin(&attempt, false, 0, 5000);
+    attempt.counts_silence = true;
+    attempt_sent(&attempt, 0, 1500);
+    attempt_hold(&attempt, 61500);
+    attempt_tick(&attempt, 64999);
+    CHECK(attempt.state == ATTEMPT_READY);
+    attempt_tick(&attempt, 65000);
+    CHECK(attempt.state == ATTEMPT_FAILED && attempt.error == ERR_TIMEOUT);
+}
+
 TEST_MAIN()

@@ -43,7 +43,7 @@ TEST(members_are_requested_less_and_less_often_until_a_node_is_lost)
             count++;
             seen[slot]++;
         }
-    CHECK(count == 10 && seen[0] > 0 && seen[1] > 0 && seen[2] > 0);
+    CHECK(count == 3 && seen[0] > 0 && seen[1] > 0 && seen[2] > 0);
     endpoints_disconnected(&endpoints, 1, 60000);
     CHECK(endpoints_refresh_due(&endpoints, 60000, &slot) && slot != 1);
     CHECK(endpoints_refresh_due(&endpoints, 60000 + ENDPOINTS_REFRESH_MIN_MS, &slot) && slot != 1);
@@ -111,6 +111,37 @@ TEST(a_foreign_node_is_never_used)
     endpoints_ready(&endpoints, 0);
     CHECK(!endpoints_choose(&endpoints, false, 1, &slot));
     CHECK(endpoints_hello_due(&endpoints, 0, 1000) == 1);
+}
+
+TEST(the_members_are_rarely_refreshed_only_while_all_endpoints_are_ready)
+{
+    for (uint32_t is_one_down = 0; is_one_down < 2; is_one_down++) {
+        struct endpoints endpoints = three_ready();
+        uint32_t slot, count = 0;
+        endpoints.at[1].sources = ENDPOINT_FROM_HELLO;
+        if (is_one_down)
+            endpoints_disconnected(&endpoints, 1, 1);
+        for (uint64_t now = 1; now < 3600000; now += 250)
+            count += endpoints_refresh_due(&endpoints, now, &slot);
+        CHECK(is_one_down ? count >= 360 : count < 30);
+    }
+}
+
+TEST(a_drawn_endpoint_is_used_unless_it_replies_much_later)
+{
+    for (uint32_t is_late = 0; is_late < 2; is_late++) {
+        struct endpoints endpoints = {.count = 3, .at[2].sources = ENDPOINT_FROM_PROGRAM};
+        uint32_t slot;
+        endpoints_draw(&endpoints, 5);
+        endpoints_ready(&endpoints, 0);
+        CHECK(endpoints_awaits_drawn(&endpoints, 100));
+        if (!is_late)
+            endpoints_ready(&endpoints, 2);
+        CHECK(!endpoints_awaits_drawn(&endpoints, 100 + is_late * ENDPOINTS_DRAWN_MS));
+        CHECK(endpoints_choose(&endpoints, false, 3, &slot) && slot == (is_late ? 0 : 2));
+        endpoints_draw(&endpoints, 2);
+        CHECK(endpoints.current == slot);
+    }
 }
 
 TEST_MAIN()
