@@ -1,0 +1,145 @@
+"""The C library and the node's end of a connection on slow links, through the command line."""
+import os
+import queue
+import socket
+import subprocess
+import threading
+import time
+
+from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
+from kit.files import write_file, write_files
+from kit.harness import Sandbox, check, long_only, tool, wait_for
+from kit.nodes import one_node, wait_level
+from kit.slow_link import SlowLink
+from kit.sync import read_tree
+
+OVERHEAD = 1.3
+
+
+class BufferingProxy:
+    """Takes all bytes immediately, as a tunnel does, and passes them on at `rate` bytes per second."""
+
+    def __init__(self, endpoint: str, rate: int) -> None:
+        host, port = endpoint.removeprefix("tcp://").rsplit(":", 1)
+        self.target, self.rate, self.connections, self.passed = (host, int(port)), rate, 0, 0
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        while True:
+            client, node = self.listener.accept()[0], socket.create_connection(self.target)
+            self.connections += 1
+            for source, sink in ((client, node), (node, client)):
+                parts: queue.Queue[bytes] = queue.Queue()
+                threading.Thread(target=self.take, args=(source, parts), daemon=True).start()
+                threading.Thread(target=self.give, args=(sink, parts, client), daemon=True).start()
+
+    def take(self, source: socket.socket, parts: queue.Queue[bytes]) -> None:
+        try:
+            while part := source.recv(8192):
+                parts.put(part)
+        except OSError:
+            pass
+        with parts.mutex:
+            parts.queue.clear()
+        parts.put(b"")
+
+    def give(self, sink: socket.socket, parts: queue.Queue[bytes], client: socket.socket) -> None:
+        try:
+            while part := parts.get():
+                self.passed += len(part)
+                sink.sendall(part)
+                time.sleep(len(part) / self.rate)
+            client.shutdown(socket.SHUT_RDWR)
+        except OSError:
+            pass
+
+
+def near_nodes(link: SlowLink, count: int) -> list[tool.Node]:
+    return [wait_level(node) for node in link.near_cluster(count).nodes]
+
+
+def random_tree(sandbox: Sandbox, count: int, size: int) -> str:
+    files = {"file%d" % number: os.urandom(size) for number in range(count)}
+    return str(write_files(os.path.join(sandbox.dir, "source"), files))
+
+
+def start_far(sandbox: Sandbox, link: SlowLink, nodes: list[tool.Node], *words: str) -> str:
+    """Returns the path of the file that receives the command's output."""
+    path = os.path.join(sandbox.dir, "output")
+    with open(path, "wb") as output:
+        sandbox.run(link.command(CHANGEAGENT, *words, "--endpoints", endpoints_of(nodes)), stdout=output)
+    return path
+
+
+def count_in(path: str, word: bytes) -> int:
+    with open(path, "rb") as file:
+        return file.read().count(word)
+
+
+def test_c_library_and_node_wait_for_bytes_in_a_proxy(sandbox: Sandbox) -> None:
+    node = one_node(sandbox)
+    proxy = BufferingProxy(endpoints_of([node]), 150000)
+    value = write_file(os.path.join(sandbox.dir, "value"), os.urandom(600000))
+    cli("put", "--key", "app/large", "--file", value, "--endpoints", proxy.endpoint)
+    check(proxy.connections == 1 and proxy.passed < OVERHEAD * 600000,
+          "%d bytes on %d connections" % (proxy.passed, proxy.connections))
+
+
+def test_c_library_finishes_a_download_that_is_cut_repeatedly(sandbox: Sandbox) -> None:
+    link = SlowLink(sandbox, rtt_ms=20, kbit=200 if sandbox.long else 3000)
+    nodes, source = near_nodes(link, 1), random_tree(sandbox, 50, 20000)
+    target = os.path.join(sandbox.dir, "live")
+    command(nodes[0], "publish", source, "app/")
+    before = link.counters()
+    sync = sandbox.run(link.command(CHANGEAGENT, "sync", "app/", target, "--once", "-e", endpoints_of(nodes)))
+    for cuts in range(1, 10):  # 20 s at 200 kbit/s are 500 KB
+        limit = cuts * 500000
+        wait_for("the next cut", 120, lambda: sync.poll() is not None or (link.counters() - before).down > limit)
+        if sync.poll() is not None:
+            break
+        link.cut_connections()
+    check(sync.poll() == 0 and cuts > 1, "exit code %s after %d cuts" % (sync.poll(), cuts))
+    check(read_tree(os.path.realpath(target)) == read_tree(source), "the files differ")
+
+
+def test_c_library_follows_a_large_change_on_a_slow_link(sandbox: Sandbox) -> None:
+    link = SlowLink(sandbox, rtt_ms=1500 if sandbox.long else 20, kbit=1500)
+    nodes = near_nodes(link, 1)
+    output = start_far(sandbox, link, nodes, "follow")
+    for word in ("first", "second"):  # the second one comes by the stream
+        command(nodes[0], "put", word)
+        wait_for("the change", 60, lambda: count_in(output, word.encode()) > 0)
+    time.sleep(12 if sandbox.long else 0)  # the stream connects later than the first pages arrive
+    before = link.counters()
+    command(nodes[0], "put", "--file", write_file(os.path.join(sandbox.dir, "value"), os.urandom(700000)))
+    command(nodes[0], "put", "the third")
+    wait_for("the large change", 90, lambda: count_in(output, b"the third") > 0)
+    moved = (link.counters() - before).total
+    check(moved <= OVERHEAD * 700000, "%d bytes" % moved)
+
+
+def test_c_library_watches_with_little_idle_traffic(sandbox: Sandbox) -> None:
+    link = SlowLink(sandbox)
+    nodes = near_nodes(link, 3)
+    command(nodes[0], "put", "on", "--key", "app/flag")
+    output = start_far(sandbox, link, nodes, "watch", "app/")
+    wait_for("the first state", 60, lambda: count_in(output, b"synced") > 0)
+    time.sleep(2)  # the other connections finish their handshakes
+    before, began = link.counters(), time.monotonic()
+    time.sleep(5)  # one long poll
+    per_day = (link.counters() - before).down * 86400 / (time.monotonic() - began)
+    check(0 < per_day < 15e6, "%.1f MB a day" % (per_day / 1e6))
+
+
+@long_only
+def test_c_library_sends_a_large_put_once_on_the_slowest_links(sandbox: Sandbox) -> None:
+    link = SlowLink(sandbox)
+    nodes = near_nodes(link, 3)
+    for prefix, rtt_ms, kbit, loss in (("distant/", 1500, 2000, 0), ("narrow/", 50, 200, 0.01)):
+        link.set(rtt_ms=rtt_ms, kbit=kbit, loss=loss)
+        before, source = link.counters(), random_tree(sandbox, 4, 500000)
+        execute(*link.command(CHANGEAGENT, "publish", source, prefix, "-e", endpoints_of(nodes)), code=0, timeout=300)
+        moved = (link.counters() - before).total
+        check(moved <= OVERHEAD * 2000000, "%s: %d bytes for 2 MB" % (prefix, moved))
