@@ -5,6 +5,7 @@
 enum {
     HOLD_MS = 50,              /* between two looks at a request whose time is over */
     CONNECTING_MAX_MS = 20000, /* by which handshakes can extend a timeout */
+    STALL_MS = 4500,           /* for which retransmissions can hold up a long message */
     WORKING_MAX_MS = 60000,
 };
 
@@ -16,10 +17,13 @@ static uint64_t silence_ms(const struct ca *ca, const struct node *node)
 static void tick_sent(struct ca *ca, struct client_request *request, uint64_t now_ms)
 {
     struct node *node = &ca->nodes[request->slot];
+    bool is_in_transit =
+        node->conn.is_arriving || node->conn.uploaded_ms > request->patience.sent_ms;
     const struct patience_link link = {.moved_ms = node->conn.moved_ms,
                                        .uploaded_ms = node->conn.uploaded_ms,
                                        .confirmed_ms = node->conn.confirmed_ms,
-                                       .silence_ms = silence_ms(ca, node)};
+                                       .silence_ms =
+                                           silence_ms(ca, node) + (is_in_transit ? STALL_MS : 0)};
     enum patience_verdict verdict = patience_check(&request->patience, &link, now_ms);
     if (verdict == PATIENCE_PROBE)
         request->patience.probe_ms = conn_probe(&node->conn, now_ms);

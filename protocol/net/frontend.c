@@ -18,6 +18,7 @@ enum {
     HEARTBEAT_TIMEOUT_MS = 5000,
     QUIET_HEARTBEAT_MS = 30000,
     PART_BYTES = 16 << 10,
+    FIRST_PART_BYTES = 1024, /* fits the first packet, so the client soon knows of the reply */
     PATH_CHECK_MS = 1000,
     DISCONNECT_MS = 1000, /* between two times that all keyed followers are disconnected */
 };
@@ -283,11 +284,10 @@ static void append_in_parts(struct frontend *frontend, const struct frontend_rou
         return;
     }
     struct message part = {.type = MESSAGE_REPLY_PART, .request = message->request};
-    for (size_t at = 0; at < whole->size; at += PART_BYTES) {
+    for (size_t at = 0; at < whole->size; at += part.reply_part.data.size) {
+        size_t size = min_u64(at == 0 ? FIRST_PART_BYTES : PART_BYTES, whole->size - at);
         part.reply_part = (struct message_reply_part){
-            .size = whole->size,
-            .offset = at,
-            .data = SPAN(whole->data + at, min_u64(PART_BYTES, whole->size - at))};
+            .size = whole->size, .offset = at, .data = SPAN(whole->data + at, size)};
         append_reply(frontend, route, conn, &part);
     }
 }

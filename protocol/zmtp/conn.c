@@ -18,11 +18,6 @@ enum { KEPT_MAX = 16 << 20, SMALL_WRITE_MAX = 256 };
 
 /* ---- the table of connections ---------------------------------------------------------------- */
 
-struct conn_slot *conn_slots(const struct zmtp_socket *socket)
-{
-    return (struct conn_slot *)(void *)socket->slots.data;
-}
-
 /* An id is the slot and its generation: an old id does not find a new connection. */
 /* ERR_NOMEM. */
 static enum err conn_assign_id(struct zmtp_socket *socket, struct conn *conn)
@@ -59,18 +54,6 @@ static void release_id(struct conn *conn)
     slot->next_free = conn->socket->first_free;
     conn->socket->first_free = (uint32_t)conn->id + 1;
     conn->id = 0;
-}
-
-/* ---- time ------------------------------------------------------------------------------------ */
-
-void conn_schedule_tick(struct zmtp_socket *socket, uint64_t at_ms)
-{
-    if (at_ms >= socket->due_ms)
-        return;
-    socket->due_ms = at_ms;
-    uint64_t now_ms = clock_now_ms();
-    if (socket->loop != NULL)
-        loop_move_timer(socket->loop, socket->timer, at_ms > now_ms ? at_ms - now_ms : 0);
 }
 
 /* ---- lists ----------------------------------------------------------------------------------- */
@@ -186,7 +169,7 @@ static void limit_buffers(struct conn *conn)
     if (conn->socket->kept > KEPT_MAX && conn->accepted)
         conn_free_buffers(conn);
     if (had_none && conn->kept > 0 && conn->up)
-        conn_heartbeat_schedule(conn, clock_now_ms());
+        conn_silence_schedule(conn, clock_now_ms());
 }
 
 bool conn_count_incomplete(struct conn *conn)
@@ -383,7 +366,7 @@ static void note_flush(struct conn *conn, size_t written, size_t left)
     motion_note_written(&conn->motion, written, now_ms);
     set_unsent(conn, left);
     if (conn->up)
-        conn_heartbeat_schedule(conn, now_ms);
+        conn_silence_schedule(conn, now_ms);
 }
 
 /* An error of send(2) is left to recv(2): messages that arrived before it are delivered first. */
@@ -435,7 +418,7 @@ enum err conn_next(struct conn *conn, struct zmtp_message *message)
         conn->is_arriving = false;
     }
     if (conn->zmtp.has_pong)
-        conn_heartbeat_on_pong(conn);
+        conn_silence_on_pong(conn);
     if (zmtp_waiting(&conn->zmtp).size > 0)
         conn_flush_later(conn); /* a step of the handshake, or a PONG */
     return err;
@@ -451,7 +434,7 @@ static void note_arriving(struct conn *conn)
     conn->moved_ms = conn->received_ms;
     if (!was_arriving) {
         conn->arriving_ms = conn->received_ms;
-        conn_heartbeat_schedule(conn, conn->received_ms);
+        conn_silence_schedule(conn, conn->received_ms);
     } else if (handlers->arriving != NULL &&
                conn->received_ms >= conn->arriving_ms + CONN_ARRIVING_MS) {
         conn->arriving_ms = conn->received_ms;

@@ -68,9 +68,12 @@ void conn_timers_cancel(struct conn *conn);
 struct conn *conn_timers_first(const struct zmtp_socket *socket);
 
 /* For a connection that is up. A tick may end it. */
-void conn_heartbeat_schedule(struct conn *conn, uint64_t now_ms);
+void conn_silence_schedule(struct conn *conn, uint64_t now_ms);
 void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms);
-void conn_heartbeat_on_pong(struct conn *conn);
+void conn_silence_on_pong(struct conn *conn);
+uint64_t conn_silence_ping_due_ms(const struct conn *conn);
+uint64_t conn_silence_end_due_ms(const struct conn *conn);
+bool conn_silence_needs_sample(const struct conn *conn);
 
 /* Call this before a quiet connection gets work: its rest so far was not silence. */
 void conn_wake(struct conn *conn, uint64_t now_ms);

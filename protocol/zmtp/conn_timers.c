@@ -2,6 +2,23 @@
  * tick visits only those that are due. Position N of the heap is stored in slot N. */
 #include "protocol/zmtp/conn.h"
 
+#include "common/clock.h"
+
+struct conn_slot *conn_slots(const struct zmtp_socket *socket)
+{
+    return (struct conn_slot *)(void *)socket->slots.data;
+}
+
+void conn_schedule_tick(struct zmtp_socket *socket, uint64_t at_ms)
+{
+    if (at_ms >= socket->due_ms)
+        return;
+    socket->due_ms = at_ms;
+    uint64_t now_ms = clock_now_ms();
+    if (socket->loop != NULL)
+        loop_move_timer(socket->loop, socket->timer, at_ms > now_ms ? at_ms - now_ms : 0);
+}
+
 static struct conn *at_position(const struct zmtp_socket *socket, uint32_t position)
 {
     return conn_slots(socket)[position].timed;

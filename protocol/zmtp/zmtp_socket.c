@@ -72,7 +72,7 @@ static bool report_up(struct conn *conn)
         conn_keep_alive(conn);
     motion_note_round_trip(&conn->motion, sub_or_zero(conn->received_ms, conn->began_ms) /
                                               (conn->zmtp.secure ? CURVE_ROUND_TRIPS : 1));
-    conn_heartbeat_schedule(conn, conn->heard_ms);
+    conn_silence_schedule(conn, conn->heard_ms);
     if (socket->handlers->up != NULL)
         socket->handlers->up(socket->owner, conn);
     return conn_find(socket, id) == conn;

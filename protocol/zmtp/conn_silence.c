@@ -1,0 +1,96 @@
+/* conn_silence.c - when a connection that is up needs a PING, a look at the kernel's counters, or
+ * its end. conn_heartbeat.c acts on that. */
+#include "protocol/zmtp/conn.h"
+
+#include "common/clock.h"
+
+enum { SAMPLE_BYTES_MIN = 2048 }; /* fewer cannot keep a link busy */
+
+static bool is_resting(const struct conn *conn)
+{
+    return conn->is_quiet && conn->unsent == 0 && !conn->is_arriving;
+}
+
+static uint32_t interval_ms(const struct conn *conn)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    return is_resting(conn) ? handlers->quiet_ms : handlers->heartbeat_ms;
+}
+
+/* A peer that only receives must still be heard: nodes of earlier releases cannot see that their
+ * bytes are travelling. These pings also keep the round trip of a busy connection up to date. */
+uint64_t conn_silence_ping_due_ms(const struct conn *conn)
+{
+    uint64_t due_ms = max_u64(conn->heard_ms, conn->pinged_ms) + interval_ms(conn);
+    if (conn->pinged_ms > conn->heard_ms)
+        due_ms = conn->pinged_ms + conn->socket->handlers->heartbeat_ms;
+    if (!conn->accepted && !is_resting(conn) && conn->moved_ms > conn->pinged_ms)
+        due_ms = min_u64(due_ms, conn->pinged_ms + 2 * (uint64_t)interval_ms(conn));
+    return due_ms;
+}
+
+/* A peer that does not take what we have for it occupies memory, so it gets less time than one
+ * whose bytes may be in a proxy. */
+uint64_t conn_silence_end_due_ms(const struct conn *conn)
+{
+    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
+    uint64_t buffered_ms = handlers->expects_proxies ? conn->motion.buffered_ms : 0;
+    if (conn->unsent > 0)
+        buffered_ms = min_u64(buffered_ms, conn->heard_ms + KEEPALIVE_TIMEOUT_MS);
+    if (conn->is_arriving) /* retransmissions on a full link can stall a message for seconds */
+        buffered_ms = max_u64(buffered_ms, conn->heard_ms + handlers->silence_ms);
+    uint64_t asked_ms = conn->heard_ms + interval_ms(conn) - handlers->heartbeat_ms;
+    return max_u64(asked_ms, buffered_ms) + handlers->silence_ms +
+           motion_allowance_ms(&conn->motion);
+}
+
+bool conn_silence_needs_sample(const struct conn *conn)
+{
+    const struct motion *motion = &conn->motion;
+    return conn->is_arriving ||
+           motion->written + conn->unsent >= motion->acknowledged + SAMPLE_BYTES_MIN;
+}
+
+/* Ticks are rounded up to eighths of the heartbeat, so that many connections share one. */
+void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
+{
+    uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
+    uint64_t due_ms = conn_silence_ping_due_ms(conn);
+    if (conn_silence_needs_sample(conn))
+        due_ms = min_u64(due_ms, now_ms + (conn->accepted ? heartbeat_ms : grid_ms));
+    if (conn->kept > 0)
+        due_ms = min_u64(due_ms, now_ms + heartbeat_ms);
+    due_ms = (due_ms + grid_ms - 1) / grid_ms * grid_ms;
+    if (!conn->is_paused)
+        due_ms = min_u64(due_ms, conn_silence_end_due_ms(conn));
+    conn_timers_set(conn, max_u64(due_ms, now_ms + 1));
+}
+
+void conn_silence_on_pong(struct conn *conn)
+{
+    uint32_t round_trip_ms = (uint32_t)conn->received_ms - conn->zmtp.pong;
+    conn->zmtp.has_pong = false;
+    if (round_trip_ms > conn->received_ms - conn->began_ms)
+        return; /* not a stamp of ours */
+    conn->confirmed_ms = conn->received_ms - round_trip_ms;
+    motion_note_round_trip(&conn->motion, round_trip_ms);
+    if (conn->confirmed_ms >= conn->written_ms)
+        conn->motion.buffered_ms = 0;
+}
+
+void conn_set_quiet(struct conn *conn, bool is_quiet)
+{
+    if (conn->is_quiet == is_quiet || !conn->up)
+        return;
+    uint64_t now_ms = clock_now_ms();
+    conn_wake(conn, now_ms);
+    conn->is_quiet = is_quiet;
+    conn_silence_schedule(conn, now_ms);
+}
+
+void conn_wake(struct conn *conn, uint64_t now_ms)
+{
+    if (is_resting(conn))
+        conn->heard_ms =
+            max_u64(conn->heard_ms, sub_or_zero(now_ms, conn->socket->handlers->heartbeat_ms));
+}
