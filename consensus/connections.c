@@ -132,6 +132,8 @@ static const char *next_endpoint(struct connections *connections, const struct p
 {
     struct connection *connection = &connections->at[slot];
     uint64_t patience_ms = HINT_AFTER_MS;
+    if (peer_link_is_greeting(links, slot)) /* over a distance that takes seconds */
+        return NULL;
     if (connections->follows_moves) {
         const char *news = take_caller(connection, now_ms);
         if (news == NULL)

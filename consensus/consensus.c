@@ -101,7 +101,7 @@ struct consensus {
     struct last_contact contact;
     struct transfer_requests requests;
     struct checker checker;
-    bool has_validators;
+    bool has_validators, has_slow_link;
     struct history_check history_check;
     struct clone_check check;
     struct log_repair repair;
@@ -161,6 +161,29 @@ static void step(struct consensus *self, struct raft_input input)
         perform(self, &self->outputs.at[i]);
 }
 
+/* Returns true if a peer is far away, or a message from it is arriving slowly. */
+static bool read_links(const struct consensus *self, struct raft_link links[RAFT_PEERS_MAX])
+{
+    bool is_slow = false;
+    for (uint32_t i = 0; i < raft_peer_count(self->raft); i++) {
+        links[i] = (struct raft_link){.is_up = peer_link_is_up(&self->peers, i),
+                                      .is_receiving = peer_link_is_receiving(&self->peers, i),
+                                      .round_trip_ms = peer_link_round_trip_ms(&self->peers, i)};
+        is_slow = is_slow || links[i].is_receiving || links[i].round_trip_ms > 0;
+    }
+    return is_slow;
+}
+
+/* A follower has no tick while it hears its leader, so the core would not learn of its links. */
+static void report_links(struct consensus *self)
+{
+    struct raft_link links[RAFT_PEERS_MAX];
+    bool was_slow = self->has_slow_link;
+    self->has_slow_link = read_links(self, links);
+    if (self->has_slow_link || was_slow)
+        step(self, (struct raft_input){.kind = INPUT_TICK, .links = links});
+}
+
 /* ---- to the api ------------------------------------------------------------------------------ */
 
 /* Names the feature level when it is new, and now and then the server that holds it back. */
@@ -199,6 +222,7 @@ static void on_status_timer(void *owner)
     struct consensus *self = owner;
     struct raft_status status;
     connections_check_hints(&self->connections, self->raft, &self->peers, self->base.loop.now_ms);
+    report_links(self);
     read_status(self, &status);
     leader_watchers_tick(&self->watchers, &self->local, &status);
     if (self->base.credentials != NULL || self->base.join != NULL)
@@ -345,8 +369,10 @@ static void on_peer_call(void *owner, uint32_t slot, const char *host)
 static void on_tick(void *owner)
 {
     struct consensus *self = owner;
+    struct raft_link links[RAFT_PEERS_MAX];
     self->tick_due_ms = 0;
-    step(self, (struct raft_input){.kind = INPUT_TICK});
+    self->has_slow_link = read_links(self, links);
+    step(self, (struct raft_input){.kind = INPUT_TICK, .links = links});
 }
 
 /* Once per turn of the event loop: sends what has accumulated, and sets the timer. */

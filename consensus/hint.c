@@ -3,10 +3,9 @@
 #include "common/keys.h"
 #include "common/log.h"
 #include "common/endpoint.h"
+#include "common/restore_conflict.h"
 
 #include <stdio.h>
-
-enum { PROBE_MS = 500 };
 
 enum err hint_parse(struct span text, struct raft_voter *voter, char endpoint[RAFT_ENDPOINT_MAX])
 {
@@ -35,7 +34,7 @@ enum err hint_probe(const struct option_list *members)
         struct raft_voter voter;
         char endpoint[RAFT_ENDPOINT_MAX];
         if (hint_parse(SPAN_TEXT(members->at[i]), &voter, endpoint) != ERR_NONE ||
-            !probe_is_listening(endpoint, PROBE_MS))
+            !probe_is_listening(endpoint, RESTORE_CONFLICT_CONNECT_MS))
             continue;
         log_error("init_refused", kv_text("answers", endpoint),
                   kv_text("advice", "a server is running there already: join its cluster with "

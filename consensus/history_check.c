@@ -33,7 +33,7 @@ static void step(void *owner)
     for (uint32_t slot = 0; slot < PEER_LINK_PEERS_MAX; slot++) {
         if ((check->waiting >> slot & 1) == 0)
             continue;
-        if (loop->now_ms < check->end_ms)
+        if (loop->now_ms < check->end_ms + check->link->peers[slot].dialer.allowance_ms)
             peer_link_send(check->link, slot, &meet);
         else if (restore_conflict_with_unknown(peer_link_peer_endpoint(check->link, slot)))
             loop_stop(loop, EXIT_CONFIG);

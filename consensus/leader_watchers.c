@@ -44,11 +44,17 @@ static void log_role(const struct raft_status *status)
              kv_text("leader", leader), kv_text("waits_for", status->waits_for));
 }
 
+/* The api holds back old states from watches meanwhile, so it must know before they are applied. */
+static bool lacks_entries(const struct raft_status *status)
+{
+    return status->leader_commit > status->last_index;
+}
+
 bool leader_watchers_update(struct leader_watchers *watchers, struct link *link,
                             const struct raft_status *status)
 {
     const struct raft_status *sent = &watchers->sent;
-    if (!report_differs(status, sent))
+    if (!report_differs(status, sent) && lacks_entries(status) == lacks_entries(sent))
         return false;
     if (status->role != sent->role || status->role_name != sent->role_name ||
         status->leader != sent->leader)

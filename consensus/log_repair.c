@@ -58,7 +58,8 @@ static void on_mend_at(struct log_repair *repair, const struct message_mend_at *
     message.give.from = at->from;
     message.give.to = at->to;
     message.give.key = at->key;
-    repair->due_ms = repair->loop->now_ms + REQUEST_MS;
+    repair->due_ms =
+        repair->loop->now_ms + REQUEST_MS + peer_link_round_trip_ms(repair->peers, repair->slot);
     peer_link_send(repair->peers, repair->slot, &message);
 }
 
@@ -111,6 +112,9 @@ static void send_page(struct log_repair *repair, const struct message_fetched *f
 static void on_timer(void *owner)
 {
     struct log_repair *repair = owner;
+    if (repair->wanted != 0 && repair->due_ms != 0 &&
+        peer_link_is_receiving(repair->peers, repair->slot)) /* the page may be on its way */
+        repair->due_ms = repair->loop->now_ms + REQUEST_MS;
     if (repair->loop->now_ms >= repair->due_ms)
         send_to_storage(repair, SPAN(NULL, 0), SPAN(NULL, 0));
 }

@@ -18,7 +18,7 @@
 
 #include <stdio.h>
 
-enum { PROBE_MS = 500, WAITS_FOR_SIZE = 384, MEMBER_APIS_MAX = 16 };
+enum { WAITS_FOR_SIZE = 384, MEMBER_APIS_MAX = 16 };
 
 struct discovery {
     struct service_base base;
@@ -127,7 +127,7 @@ static void poll_file(void *owner)
 
 static bool conflicts_with_init(const char *endpoint)
 {
-    if (!probe_is_listening(endpoint, PROBE_MS))
+    if (!probe_is_listening(endpoint, RESTORE_CONFLICT_CONNECT_MS))
         return false;
     log_error("init_refused", kv_text("answers", endpoint),
               kv_text("advice", "a server is already running there: join its cluster with "

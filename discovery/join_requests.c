@@ -1,5 +1,7 @@
 #include "discovery/join_requests.h"
 
+#include "protocol/net/tcp_path.h"
+
 enum { TIMEOUT_MS = 3000 };
 
 static bool send_request(struct join_requests *requests, struct conn *conn, const char *operation,
@@ -10,7 +12,8 @@ static bool send_request(struct join_requests *requests, struct conn *conn, cons
     if (requests->is_change)
         message.members.ops.at[message.members.ops.count++] = SPAN_TEXT(operation);
     bool is_sent = rpc_send(conn, &message) == ERR_NONE;
-    requests->timeout_at_ms = is_sent ? now_ms + TIMEOUT_MS : 0;
+    requests->timeout_at_ms =
+        is_sent ? now_ms + TIMEOUT_MS + tcp_path_allowance_ms(tcp_path_of(conn->fd)) : 0;
     return is_sent;
 }
 

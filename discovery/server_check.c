@@ -4,6 +4,7 @@
 #include "common/endpoint.h"
 #include "common/restore_conflict.h"
 #include "protocol/log/cursor.h"
+#include "protocol/net/tcp_path.h"
 
 #include <stdio.h>
 
@@ -61,6 +62,16 @@ static void report(const struct server_check *check)
     }
 }
 
+/* A distant server needs several round trips to connect and reply. */
+static bool is_over(const struct server_check *check)
+{
+    uint64_t allowance_ms = 0;
+    for (uint32_t i = 0; i < check->count; i++)
+        allowance_ms =
+            max_u64(allowance_ms, tcp_path_allowance_ms(tcp_path_of(check->at[i].conn.fd)));
+    return check->base->loop.now_ms >= check->end_ms + allowance_ms;
+}
+
 static void ask_leader(void *owner)
 {
     struct server_check *check = owner;
@@ -70,7 +81,7 @@ static void ask_leader(void *owner)
     for (uint32_t i = 0; i < check->count; i++)
         if (rpc_send(&check->at[i].conn, &hello) == ERR_NONE)
             (void)!rpc_send(&check->at[i].conn, &head); /* repeated at the next step */
-    if (check->base->loop.now_ms < check->end_ms)
+    if (!is_over(check))
         return;
     report(check);
     loop_stop(&check->base->loop, EXIT_RETRY);
@@ -82,7 +93,7 @@ static void ask_history(void *owner)
     struct server_check *check = owner;
     struct loop *loop = &check->base->loop;
     struct message hello = {.type = MESSAGE_HELLO};
-    bool is_late = loop->now_ms >= check->end_ms, is_done = is_late || !check->has_lookup;
+    bool is_late = is_over(check), is_done = is_late || !check->has_lookup;
     hello.hello.certificate = SPAN_TEXT(check->credentials.certificate);
     for (uint32_t i = 0; i < check->count; i++) {
         struct contact_check *at = &check->at[i];

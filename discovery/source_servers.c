@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/endpoint.h"
+#include "protocol/net/tcp_path.h"
 
 #include <stdio.h>
 
@@ -251,14 +252,25 @@ static bool all_have_replied(const struct introduction *introduction)
     return introduction->count > 0;
 }
 
+/* A distant server needs several round trips to connect and reply. */
+static bool is_look_over(const struct source_servers *source)
+{
+    for (uint32_t i = 0; i < source->introduction.count; i++) {
+        const struct conn *conn = &source->conns[i];
+        if (conn->socket != NULL && !source->introduction.at[i].replied &&
+            now_ms(source) < source->look_end_ms + tcp_path_allowance_ms(tcp_path_of(conn->fd)))
+            return false;
+    }
+    return now_ms(source) >= source->look_end_ms;
+}
+
 static void step(void *owner)
 {
     struct source_servers *source = owner;
     struct introduction_decision decision;
     if (source->sleeps)
         begin_look(source);
-    if (source->join.state == JOIN_DONE && !source->is_unsettled &&
-        now_ms(source) >= source->look_end_ms) {
+    if (source->join.state == JOIN_DONE && !source->is_unsettled && is_look_over(source)) {
         close_conns(source);
         source->sleeps = true;
         source->reason[0] = '\0';

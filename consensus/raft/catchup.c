@@ -171,12 +171,21 @@ void catchup_flush(struct raft *raft)
     }
 }
 
+/* A connection delivers in order. Until the peer has replied to a heartbeat that followed the last
+ * slice, that slice may only be slow, and a second copy would wait behind it. */
+static bool is_in_flight(const struct peer *peer)
+{
+    return peer->read_round < peer->catchup.awaited_round;
+}
+
 void catchup_tick(struct raft *raft)
 {
     for (uint32_t slot = 0; slot < raft->peers.count; slot++) {
         struct catchup *catchup = &raft->peers.at[slot].catchup;
         if (!catchup->running)
             continue;
+        if (catchup->due_ms > 0 && is_in_flight(&raft->peers.at[slot]))
+            catchup->due_ms = raft->now_ms + CATCHUP_RETRY_MS;
         if (catchup->due_ms > 0 && raft->now_ms >= catchup->due_ms) {
             catchup->offset_known = false;
             resume(raft, catchup);
@@ -212,6 +221,7 @@ static void send_slice(struct raft *raft, uint32_t slot, const struct message_sn
     out->offset = part->offset;
     out->data = part->data;
     out->hash = part->hash;
+    raft->peers.at[slot].catchup.awaited_round = raft->round + 1;
     raft->counters.slices_sent++;
     raft->counters.slice_bytes += part->data.size;
 }

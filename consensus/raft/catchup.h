@@ -11,10 +11,10 @@
 enum {
     CATCHUP_SLICE_BYTES = 256 << 10,
     CATCHUP_WINDOW_BYTES = 4 << 20, /* requested, but not received by the peer */
-    CATCHUP_RETRY_MS = 500,         /* without news the transfer resumes at the last known offset */
-    CATCHUP_RECHECK_MS = 100,       /* between two questions whether it is made, or installed */
-    CATCHUP_FAILED_MS = 5000,       /* the same after an error, such as a full disk */
-    CATCHUP_IDLE_MS = 1000,         /* without a proposal for so long there is no rate limit */
+    CATCHUP_RETRY_MS = 500,   /* without news of slices that must have arrived, they are repeated */
+    CATCHUP_RECHECK_MS = 100, /* between two questions whether it is made, or installed */
+    CATCHUP_FAILED_MS = 5000, /* the same after an error, such as a full disk */
+    CATCHUP_IDLE_MS = 1000,   /* without a proposal for so long there is no rate limit */
     CATCHUP_ENTRIES_DEFAULT = 131072, /* one segment: fewer entries are cheaper than a snapshot */
 };
 

@@ -261,10 +261,20 @@ bool core_is_drained(const struct raft *raft)
            members_count(core_members(raft), MEMBER_VOTER) > 1;
 }
 
+/* Two candidates split the votes if they begin within half a round trip of each other. */
+uint64_t core_random_timeout_ms(struct raft *raft, uint64_t min_ms, uint64_t max_ms)
+{
+    return min_ms + core_random(raft, max_ms - min_ms + 1 + 2 * raft->majority_round_trip_ms);
+}
+
 void core_restart_election(struct raft *raft)
 {
-    uint64_t spread = raft->election_max_ms - raft->election_min_ms + 1;
-    raft->election_due_ms = raft->now_ms + raft->election_min_ms + core_random(raft, spread);
+    uint64_t allowance_ms = raft->leader < RAFT_PEERS_MAX
+                                ? peers_allowance_ms(&raft->peers.at[raft->leader])
+                                : PEERS_ALLOWED_ROUND_TRIPS * raft->majority_round_trip_ms;
+    raft->election_due_ms =
+        raft->now_ms + allowance_ms +
+        core_random_timeout_ms(raft, raft->election_min_ms, raft->election_max_ms);
     if (core_is_drained(raft))
         raft->election_due_ms += RAFT_DRAINED_TIMEOUTS * raft->election_max_ms;
 }

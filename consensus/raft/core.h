@@ -202,7 +202,8 @@ struct raft {
     /* election */
     uint64_t random_state;
     uint64_t election_due_ms, leader_heard_ms;
-    uint32_t leader; /* slot, RAFT_SELF or RAFT_NOBODY */
+    uint64_t majority_round_trip_ms; /* distance.h */
+    uint32_t leader;                 /* slot, RAFT_SELF or RAFT_NOBODY */
     uint64_t epoch;
     bool leader_link_down;    /* other candidates may have our vote, although a leader was heard */
     uint32_t urgent_timeouts; /* short election timeouts that are left */
@@ -217,7 +218,7 @@ struct raft {
     uint64_t verified_term;
     bool ack_pending;
     uint32_t ack_slot;
-    uint64_t ack_round, ack_to, ack_to_incarnation;
+    uint64_t ack_term, ack_round, ack_to, ack_to_incarnation;
     bool nack_pending;
     uint64_t nack_index, nack_term;
     struct bytes forward, forward_sent;
@@ -370,6 +371,9 @@ bool core_is_member(const struct raft *raft, uint32_t slot, const struct peer_he
 void core_step_down(struct raft *raft);
 void core_set_leader(struct raft *raft, uint32_t slot);
 void core_restart_election(struct raft *raft); /* with a new random timeout */
+
+/* Returns a time between the two, or a longer one if the nearest majority is far away. */
+uint64_t core_random_timeout_ms(struct raft *raft, uint64_t min_ms, uint64_t max_ms);
 
 /* True if this node leaves leadership to others, and there are others. */
 bool core_is_drained(const struct raft *raft);

@@ -42,8 +42,8 @@ static void restart_election_soon(struct raft *raft)
     if (raft->urgent_timeouts == 0 || core_is_drained(raft))
         return;
     raft->urgent_timeouts--;
-    uint64_t spread = RAFT_URGENT_MAX_MS - RAFT_URGENT_MIN_MS + 1;
-    uint64_t due = raft->now_ms + RAFT_URGENT_MIN_MS + core_random(raft, spread);
+    uint64_t due = raft->now_ms + raft->majority_round_trip_ms +
+                   core_random_timeout_ms(raft, RAFT_URGENT_MIN_MS, RAFT_URGENT_MAX_MS);
     if (due < raft->election_due_ms)
         raft->election_due_ms = due;
 }
@@ -225,8 +225,7 @@ void election_on_link_down(struct raft *raft, const struct raft_input *in)
     raft->epoch++;
     if (raft->role != ROLE_FOLLOWER || core_is_drained(raft))
         return;
-    uint64_t spread = RAFT_HINT_MAX_MS - RAFT_HINT_MIN_MS + 1;
-    uint64_t due = raft->now_ms + RAFT_HINT_MIN_MS + core_random(raft, spread);
+    uint64_t due = raft->now_ms + core_random_timeout_ms(raft, RAFT_HINT_MIN_MS, RAFT_HINT_MAX_MS);
     if (raft->election_due_ms > due)
         raft->election_due_ms = due;
 }

@@ -154,6 +154,7 @@ static void note_sender(struct raft *raft, const struct raft_input *in)
     raft->ack_slot = in->slot;
     raft->ack_to = in->message->peer.from;
     raft->ack_to_incarnation = in->message->peer.from_incarnation;
+    raft->ack_term = raft->term;
     raft->ack_round = in->message->append.round;
     raft->dirty = true;
 }

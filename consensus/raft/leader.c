@@ -24,7 +24,7 @@ static bool has_quorum(const struct raft *raft)
     uint32_t responsive = raft->self >= 0 ? 1u << raft->self : 0;
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         const struct peer *peer = &raft->peers.at[i];
-        if (peer->member >= 0 && raft->now_ms < peer->heard_ms + raft->election_max_ms)
+        if (peer->member >= 0 && peers_was_heard(peer, raft->now_ms, raft->election_max_ms))
             responsive |= 1u << peer->member;
     }
     return quorum_agrees(core_members(raft), responsive);

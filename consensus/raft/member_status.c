@@ -101,7 +101,7 @@ const char *member_status_waits_for(struct raft *raft)
         const struct peer *peer = peer_of(raft, member);
         if (member->now != MEMBER_LEARNER || peer == NULL || peer->caught_up)
             continue;
-        bool silent = raft->now_ms > peer->heard_ms + raft->election_max_ms;
+        bool silent = !peers_was_heard(peer, raft->now_ms, raft->election_max_ms);
         return core_print(raft, "for %s to %s (%u %% of the log)", print_place(member, place),
                           silent ? "answer, then to catch up" : "catch up", percent_of(raft, peer));
     }

@@ -159,13 +159,18 @@ void membership_flush(struct raft *raft)
 
 /* ---- progress -------------------------------------------------------------------------------- */
 
+static bool is_round_short(const struct raft *raft, const struct peer *peer)
+{
+    return raft->now_ms - peer->round_began_ms < raft->election_min_ms + peers_allowance_ms(peer);
+}
+
 void membership_acked(struct raft *raft, struct peer *peer)
 {
     if (peer->leaving != 0 && peer->match >= peer->leaving && peer->commit_sent >= peer->leaving)
         peer->leaving = 0; /* it knows of its removal */
     if (peer->match < peer->round_target)
         return;
-    peer->caught_up = raft->now_ms - peer->round_began_ms < raft->election_min_ms;
+    peer->caught_up = is_round_short(raft, peer);
     peer->round_target = raft->log.last;
     peer->round_began_ms = raft->now_ms;
 }
@@ -174,10 +179,9 @@ void membership_tick(struct raft *raft)
 {
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         struct peer *peer = &raft->peers.at[i];
-        if (raft->now_ms - peer->round_began_ms >= raft->election_min_ms &&
-            peer->match < peer->round_target)
+        if (!is_round_short(raft, peer) && peer->match < peer->round_target)
             peer->caught_up = false;
-        if (raft->now_ms > peer->heard_ms + 2 * raft->election_max_ms)
+        if (raft->now_ms > peer->heard_ms + 2 * raft->election_max_ms + peers_allowance_ms(peer))
             peer->leaving = 0;
     }
     raft->dirty = raft->dirty || confchange_is_pending(core_members(raft)) || !core_votes(raft);

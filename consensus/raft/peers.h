@@ -9,6 +9,8 @@
 #include "consensus/raft/raft.h"
 #include "consensus/raft/raft_log.h"
 
+enum { PEERS_ALLOWED_ROUND_TRIPS = 3 };
+
 /* The reply to a VOTE, which waits until the ballot is durable. */
 struct pending_vote {
     bool pending, pre, granted;
@@ -31,6 +33,7 @@ struct catchup {
     uint64_t attempt;     /* replies of storage to an earlier one are ignored */
     uint64_t due_ms;      /* without news until then it resumes at `received`; 0: not set */
     uint64_t not_before_ms;
+    uint64_t awaited_round; /* of the first APPEND after the last slice; 0: none was sent */
 };
 
 /* How far the commit index may advance while the peer catches up (throttle.h). */
@@ -62,6 +65,10 @@ struct peer {
     bool was_member;
     uint64_t node, incarnation;
     uint64_t leaving; /* index of the entry that removed it, which it still has to get; 0: none */
+
+    /* as the process has last reported its link (distance.h) */
+    bool is_connected;
+    uint64_t round_trip_ms;
 
     struct pending_vote vote;
     bool warned;
@@ -144,10 +151,23 @@ void peers_forget_fetch(struct peer *peer);
 /* Lends the fetched record of an index; empty: it is not here. */
 struct span peers_fetched(const struct peer *peer, uint64_t index);
 
-/* True if it has replied in this term, and not longer ago than `within_ms`. */
+/* What a timeout adds for a distant peer: the time for a reply, and for TCP to repair a loss twice.
+ */
+static inline uint64_t peers_allowance_ms(const struct peer *peer)
+{
+    return PEERS_ALLOWED_ROUND_TRIPS * peer->round_trip_ms;
+}
+
+/* True if it has replied, or this node began to lead, within `within_ms` and the allowance. */
+static inline bool peers_was_heard(const struct peer *peer, uint64_t now_ms, uint64_t within_ms)
+{
+    return now_ms < peer->heard_ms + within_ms + peers_allowance_ms(peer);
+}
+
+/* The same, but it must have replied in this term. */
 static inline bool peers_is_responsive(const struct peer *peer, uint64_t now_ms, uint64_t within_ms)
 {
-    return peer->answered && now_ms < peer->heard_ms + within_ms;
+    return peer->answered && peers_was_heard(peer, now_ms, within_ms);
 }
 
 /* Records the result of reading entries or a snapshot for the peer. */

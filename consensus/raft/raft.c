@@ -7,6 +7,7 @@
 #include "consensus/raft/cluster_clock.h"
 #include "consensus/raft/core.h"
 #include "consensus/raft/cut.h"
+#include "consensus/raft/distance.h"
 #include "consensus/raft/election.h"
 #include "consensus/raft/follower.h"
 #include "consensus/raft/head_check.h"
@@ -390,6 +391,10 @@ void raft_step(struct raft *raft, const struct raft_input *in, struct raft_outpu
     bytes_clear(&raft->texts);
     bytes_clear(&raft->txids);
     bytes_clear(&raft->scopes);
+    if (in->links != NULL)
+        distance_on_links(raft, in->links);
+    if (in->kind == INPUT_LINK_DOWN)
+        distance_on_link_down(raft, in->slot);
     enum raft_column column = column_of(raft, in);
     if (column == ON_PROPOSE && is_of_earlier_epoch(raft, &in->message->propose))
         follower_refuse_propose(raft, in);

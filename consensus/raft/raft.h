@@ -96,6 +96,13 @@ enum raft_input_kind {
     INPUT_COUNT
 };
 
+/* The connections to and from one peer. */
+struct raft_link {
+    bool is_up;
+    bool is_receiving; /* a message is arriving, and has been for a while */
+    uint32_t round_trip_ms;
+};
+
 struct raft_input {
     enum raft_input_kind kind;
     uint32_t slot;
@@ -106,6 +113,7 @@ struct raft_input {
     const struct raft_voter *voter;
     const char
         *reached_at; /* of INPUT_PEER: where this node is connected to that server, or NULL */
+    const struct raft_link *links; /* of INPUT_TICK: one for each slot, or NULL */
     uint64_t number;
 };
 

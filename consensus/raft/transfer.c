@@ -91,7 +91,8 @@ enum err transfer_begin(struct raft *raft, uint64_t node)
         .running = true,
         .target = target,
         .last = raft->log.last,
-        .due_ms = raft->now_ms + raft->election_max_ms,
+        .due_ms =
+            raft->now_ms + raft->election_max_ms + peers_allowance_ms(&raft->peers.at[target]),
     };
     raft->counters.transfers++;
     raft->dirty = true;

@@ -6,7 +6,7 @@
 #include <assert.h>
 #include <zmq.h>
 
-enum { LOOKUP_POLL_MS = 5, UNPROVEN_FIRST = 4 };
+enum { LOOKUP_POLL_MS = 5, UNPROVEN_FIRST = 4, OBJECTION_MS = 900 };
 
 static void wait_in(struct dialer *dialer, enum dialer_state state, uint32_t wait_ms)
 {
@@ -18,6 +18,7 @@ static void retry_later(struct dialer *dialer)
 {
     uint32_t pause_ms = dialer->retry_ms, most_ms = dialer->options->retry_max_ms;
     channel_close(&dialer->channel, false);
+    dialer->path = (struct tcp_path){0};
     dialer->retry_ms = 2 * pause_ms < most_ms ? 2 * pause_ms : most_ms;
     wait_in(dialer, DIALER_WAITING, pause_ms);
 }
@@ -26,6 +27,14 @@ void dialer_retry_soon(struct dialer *dialer)
 {
     if (dialer->state == DIALER_WAITING)
         wait_in(dialer, DIALER_WAITING, dialer->options->retry_ms);
+}
+
+void dialer_measure(struct dialer *dialer)
+{
+    uint32_t before_ms = dialer->allowance_ms, acknowledge_ms = dialer->options->acknowledge_ms;
+    dialer->allowance_ms = tcp_path_allowance_ms(dialer->path);
+    if (acknowledge_ms > 0 && dialer->allowance_ms != before_ms)
+        tcp_path_set_timeout(dialer->path, acknowledge_ms + dialer->allowance_ms);
 }
 
 void dialer_hang_up(struct dialer *dialer)
@@ -37,6 +46,14 @@ void dialer_hang_up(struct dialer *dialer)
 }
 
 /* ---- what the channel reports ---------------------------------------------------------------- */
+
+static void begin_handshake(struct dialer *dialer, int fd)
+{
+    dialer->path = tcp_path_of(fd);
+    dialer->allowance_ms = 0;
+    dialer_measure(dialer);
+    wait_in(dialer, DIALER_GREETING, dialer->options->handshake_ms + dialer->allowance_ms);
+}
 
 static void set_up(struct dialer *dialer)
 {
@@ -51,17 +68,18 @@ static void on_event(void *owner, enum channel_event event, int fd)
 {
     struct dialer *dialer = owner;
     if (event == CHANNEL_CONNECTED)
-        wait_in(dialer, DIALER_GREETING, dialer->options->connect_ms);
+        begin_handshake(dialer, fd);
     else if (event == CHANNEL_READY)
         set_up(dialer);
     else if (event == CHANNEL_KEY_REJECTED)
         dialer->is_rejected = true;
 }
 
-/* A server objects to a key immediately. One that is frozen ends the handshake at its timeout. */
+/* A server objects to a key immediately. One that is frozen ends the handshake at its timeout,
+ * which is a second in earlier releases. */
 static bool has_objected(const struct dialer *dialer)
 {
-    bool is_early = clock_now_ms() - dialer->began_ms < dialer->options->connect_ms * 9 / 10;
+    bool is_early = clock_now_ms() - dialer->began_ms < OBJECTION_MS + dialer->allowance_ms / 2;
     return dialer->state == DIALER_GREETING && (is_early || dialer->is_rejected);
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/keys.h"
 #include "protocol/net/channel.h"
+#include "protocol/net/tcp_path.h"
 
 /* Handlers may close the dialer. */
 struct dialer_options {
@@ -21,9 +22,10 @@ struct dialer_options {
      * `is_rejected` it said that it does not accept our key. May be NULL. */
     void (*unproven)(void *owner, bool is_rejected);
     int read_ahead;
-    /* To connect and complete the handshake. */
     uint32_t connect_ms;
-    /* For TCP to acknowledge what was sent. */
+    /* The next two are extended by tcp_path_allowance_ms. To complete the handshake: */
+    uint32_t handshake_ms;
+    /* For TCP to acknowledge what was sent; 0: no limit. */
     uint32_t acknowledge_ms;
     /* The pause between attempts doubles up to the maximum. */
     uint32_t retry_ms, retry_max_ms;
@@ -52,6 +54,8 @@ struct dialer {
     struct address_lookup *lookup;
     const char *lookup_failure; /* of the last lookup; NULL: it succeeded */
     struct address address;     /* of this attempt */
+    struct tcp_path path;       /* of this attempt, once it is connected */
+    uint32_t allowance_ms;      /* tcp_path_allowance_ms, as last measured */
     uint32_t timer, retry_ms, attempts, unproven;
     uint64_t began_ms; /* this attempt */
     bool is_rejected;  /* in this attempt */
@@ -68,6 +72,9 @@ void dialer_close(struct dialer *dialer, bool lingers);
 
 /* If the dialer is pausing between two attempts, shortens that pause to the minimum. */
 void dialer_retry_soon(struct dialer *dialer);
+
+/* Updates `allowance_ms`, and the timeout of the connection with it. */
+void dialer_measure(struct dialer *dialer);
 
 /* Ends the connection, calls `down` if it was up, and connects again. */
 void dialer_hang_up(struct dialer *dialer);

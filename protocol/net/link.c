@@ -322,6 +322,7 @@ static const struct dialer_options dialer_options = {.up = on_connected,
                                                      .message = on_dialed_message,
                                                      .read_ahead = READ_AHEAD,
                                                      .connect_ms = LINK_SILENCE_MS,
+                                                     .handshake_ms = LINK_SILENCE_MS,
                                                      .retry_ms = RETRY_MS,
                                                      .retry_max_ms = RETRY_MAX_MS};
 

@@ -16,9 +16,11 @@
 #include <zmq.h>
 
 enum {
-    HANDSHAKE_MS = 1000,
+    CONNECT_MS = 2000,        /* the longest round trip; TCP repeats its SYN once in this time */
+    HANDSHAKE_MAX_MS = 60000, /* for libzmq; handshakes.h ends a handshake sooner */
+    ARRIVING_MS = 50,         /* on a fast network, a message takes less than this */
     HEARTBEAT_MS = 1200, /* a multiple of the other timers, so that it causes no extra wake-up */
-    SILENCE_MS = 3000,
+    SILENCE_MS = 3000,   /* plus tcp_path_allowance_ms */
     RETRY_MS = 20,
     RETRY_MAX_MS = 500,
     /* Raft limits what is in flight. libzmq must not stop reading: it aborts if it then finds the
@@ -81,6 +83,9 @@ static int slot_of_sender(const struct peer_link *link)
 static void answer_ping(void *owner, uint64_t route)
 {
     struct peer_link *link = owner;
+    for (uint32_t i = 0; i < link->slot_count; i++)
+        if (link->peers[i].route == route)
+            link->peers[i].arrived_ms = link->loop->now_ms;
     channel_ping(&link->router, route);
 }
 
@@ -96,7 +101,10 @@ static void on_routed_message(void *owner, uint64_t route, struct span body)
     }
     if (!link->router.is_batch && channel_route_takes_batches(route))
         answer_ping(link, route);
+    if (link->peers[slot].route != route)
+        link->peers[slot].incoming = tcp_path_of(channel_sender_fd(&link->router));
     link->peers[slot].route = route;
+    link->peers[slot].arrived_ms = link->loop->now_ms;
     link->route = route;
     if (decode(link, body, &message))
         link->handlers->receive(link->owner, (uint32_t)slot, &message);
@@ -162,7 +170,8 @@ static const struct dialer_options dialer_options = {.up = on_up,
                                                      .ping = on_ping,
                                                      .unproven = on_unproven,
                                                      .read_ahead = READ_AHEAD,
-                                                     .connect_ms = HANDSHAKE_MS,
+                                                     .connect_ms = CONNECT_MS,
+                                                     .handshake_ms = HANDSHAKES_WAIT_MS,
                                                      .acknowledge_ms = SILENCE_MS,
                                                      .retry_ms = RETRY_MS,
                                                      .retry_max_ms = RETRY_MAX_MS};
@@ -178,11 +187,13 @@ static void on_tick(void *owner)
         struct peer_link_peer *peer = &link->peers[i];
         if (channel_route_takes_batches(peer->route) && !channel_ping(&link->router, peer->route))
             peer->route = 0;
+        if (peer_link_is_up(link, i))
+            dialer_measure(&peer->dialer);
         if (!peer->queue.batches)
             continue;
         if (was_paused)
             peer->heard_ms = now_ms;
-        if (now_ms - peer->heard_ms > SILENCE_MS)
+        if (now_ms - peer->heard_ms > SILENCE_MS + peer->dialer.allowance_ms)
             dialer_hang_up(&peer->dialer);
         else
             channel_ping(&peer->dialer.channel, 0);
@@ -244,6 +255,25 @@ bool peer_link_is_resolving(const struct peer_link *link, uint32_t slot)
     return link->peers[slot].dialer.state == DIALER_RESOLVING;
 }
 
+bool peer_link_is_greeting(const struct peer_link *link, uint32_t slot)
+{
+    return link->peers[slot].dialer.state == DIALER_GREETING;
+}
+
+uint32_t peer_link_round_trip_ms(const struct peer_link *link, uint32_t slot)
+{
+    return tcp_path_round_trip_ms(link->peers[slot].dialer.path);
+}
+
+bool peer_link_is_receiving(const struct peer_link *link, uint32_t slot)
+{
+    const struct peer_link_peer *peer = &link->peers[slot];
+    uint64_t since_message_ms = link->loop->now_ms - peer->arrived_ms;
+    struct tcp_path_facts facts;
+    return since_message_ms > ARRIVING_MS && tcp_path_read(peer->incoming, &facts) &&
+           facts.quiet_ms <= PEER_LINK_RECENT_MS && facts.quiet_ms + ARRIVING_MS < since_message_ms;
+}
+
 void peer_link_peer_address(const struct peer_link *link, uint32_t slot,
                             char text[ADDRESS_TEXT_MAX])
 {
@@ -277,7 +307,7 @@ static enum err open_router(struct peer_link *link)
     TRY(zap_protect(router->socket, ZAP_PEER));
     TRY(zap_watch_open(&link->watch, link->loop, link->loop->context, router->socket, "peers"));
     link->watch.zap = &link->zap;
-    channel_set_option(router, ZMQ_HANDSHAKE_IVL, HANDSHAKE_MS);
+    channel_set_option(router, ZMQ_HANDSHAKE_IVL, HANDSHAKE_MAX_MS);
     channel_set_option(router, ZMQ_TCP_KEEPALIVE, 1); /* ends the connections of vanished peers */
     channel_set_option(router, ZMQ_TCP_KEEPALIVE_IDLE, KEEPALIVE_IDLE_S);
     channel_set_option(router, ZMQ_TCP_KEEPALIVE_INTVL, KEEPALIVE_INTERVAL_S);
@@ -301,9 +331,13 @@ enum err peer_link_open(struct peer_link *link, struct loop *loop, const struct 
     loop_add_push(loop, on_push, link);
     TRY(open_router(link));
     enum err err = channel_listen(&link->router, listen);
-    if (err != ERR_NONE)
+    if (err != ERR_NONE) {
         log_error("listen_failed", kv_text("endpoint", listen), kv_text("text", strerror(errno)));
-    return err;
+        return err;
+    }
+    handshakes_open(&link->handshakes, loop, link->router.bound.fd);
+    link->watch.handshakes = &link->handshakes;
+    return ERR_NONE;
 }
 
 void peer_link_close(struct peer_link *link)
@@ -315,6 +349,7 @@ void peer_link_close(struct peer_link *link)
         channel_queue_close(&link->peers[i].queue);
     }
     zap_watch_close(&link->watch);
+    handshakes_close(&link->handshakes);
     channel_close(&link->router, true);
     zap_close(&link->zap);
     loop_remove(link->loop, link);

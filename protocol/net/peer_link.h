@@ -10,9 +10,14 @@
 
 #include "protocol/message.h"
 #include "protocol/net/dialer.h"
+#include "protocol/net/handshakes.h"
 #include "protocol/net/zap.h"
 
-enum { PEER_LINK_PEERS_MAX = 32, PEER_LINK_ENDPOINT_MAX = ADDRESS_TEXT_MAX };
+enum {
+    PEER_LINK_PEERS_MAX = 32,
+    PEER_LINK_ENDPOINT_MAX = ADDRESS_TEXT_MAX,
+    PEER_LINK_RECENT_MS = 400
+};
 
 struct peer_link_handlers {
     void (*receive)(void *owner, uint32_t slot, const struct message *message);
@@ -29,8 +34,10 @@ struct peer_link_peer {
     struct peer_link *link;
     struct dialer dialer; /* closed if the endpoint is empty */
     struct channel_queue queue;
-    uint64_t heard_ms; /* when its last ping arrived */
-    uint64_t route;    /* the connection that its last message came on */
+    uint64_t heard_ms;        /* when its last ping arrived */
+    uint64_t route;           /* the connection that its last message came on */
+    struct tcp_path incoming; /* that connection */
+    uint64_t arrived_ms;      /* when a message or a ping last came on it */
     uint8_t key[KEY_SIZE];
     char endpoint[PEER_LINK_ENDPOINT_MAX];
     bool used;
@@ -41,6 +48,7 @@ struct peer_link {
     struct channel router;
     struct zap zap;
     struct zap_watch watch;
+    struct handshakes handshakes;
     const struct peer_link_handlers *handlers;
     void *owner;
     struct keys keys;
@@ -73,6 +81,16 @@ const char *peer_link_peer_endpoint(const struct peer_link *link, uint32_t slot)
 
 /* True while the host name of the peer is being looked up. */
 bool peer_link_is_resolving(const struct peer_link *link, uint32_t slot);
+
+/* True while our connection to the peer is in its handshake. */
+bool peer_link_is_greeting(const struct peer_link *link, uint32_t slot);
+
+/* Returns 0 if the peer is on the local network, or not connected. */
+uint32_t peer_link_round_trip_ms(const struct peer_link *link, uint32_t slot);
+
+/* True if bytes of a message have come from the peer in the last PEER_LINK_RECENT_MS, and that
+ * message is not complete yet. */
+bool peer_link_is_receiving(const struct peer_link *link, uint32_t slot);
 
 /* Prints the IP address and port of a connection that is up, as an endpoint. */
 void peer_link_peer_address(const struct peer_link *link, uint32_t slot,

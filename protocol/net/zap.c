@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/text.h"
+#include "protocol/net/handshakes.h"
 
 #include <assert.h>
 #include <errno.h>
@@ -15,7 +16,7 @@ enum {
     ENFORCE_DOMAIN = 93, /* ZMQ_ZAP_ENFORCE_DOMAIN: a draft name, but the number works */
     REQUEST_FRAMES = 7,
     FRAME_MAX = 256,
-    HANDSHAKE_MS = 5000,
+    HANDSHAKE_MS = 8000, /* CURVE takes four round trips */
     SETTLE_MS = HANDSHAKE_MS + 500,
 };
 
@@ -196,7 +197,7 @@ static void *open_monitor(void *context, void *socket, const char *name, int eve
     return monitor;
 }
 
-static bool receive_event(void *monitor, uint16_t *event)
+static bool receive_event(void *monitor, uint16_t *event, int *fd)
 {
     uint8_t frame[6], address[FRAME_MAX];
     if (zmq_recv(monitor, frame, sizeof frame, ZMQ_DONTWAIT) < 0)
@@ -204,6 +205,7 @@ static bool receive_event(void *monitor, uint16_t *event)
     if (zmq_recv(monitor, address, sizeof address, ZMQ_DONTWAIT) < 0)
         return false;
     memcpy(event, frame, sizeof *event);
+    memcpy(fd, frame + sizeof *event, sizeof *fd);
     return true;
 }
 
@@ -222,7 +224,10 @@ static uint32_t drain_watch(void *owner)
     struct zap_watch *watch = owner;
     uint16_t event;
     uint32_t found = 0;
-    for (; found < LOOP_DRAIN_MAX && receive_event(watch->monitor, &event); found++) {
+    int fd;
+    for (; found < LOOP_DRAIN_MAX && receive_event(watch->monitor, &event, &fd); found++) {
+        if (event == ZMQ_EVENT_ACCEPTED && watch->handshakes != NULL)
+            handshakes_add(watch->handshakes, fd);
         watch->accepted += event == ZMQ_EVENT_ACCEPTED;
         watch->greeted += event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
     }
@@ -240,6 +245,8 @@ static void settle(void *owner)
 {
     struct zap_watch *watch = owner;
     uint64_t finished = watch->greeted + (watch->zap != NULL ? watch->zap->refused : 0);
+    if (watch->handshakes != NULL) /* those of distant peers may take longer */
+        finished += watch->handshakes->count;
     uint64_t unfinished = watch->settled > finished ? watch->settled - finished : 0;
     watch->settling = false;
     if (watch->accepted > watch->settled)

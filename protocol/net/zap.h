@@ -36,6 +36,8 @@ void zap_close(struct zap *zap);
  * the socket is bound. ERR_SYSTEM. */
 MUST_USE enum err zap_protect(void *socket, const char *domain);
 
+struct handshakes;
+
 /* Counts the connections to a listening socket that end during their handshake: other protocols, an
  * old version of ZMTP, a wrong mechanism, silence. libzmq closes them without a report. Logged when
  * the first one came, and each time their number has doubled. */
@@ -46,7 +48,8 @@ struct zap_watch {
     uint64_t accepted, greeted; /* greeted: the handshake is complete */
     uint64_t settled; /* of the accepted: those whose handshake has ended when the timer fires */
     uint64_t reported;
-    const struct zap *zap; /* if set, the keys that it refuses are not counted here too */
+    const struct zap *zap;         /* if set, the keys that it refuses are not counted here too */
+    struct handshakes *handshakes; /* if set, it is given each connection */
     uint32_t timer;
     bool settling;
 };

@@ -8,7 +8,7 @@
 #include <stdio.h>
 
 static struct {
-    bool up, resolving;
+    bool up, resolving, greeting;
     uint32_t set;
     char endpoint[RAFT_ENDPOINT_MAX];
 } wires[RAFT_PEERS_MAX];
@@ -36,6 +36,11 @@ const char *peer_link_peer_endpoint(const struct peer_link *link, uint32_t slot)
 bool peer_link_is_resolving(const struct peer_link *link, uint32_t slot)
 {
     return wires[slot].resolving;
+}
+
+bool peer_link_is_greeting(const struct peer_link *link, uint32_t slot)
+{
+    return wires[slot].greeting;
 }
 
 void peer_link_peer_address(const struct peer_link *link, uint32_t slot,
@@ -121,6 +126,21 @@ TEST(of_several_hints_each_is_tried_in_turn)
         look(&stage, 4000 + 3000 * i);
         CHECK(is_at(SLOT_2, turns[i]));
     }
+    kit_close(&stage.kit);
+}
+
+TEST(a_handshake_is_not_interrupted_for_a_hint)
+{
+    struct stage stage;
+    open_stage(&stage);
+    hint(&stage, SLOT_2, "tcp://y");
+    look(&stage, 1000);
+    wires[SLOT_2].greeting = true;
+    look(&stage, 9000);
+    CHECK(is_at(SLOT_2, "tcp://x"));
+    wires[SLOT_2].greeting = false;
+    look(&stage, 9400);
+    CHECK(is_at(SLOT_2, "tcp://y"));
     kit_close(&stage.kit);
 }
 

@@ -7,12 +7,23 @@
 
 static struct message to_state, to_peer;
 static uint32_t state_count, peer_count, peer_slot;
+static bool is_receiving;
 
 void peer_link_send(struct peer_link *link, uint32_t slot, const struct message *message)
 {
     to_peer = *message;
     peer_slot = slot;
     peer_count++;
+}
+
+uint32_t peer_link_round_trip_ms(const struct peer_link *link, uint32_t slot)
+{
+    return 0;
+}
+
+bool peer_link_is_receiving(const struct peer_link *link, uint32_t slot)
+{
+    return is_receiving;
 }
 
 void link_notify(struct link *link, uint32_t neighbour, const struct message *message)
@@ -32,6 +43,7 @@ static void open_stage(struct stage *stage)
     *stage = (struct stage){.loop.now_ms = 10000};
     kit_open(&stage->kit);
     state_count = peer_count = 0;
+    is_receiving = false;
     log_repair_open(&stage->repair, stage->kit.raft, NULL, NULL, &stage->loop);
 }
 
@@ -195,6 +207,22 @@ TEST(other_messages_and_other_clusters_are_left_alone)
     message.peer.cluster[0] ^= 1;
     message.peer.to = 9;
     CHECK(log_repair_on_peer_message(&stage.repair, SLOT_2, &message) && state_count == 0);
+    close_stage(&stage);
+}
+
+TEST(a_page_that_is_arriving_is_not_requested_again)
+{
+    struct stage stage;
+    open_stage(&stage);
+    mend_at(&stage, 5);
+    is_receiving = true;
+    stage.loop.now_ms += 10000;
+    timer(&stage);
+    CHECK(state_count == 0);
+    is_receiving = false;
+    stage.loop.now_ms += 10000;
+    timer(&stage);
+    CHECK(state_count == 1);
     close_stage(&stage);
 }
 

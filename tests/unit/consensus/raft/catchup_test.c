@@ -153,11 +153,33 @@ TEST(what_was_not_installed_after_all_comes_again)
     kit_close(&kit);
 }
 
+/* The peer replies to a heartbeat that has followed the slices. */
+static void overtake_slices(struct kit *kit)
+{
+    kit_tick(kit, 100);
+    kit_flush(kit);
+    kit_acknowledge(kit, SLOT_3, 0);
+}
+
+TEST(slices_on_a_slow_link_are_not_sent_again)
+{
+    struct kit kit;
+    begin(&kit, 1 << 20);
+    for (int i = 0; i < 100; i++) {
+        kit_tick(&kit, 100);
+        kit_acknowledge(&kit, SLOT_2, 52);
+        kit_flush(&kit);
+        CHECK(reads(&kit) == 0);
+    }
+    kit_close(&kit);
+}
+
 TEST(what_is_lost_is_sent_again_from_where_the_receiver_is)
 {
     struct kit kit;
     begin(&kit, 1 << 20);
     struct message stale = first_read(&kit);
+    overtake_slices(&kit);
     for (int i = 0; i < 6; i++) {
         kit_tick(&kit, 100);
         kit_acknowledge(&kit, SLOT_2, 52);

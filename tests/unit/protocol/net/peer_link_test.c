@@ -434,7 +434,7 @@ TEST(a_peer_is_not_given_up_while_our_pings_are_delayed)
     close_both(&here, &there);
 }
 
-/* Its I/O thread ends each handshake after a second, because the ZAP handler does not answer. */
+/* The handshake times out, because the ZAP handler does not answer. */
 TEST(a_frozen_peer_is_not_said_to_have_a_wrong_key)
 {
     struct side here = {0}, there = {0};
@@ -445,9 +445,38 @@ TEST(a_frozen_peer_is_not_said_to_have_a_wrong_key)
     open_side(&there, "tcp://127.0.0.1:*");
     set_peer(&here, THERE, &there);
     UNTIL(&here, &here, dialer->attempts == 1);
-    usleep(100 * 1000); /* so that its timeout comes before ours */
     UNTIL(&here, &here, dialer->attempts == 2);
     CHECK(dialer->unproven == 0);
+    close_both(&here, &there);
+}
+
+static bool is_closed(int fd)
+{
+    uint8_t bytes[256];
+    ssize_t size = recv(fd, bytes, sizeof bytes, MSG_DONTWAIT);
+    return size == 0 || (size < 0 && errno != EAGAIN);
+}
+
+TEST(silent_connections_make_room_for_a_peer)
+{
+    struct side here = {0}, there = {0};
+    int fds[HANDSHAKES_MAX + 1];
+    make_keys(&here.keys);
+    make_keys(&there.keys);
+    open_side(&here, "tcp://127.0.0.1:*");
+    open_side(&there, "tcp://127.0.0.1:*");
+    for (uint32_t i = 0; i < COUNT_OF(fds); i++) {
+        fds[i] = connect_to_side(&there);
+        UNTIL(&there, &there, there.link.watch.accepted > i);
+    }
+    UNTIL(&there, &there, is_closed(fds[0]));
+    CHECK(there.link.handshakes.count == HANDSHAKES_MAX);
+    set_peer(&here, THERE, &there);
+    set_peer(&there, HERE, &here);
+    UNTIL(&here, &there, peer_link_is_up(&here.link, THERE));
+    CHECK(!is_closed(fds[HANDSHAKES_MAX]));
+    for (uint32_t i = 0; i < COUNT_OF(fds); i++)
+        close(fds[i]);
     close_both(&here, &there);
 }
 

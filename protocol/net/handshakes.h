@@ -1,0 +1,38 @@
+/* handshakes.h - limits what connections without a key can take from a CURVE listener of libzmq.
+ *
+ * libzmq allows a frame of the handshake to be as large as a message, and asks the ZAP handler only
+ * afterwards. So each connection is watched until its key is accepted. It is ended if it sends more
+ * than a handshake has, takes too long for its distance, or has to make room for a newer one. */
+#ifndef PROTOCOL_NET_HANDSHAKES_H
+#define PROTOCOL_NET_HANDSHAKES_H
+
+#include "common/loop.h"
+#include "protocol/net/tcp_path.h"
+
+enum {
+    HANDSHAKES_MAX = 128,
+    HANDSHAKES_WAIT_MS = 5000, /* for one handshake, plus tcp_path_allowance_ms */
+};
+
+struct handshake {
+    struct tcp_path path;
+    uint64_t began_ms;
+    uint8_t host[16];
+};
+
+/* Zeroed is closed. */
+struct handshakes {
+    struct loop *loop;
+    struct handshake at[HANDSHAKES_MAX]; /* the oldest first */
+    uint32_t count, timer;
+    int listener;
+};
+
+/* `listener` is the listening descriptor, and is borrowed. Only TCP connections are watched. */
+void handshakes_open(struct handshakes *handshakes, struct loop *loop, int listener);
+void handshakes_close(struct handshakes *handshakes);
+
+/* libzmq has accepted a connection with this descriptor. It may have closed it since. */
+void handshakes_add(struct handshakes *handshakes, int fd);
+
+#endif

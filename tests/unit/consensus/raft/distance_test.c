@@ -1,0 +1,97 @@
+/* distance_test.c - timeouts allow for round trips, and for messages that are still arriving. */
+#include "tests/kit/raft_kit.h"
+
+enum { FAR_MS = 600 };
+
+static void tick_with(struct kit *kit, uint64_t ms, struct raft_link to_2, struct raft_link to_3)
+{
+    struct raft_link links[RAFT_PEERS_MAX] = {[SLOT_2] = to_2, [SLOT_3] = to_3};
+    kit->now += ms;
+    kit_step(kit, (struct raft_input){.kind = INPUT_TICK, .links = links});
+}
+
+static void hear_leader(struct kit *kit)
+{
+    struct message append = kit_append(kit, SLOT_2, 1, SPAN(NULL, 0));
+    kit_peer(kit, SLOT_2, &append);
+    kit_flush(kit);
+}
+
+static const struct raft_link near = {.is_up = true};
+static const struct raft_link far = {.is_up = true, .round_trip_ms = FAR_MS};
+static const struct raft_link receiving = {.is_up = true, .is_receiving = true};
+
+TEST(a_follower_waits_longer_for_a_distant_leader_only)
+{
+    struct kit kit;
+    kit_open(&kit);
+    tick_with(&kit, 1, near, far);
+    hear_leader(&kit);
+    CHECK(kit.raft->election_due_ms <= kit.now + kit.raft->election_max_ms);
+    tick_with(&kit, 1, far, near);
+    hear_leader(&kit);
+    CHECK(kit.raft->election_due_ms >= kit.now + kit.raft->election_min_ms + 3 * FAR_MS);
+    kit_close(&kit);
+}
+
+TEST(a_long_message_of_the_leader_counts_as_its_heartbeat_and_is_answered)
+{
+    struct kit kit;
+    kit_open(&kit);
+    hear_leader(&kit);
+    for (int i = 0; i < 10; i++) {
+        tick_with(&kit, 400, receiving, near);
+        kit_flush(&kit);
+        CHECK(kit.raft->leader == SLOT_2 && kit_out(&kit, MESSAGE_APPENDED, 0) != NULL);
+    }
+    tick_with(&kit, kit.raft->election_max_ms, near, receiving);
+    CHECK(kit.raft->role == ROLE_PRECANDIDATE);
+    kit_close(&kit);
+}
+
+TEST(a_long_message_does_not_count_after_the_link_to_the_leader_broke)
+{
+    struct kit kit;
+    kit_open(&kit);
+    hear_leader(&kit);
+    kit_step(&kit, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = SLOT_2});
+    tick_with(&kit, RAFT_HINT_MAX_MS, receiving, near);
+    CHECK(kit.raft->role == ROLE_PRECANDIDATE);
+    kit_close(&kit);
+}
+
+TEST(a_leader_waits_longer_for_a_distant_quorum)
+{
+    struct kit kit;
+    kit_open(&kit);
+    kit_lead_together(&kit);
+    tick_with(&kit, kit.raft->election_max_ms + FAR_MS, far, far);
+    CHECK(kit.raft->role == ROLE_LEADER);
+    tick_with(&kit, 2 * FAR_MS, far, far);
+    CHECK(kit.raft->role == ROLE_FOLLOWER);
+    kit_close(&kit);
+}
+
+TEST(a_long_message_of_a_follower_counts_for_the_quorum)
+{
+    struct kit kit;
+    kit_open(&kit);
+    kit_lead_together(&kit);
+    for (int i = 0; i < 10; i++)
+        tick_with(&kit, 400, receiving, near);
+    CHECK(kit.raft->role == ROLE_LEADER);
+    kit_close(&kit);
+}
+
+TEST(elections_allow_for_the_nearest_majority_that_is_connected)
+{
+    struct kit kit;
+    kit_open(&kit);
+    tick_with(&kit, 1, near, far);
+    CHECK(kit.raft->majority_round_trip_ms == 0);
+    kit_step(&kit, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = SLOT_2});
+    CHECK(kit.raft->majority_round_trip_ms == FAR_MS);
+    kit_close(&kit);
+}
+
+TEST_MAIN()
