@@ -89,6 +89,7 @@ struct consensus {
     struct link local;
     struct storage_link storage;
     struct peer_link peers;
+    struct raft_link links[RAFT_PEERS_MAX]; /* as the core knows them */
     struct connections connections;
     struct discovery_link discovery;
     struct raft *raft;
@@ -101,7 +102,7 @@ struct consensus {
     struct last_contact contact;
     struct transfer_requests requests;
     struct checker checker;
-    bool has_validators, has_slow_link;
+    bool has_validators;
     struct history_check history_check;
     struct clone_check check;
     struct log_repair repair;
@@ -161,27 +162,19 @@ static void step(struct consensus *self, struct raft_input input)
         perform(self, &self->outputs.at[i]);
 }
 
-/* Returns true if a peer is far away, or a message from it is arriving slowly. */
-static bool read_links(const struct consensus *self, struct raft_link links[RAFT_PEERS_MAX])
+/* Returns true if they differ from those that the core knows, or a message is arriving slowly. */
+static bool read_links(struct consensus *self)
 {
-    bool is_slow = false;
+    bool has_news = false;
     for (uint32_t i = 0; i < raft_peer_count(self->raft); i++) {
-        links[i] = (struct raft_link){.is_up = peer_link_is_up(&self->peers, i),
-                                      .is_receiving = peer_link_is_receiving(&self->peers, i),
-                                      .round_trip_ms = peer_link_round_trip_ms(&self->peers, i)};
-        is_slow = is_slow || links[i].is_receiving || links[i].round_trip_ms > 0;
+        struct raft_link link = {.is_up = peer_link_is_up(&self->peers, i),
+                                 .is_receiving = peer_link_is_receiving(&self->peers, i),
+                                 .round_trip_ms = peer_link_round_trip_ms(&self->peers, i)};
+        has_news = has_news || link.is_receiving || link.is_up != self->links[i].is_up ||
+                   link.round_trip_ms != self->links[i].round_trip_ms;
+        self->links[i] = link;
     }
-    return is_slow;
-}
-
-/* A follower has no tick while it hears its leader, so the core would not learn of its links. */
-static void report_links(struct consensus *self)
-{
-    struct raft_link links[RAFT_PEERS_MAX];
-    bool was_slow = self->has_slow_link;
-    self->has_slow_link = read_links(self, links);
-    if (self->has_slow_link || was_slow)
-        step(self, (struct raft_input){.kind = INPUT_TICK, .links = links});
+    return has_news;
 }
 
 /* ---- to the api ------------------------------------------------------------------------------ */
@@ -222,7 +215,8 @@ static void on_status_timer(void *owner)
     struct consensus *self = owner;
     struct raft_status status;
     connections_check_hints(&self->connections, self->raft, &self->peers, self->base.loop.now_ms);
-    report_links(self);
+    if (read_links(self)) /* a follower has no other tick while it hears its leader */
+        step(self, (struct raft_input){.kind = INPUT_TICK, .links = self->links});
     read_status(self, &status);
     leader_watchers_tick(&self->watchers, &self->local, &status);
     if (self->base.credentials != NULL || self->base.join != NULL)
@@ -355,7 +349,9 @@ static void on_peer_reply(void *owner, uint32_t slot, const struct message *mess
 
 static void on_peer_down(void *owner, uint32_t slot)
 {
-    step(owner, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = slot});
+    struct consensus *self = owner;
+    self->links[slot].is_up = false;
+    step(self, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = slot});
 }
 
 static void on_peer_call(void *owner, uint32_t slot, const char *host)
@@ -369,10 +365,9 @@ static void on_peer_call(void *owner, uint32_t slot, const char *host)
 static void on_tick(void *owner)
 {
     struct consensus *self = owner;
-    struct raft_link links[RAFT_PEERS_MAX];
     self->tick_due_ms = 0;
-    self->has_slow_link = read_links(self, links);
-    step(self, (struct raft_input){.kind = INPUT_TICK, .links = links});
+    (void)read_links(self);
+    step(self, (struct raft_input){.kind = INPUT_TICK, .links = self->links});
 }
 
 /* Once per turn of the event loop: sends what has accumulated, and sets the timer. */

@@ -35,6 +35,7 @@ enum {
     RAFT_DRAINED_TIMEOUTS = 5, /* election timeouts that a drained node leaves to the others */
     RAFT_READS_PER_SLOT = 8,   /* pending read index requests of the api, and of each peer */
     RAFT_READS_MAX = 64,
+    RAFT_FORWARDS_MAX = 64,       /* forwarded writes whose copies are recognized */
     RAFT_NOBODY = RAFT_PEERS_MAX, /* in place of a slot: no node */
     RAFT_SELF = RAFT_PEERS_MAX + 1,
 };
@@ -119,6 +120,14 @@ struct put_check {
     uint64_t ticket;   /* of the question; 0: not asked */
     uint64_t verdict;  /* it was accepted as of this log index; 0: not yet */
     uint64_t since_ms; /* when it came */
+};
+
+/* A write that was forwarded to the leader (forwards.h). */
+struct forwarded {
+    uint8_t txid[TXID_SIZE];
+    uint64_t scope;
+    uint64_t index;  /* of its entry; UINT64_MAX: that has not arrived */
+    uint64_t due_ms; /* when it counts as lost */
 };
 
 /* Who requests a read index. */
@@ -223,6 +232,11 @@ struct raft {
     uint64_t nack_index, nack_term;
     struct bytes forward, forward_sent;
     uint64_t forward_epoch; /* in which `forward` was filled */
+    struct forwards {
+        struct forwarded at[RAFT_FORWARDS_MAX];
+        uint32_t count;
+        uint64_t epoch;
+    } forwards;
 
     /* leader */
     uint64_t round;      /* number of the last APPEND */

@@ -31,6 +31,7 @@ static void on_leader_sending(struct raft *raft)
 static void on_receiving(struct raft *raft, uint32_t slot)
 {
     struct peer *peer = &raft->peers.at[slot];
+    peer->receiving_ms = raft->now_ms;
     if (raft->role == ROLE_LEADER && peer->answered)
         peer->heard_ms = raft->now_ms;
     else if (raft->leader == slot && !raft->leader_link_down)
@@ -39,15 +40,13 @@ static void on_receiving(struct raft *raft, uint32_t slot)
 
 void distance_on_links(struct raft *raft, const struct raft_link *links)
 {
-    if (raft->role == ROLE_LOADING)
-        return;
     for (uint32_t i = 0; i < raft->peers.count; i++) {
         raft->peers.at[i].is_connected = links[i].is_up;
         raft->peers.at[i].round_trip_ms = links[i].round_trip_ms;
     }
     raft->majority_round_trip_ms = majority_round_trip_ms(raft);
     for (uint32_t i = 0; i < raft->peers.count; i++)
-        if (links[i].is_receiving)
+        if (links[i].is_receiving && raft->role != ROLE_LOADING)
             on_receiving(raft, i);
 }
 

@@ -1,6 +1,7 @@
 #include "consensus/raft/follower.h"
 
 #include "consensus/raft/active_config.h"
+#include "consensus/raft/forwards.h"
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
 #include "protocol/log/entry.h"
@@ -66,6 +67,7 @@ static bool append_entry(struct raft *raft, struct span record)
     }
     raft_log_append(&raft->log, record);
     put_checks_on_append(raft, record);
+    forwards_on_append(raft, record);
     uint8_t kind = entry_kind_of(record);
     if (kind == ENTRY_BOOTSTRAP || kind == ENTRY_CONFIG)
         core_add_config(raft, record);
@@ -270,6 +272,8 @@ void follower_on_propose(struct raft *raft, const struct raft_input *in)
             core_refuse(raft, RAFT_SELF, NULL, before, ERR_BUSY);
             break;
         }
+        if (!forwards_admit(raft, record))
+            continue;
         if (full) {
             send_forward(raft);
             sent = true;
@@ -293,6 +297,7 @@ void follower_refuse_forward(struct raft *raft, const struct raft_input *in)
 void follower_on_forward_refused(struct raft *raft, const struct raft_input *in)
 {
     const struct message_forward_refused *refused = &in->message->forward_refused;
+    forwards_on_refusal(raft);
     bytes_clear(&raft->txids);
     bytes_append_span(&raft->txids, refused->txids);
     bytes_append_span(&raft->scopes, refused->scopes);

@@ -69,6 +69,7 @@ struct peer {
     /* as the process has last reported its link (distance.h) */
     bool is_connected;
     uint64_t round_trip_ms;
+    uint64_t receiving_ms; /* when a message of it was last arriving slowly; 0: never */
 
     struct pending_vote vote;
     bool warned;

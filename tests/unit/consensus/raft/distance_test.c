@@ -63,7 +63,6 @@ TEST(a_long_message_does_not_count_after_the_link_to_the_leader_broke)
 TEST(a_leader_waits_longer_for_a_distant_quorum)
 {
     struct kit kit;
-    kit_open(&kit);
     kit_lead_together(&kit);
     tick_with(&kit, kit.raft->election_max_ms + FAR_MS, far, far);
     CHECK(kit.raft->role == ROLE_LEADER);
@@ -75,7 +74,6 @@ TEST(a_leader_waits_longer_for_a_distant_quorum)
 TEST(a_long_message_of_a_follower_counts_for_the_quorum)
 {
     struct kit kit;
-    kit_open(&kit);
     kit_lead_together(&kit);
     for (int i = 0; i < 10; i++)
         tick_with(&kit, 400, receiving, near);
@@ -91,6 +89,50 @@ TEST(elections_allow_for_the_nearest_majority_that_is_connected)
     CHECK(kit.raft->majority_round_trip_ms == 0);
     kit_step(&kit, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = SLOT_2});
     CHECK(kit.raft->majority_round_trip_ms == FAR_MS);
+    kit_close(&kit);
+}
+
+/* Proposes the same large write each time. Returns true if it leaves for the leader. */
+static bool is_forwarded(struct kit *kit)
+{
+    static const uint8_t body[4096];
+    SCOPED(bytes) record = {0};
+    entry_encode(&(struct entry){.kind = ENTRY_DATA, .txid = {7}, .body = SPAN(body, sizeof body)},
+                 &record);
+    struct message message = {.type = MESSAGE_PROPOSE, .propose.records = bytes_span(&record)};
+    hear_leader(kit);
+    kit_tell(kit, INPUT_PROPOSE, &message);
+    kit_flush(kit);
+    return kit_out(kit, MESSAGE_FORWARD, 0) != NULL;
+}
+
+TEST(a_write_crosses_a_slow_link_again_only_if_it_may_have_been_lost)
+{
+    struct kit kit;
+    kit_open(&kit);
+    tick_with(&kit, 1, far, far);
+    CHECK(is_forwarded(&kit));
+    CHECK(!is_forwarded(&kit));
+    struct message refusal = kit_from(&kit, SLOT_2, 1, MESSAGE_FORWARD_REFUSED);
+    refusal.forward_refused.error = SPAN_TEXT("E_BUSY");
+    kit_peer(&kit, SLOT_2, &refusal);
+    CHECK(is_forwarded(&kit));
+    kit_step(&kit, (struct raft_input){.kind = INPUT_LINK_DOWN, .slot = SLOT_2});
+    tick_with(&kit, 1, far, far);
+    CHECK(is_forwarded(&kit));
+    CHECK(!is_forwarded(&kit));
+    kit.now += 60000;
+    CHECK(is_forwarded(&kit));
+    kit_close(&kit);
+}
+
+TEST(over_a_fast_link_every_copy_of_a_write_is_forwarded)
+{
+    struct kit kit;
+    kit_open(&kit);
+    tick_with(&kit, 1, near, near);
+    CHECK(is_forwarded(&kit));
+    CHECK(is_forwarded(&kit));
     kit_close(&kit);
 }
 

@@ -1,0 +1,71 @@
+#include "consensus/raft/forwards.h"
+
+#include "protocol/log/entry.h"
+
+enum {
+    RECORD_BYTES_MIN = 1024, /* another copy of a smaller one costs little */
+    RECEIVING_LASTS_MS = 2000,
+    /* A copy that was lost without a sign is repeated when it would have come back at 200 kbit/s.
+     */
+    WAIT_MS = 15000,
+    BYTES_PER_MS = 12,
+};
+
+static bool is_link_slow(const struct raft *raft)
+{
+    const struct peer *leader = &raft->peers.at[raft->leader];
+    bool was_receiving =
+        leader->receiving_ms != 0 && raft->now_ms < leader->receiving_ms + RECEIVING_LASTS_MS;
+    return leader->is_connected && (leader->round_trip_ms > 0 || was_receiving);
+}
+
+static struct forwarded *find(struct forwards *forwards, struct span record)
+{
+    for (uint32_t i = 0; i < forwards->count; i++)
+        if (memcmp(forwards->at[i].txid, entry_txid_of(record), TXID_SIZE) == 0 &&
+            forwards->at[i].scope == entry_scope_of(record))
+            return &forwards->at[i];
+    return NULL;
+}
+
+/* In a new epoch the api proposes everything again, because messages may have been lost. */
+static void remove_finished(struct raft *raft)
+{
+    struct forwards *forwards = &raft->forwards;
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < forwards->count && forwards->epoch == raft->epoch; i++)
+        if (raft->now_ms < forwards->at[i].due_ms && raft->applied < forwards->at[i].index)
+            forwards->at[kept++] = forwards->at[i];
+    forwards->count = kept;
+    forwards->epoch = raft->epoch;
+}
+
+bool forwards_admit(struct raft *raft, struct span record)
+{
+    struct forwards *forwards = &raft->forwards;
+    if (record.size < RECORD_BYTES_MIN)
+        return true;
+    remove_finished(raft);
+    if (find(forwards, record) != NULL)
+        return !is_link_slow(raft);
+    if (forwards->count == RAFT_FORWARDS_MAX || !raft->peers.at[raft->leader].is_connected)
+        return true;
+    struct forwarded *added = &forwards->at[forwards->count++];
+    *added = (struct forwarded){.scope = entry_scope_of(record),
+                                .index = UINT64_MAX,
+                                .due_ms = raft->now_ms + WAIT_MS + record.size / BYTES_PER_MS};
+    memcpy(added->txid, entry_txid_of(record), TXID_SIZE);
+    return true;
+}
+
+void forwards_on_append(struct raft *raft, struct span record)
+{
+    struct forwarded *found = record.size < RECORD_BYTES_MIN ? NULL : find(&raft->forwards, record);
+    if (found != NULL)
+        found->index = entry_index_of(record);
+}
+
+void forwards_on_refusal(struct raft *raft)
+{
+    raft->forwards.count = 0;
+}
