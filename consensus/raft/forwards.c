@@ -4,6 +4,7 @@
 
 enum {
     RECORD_BYTES_MIN = 1024, /* another copy of a smaller one costs little */
+    ENTRIES_SEARCHED = 64,
     RECEIVING_LASTS_MS = 2000,
     /* A copy that was lost without a sign is repeated when it would have come back at 200 kbit/s.
      */
@@ -56,6 +57,22 @@ bool forwards_admit(struct raft *raft, struct span record)
                                 .due_ms = raft->now_ms + WAIT_MS + record.size / BYTES_PER_MS};
     memcpy(added->txid, entry_txid_of(record), TXID_SIZE);
     return true;
+}
+
+bool forwards_is_replicating(const struct raft *raft, struct span record)
+{
+    if (raft->majority_round_trip_ms == 0 || record.size < RECORD_BYTES_MIN ||
+        entry_deadline_of(record) != 0)
+        return false;
+    uint64_t first = max_u64(raft->commit + 1, raft->log.held);
+    for (uint64_t i = first; i <= raft->log.last && i < first + ENTRIES_SEARCHED; i++) {
+        struct span entry = raft_log_record(&raft->log, i);
+        if (entry.size == record.size && entry_kind_of(entry) == entry_kind_of(record) &&
+            entry_scope_of(entry) == entry_scope_of(record) &&
+            memcmp(entry_txid_of(entry), entry_txid_of(record), TXID_SIZE) == 0)
+            return true;
+    }
+    return false;
 }
 
 void forwards_on_append(struct raft *raft, struct span record)

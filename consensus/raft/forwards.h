@@ -1,7 +1,7 @@
-/* forwards.h - the writes that a follower has forwarded over a slow link, and not yet applied.
+/* forwards.h - recognizes copies of a write that is still crossing a slow link.
  *
  * A client repeats a write that takes more than a few seconds. Each copy would wait behind the
- * first one, and cross the link twice. Dropping it is safe, because any message may be lost. */
+ * first one, and delay all other writes. Dropping it is safe, because any message may be lost. */
 #ifndef CONSENSUS_RAFT_FORWARDS_H
 #define CONSENSUS_RAFT_FORWARDS_H
 
@@ -10,6 +10,9 @@
 /* Returns false if an earlier copy of this proposal is still in flight. Otherwise the caller
  * forwards it to the leader, which must be known. */
 bool forwards_admit(struct raft *raft, struct span record);
+
+/* At the leader: returns true if this proposal is already on its way to a distant majority. */
+bool forwards_is_replicating(const struct raft *raft, struct span record);
 
 /* The leader has sent this entry. */
 void forwards_on_append(struct raft *raft, struct span record);

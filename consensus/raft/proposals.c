@@ -2,6 +2,7 @@
 
 #include "consensus/raft/active_config.h"
 #include "consensus/raft/cluster_clock.h"
+#include "consensus/raft/forwards.h"
 #include "consensus/raft/open_writes.h"
 #include "consensus/raft/persist.h"
 #include "consensus/raft/put_checks.h"
@@ -106,6 +107,8 @@ void proposals_take(struct raft *raft, uint32_t slot, const struct peer_head *he
         struct span before = rest;
         if (!entry_next(&rest, &record))
             break;
+        if (forwards_is_replicating(raft, record))
+            continue;
         if (!has_disk_space(raft, record)) {
             refuse_one(raft, slot, head, record, ERR_NOSPACE);
             continue;

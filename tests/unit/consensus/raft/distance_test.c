@@ -92,17 +92,22 @@ TEST(elections_allow_for_the_nearest_majority_that_is_connected)
     kit_close(&kit);
 }
 
-/* Proposes the same large write each time. Returns true if it leaves for the leader. */
-static bool is_forwarded(struct kit *kit)
+/* Proposes the same large write each time. */
+static void propose_copy(struct kit *kit)
 {
     static const uint8_t body[4096];
     SCOPED(bytes) record = {0};
     entry_encode(&(struct entry){.kind = ENTRY_DATA, .txid = {7}, .body = SPAN(body, sizeof body)},
                  &record);
     struct message message = {.type = MESSAGE_PROPOSE, .propose.records = bytes_span(&record)};
-    hear_leader(kit);
     kit_tell(kit, INPUT_PROPOSE, &message);
     kit_flush(kit);
+}
+
+static bool is_forwarded(struct kit *kit)
+{
+    hear_leader(kit);
+    propose_copy(kit);
     return kit_out(kit, MESSAGE_FORWARD, 0) != NULL;
 }
 
@@ -133,6 +138,21 @@ TEST(over_a_fast_link_every_copy_of_a_write_is_forwarded)
     tick_with(&kit, 1, near, near);
     CHECK(is_forwarded(&kit));
     CHECK(is_forwarded(&kit));
+    kit_close(&kit);
+}
+
+TEST(a_leader_does_not_append_a_write_again_that_a_distant_majority_is_receiving)
+{
+    struct kit kit;
+    kit_lead_together(&kit);
+    tick_with(&kit, 1, far, far);
+    uint64_t before = kit.raft->log.last;
+    propose_copy(&kit);
+    propose_copy(&kit);
+    CHECK(kit.raft->log.last == before + 1);
+    kit_store_together(&kit);
+    propose_copy(&kit); /* apply answers this one with the outcome of the first */
+    CHECK(kit.raft->log.last == before + 2);
     kit_close(&kit);
 }
 
