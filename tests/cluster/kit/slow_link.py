@@ -118,6 +118,10 @@ class SlowLink:
     def counters(self) -> Counters:
         return Counters(int(self.shared[relay.UP_BYTES]), int(self.shared[relay.DOWN_BYTES]))
 
+    def overflow(self) -> int:
+        """The part of the counters that found the router's queue full, and so never used the link."""
+        return int(self.shared[relay.OVERFLOW_BYTES])
+
     def command(self, *argv: str) -> list[str]:
         """The command line that runs `argv` on the far side, with the same pid."""
         return ["ip", "netns", "exec", self.space, *argv]

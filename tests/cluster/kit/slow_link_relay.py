@@ -10,8 +10,8 @@ import select
 import sys
 import time
 
-RTT_MS, KBIT, LOSS, QUEUE_MS, UP_BYTES, DOWN_BYTES = range(6)
-SHARED_BYTES = 6 * 8
+RTT_MS, KBIT, LOSS, QUEUE_MS, UP_BYTES, DOWN_BYTES, OVERFLOW_BYTES = range(7)
+SHARED_BYTES = 7 * 8
 PACKET_BYTES = 1500
 QUEUE_PACKETS_MIN = 10
 BATCH_PACKETS = 64
@@ -35,6 +35,7 @@ class Direction:
         rate = self.shared[KBIT] * 125
         begin = max(now, self.busy_until) if rate else now
         if rate and begin - now > max(self.shared[QUEUE_MS] / 1000, QUEUE_PACKETS_MIN * PACKET_BYTES / rate):
+            self.shared[OVERFLOW_BYTES] += len(packet)
             return
         self.busy_until = begin + (len(packet) / rate if rate else 0)
         if self.random.random() >= self.shared[LOSS]:

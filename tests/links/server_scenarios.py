@@ -1,0 +1,141 @@
+"""Servers that are far apart or behind a slow link, with default timeouts."""
+import functools
+import os
+import pathlib
+import statistics
+import time
+from collections.abc import Callable
+
+from kit.commands import run_cli
+from kit.distant import peak_mib, voters_apart
+from kit.files import text_of
+from kit.harness import Sandbox, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
+from kit.nodes import counter, wait_caught_up
+from stage import WAIT_S, Curl, Meter, Stage
+
+MIB = 1 << 20
+PEAK_MIB_MAX = 244  # 256 MB
+
+
+def replica_snapshot(kind: str, sandbox: Sandbox) -> None:
+    """After a restart the leader has few entries in memory, and so it sends a snapshot."""
+    stage = Stage(sandbox, config="consensus\n    catchup_entries = 2\n")
+    leader, link = stage.voters[0], stage.link(kind)
+    for _ in range(12):
+        stage.publish(200000)
+    leader.restart()
+    stage.wait_ready(leader)
+    meter, replica = Meter(link), stage.start_replica(link)
+    wait_for("the snapshot to begin", WAIT_S, lambda: replica.count_events("snapshot_begun"), every=0.2)
+    size = int(text_of(replica.log).split("event=snapshot_begun")[1].split("bytes=")[1].split()[0])
+    curl = Curl(stage, kind, size)
+    stage.wait_current(replica)
+    curl.compare("a replica joins and gets a snapshot", meter.read())
+    check(replica.count_events("snapshot_installed") == 1, "it did not install exactly one snapshot")
+    stage.publish(10000)
+    stage.wait_current(replica)
+
+
+def replica_values(kind: str, sandbox: Sandbox) -> None:
+    stage = Stage(sandbox)
+    leader, replica = stage.voters[0], stage.start_replica(stage.link(kind))
+    stage.wait_ready(replica)
+    curl, meter = Curl(stage, kind, 2 * MIB), Meter(replica.link)
+    for _ in range(2):
+        stage.at(leader, "put", "--key", "large", "--file", stage.random_file(MIB))
+    stage.wait_current(replica)
+    curl.compare("a replica receives two values", meter.read())
+    delays = []
+    for _ in range(5):
+        meter = Meter(replica.link)
+        stage.at(replica, "put", "small", "--key", "small")
+        check(stage.at(replica, "get", "--key", "small", "--linearizable").stdout != "", "the key is missing")
+        delays.append(meter.read().seconds)
+    sandbox.say("a put and a linearizable get at the replica, %s link: %.1f s" % (kind, statistics.median(delays)))
+    check(replica.count_events("peer_disconnected") == 0, "the replica has closed its connection")
+
+
+def replica_forwards(sandbox: Sandbox) -> None:
+    """The value crosses the link twice: to the leader, and back in its log."""
+    stage = Stage(sandbox)
+    replica = stage.start_replica(stage.link("lossy"))
+    stage.wait_ready(replica)
+    curl, meter = Curl(stage, "lossy", 2 * MIB), Meter(replica.link)
+    stage.at(replica, "put", "--key", "large", "--file", stage.random_file(MIB), "--timeout", "200s")
+    curl.compare("a put of 1 MiB at a replica", meter.read())
+
+
+def voters(sandbox: Sandbox) -> None:
+    cluster, _ = voters_apart(sandbox, 260, kbit=2000, loss=0.005)
+    leader = wait_leader(cluster.nodes, 60)
+    follower = next(node for node in cluster.nodes if node is not leader)
+    put_until_done(follower.places()["api"], "first")
+    term, delays = status(leader)["term"], []
+    for _ in range(10):
+        began = time.monotonic()
+        put_until_done(follower.places()["api"], "forwarded")
+        delays.append(time.monotonic() - began)
+    sandbox.say("hello and put at a follower, voters 260 ms apart: %.1f s" % statistics.median(delays))
+    answer = put_map(follower.places()["api"], {"changes": [{"data": b"all"}]}, ack="all")
+    check(answer.get("ack") == "all", "a put for all voters: %r" % answer)
+    sent, path = counter(leader, "consensus", "append_bytes"), pathlib.Path(sandbox.dir, "large")
+    path.write_bytes(os.urandom(MIB))
+    code, _, said = run_cli([follower], "put", "--file", str(path), "--timeout", "80s")
+    check(code == 0, "a put of 1 MiB: " + said)
+    wait_caught_up(cluster.nodes)
+    copies = (counter(leader, "consensus", "append_bytes") - sent) / MIB
+    sandbox.say("a put of 1 MiB at a follower, 2 Mbit/s: the leader sent %.1f MiB to the two others" % copies)
+    check(copies < 2.5, "the value was replicated more than once")
+    check(status(leader)["term"] == term, "there was an election")
+    code, _, said = run_cli([leader], "leader", "transfer")
+    check(code == 0 and wait_leader(cluster.nodes, 60) is not leader, "the transfer failed: " + said)
+
+
+def silent_leader(rtt_ms: int, most_s: float, sandbox: Sandbox) -> None:
+    """The packets of the leader vanish, so no connection ends."""
+    cluster, links = voters_apart(sandbox, rtt_ms)
+    gaps = []
+    for _ in range(3):
+        leader = wait_leader(cluster.nodes, 60)
+        link, others = links[cluster.nodes.index(leader)], [node for node in cluster.nodes if node is not leader]
+        put_until_done(leader.places()["api"], "before")
+        terms, began = [log_of(node).count("role=leader") for node in others], time.monotonic()
+        link.set(loss=1)
+        wait_for("another leader", 60, functools.partial(has_led_again, others, terms))
+        gaps.append(time.monotonic() - began)
+        link.set(loss=0)
+    gap = statistics.median(gaps)
+    sandbox.say("a silent leader is replaced, voters %d ms apart: after %.1f s" % (rtt_ms, gap))
+    check(gap < most_s, "it took %.1f s" % gap)
+
+
+def has_led_again(nodes: list, before: list[int]) -> bool:
+    return [log_of(node).count("role=leader") for node in nodes] != before
+
+
+def catch_up_memory(by: str, size: int, sandbox: Sandbox) -> None:
+    """A follower returns after 300 MB of writes."""
+    cluster = sandbox.cluster(extra={"consensus": {"catchup_entries": 10 if by == "snapshot" else 10 ** 9}})
+    leader = wait_leader(cluster.nodes)
+    follower = next(node for node in cluster.nodes if node is not leader)
+    follower.kill()
+    sandbox.load([leader], clients=4, count=300 * 10 ** 6 // size // 4, size=size, keys=2000).wait(WAIT_S)
+    follower.start()
+    wait_caught_up(cluster.nodes, WAIT_S)
+    check(("event=snapshot_installed" in log_of(follower)) == (by == "snapshot"), "it did not catch up by " + by)
+    for role, node in (("follower", follower), ("leader", leader)):
+        peaks = peak_mib(node)
+        sandbox.say("catching up by %s, peak of the %s: %d MiB %s" % (by, role, sum(peaks.values()), peaks))
+        check(sum(peaks.values()) <= PEAK_MIB_MAX, "the %s needs too much memory" % role)
+
+
+SCENARIOS: dict[str, Callable[[Sandbox], None]] = {
+    **{"%s_%s" % (scenario.__name__, kind): functools.partial(scenario, kind)
+       for scenario in (replica_snapshot, replica_values) for kind in ("lossy", "distant")},
+    "replica_forwards": replica_forwards,
+    "voters_260_ms": voters,
+    "silent_leader_fast": functools.partial(silent_leader, 0, 1.5),
+    "silent_leader_260_ms": functools.partial(silent_leader, 260, 8),
+}
+HEAVY_SCENARIOS: dict[str, Callable[[Sandbox], None]] = {
+    "memory_by_%s" % by: functools.partial(catch_up_memory, by, 60000) for by in ("log", "snapshot")}
