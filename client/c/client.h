@@ -335,6 +335,10 @@ enum ca_code put_table(struct ca *ca, const struct ca_write *write, const struct
  * ERR_NOMEM, ERR_BAD_MESSAGE. */
 MUST_USE enum err page_open(struct span rows, bool single, struct ca_page **page);
 
+/* The same for an array of rows. If they are the content of `buffer`, the page takes its memory
+ * instead of a copy. */
+MUST_USE enum err page_open_taking(struct span rows, struct bytes *buffer, struct ca_page **page);
+
 /* For ca_page_info. */
 uint64_t page_cpu_us(const struct ca_page *page);
 void page_set_info(struct ca_page *page, const struct message_list_is *reply);

@@ -74,19 +74,32 @@ static enum err read_rows(struct ca_page *page, bool single)
     return walk_rows(page, rest, count, &tags);
 }
 
-enum err page_open(struct span rows, bool single, struct ca_page **page)
+static enum err open_with(struct bytes *rows, bool single, struct ca_page **page)
 {
-    *page = calloc(1, sizeof **page);
+    *page = rows->failed ? NULL : calloc(1, sizeof **page);
     if (*page == NULL)
         return ERR_NOMEM;
-    (*page)->copy.soft = true;
-    bytes_append_span(&(*page)->copy, rows);
-    enum err err = (*page)->copy.failed ? ERR_NOMEM : read_rows(*page, single);
+    (*page)->copy = *rows;
+    *rows = (struct bytes){.soft = true};
+    enum err err = read_rows(*page, single);
     if (err != ERR_NONE) {
         ca_page_close(*page);
         *page = NULL;
     }
     return err;
+}
+
+enum err page_open(struct span rows, bool single, struct ca_page **page)
+{
+    SCOPED(bytes) copy = {.soft = true};
+    bytes_append_span(&copy, rows);
+    return open_with(&copy, single, page);
+}
+
+enum err page_open_taking(struct span rows, struct bytes *buffer, struct ca_page **page)
+{
+    bool is_buffer = rows.size > 0 && rows.data == buffer->data && rows.size == buffer->size;
+    return is_buffer ? open_with(buffer, false, page) : page_open(rows, false, page);
 }
 
 uint64_t page_cpu_us(const struct ca_page *page)

@@ -382,6 +382,14 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
     }
 }
 
+/* A watch is idle after a large page, and the next handle of this process can use the memory. */
+static void free_large_buffers(struct ca *ca)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        if (ca->nodes[slot].conn.zmtp.in.capacity > KiB(128))
+            conn_free_buffers(&ca->nodes[slot].conn);
+}
+
 uint32_t requests_receive(struct ca *ca)
 {
     uint32_t found = 0;
@@ -393,6 +401,8 @@ uint32_t requests_receive(struct ca *ca)
         if (rpc_receive(&message, &body))
             on_message(ca, slot, body);
     }
+    if (found > 0 && ca->watches != NULL)
+        free_large_buffers(ca);
     ca->received_ms = clock_now_ms();
     return found;
 }

@@ -78,9 +78,6 @@ bool conn_silence_needs_sample(const struct conn *conn);
 /* Call this before a quiet connection gets work: its rest so far was not silence. */
 void conn_wake(struct conn *conn, uint64_t now_ms);
 
-/* Frees its empty buffers, unless a message in them is in use. */
-void conn_free_buffers(struct conn *conn);
-
 /* Returns when a connection that is not up yet has taken too long. */
 uint64_t conn_handshake_due_ms(const struct conn *conn);
 

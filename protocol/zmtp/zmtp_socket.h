@@ -185,6 +185,9 @@ MUST_USE enum err conn_check_writable(const struct conn *conn);
 /* Called after it: the message leaves with the next flush. */
 void conn_flush_later(struct conn *conn);
 
+/* Frees its empty buffers, unless a message in them is in use. */
+void conn_free_buffers(struct conn *conn);
+
 /* A quiet connection is pinged after quiet_ms of silence, unless a message is in transit. */
 void conn_set_quiet(struct conn *conn, bool is_quiet);
 

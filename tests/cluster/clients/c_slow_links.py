@@ -2,14 +2,16 @@
 import os
 import queue
 import socket
-import subprocess
 import threading
 import time
+
+import msgpack
+import zmq
 
 from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
 from kit.files import write_file, write_files
 from kit.harness import Sandbox, check, long_only, tool, wait_for
-from kit.nodes import one_node, wait_level
+from kit.nodes import Paused, one_node, wait_level
 from kit.slow_link import SlowLink
 from kit.sync import read_tree
 
@@ -87,6 +89,18 @@ def test_c_library_and_node_wait_for_bytes_in_a_proxy(sandbox: Sandbox) -> None:
           "%d bytes on %d connections" % (proxy.passed, proxy.connections))
 
 
+def test_a_node_keeps_a_silent_client_whose_reply_is_in_a_proxy(sandbox: Sandbox) -> None:
+    node, value = one_node(sandbox), os.urandom(900000)
+    command(node, "put", "--file", write_file(os.path.join(sandbox.dir, "value"), value))
+    proxy = BufferingProxy(endpoints_of([node]), 140000)
+    with zmq.Context() as context, context.socket(zmq.DEALER) as client:
+        client.linger = 0
+        client.connect(proxy.endpoint)
+        client.send(msgpack.packb({"verb": "get", "req": 1, "id": 1}))
+        wait_for("the reply", 60, lambda: client.poll(100) or proxy.connections > 1)
+        check(proxy.connections == 1 and value in client.recv(), "the node has closed the connection")
+
+
 def test_c_library_finishes_a_download_that_is_cut_repeatedly(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox, rtt_ms=20, kbit=200 if sandbox.long else 3000)
     nodes, source = near_nodes(link, 1), random_tree(sandbox, 50, 20000)
@@ -120,7 +134,7 @@ def test_c_library_follows_a_large_change_on_a_slow_link(sandbox: Sandbox) -> No
     check(moved <= OVERHEAD * 700000, "%d bytes" % moved)
 
 
-def test_c_library_watches_with_little_idle_traffic(sandbox: Sandbox) -> None:
+def test_c_library_watches_with_little_idle_traffic_and_still_fails_over(sandbox: Sandbox) -> None:
     link = SlowLink(sandbox)
     nodes = near_nodes(link, 3)
     command(nodes[0], "put", "on", "--key", "app/flag")
@@ -131,6 +145,10 @@ def test_c_library_watches_with_little_idle_traffic(sandbox: Sandbox) -> None:
     time.sleep(5)  # one long poll
     per_day = (link.counters() - before).down * 86400 / (time.monotonic() - began)
     check(0 < per_day < 15e6, "%.1f MB a day" % (per_day / 1e6))
+    for number, survivor in enumerate(nodes if sandbox.long else nodes[:1]):
+        with Paused([node.processes()["api"] for node in nodes if node is not survivor]):
+            command(survivor, "put", "on", "--key", "app/after%d" % number)
+            wait_for("the change", 60, lambda: count_in(output, b"app/after%d" % number) > 0)
 
 
 @long_only
