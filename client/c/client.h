@@ -60,6 +60,7 @@ struct client_request {
     uint64_t patience_ms;
     struct patience patience;
     uint64_t first_deadline_ms; /* when its time was first over while it was unsent; 0: never */
+    bool is_held;               /* it is unsent, and its time was extended at the last look */
     bool is_background;         /* no call waits for it, so its timeout always counts silence */
     uint32_t *page_bytes;       /* of its watch or follower; see page_size.h. NULL: it has none */
     uint64_t *retry_after_ms; /* see put_limit_wait; NULL: it waits for a quota until its timeout */

@@ -60,14 +60,18 @@ static void tick_unsent(struct ca *ca, struct client_request *request, uint64_t 
         request->first_deadline_ms = now_ms;
     bool may_connect =
         request->attempt.count == 0 && now_ms < request->first_deadline_ms + CONNECTING_MAX_MS;
+    bool was_held = request->is_held;
+    request->is_held = false;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         const struct node *node = &ca->nodes[slot];
         if (request->pinned && slot != request->preferred)
             continue;
         if (is_in_line(ca, request, node, now_ms) ||
             (may_connect && is_connecting(ca, node, now_ms)))
-            attempt_hold(&request->attempt, now_ms + HOLD_MS);
+            request->is_held = true;
     }
+    if (request->is_held || was_held) /* what it has waited for is there, and it is sent next */
+        attempt_hold(&request->attempt, now_ms + HOLD_MS);
 }
 
 void time_limits_tick(struct ca *ca, struct client_request *request, uint64_t now_ms)
@@ -88,6 +92,7 @@ void time_limits_on_sent(struct ca *ca, struct client_request *request, uint64_t
     if (attempt->count == 0 && attempt->counts_silence)
         attempt->deadline_ms +=
             allowance_ms + (request->first_deadline_ms != 0 ? ca->options.timeout_ms : 0);
+    request->is_held = false;
     request->patience = (struct patience){.sent_ms = now_ms};
     attempt_sent(attempt, now_ms, request->patience_ms + allowance_ms);
 }

@@ -27,11 +27,13 @@ static void log_reason(struct ca *ca, enum err error)
     client_log(ca, "waits:", text);
 }
 
-/* A request that a node has, for the first time, is merely on its way. */
+/* A request that a node has, for the first time or with bytes in motion, is merely on its way. */
 void wait_log_note(struct ca *ca, const struct client_request *request)
 {
     const struct attempt *attempt = &request->attempt;
-    if (attempt->state == ATTEMPT_SENT && attempt->count == 1)
+    if (attempt->state == ATTEMPT_SENT &&
+        (attempt->count == 1 ||
+         client_is_transferring(&ca->nodes[request->slot], clock_now_ms(), WAIT_MS)))
         return;
     ca->wait_log.is_stuck = true;
     ca->wait_log.error = attempt->has_error ? attempt->error : ERR_NONE;
