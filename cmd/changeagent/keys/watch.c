@@ -56,11 +56,13 @@ static void print_event(struct watch_output *output, const struct ca_watch_event
     output->is_stale = event->stale;
 }
 
-/* With --once, each wait for an event is limited. *since_ms is when it began, or 0. Returns EXIT_OK
- * to continue. */
+/* With --once, each wait for an event is limited. *since_ms is when it began, or 0. Without
+ * --timeout, it begins again while a page is arriving. Returns EXIT_OK to continue. */
 static int wait_for_event(const struct ca *ca, const struct args *args, uint64_t *since_ms)
 {
     uint64_t timeout_ms = args->timeout_ms > 0 ? args->timeout_ms : TIMEOUT_DEFAULT_MS;
+    if (args->timeout_ms == 0 && *since_ms != 0)
+        *since_ms = max_u64(*since_ms, timeout_progress_ms(ca));
     if (args->once && *since_ms != 0 &&
         clock_now_ms() - *since_ms >= timeout_ms + history_survey_delay_ms(ca)) {
         print_stderr("watch: no node has sent the state within %" PRIu64
