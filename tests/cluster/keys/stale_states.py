@@ -127,8 +127,10 @@ def test_no_consumer_uses_a_value_that_a_replica_passes_while_it_catches_up(sand
 
 
 def test_consumers_hold_back_what_an_older_replica_passes_while_it_catches_up(sandbox: Sandbox) -> None:
+    need_library()
     site = Site(sandbox, older_programs(LEVEL5))
     site.add_sync("sync")
+    site.add_mirrors("running")
     site.wait_value("good")
     site.cut_off_and_write(keeps_connections=False)
     site.catch_up()
