@@ -138,7 +138,8 @@ def gateway(kind: str, sandbox: Sandbox) -> None:
     link, value = stage.link(kind), stage.random_file(SIZE)
     stage.at(stage.voters[0], "put", "--key", "large", "--file", value)
     curl, meter = Curl(stage, kind, SIZE), Meter(link)
-    server = Program(stage, link, [os.path.join(tool.BIN, "changeagent-gateway"), "--listen", "127.0.0.1:8080"])
+    server = Program(stage, link, [os.path.join(tool.BIN, "changeagent-gateway"), "--listen", "127.0.0.1:8080",
+                                   "--credentials", stage.authority.file("operator")])
     wait_for("the gateway", WAIT_S, lambda: "url=" in text_of(server.out + ".log"), every=0.1)
     Program(stage, link, ["curl", "-sSf", "--noproxy", "*", "--retry", "3", "-o", stage.path("got"),
                           "http://127.0.0.1:8080/keys/large"]).finish()

@@ -56,13 +56,17 @@ def replica_values(kind: str, sandbox: Sandbox) -> None:
 
 
 def replica_forwards(sandbox: Sandbox) -> None:
-    """The value crosses the link twice: to the leader, and back in its log."""
+    """The value crosses the link twice: to the leader, and back in its log. The replica forwards it only once, but
+    the client may repeat its request at the leader, which it can reach here too."""
     stage = Stage(sandbox)
     replica = stage.start_replica(stage.link("lossy"))
     stage.wait_ready(replica)
     curl, meter = Curl(stage, "lossy", 2 * MIB), Meter(replica.link)
-    stage.at(replica, "put", "--key", "large", "--file", stage.random_file(MIB), "--timeout", "200s")
-    curl.compare("a put of 1 MiB at a replica", meter.read())
+    before = stage.status(replica)["counters"]["consensus"]["forwarded"]
+    stage.at(replica, "put", "--key", "large", "--file", stage.random_file(MIB), "--timeout", "120s")
+    cost, forwarded = meter.read(), stage.status(replica)["counters"]["consensus"]["forwarded"] - before
+    curl.compare("a put of 1 MiB at a replica", cost, most=2.2)
+    check(forwarded == 1, "the replica forwarded it %d times" % forwarded)
 
 
 def voters(sandbox: Sandbox) -> None:
