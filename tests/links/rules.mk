@@ -1,4 +1,4 @@
 # make links           servers and clients on slow and distant links, beside curl; LINKS=word selects scenarios; needs root
 .PHONY: links
-links: all node-library $(OUT)/tests/cluster/load
+links: all node-library
 	@tests/links/run $(LINKS)

@@ -6,10 +6,11 @@ import statistics
 import time
 from collections.abc import Callable
 
+import msgpack
 from kit.commands import run_cli
 from kit.distant import peak_mib, voters_apart
 from kit.files import text_of
-from kit.harness import Sandbox, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
+from kit.harness import Sandbox, ask_until, check, log_of, put_map, put_until_done, status, wait_for, wait_leader
 from kit.nodes import counter, wait_caught_up
 from stage import WAIT_S, Curl, Meter, Stage
 
@@ -62,9 +63,9 @@ def replica_forwards(sandbox: Sandbox) -> None:
     replica = stage.start_replica(stage.link("lossy"))
     stage.wait_ready(replica)
     curl, meter = Curl(stage, "lossy", 2 * MIB), Meter(replica.link)
-    before = stage.status(replica)["counters"]["consensus"]["forwarded"]
+    before = stage.status(replica)["processes"]["consensus"]["forwarded"]
     stage.at(replica, "put", "--key", "large", "--file", stage.random_file(MIB), "--timeout", "120s")
-    cost, forwarded = meter.read(), stage.status(replica)["counters"]["consensus"]["forwarded"] - before
+    cost, forwarded = meter.read(), stage.status(replica)["processes"]["consensus"]["forwarded"] - before
     curl.compare("a put of 1 MiB at a replica", cost, most=2.2)
     check(forwarded == 1, "the replica forwarded it %d times" % forwarded)
 
@@ -117,13 +118,17 @@ def has_led_again(nodes: list, before: list[int]) -> bool:
     return [log_of(node).count("role=leader") for node in nodes] != before
 
 
-def catch_up_memory(by: str, size: int, sandbox: Sandbox) -> None:
-    """A follower returns after 300 MB of writes."""
+def catch_up_memory(by: str, sandbox: Sandbox) -> None:
+    """A follower returns after 300 MB were written to 300,000 keys."""
     cluster = sandbox.cluster(extra={"consensus": {"catchup_entries": 10 if by == "snapshot" else 10 ** 9}})
     leader = wait_leader(cluster.nodes)
     follower = next(node for node in cluster.nodes if node is not leader)
     follower.kill()
-    sandbox.load([leader], clients=4, count=300 * 10 ** 6 // size // 4, size=size, keys=2000).wait(WAIT_S)
+    api, data = leader.places()["api"], os.urandom(1000)
+    born = ask_until(api, "hello", "hello_is")["born"]
+    for put in range(300):
+        body = msgpack.packb({"changes": [{"key": "%d/%d" % (key, put), "data": data} for key in range(1000)]})
+        ask_until(api, "put", "put_done", txid=os.urandom(16), born=born, attempt=1, body=body)
     follower.start()
     wait_caught_up(cluster.nodes, WAIT_S)
     check(("event=snapshot_installed" in log_of(follower)) == (by == "snapshot"), "it did not catch up by " + by)
@@ -142,4 +147,4 @@ SCENARIOS: dict[str, Callable[[Sandbox], None]] = {
     "silent_leader_260_ms": functools.partial(silent_leader, 260, 8),
 }
 HEAVY_SCENARIOS: dict[str, Callable[[Sandbox], None]] = {
-    "memory_by_%s" % by: functools.partial(catch_up_memory, by, 60000) for by in ("log", "snapshot")}
+    "memory_by_%s" % by: functools.partial(catch_up_memory, by) for by in ("log", "snapshot")}
