@@ -7,6 +7,8 @@
 
 enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096, TABLE_SIZE_MIN = 64 };
 
+enum { HEARTBEAT_MS = 1700 }; /* two pings in a long poll of 5 s */
+
 static bool parse_keys(struct ca *ca, const struct ca_options *options)
 {
     const char *given[] = {options->server_key, options->public_key, options->secret_key};
@@ -71,6 +73,7 @@ static enum ca_code open_parts(struct ca *ca, const char *const *endpoints, size
     ca->table_size = TABLE_SIZE_MIN;
     ca->handlers = rpc_handlers;
     ca->handlers.unproven = on_unproven;
+    ca->handlers.heartbeat_ms = HEARTBEAT_MS;
     ca->handlers.up = on_up;
     ca->handlers.down = on_down;
     ca->table = calloc(ca->table_size, sizeof(struct client_request *));

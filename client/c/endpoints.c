@@ -30,9 +30,10 @@ bool endpoints_refresh_due(struct endpoints *endpoints, uint64_t now_ms, uint32_
         !endpoints_next(endpoints, endpoints->refreshed, slot))
         return false;
     bool is_first = endpoints->refresh_due_ms == 0; /* the first hello has just been answered */
-    uint64_t pause_ms = 2 * endpoints->refresh_pause_ms;
-    uint64_t pause_max_ms =
-        are_all_ready(endpoints) ? ENDPOINTS_REFRESH_CALM_MS : ENDPOINTS_REFRESH_MAX_MS;
+    bool is_calm = are_all_ready(endpoints);
+    bool is_settled = is_calm && endpoints->refresh_pause_ms >= ENDPOINTS_REFRESH_FIRST_MS;
+    uint64_t pause_ms = (is_settled ? 16 : 2) * endpoints->refresh_pause_ms;
+    uint64_t pause_max_ms = is_calm ? ENDPOINTS_REFRESH_CALM_MS : ENDPOINTS_REFRESH_MAX_MS;
     if (is_first)
         pause_ms = ENDPOINTS_REFRESH_FIRST_MS;
     if (pause_ms < ENDPOINTS_REFRESH_MIN_MS)

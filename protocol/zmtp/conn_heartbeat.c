@@ -32,16 +32,18 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
         conn->heard_ms = now_ms; /* it owes no reply; see conn_keep_alive */
     if (conn_silence_needs_sample(conn))
         sample(conn, now_ms);
+    uint64_t ping_ms = conn_silence_ping_due_ms(conn);
+    if (conn->pinged_ms <= conn->heard_ms && now_ms > ping_ms) /* we are late, not the peer */
+        conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ping_ms), now_ms - 1);
     if (now_ms >= conn_silence_end_due_ms(conn) && !conn->is_paused) {
         conn_end(conn, ERR_TIMEOUT);
         return;
     }
     if (now_ms >= conn->moved_ms + conn->socket->handlers->heartbeat_ms)
         conn_free_buffers(conn);
-    if (now_ms >= conn_silence_ping_due_ms(conn) && zmtp_waiting(&conn->zmtp).size == 0)
+    if (now_ms >= ping_ms && zmtp_waiting(&conn->zmtp).size == 0)
         ping(conn, now_ms);
-    else if (now_ms >=
-             conn_silence_ping_due_ms(conn)) /* pings would pile up if the peer does not read */
+    else if (now_ms >= ping_ms) /* pings would pile up if the peer does not read */
         conn->pinged_ms = now_ms;
     conn_silence_schedule(conn, now_ms);
 }

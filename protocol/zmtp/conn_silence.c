@@ -51,7 +51,8 @@ bool conn_silence_needs_sample(const struct conn *conn)
            motion->written + conn->unsent >= motion->acknowledged + SAMPLE_BYTES_MIN;
 }
 
-/* Ticks are rounded up to eighths of the heartbeat, so that many connections share one. */
+/* Ticks of accepted connections are rounded up to eighths of the heartbeat, so that many share
+ * one. */
 void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
 {
     uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
@@ -60,7 +61,8 @@ void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
         due_ms = min_u64(due_ms, now_ms + (conn->accepted ? heartbeat_ms : grid_ms));
     if (conn->kept > 0)
         due_ms = min_u64(due_ms, now_ms + heartbeat_ms);
-    due_ms = (due_ms + grid_ms - 1) / grid_ms * grid_ms;
+    if (conn->accepted)
+        due_ms = (due_ms + grid_ms - 1) / grid_ms * grid_ms;
     if (!conn->is_paused)
         due_ms = min_u64(due_ms, conn_silence_end_due_ms(conn));
     conn_timers_set(conn, max_u64(due_ms, now_ms + 1));

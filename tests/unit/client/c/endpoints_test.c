@@ -38,15 +38,15 @@ TEST(members_are_requested_less_and_less_often_until_a_node_is_lost)
 {
     struct endpoints endpoints = three_ready();
     uint32_t slot, count = 0, seen[3] = {0};
-    for (uint64_t now = 1; now < 60000; now++)
+    for (uint64_t now = 1; now < 260000; now++)
         if (endpoints_refresh_due(&endpoints, now, &slot)) {
             count++;
             seen[slot]++;
         }
     CHECK(count == 3 && seen[0] > 0 && seen[1] > 0 && seen[2] > 0);
-    endpoints_disconnected(&endpoints, 1, 60000);
-    CHECK(endpoints_refresh_due(&endpoints, 60000, &slot) && slot != 1);
-    CHECK(endpoints_refresh_due(&endpoints, 60000 + ENDPOINTS_REFRESH_MIN_MS, &slot) && slot != 1);
+    endpoints_disconnected(&endpoints, 1, 260000);
+    CHECK(endpoints_refresh_due(&endpoints, 260000, &slot) && slot != 1);
+    CHECK(endpoints_refresh_due(&endpoints, 260000 + ENDPOINTS_REFRESH_MIN_MS, &slot) && slot != 1);
 }
 
 TEST(a_foreign_endpoint_is_greeted_again_on_a_new_connection)
