@@ -75,9 +75,10 @@ bool forwards_is_replicating(const struct raft *raft, struct span record)
     return false;
 }
 
+/* The entry may be much smaller than the write: that of an abort. */
 void forwards_on_append(struct raft *raft, struct span record)
 {
-    struct forwarded *found = record.size < RECORD_BYTES_MIN ? NULL : find(&raft->forwards, record);
+    struct forwarded *found = find(&raft->forwards, record);
     if (found != NULL)
         found->index = entry_index_of(record);
 }

@@ -1,4 +1,6 @@
 /* distance_test.c - timeouts allow for round trips, and for messages that are still arriving. */
+#include "consensus/raft/forwards.h"
+
 #include "tests/kit/raft_kit.h"
 
 enum { FAR_MS = 600 };
@@ -127,6 +129,20 @@ TEST(a_write_crosses_a_slow_link_again_only_if_it_may_have_been_lost)
     CHECK(is_forwarded(&kit));
     CHECK(!is_forwarded(&kit));
     kit.now += 60000;
+    CHECK(is_forwarded(&kit));
+    kit_close(&kit);
+}
+
+TEST(a_write_that_was_aborted_is_forwarded_again_for_its_outcome)
+{
+    struct kit kit;
+    SCOPED(bytes) record = {0};
+    kit_open(&kit);
+    tick_with(&kit, 1, far, far);
+    CHECK(is_forwarded(&kit));
+    entry_encode(&(struct entry){.kind = ENTRY_ABORT, .txid = {7}, .index = kit.raft->applied},
+                 &record);
+    forwards_on_append(kit.raft, bytes_span(&record));
     CHECK(is_forwarded(&kit));
     kit_close(&kit);
 }
