@@ -265,13 +265,15 @@ uint32_t peer_link_round_trip_ms(const struct peer_link *link, uint32_t slot)
     return tcp_path_round_trip_ms(link->peers[slot].dialer.path);
 }
 
+/* A release without batches sends the heartbeats of libzmq, which are bytes without a message. */
 bool peer_link_is_receiving(const struct peer_link *link, uint32_t slot)
 {
     const struct peer_link_peer *peer = &link->peers[slot];
     uint64_t since_message_ms = link->loop->now_ms - peer->arrived_ms;
     struct tcp_path_facts facts;
-    return since_message_ms > ARRIVING_MS && tcp_path_read(peer->incoming, &facts) &&
-           facts.quiet_ms <= PEER_LINK_RECENT_MS && facts.quiet_ms + ARRIVING_MS < since_message_ms;
+    return channel_route_takes_batches(peer->route) && since_message_ms > ARRIVING_MS &&
+           tcp_path_read(peer->incoming, &facts) && facts.quiet_ms <= PEER_LINK_RECENT_MS &&
+           facts.quiet_ms + ARRIVING_MS < since_message_ms;
 }
 
 void peer_link_peer_address(const struct peer_link *link, uint32_t slot,
