@@ -55,6 +55,7 @@ struct read_barrier {
     uint64_t sent_ms; /* first */
     bool known;       /* up to known_index is all that was committed by known_ms */
     uint64_t known_index, known_ms;
+    uint64_t took_ms; /* the last one; it is long if the leader is far away */
 };
 
 /* What a request for changes of the membership has asked consensus last (admin_members.c). */

@@ -8,7 +8,7 @@
 
 #include "common/clock.h"
 
-enum { RETRY_MS = 200, PAUSE_MS = 10 };
+enum { RETRY_MS = 200, PAUSE_MS = 10, TOOK_MAX_MS = 3000 };
 
 void read_barrier_open(struct api *api)
 {
@@ -73,6 +73,7 @@ enum err read_barrier_on_reply(void *owner, uint32_t neighbour, const struct mes
         barrier->known = true;
         barrier->known_index = is->index;
         barrier->known_ms = barrier->sent_ms;
+        barrier->took_ms = min_u64(api->base.loop.now_ms - barrier->sent_ms, TOOK_MAX_MS);
     }
     for (uint32_t i = 0; i < api->pending_reads.high; i++) {
         struct pending_read *pending = api->pending_reads.slots[i];

@@ -186,7 +186,7 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
         return;
     }
     pending->state = PENDING_READ_BARRIER;
-    pending->deadline_ms = api_now_ms(api) + PENDING_READS_BARRIER_MS;
+    pending->deadline_ms = api_now_ms(api) + PENDING_READS_BARRIER_MS + 2 * api->barrier.took_ms;
 }
 
 static struct refusal read_request(const struct node_state *state, const struct message *message,

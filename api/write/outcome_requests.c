@@ -19,7 +19,8 @@ static struct pending_read *begin(struct api *api, const struct frontend_route *
     pending->born = entry->born;
     pending->needs_index = true;
     pending->state = PENDING_READ_BARRIER;
-    pending->deadline_ms = api->base.loop.now_ms + PENDING_READS_BARRIER_MS;
+    pending->deadline_ms =
+        api->base.loop.now_ms + PENDING_READS_BARRIER_MS + 2 * api->barrier.took_ms;
     return pending;
 }
 
