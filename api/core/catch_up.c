@@ -5,13 +5,22 @@
 static void note_offset(struct catch_up *catch_up, uint64_t log_ms, uint64_t own_ms)
 {
     int64_t offset_ms = (int64_t)log_ms - (int64_t)own_ms;
-    if (log_ms != 0 && (catch_up->offset_ms == 0 || offset_ms > catch_up->offset_ms))
+    if (log_ms == 0)
+        return;
+    if (catch_up->offset_ms == 0 || offset_ms > catch_up->offset_ms)
         catch_up->offset_ms = offset_ms;
+    if (catch_up->period_offset_ms == 0 || offset_ms > catch_up->period_offset_ms)
+        catch_up->period_offset_ms = offset_ms;
 }
 
 static void note_entry(struct catch_up *catch_up, const struct catch_up_facts *facts,
                        uint64_t now_ms)
 {
+    if (now_ms >= catch_up->period_end_ms) {
+        catch_up->offset_ms = catch_up->period_offset_ms;
+        catch_up->period_offset_ms = 0;
+        catch_up->period_end_ms = now_ms + CATCH_UP_PERIOD_MS;
+    }
     note_offset(catch_up, facts->log_ms, facts->log_heard_ms);
     if (facts->entry_ms == catch_up->entry_ms)
         return;
@@ -34,7 +43,7 @@ static void note_index(struct catch_up *catch_up, const struct catch_up_facts *f
     catch_up->needs_index = false;
     catch_up->target = max_u64(catch_up->target, facts->index);
     if (facts->index <= facts->applied && waited_ms < CATCH_UP_LATE_MS / 2)
-        catch_up->offset_ms = 0;
+        catch_up->offset_ms = catch_up->period_offset_ms = 0;
 }
 
 static bool is_far_behind(const struct catch_up_facts *facts)

@@ -16,6 +16,8 @@
 
 enum {
     CATCH_UP_LATE_MS = 500, /* an entry that takes this much longer than the fastest news is late */
+    /* Clocks drift and are set back, so the fastest news counts for one or two such periods. */
+    CATCH_UP_PERIOD_MS = 30000,
     CATCH_UP_FAR_MS = 2000,
     CATCH_UP_INDEX_MS = 10000, /* without a leader, the read index is given up after this time */
     /* After a round, the leader may be far ahead again. The hold continues while each round is
@@ -29,7 +31,10 @@ struct catch_up {
     bool is_holding, needs_index;
     uint64_t target; /* the index that ends this round */
     uint64_t began_ms, previous_round_ms, open_until_ms;
-    int64_t offset_ms; /* the highest difference between log time and our clock; 0: unknown */
+    /* The highest difference between log time and our clock, in this period and in the last two
+     * together; 0: unknown. */
+    int64_t period_offset_ms, offset_ms;
+    uint64_t period_end_ms;
     uint64_t entry_ms; /* log time of the last entry that was applied */
     bool is_late;      /* that entry */
 };

@@ -140,9 +140,9 @@ struct stream_limits {
 /* The pages of watches that need storage (downloads.c). */
 struct downloads {
     struct shared_pages pages;
-    uint64_t version, log[3]; /* see shared_pages.h; the log that has this version */
-    struct bytes sending;     /* the large pages that have not left this process */
-    uint64_t sending_bytes;
+    uint64_t version, log[3];       /* see shared_pages.h; the log that has this version */
+    struct bytes sending;           /* the large pages that have not left this process */
+    uint64_t new_bytes, slow_bytes; /* of those */
     uint64_t served_ms;
     uint64_t memory_page_bytes; /* that were read from recent_changes in this turn */
     uint32_t timer;

@@ -69,11 +69,12 @@ static void remove_page(struct shared_pages *pages, struct shared_page *page)
 }
 
 static struct shared_page *find_or_add(struct shared_pages *pages,
-                                       const struct message_read_watch *query)
+                                       const struct message_read_watch *query, bool can_wait)
 {
     struct message message = {.type = MESSAGE_READ_WATCH, .read_watch = *query};
     SCOPED(bytes) key = {0};
-    message.read_watch.ticket = message.read_watch.applied_index = 0;
+    message.read_watch.ticket = can_wait;
+    message.read_watch.applied_index = 0;
     message_encode(&message, &key);
     struct shared_page *page = hash_table_find(&pages->by_query, bytes_span(&key));
     if (page != NULL)
@@ -105,14 +106,10 @@ static void remove_first_reader(struct shared_page *page)
     page->served = 0;
 }
 
-/* A result that nobody has had yet is used however long it took, or a slow disk would stop all
- * watches. */
 static bool is_usable(const struct shared_page *page, uint64_t version, uint64_t now_ms)
 {
-    bool is_unused = page->result.ticket != 0;
     return first_reader(page).version <= page->version &&
-           (is_unused || page->version == version ||
-            now_ms < page->sent_ms + SHARED_PAGES_FRESH_MS);
+           (page->version == version || now_ms < page->since_ms + SHARED_PAGES_FRESH_MS);
 }
 
 static void drop_idle_excess(struct shared_pages *pages)
@@ -128,6 +125,20 @@ static struct span keep(struct blob **blob, struct span bytes)
     return blob_span(*blob);
 }
 
+static void shorten(struct shared_pages *pages, struct shared_page *page, uint64_t bytes)
+{
+    struct message query;
+    enum err err = message_decode(bytes_span(&page->query), &query);
+    assert(err == ERR_NONE);
+    bool can_wait = query.read_watch.ticket != 0;
+    query.read_watch.bytes = bytes;
+    for (; page->readers.size > 0; remove_first_reader(page)) {
+        query.read_watch.ticket = first_reader(page).ticket;
+        shared_pages_add(pages, &query.read_watch, can_wait, first_reader(page).version);
+    }
+    remove_page(pages, page);
+}
+
 /* ---- the interface --------------------------------------------------------------------------- */
 
 void shared_pages_close(struct shared_pages *pages)
@@ -137,9 +148,9 @@ void shared_pages_close(struct shared_pages *pages)
 }
 
 void shared_pages_add(struct shared_pages *pages, const struct message_read_watch *query,
-                      uint64_t version)
+                      bool can_wait, uint64_t version)
 {
-    struct shared_page *page = find_or_add(pages, query);
+    struct shared_page *page = find_or_add(pages, query, can_wait);
     const struct page_reader reader = {query->ticket, version};
     bytes_append(&page->readers, &reader, sizeof reader);
     if (page->state != SHARED_PAGE_IDLE)
@@ -154,26 +165,36 @@ bool shared_pages_next_query(struct shared_pages *pages, uint64_t version, uint6
                              struct message *query)
 {
     const struct shared_page_list *lists = pages->lists;
-    struct shared_page *page = lists[SHARED_PAGE_DUE].first;
-    if (page == NULL || lists[SHARED_PAGE_READING].bytes + lists[SHARED_PAGE_READY].bytes >=
-                            SHARED_PAGES_BUSY_BYTES)
+    bool unparks = !pages->is_stalled && lists[SHARED_PAGE_PARKED].count > 0;
+    struct shared_page *page = lists[unparks ? SHARED_PAGE_PARKED : SHARED_PAGE_DUE].first;
+    uint64_t busy_bytes =
+        lists[SHARED_PAGE_READING].bytes + (pages->is_stalled ? 0 : lists[SHARED_PAGE_READY].bytes);
+    if (page == NULL || busy_bytes >= SHARED_PAGES_BUSY_BYTES ||
+        lists[SHARED_PAGE_READING].count == SHARED_PAGES_READING_MAX)
         return false;
     enum err err = message_decode(bytes_span(&page->query), query);
     assert(err == ERR_NONE);
     page->ticket = query->read_watch.ticket = ++pages->last_ticket;
     page->version = version;
-    page->sent_ms = now_ms;
+    page->since_ms = now_ms;
     move_to_end(pages, page, SHARED_PAGE_READING);
     return true;
 }
 
-void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result)
+void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result,
+                            uint64_t now_ms)
 {
     struct shared_page *page = pages->lists[SHARED_PAGE_READING].first;
     while (page != NULL && page->ticket != result->ticket)
         page = page->next;
     if (page == NULL)
         return;
+    if (pages->is_stalled && result->rows.size > SHARED_PAGES_SMALL_BYTES &&
+        pages->lists[SHARED_PAGE_READY].bytes >= SHARED_PAGES_BUSY_BYTES) {
+        move_to_end(pages, page, SHARED_PAGE_PARKED);
+        return;
+    }
+    page->since_ms = now_ms;
     page->result = *result;
     page->result.rows = keep(&page->rows, result->rows);
     page->result.position = keep(&page->position, result->position);
@@ -182,37 +203,53 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
     move_to_end(pages, page, SHARED_PAGE_READY);
 }
 
-bool shared_pages_next_reader(struct shared_pages *pages, uint64_t bytes_max, uint64_t version,
+bool shared_pages_next_reader(struct shared_pages *pages, bool only_small, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result)
 {
     drop_idle_excess(pages);
     struct shared_page *page = pages->lists[SHARED_PAGE_READY].first, *next;
     for (; page != NULL; page = next) {
         next = page->next;
-        if (!is_usable(page, version, now_ms))
-            read_again(pages, page);
-        else if (page->result.rows.size <= bytes_max)
+        if (only_small && page->result.rows.size > SHARED_PAGES_SMALL_BYTES)
+            continue;
+        if (is_usable(page, version, now_ms))
             break;
+        read_again(pages, page);
     }
     if (page == NULL)
         return false;
     *result = page->result;
     result->ticket = first_reader(page).ticket;
-    page->result.ticket = page->result.cpu_us = 0;
+    page->result.cpu_us = 0;
     remove_first_reader(page);
     move_to_end(pages, page, page->readers.size > 0 ? SHARED_PAGE_READY : SHARED_PAGE_IDLE);
     return true;
 }
 
+void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes)
+{
+    struct shared_page *page, *next;
+    for (page = pages->lists[SHARED_PAGE_DUE].first; page != NULL; page = next) {
+        next = page->next;
+        if (page->bytes_max > bytes)
+            shorten(pages, page, bytes);
+    }
+    for (page = pages->lists[SHARED_PAGE_READY].first; page != NULL; page = next) {
+        next = page->next;
+        if (page->bytes_max > bytes && page->result.rows.size > bytes && page->result.count > 1)
+            shorten(pages, page, bytes);
+    }
+}
+
 void shared_pages_expire(struct shared_pages *pages, uint64_t now_ms)
 {
     const struct shared_page_list *reading = &pages->lists[SHARED_PAGE_READING];
-    while (reading->first != NULL && reading->first->sent_ms + SHARED_PAGES_STORAGE_MS <= now_ms)
+    while (reading->first != NULL && reading->first->since_ms + SHARED_PAGES_STORAGE_MS <= now_ms)
         read_again(pages, reading->first);
     struct shared_page *page = pages->lists[SHARED_PAGE_IDLE].first, *next;
     for (; page != NULL; page = next) {
         next = page->next;
-        if (page->sent_ms + SHARED_PAGES_FRESH_MS <= now_ms)
+        if (page->since_ms + SHARED_PAGES_FRESH_MS <= now_ms)
             remove_page(pages, page);
     }
 }

@@ -16,7 +16,9 @@ enum {
     /* No query starts while results that have readers, and the largest possible results of the
      * queries in storage, exceed this. */
     SHARED_PAGES_BUSY_BYTES = 16 << 20,
-    SHARED_PAGES_IDLE_BYTES = 8 << 20, /* of results that are kept for readers yet to come */
+    SHARED_PAGES_READING_MAX = 32, /* queries; one large value can exceed the size of a page */
+    SHARED_PAGES_SMALL_BYTES = 16 << 10, /* such a result is sent even if the network is full */
+    SHARED_PAGES_IDLE_BYTES = 8 << 20,   /* of results that are kept for readers yet to come */
     /* After this time, a result is read again if the log has changed, so that the end of a long
      * queue does not get a value that has been replaced. */
     SHARED_PAGES_FRESH_MS = 1000,
@@ -25,6 +27,7 @@ enum {
 
 enum shared_page_state {
     SHARED_PAGE_DUE,     /* its query is yet to be sent */
+    SHARED_PAGE_PARKED,  /* its result was large, and was dropped while the network was stalled */
     SHARED_PAGE_READING, /* it is in storage */
     SHARED_PAGE_READY,   /* the result is there for its first reader */
     SHARED_PAGE_IDLE,    /* it has a result, but no reader */
@@ -35,11 +38,11 @@ struct shared_page {
     enum shared_page_state state;
     struct shared_page *previous, *next; /* in the list of that state */
     struct hash_link link;
-    struct bytes query;   /* a message read_watch without ticket and applied_index */
+    struct bytes query;   /* a message read_watch with the queue as its ticket */
     struct bytes readers; /* of struct page_reader; those before `served` are gone */
     size_t served;
-    uint64_t bytes_max, bytes;         /* of a result; what it counts toward its state */
-    uint64_t ticket, version, sent_ms; /* of the last query */
+    uint64_t bytes_max, bytes;          /* of a result; what it counts toward its state */
+    uint64_t ticket, version, since_ms; /* of the last query; when it was sent, or answered */
     struct message_watch_read result;
     struct blob *rows, *position, *hash, *error; /* that `result` borrows */
 };
@@ -55,14 +58,17 @@ struct shared_pages {
     struct hash_table by_query;
     struct shared_page_list lists[SHARED_PAGE_STATES];
     uint64_t last_ticket;
+    /* Set by the owner while large results cannot be sent for a long time. Queries then start even
+     * though results wait, so that small ones get through. */
+    bool is_stalled;
 };
 
 /* Forgets all queries, results and readers. */
 void shared_pages_close(struct shared_pages *pages);
 
-/* Adds the reader `query->ticket` to the queue of this query. */
+/* Adds the reader `query->ticket`. Readers that cannot wait long have a queue of their own. */
 void shared_pages_add(struct shared_pages *pages, const struct message_read_watch *query,
-                      uint64_t version);
+                      bool can_wait, uint64_t version);
 
 /* Returns false if no query may be sent now. Otherwise the caller sets `applied_index` and sends
  * the message, which is valid until the next call. */
@@ -70,13 +76,18 @@ bool shared_pages_next_query(struct shared_pages *pages, uint64_t version, uint6
                              struct message *query);
 
 /* Copies the result of a query. One with an unknown ticket is ignored. */
-void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result);
+void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result,
+                            uint64_t now_ms);
 
-/* Takes the next reader whose result has at most `bytes_max` of rows. Returns false if there is
+/* Takes the next reader of any result, or of a small one. Returns false if there is
  * none. The result has the ticket of the reader, and is valid until the next call. Only its first
  * reader gets its `cpu_us`. */
-bool shared_pages_next_reader(struct shared_pages *pages, uint64_t bytes_max, uint64_t version,
+bool shared_pages_next_reader(struct shared_pages *pages, bool only_small, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result);
+
+/* Moves the readers of all queries that allow more than `bytes` to queries with that limit. Those
+ * in storage are left until their result has arrived. */
+void shared_pages_shorten(struct shared_pages *pages, uint64_t bytes);
 
 /* Frees old results, and repeats queries that storage has not answered. */
 void shared_pages_expire(struct shared_pages *pages, uint64_t now_ms);

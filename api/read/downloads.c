@@ -2,7 +2,9 @@
  * clients at a time.
  *
  * Each turn of the loop spends only a short time here, so writes are not delayed. Large pages wait
- * while earlier ones are still in this process, so memory does not grow with the fleet. */
+ * while earlier ones are still in this process, so memory does not grow with the fleet. Nobody is
+ * to wait for slow clients, however: while their pages fill the process, all pages are short enough
+ * for the kernel's buffers. Only a single large value cannot be shortened. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -10,12 +12,14 @@
 
 enum {
     TURN_US = 2000,
-    SMALL_PAGE_BYTES = 16 << 10, /* does not wait for the network */
-    SENDING_BYTES_MAX = 16 << 20,
-    /* Slow clients cannot stop the others: a page counts for this long, and not at all if its
-     * client's key has this much to read already. The key's own limit bounds those. */
-    SENDING_MS = 5000,
-    SENDING_KEY_BYTES_MAX = SENDING_BYTES_MAX / 4,
+    SHORT_PAGE_BYTES = 64 << 10,
+    SENDING_BYTES_MAX = 16 << 20, /* of new pages; and of slow ones until pages become short */
+    SLOW_BYTES_MAX = 96 << 20,
+    SLOW_AFTER_MS = 300,
+    /* A page counts for this long, and not at all if its client's key has this much to read
+     * already. The key's own limit bounds those. */
+    SENDING_MS = 10000,
+    SENDING_KEY_BYTES_MAX = SENDING_BYTES_MAX * 2,
     /* A client that waits is told so before its patience ends. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
@@ -26,7 +30,7 @@ enum {
 
 /* A page that has not left this process completely. */
 struct sending {
-    uint64_t conn, bytes, until_ms;
+    uint64_t conn, bytes, began_ms;
     bool keyed;
 };
 
@@ -52,38 +56,55 @@ static void count_sending(struct api *api)
     struct downloads *downloads = &api->downloads;
     struct sending *all = (struct sending *)(void *)downloads->sending.data;
     size_t kept = 0;
-    downloads->sending_bytes = 0;
+    downloads->new_bytes = downloads->slow_bytes = 0;
     for (size_t i = 0; i < downloads->sending.size / sizeof *all; i++) {
         all[i].bytes = min_u64(all[i].bytes, unsent_to(api, all[i].conn, all[i].keyed));
-        if (all[i].bytes == 0 || all[i].until_ms <= api_now_ms(api))
+        uint64_t age_ms = api_now_ms(api) - all[i].began_ms;
+        if (all[i].bytes == 0 || age_ms >= SENDING_MS)
             continue;
-        downloads->sending_bytes += all[i].bytes;
+        *(age_ms < SLOW_AFTER_MS ? &downloads->new_bytes : &downloads->slow_bytes) += all[i].bytes;
         all[kept++] = all[i];
     }
     downloads->sending.size = kept * sizeof *all;
+    downloads->pages.is_stalled = downloads->slow_bytes >= SLOW_BYTES_MAX;
 }
 
 static void add_sending(struct api *api, const struct frontend_route *route, uint64_t bytes)
 {
     const struct conn_group *group = route->keyed ? frontend_group(&api->frontend, route) : NULL;
-    const struct sending sending = {route->conn, bytes, api_now_ms(api) + SENDING_MS, route->keyed};
+    const struct sending sending = {route->conn, bytes, api_now_ms(api), route->keyed};
     if (group != NULL && group->unsent > SENDING_KEY_BYTES_MAX)
         return;
     bytes_append(&api->downloads.sending, &sending, sizeof sending);
-    api->downloads.sending_bytes += bytes;
+    api->downloads.new_bytes += bytes;
+}
+
+static bool is_network_full(const struct downloads *downloads)
+{
+    return downloads->new_bytes >= SENDING_BYTES_MAX || downloads->pages.is_stalled;
+}
+
+static bool needs_short_pages(const struct downloads *downloads)
+{
+    return downloads->slow_bytes >= SENDING_BYTES_MAX;
 }
 
 /* ---- queries and replies --------------------------------------------------------------------- */
 
-void downloads_add(struct api *api, const struct message_read_watch *query)
+void downloads_add(struct api *api, const struct frontend_route *route,
+                   const struct message_read_watch *query)
 {
-    shared_pages_add(&api->downloads.pages, query, current_version(api));
+    struct message_read_watch own = *query;
+    if (needs_short_pages(&api->downloads))
+        own.bytes = min_u64(own.bytes, SHORT_PAGE_BYTES);
+    shared_pages_add(&api->downloads.pages, &own, frontend_takes_notices(&api->frontend, route),
+                     current_version(api));
 }
 
 enum err downloads_on_result(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;
-    shared_pages_on_result(&api->downloads.pages, &message->watch_read);
+    shared_pages_on_result(&api->downloads.pages, &message->watch_read, api_now_ms(api));
     return ERR_NONE;
 }
 
@@ -97,7 +118,7 @@ void downloads_start_due(struct api *api)
             continue;
         const struct message_watch_read failure = {.ticket = query.read_watch.ticket,
                                                    .error = SPAN_TEXT(err_name(ERR_NOT_READY))};
-        shared_pages_on_result(pages, &failure);
+        shared_pages_on_result(pages, &failure, api_now_ms(api));
     }
 }
 
@@ -116,10 +137,8 @@ static bool serve_reader(struct api *api, download_reply *reply)
 {
     struct downloads *downloads = &api->downloads;
     struct message_watch_read result;
-    uint64_t bytes_max =
-        downloads->sending_bytes < SENDING_BYTES_MAX ? UINT64_MAX : SMALL_PAGE_BYTES;
-    if (!shared_pages_next_reader(&downloads->pages, bytes_max, current_version(api),
-                                  api_now_ms(api), &result))
+    if (!shared_pages_next_reader(&downloads->pages, is_network_full(downloads),
+                                  current_version(api), api_now_ms(api), &result))
         return false;
     struct pending_read *pending = pending_reads_find_query(&api->pending_reads, result.ticket);
     downloads->served_ms = api_now_ms(api);
@@ -128,7 +147,7 @@ static bool serve_reader(struct api *api, download_reply *reply)
     const struct frontend_route route = pending->route; /* the reply may remove the read */
     if (!frontend_is_connected(&api->frontend, &route))
         pending_reads_remove(&api->pending_reads, pending);
-    else if (result.rows.size > SMALL_PAGE_BYTES)
+    else if (result.rows.size > SHARED_PAGES_SMALL_BYTES)
         send_large_page(api, reply, &route, &result);
     else
         reply(api, &result);
@@ -141,8 +160,10 @@ void downloads_serve(struct api *api, download_reply *reply)
     downloads->memory_page_bytes = 0;
     if (downloads->pages.lists[SHARED_PAGE_READY].count == 0)
         return;
-    if (downloads->sending_bytes >= SENDING_BYTES_MAX)
+    if (is_network_full(downloads))
         count_sending(api);
+    if (needs_short_pages(downloads))
+        shared_pages_shorten(&downloads->pages, SHORT_PAGE_BYTES);
     for (uint64_t until_us = clock_now_us() + TURN_US; clock_now_us() < until_us;)
         if (!serve_reader(api, reply))
             return;
@@ -156,8 +177,7 @@ static bool is_working(const struct api *api)
 {
     const struct downloads *downloads = &api->downloads;
     return api_now_ms(api) < downloads->served_ms + NOTICE_AFTER_MS ||
-           (downloads->sending_bytes >= SENDING_BYTES_MAX &&
-            downloads->pages.lists[SHARED_PAGE_READY].count > 0);
+           (is_network_full(downloads) && downloads->pages.lists[SHARED_PAGE_READY].count > 0);
 }
 
 static void send_notice(struct api *api, struct pending_read *pending)

@@ -96,8 +96,8 @@ static void answer_watch(struct api *api, const struct message_watch_read *read,
     page->reset = read->reset;
     page->changes = answer_rows(read->count, read->rows, &api->texts);
     page->synced = read->synced;
-    page->stale = api->state.is_stale || !api->state.synced || api->state.leader == 0 ||
-                  api->state.behind_ms > REQUEST_BEHIND_MS;
+    page->stale = api->state.is_stale || api->state.holds_back || !api->state.synced ||
+                  api->state.leader == 0 || api->state.behind_ms > REQUEST_BEHIND_MS;
     page->born = api->state.ts;
     if (!read->synced) {
         page->resume = read->position;

@@ -64,7 +64,8 @@ typedef void download_reply(struct api *api, const struct message_watch_read *re
 void downloads_open(struct api *api);
 void downloads_close(struct api *api);
 /* The result goes to the `reply` of downloads_serve, with the ticket of the query. */
-void downloads_add(struct api *api, const struct message_read_watch *query);
+void downloads_add(struct api *api, const struct frontend_route *route,
+                   const struct message_read_watch *query);
 link_handler downloads_on_result;
 /* Once per turn, in this order: sends pages to clients, and queries to storage. */
 void downloads_serve(struct api *api, download_reply *reply);

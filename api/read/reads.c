@@ -72,7 +72,7 @@ static void send_query(struct api *api, struct pending_read *pending)
         cpu_limits_shorten(api, pending, &message.read.limit_us, &message.read.bytes);
     }
     if (message.type == MESSAGE_READ_WATCH)
-        downloads_add(api, &message.read_watch);
+        downloads_add(api, &pending->route, &message.read_watch);
     else
         send_or_fail(api, pending, &api->state_thread, &message);
 }

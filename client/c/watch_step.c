@@ -57,7 +57,7 @@ enum err watch_step_accept(struct ca *ca, const struct client_request *request,
     SCOPED(bytes) decoded = {.soft = true};
     struct span changes;
     TRY(page_decoder_read(reply, &decoded, &changes));
-    TRY(page_open(changes, false, page));
+    TRY(page_open_taking(changes, &decoded, page));
     page_set_info(*page, &(struct message_list_is){.cpu_us = reply->cpu_us});
     move_past(step, reply);
     client_note_seen(ca, reply->id);

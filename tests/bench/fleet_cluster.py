@@ -56,7 +56,8 @@ class Fleet:
         credentials.sign_up_to(count)
         self.start_nodes()
         self.command("publish", files / "0", PREFIX)
-        self.published = harness.ask_until(self.leader.places()["api"], "head", "head_is")["id"]
+        self.published = harness.ask_until(self.leader.places()["api"], "head", "head_is",
+                                           consistency="linearizable")["id"]
         self.puts = Path(sandbox.dir, "puts.out")
         self.writer: subprocess.Popen[bytes] | None = None
 

@@ -298,6 +298,7 @@ def test_stale_states_wait_until_the_node_is_current_or_stands_still(driver: Dri
             (3, True, True, 68999, True), (3, True, True, 69000, False), (4, True, True, 70000, True),
             (4, False, True, 70001, False)):
         assert driver("holds", id, is_stale, replaces_state, now_ms) == holds, now_ms
+    assert [driver("holds", id, True, True, id * 5000) for id in range(20, 34)] == [True] * 12 + [False, True]
 
 
 def run_all(driver: Driver) -> None:

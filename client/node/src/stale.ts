@@ -9,18 +9,21 @@ import type { Fields } from "./msgpack.js";
 const NEED_CONSENT = new Set(["get", "list", "scan", "estimate", "scan_at", "key_history"]);
 const TRY_OTHERS = { verb: "failed", error: "E_BEHIND", retryable: true, detail: "the node has stale data, and no other node has replied yet" };
 
-const STILL_MS = 10000;
+const STILL_MS = 10000, HOLD_MAX_MS = 60000;
 
 /** A node of an earlier release reports each state that it passes while it catches up, including values that were rolled
- * back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS. */
+ * back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS.
+ * A node that never catches up delivers a state after HOLD_MAX_MS. */
 export class StaleHold {
   #id = -1;
   #sinceMs = 0;
+  #beganMs = 0;
 
   /** Call it for every "synced" event. `replacesState`: the mirror has a state, and events have arrived since then. */
   holds(id: number, isStale: boolean, replacesState: boolean, nowMs: number): boolean {
     if (id !== this.#id) this.#sinceMs = nowMs;
-    const holds = isStale && replacesState && nowMs < this.#sinceMs + STILL_MS;
+    if (this.#id === -1) this.#beganMs = nowMs;
+    const holds = isStale && replacesState && nowMs < Math.min(this.#sinceMs + STILL_MS, this.#beganMs + HOLD_MAX_MS);
     this.#id = holds ? id : -1;
     return holds;
   }

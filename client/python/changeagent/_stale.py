@@ -14,21 +14,24 @@ NEED_CONSENT = ("get", "list", "scan", "estimate", "scan_at", "key_history")  # 
 READS = NEED_CONSENT + ("head", "watch_keys")
 TRY_OTHERS: Reply = {"verb": "failed", "error": "E_BEHIND", "retryable": True,
                      "detail": "the node has stale data, and no other node has replied yet"}
-STILL_MS = 10000
+STILL_MS, HOLD_MAX_MS = 10000, 60000
 
 
 class StaleHold:
     """A node of an earlier release reports each state that it passes while it catches up, including values that were
-    rolled back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS."""
+    rolled back later. A mirror holds such states back until the node is current, or has stood still for STILL_MS.
+    A node that never catches up delivers a state after HOLD_MAX_MS."""
 
     def __init__(self) -> None:
-        self._id, self._since_ms = -1, 0
+        self._id, self._since_ms, self._began_ms = -1, 0, 0
 
     def holds(self, id: int, is_stale: bool, replaces_state: bool, now_ms: int) -> bool:
         """Call it for every Synced event. `replaces_state`: the mirror has a state, and events have arrived since."""
         if id != self._id:
             self._since_ms = now_ms
-        holds = is_stale and replaces_state and now_ms < self._since_ms + STILL_MS
+        if self._id == -1:
+            self._began_ms = now_ms
+        holds = is_stale and replaces_state and now_ms < min(self._since_ms + STILL_MS, self._began_ms + HOLD_MAX_MS)
         self._id = id if holds else -1
         return holds
 

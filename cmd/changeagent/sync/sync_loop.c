@@ -15,6 +15,7 @@ enum {
     CURSOR_SAVE_MS = 60000, /* while no key changes */
     CATCH_UP_MAX_MS = 200,
     STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
+    HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
     REPORT_WAIT_MS = 5000,
     STOP_REPORT_WAIT_MS = 1500,
     WAIT_MAX_MS = 1000,
@@ -40,6 +41,7 @@ struct sync_loop {
     uint64_t id;      /* of the last synced event that was not held back */
     uint64_t held_id; /* of the last one that was */
     uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
+    uint64_t hold_began_ms;
     bool is_synced;   /* this watch has had a synced event */
     bool is_current;  /* and it was not stale */
     uint64_t busy_ms; /* spent on updates and reloads since the watch last ran out of events */
@@ -268,11 +270,13 @@ static bool has_state_in_use(const struct sync_loop *loop)
 static bool holds_back(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     uint64_t now_ms = clock_now_ms();
+    if (loop->held_ms == 0)
+        loop->hold_began_ms = now_ms;
     if (loop->held_ms == 0 || event->id != loop->held_id)
         loop->held_ms = now_ms;
     loop->held_id = event->id;
     if (!event->stale || !loop->copy.has_staged || now_ms >= loop->held_ms + STALE_QUIET_MS ||
-        !has_state_in_use(loop))
+        now_ms >= loop->hold_began_ms + HOLD_MAX_MS || !has_state_in_use(loop))
         loop->held_ms = 0;
     return loop->held_ms != 0;
 }

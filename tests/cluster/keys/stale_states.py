@@ -86,6 +86,8 @@ class Site:
         self.link.set(loss=0, kbit=CATCH_UP_KBIT)
         wait_for("the replica to be between the bad value and its rollback", 90,
                  lambda: 2 <= (status(self.replica) or {}).get("last_id", 0) <= 2 + FILLER_PUTS)
+        page = ask_until(self.api, "watch_keys", "watch_page", prefix=PREFIX)
+        check(page["stale"] or page["changes"][0]["data"] != b"bad", "a first page does not say that it is stale")
         self.wait_value("restored")
         used = {os.path.basename(log): text_of(log).split() for log in self.logs}
         check(all(values == ["good", "restored"] for values in used.values()), "%r" % used)

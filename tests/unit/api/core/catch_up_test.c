@@ -70,10 +70,18 @@ TEST(a_late_entry_is_delivered_if_no_leader_is_left_to_ask)
 
 TEST(a_clock_that_was_set_back_costs_one_read_index)
 {
-    struct catch_up catch_up = {.offset_ms = 5000000};
+    struct catch_up catch_up = {.period_offset_ms = 5000000};
     CHECK(HOLDS(1000, CURRENT(10, 1000), .has_leader = true));
     CHECK(!HOLDS(1001, CURRENT(10, 1000), .has_leader = true, .index = 10, .index_asked_ms = 1000));
     CHECK(!HOLDS(2000, CURRENT(11, 2000), .has_leader = true));
+}
+
+TEST(a_clock_that_was_set_back_is_forgotten_far_from_the_leader_too)
+{
+    struct catch_up catch_up = {.period_offset_ms = 5000000};
+    CHECK(HOLDS(1000, CURRENT(10, 1000), .has_leader = true));
+    CHECK(!HOLDS(1600, CURRENT(10, 1000), .has_leader = true, .index = 10, .index_asked_ms = 1000));
+    CHECK(!HOLDS(40000, CURRENT(11, 40000), .has_leader = true));
 }
 
 TEST_MAIN()

@@ -10,7 +10,7 @@ static void add(uint64_t ticket, const char *prefix, uint64_t version)
 {
     const struct message_read_watch query = {
         .ticket = ticket, .prefix = SPAN_TEXT(prefix), .bytes = MiB(1), .applied_index = ticket};
-    shared_pages_add(&pages, &query, version);
+    shared_pages_add(&pages, &query, true, version);
 }
 
 /* Answers all queries that may be sent, with the version as `count`. Returns their number. */
@@ -23,14 +23,15 @@ static uint32_t answer(uint64_t version, uint64_t now_ms, size_t size)
                                &(struct message_watch_read){.ticket = query.read_watch.ticket,
                                                             .rows = SPAN(rows, size),
                                                             .count = version,
-                                                            .cpu_us = 7});
+                                                            .cpu_us = 7},
+                               now_ms);
     return count;
 }
 
 static struct message_watch_read serve(uint64_t version, uint64_t now_ms)
 {
     struct message_watch_read result = {0};
-    (void)shared_pages_next_reader(&pages, UINT64_MAX, version, now_ms, &result);
+    (void)shared_pages_next_reader(&pages, false, version, now_ms, &result);
     return result;
 }
 
@@ -66,7 +67,7 @@ TEST(the_end_of_a_long_queue_gets_the_present_state)
     for (uint64_t ticket = 1; ticket <= 4; ticket++)
         add(ticket, "a", 1);
     CHECK(answer(1, 0, 10) == 1);
-    CHECK(serve(2, 9000).ticket == 1 && serve(1, 9000).ticket == 2);
+    CHECK(serve(2, 0).ticket == 1 && serve(1, 9000).ticket == 2);
     CHECK(serve(2, SHARED_PAGES_FRESH_MS - 1).ticket == 3 && serve(2, 9000).ticket == 0);
     CHECK(answer(2, 9000, 10) == 1 && serve(2, 9000).count == 2);
     shared_pages_close(&pages);
@@ -79,13 +80,58 @@ TEST(distinct_queries_wait_until_earlier_results_are_sent)
     for (uint64_t ticket = 1; ticket <= 100; ticket++)
         add(ticket, (char[]){(char)ticket, 0}, 1);
     CHECK(answer(1, 0, MiB(1)) == SHARED_PAGES_BUSY_BYTES / MiB(1));
-    CHECK(!shared_pages_next_reader(&pages, MiB(1) - 1, 1, 0, &result));
+    CHECK(!shared_pages_next_reader(&pages, true, 1, 0, &result));
     while (serve(1, 0).ticket == served + 1) {
         served++;
         CHECK(answer(1, 0, MiB(1)) <= 1);
         CHECK(pages.lists[SHARED_PAGE_IDLE].bytes <= SHARED_PAGES_IDLE_BYTES + MiB(2));
     }
     CHECK(served == 100);
+    shared_pages_close(&pages);
+}
+
+TEST(a_small_result_passes_the_large_ones_that_wait_for_a_stalled_network)
+{
+    struct message_watch_read result;
+    uint32_t served = 0;
+    pages.is_stalled = true;
+    for (uint64_t ticket = 1; ticket <= 100; ticket++)
+        add(ticket, (char[]){(char)ticket, 0}, 1);
+    CHECK(answer(1, 0, MiB(1)) == 100 && pages.lists[SHARED_PAGE_READY].bytes < MiB(18));
+    add(101, "small", 1);
+    CHECK(answer(1, 0, 10) == 1 && shared_pages_next_reader(&pages, true, 1, 0, &result));
+    CHECK(result.ticket == 101);
+    pages.is_stalled = false;
+    for (; serve(1, 0).ticket == served + 1; served++)
+        answer(1, 0, MiB(1));
+    CHECK(served == 100);
+    shared_pages_close(&pages);
+}
+
+TEST(a_reader_that_cannot_wait_is_not_put_behind_the_others)
+{
+    for (uint64_t ticket = 1; ticket <= 3; ticket++)
+        add(ticket, "a", 1);
+    shared_pages_add(
+        &pages,
+        &(struct message_read_watch){.ticket = 4, .prefix = SPAN_TEXT("a"), .bytes = MiB(1)}, false,
+        1);
+    CHECK(answer(1, 0, 10) == 2 && serve(1, 0).ticket == 1 && serve(1, 0).ticket == 4);
+    shared_pages_close(&pages);
+}
+
+TEST(readers_of_long_pages_are_moved_to_short_ones_in_their_order)
+{
+    struct message query;
+    add(1, "a", 2);
+    add(2, "a", 2);
+    CHECK(answer(2, 0, MiB(1)) == 1);
+    shared_pages_shorten(&pages, 100);
+    CHECK(serve(2, 0).ticket == 0 && shared_pages_next_query(&pages, 2, 0, &query));
+    CHECK(query.read_watch.bytes == 100 && span_is(query.read_watch.prefix, "a"));
+    shared_pages_on_result(&pages, &(struct message_watch_read){.ticket = query.read_watch.ticket},
+                           0);
+    CHECK(serve(2, 0).ticket == 1 && serve(2, 0).ticket == 2 && pages.by_query.count == 1);
     shared_pages_close(&pages);
 }
 
@@ -97,10 +143,10 @@ TEST(a_lost_query_is_repeated_and_an_error_is_not_kept)
     shared_pages_expire(&pages, SHARED_PAGES_STORAGE_MS);
     CHECK(shared_pages_next_query(&pages, 1, SHARED_PAGES_STORAGE_MS, &again));
     struct message_watch_read result = {.ticket = lost.read_watch.ticket, .error = SPAN_TEXT("E")};
-    shared_pages_on_result(&pages, &result);
+    shared_pages_on_result(&pages, &result, 0);
     CHECK(serve(1, 0).ticket == 0);
     result.ticket = again.read_watch.ticket;
-    shared_pages_on_result(&pages, &result);
+    shared_pages_on_result(&pages, &result, 0);
     CHECK(span_is(serve(1, 0).error, "E"));
     add(2, "a", 1);
     CHECK(answer(1, 0, 10) == 1 && serve(1, 0).error.size == 0);
