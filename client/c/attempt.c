@@ -89,16 +89,25 @@ void attempt_sent(struct attempt *attempt, uint64_t now_ms, uint64_t patience_ms
 {
     attempt->state = ATTEMPT_SENT;
     attempt->count++;
+    attempt->held_ms = 0;
+    attempt->is_late = now_ms >= attempt->deadline_ms;
     attempt->other_node = attempt->same_node = false;
     attempt->due_ms = now_ms + patience_ms;
     if (now_ms < attempt->end_ms)
         attempt->due_ms = attempt->end_ms + attempt->reply_ms;
 }
 
+uint64_t attempt_deadline_ms(const struct attempt *attempt)
+{
+    bool is_held = attempt->state == ATTEMPT_SENT && attempt->held_ms > attempt->deadline_ms;
+    return is_held ? attempt->held_ms : attempt->deadline_ms;
+}
+
 uint64_t attempt_limit_ms(const struct attempt *attempt)
 {
     uint64_t due_ms = attempt->state == ATTEMPT_SENT ? attempt->due_ms : UINT64_MAX;
-    return attempt->counts_silence && attempt->deadline_ms < due_ms ? attempt->deadline_ms : due_ms;
+    uint64_t deadline_ms = attempt_deadline_ms(attempt);
+    return attempt->counts_silence && deadline_ms < due_ms ? deadline_ms : due_ms;
 }
 
 void attempt_hold(struct attempt *attempt, uint64_t until_ms)
@@ -106,8 +115,11 @@ void attempt_hold(struct attempt *attempt, uint64_t until_ms)
     uint64_t limit_ms = attempt_limit_ms(attempt);
     if (until_ms <= limit_ms)
         return;
-    if (attempt->counts_silence)
+    bool is_repeated = attempt->is_write && attempt->was_in_vain && attempt->state == ATTEMPT_SENT;
+    if (attempt->counts_silence && !is_repeated)
         attempt->deadline_ms += until_ms - limit_ms;
+    else if (attempt->counts_silence && !attempt->is_late)
+        attempt->held_ms = until_ms;
     if (attempt->state == ATTEMPT_SENT && attempt->due_ms < until_ms)
         attempt->due_ms = until_ms;
 }
@@ -146,7 +158,7 @@ void attempt_refused(struct attempt *attempt, uint32_t send, const struct attemp
     else
         note_refused(attempt, send);
     attempt->error = refusal->error;
-    attempt->has_error = true;
+    attempt->has_error = attempt->was_in_vain = true;
     if (!refusal->retryable && !is_unsettled(attempt, refusal)) {
         refuse(attempt, refusal);
         return;
@@ -201,14 +213,14 @@ void attempt_tick(struct attempt *attempt, uint64_t now_ms)
 {
     if (attempt->state == ATTEMPT_DONE || attempt->state == ATTEMPT_FAILED)
         return;
-    if (now_ms >= attempt->deadline_ms) {
+    if (now_ms >= attempt_deadline_ms(attempt)) {
         give_up(attempt);
     } else if (attempt->end_ms != 0 && now_ms >= attempt->end_ms &&
                attempt->state != ATTEMPT_SENT && !attempt_is_open(attempt)) {
         fail(attempt, ERR_ABORTED, ERR_OUTCOME_NONE);
     } else if (attempt->state == ATTEMPT_SENT && now_ms >= attempt->due_ms) {
         attempt->state = ATTEMPT_READY;
-        attempt->other_node = true;
+        attempt->other_node = attempt->was_in_vain = true;
         attempt->has_error = false; /* older than this timeout */
     } else if (attempt->state == ATTEMPT_PAUSED && now_ms >= attempt->due_ms) {
         attempt->state = ATTEMPT_READY;

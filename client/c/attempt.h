@@ -37,6 +37,9 @@ struct attempt {
     bool has_error;           /* `error` is news: no send was left without a reply since */
     enum err_outcome outcome; /* of a failed write */
     uint32_t pauses;
+    bool was_in_vain; /* a send was refused, or left without a reply */
+    bool is_late;     /* the last send began after the deadline */
+    uint64_t held_ms; /* the last send may outlast the deadline until then */
 };
 
 /* From a reply `failed`. */
@@ -62,11 +65,16 @@ void attempt_set_end(struct attempt *attempt, uint64_t end_ms, uint64_t reply_ms
  * longer, only one node is asked: then its "not done" is certain. */
 void attempt_sent(struct attempt *attempt, uint64_t now_ms, uint64_t patience_ms);
 
+/* Returns when attempt_tick gives up, unless the request is held before then. */
+uint64_t attempt_deadline_ms(const struct attempt *attempt);
+
 /* Returns when a time limit expires that attempt_hold can move; UINT64_MAX if there is none. */
 uint64_t attempt_limit_ms(const struct attempt *attempt);
 
 /* The request is making progress: stops its clocks, so that no such limit expires before
- * `until_ms`. The time that was left until a later deadline is preserved, not renewed. */
+ * `until_ms`. The time that was left until a later deadline is preserved, not renewed.
+ * To upload a write again that was sent in vain is no progress: the deadline stays, and only the
+ * copy that is moving may outlast it. */
 void attempt_hold(struct attempt *attempt, uint64_t until_ms);
 
 /* A reply to any of the sends that completes the request. */

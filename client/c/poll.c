@@ -96,7 +96,7 @@ static uint64_t due_ms_of(const struct ca *ca, const struct client_request *requ
     }
     if (attempt->state != ATTEMPT_SENT && attempt->end_ms > now)
         due_ms = min_u64(due_ms, attempt->end_ms);
-    return min_u64(due_ms, attempt->deadline_ms);
+    return min_u64(due_ms, attempt_deadline_ms(attempt));
 }
 
 static void tick_request(struct ca *ca, struct client_request *request, const bool *disconnected,

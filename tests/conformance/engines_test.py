@@ -72,6 +72,7 @@ class Play:
 
     def __init__(self, driver: Driver, nodes: int = 2, rtt_ms: int = 1, timeout_ms: Optional[int] = None) -> None:
         self.driver, self.rtt_ms, self.now, self.answers_hellos = driver, rtt_ms, 1000, True
+        self.dead: set[int] = set()  # the slots that answer no hello
         self.sent: list[Message] = []
         self.hellos: list[Message] = []
         self.ends: list[Any] = []  # the name of each error, or the number of changes
@@ -87,7 +88,7 @@ class Play:
         for slot, body in out:
             message = dict(msgpack.unpackb(bytes.fromhex(body)), slot=slot)
             (self.hellos if message["verb"] == "hello" else self.sent).append(message)
-            if message["verb"] == "hello" and self.answers_hellos:
+            if message["verb"] == "hello" and self.answers_hellos and slot not in self.dead:
                 heapq.heappush(self.arriving, (self.now + self.rtt_ms, slot, message["req"]))
         return int(due_ms)
 
@@ -182,7 +183,7 @@ def test_patience_allows_for_the_round_trip(driver: Driver) -> None:
     for rtt_ms, patience_ms in ((1, 1500), (60, 1500), (600, 3900), (1500, 7500)):
         play = Play(driver, rtt_ms=rtt_ms)
         play.start("put")
-        play.wait(patience_ms - 1)
+        play.wait(patience_ms + rtt_ms - 1)  # the next node answers a hello first
         assert len(play.sent) == 1
         play.wait(1)
         assert [message["slot"] for message in play.sent] == [0, 1]
@@ -194,8 +195,84 @@ def test_quick_replies_do_not_hide_a_lost_request(driver: Driver) -> None:
     for _ in range(15):
         play.start("get")
         play.parts("get_is", 2, 49)
-    play.wait(30)
+    play.wait(31)
     assert [message["slot"] for message in play.sent if message["verb"] == "head"] == [0, 1]
+
+
+def test_slow_replies_do_not_hide_a_lost_request(driver: Driver) -> None:
+    for parts, pause_ms in ((1, 600), (3, 400)):
+        play = Play(driver)
+        play.start("head")
+        for _ in range(12):
+            play.start("get")
+            play.parts("get_is", parts, pause_ms, len(play.sent) - 1)
+        assert [message["slot"] for message in play.sent if message["verb"] == "head"][:2] == [0, 1]
+
+
+def test_a_reply_may_be_behind_those_to_later_requests(driver: Driver) -> None:
+    play = Play(driver)
+    for verb in ("put", "get", "get"):
+        play.start(verb)
+        play.wait(100)
+    play.parts("get_is", 20, 700, 1)
+    play.parts("get_is", 20, 700, 2)
+    play.reply("put_done", 0)
+    assert (play.ends, len(play.sent)) == ([1, 1, 0], 3)
+
+
+def test_a_quiet_node_must_answer_before_it_is_used(driver: Driver) -> None:
+    for verb in ("put", "get"):
+        for dead, slot in ((set(), 0), ({0}, 1), ({0, 1}, 2)):
+            play = Play(driver, nodes=3)
+            play.wait(26000)
+            play.dead = dead
+            play.start(verb)
+            play.wait(2 + 250 * len(dead))
+            assert [message["slot"] for message in play.sent] == [slot]
+
+
+def test_long_polls_need_no_hellos(driver: Driver) -> None:
+    play = Play(driver, nodes=3)
+    play.wait(600000)
+    play.hellos = []
+    for _ in range(20):
+        play.start("watch_keys")
+        play.wait(1)
+        play.reply("working", wait_ms=5000)
+        play.wait(5100)
+        play.reply("watch_page")
+    assert len(play.ends) == 20 and len(play.hellos) <= 2
+
+
+def test_no_copies_pile_up_while_the_link_pauses(driver: Driver) -> None:
+    for verb, reply in (("watch_keys", "watch_page"), ("put", "put_done")):
+        play = Play(driver, nodes=3)
+        play.start(verb)
+        play.dead = {0, 1, 2}
+        play.wait(12000)
+        play.dead = set()
+        for _ in range(20):
+            play.reply("working", req=0 if verb == "put" else play.sent[0]["req"], wait_ms=500)
+            play.wait(500)
+        play.reply(reply)
+        assert (play.ends, len(play.sent)) == ([0], 1)
+
+
+def test_to_upload_a_write_again_is_no_progress_but_a_moving_copy_may_finish(driver: Driver) -> None:
+    for is_refused, upload_s, copies in ((True, 8, 5), (False, 8, 3), (True, 80, 2), (False, 80, 2)):
+        play, uploaded = Play(driver, nodes=1), 0
+        play.start("put")
+        while not play.ends:
+            if uploaded < len(play.sent):
+                uploaded += 1
+                for _ in range(2 * upload_s):
+                    play.wait(500)
+                    play.reply("working", req=0, wait_ms=500)
+                assert not play.ends
+                if is_refused:
+                    play.reply("failed", error="E_NO_LEADER", retryable=True)
+            play.wait(100)
+        assert len(play.sent) == copies, (is_refused, upload_s, len(play.sent))
 
 
 def test_a_page_waits_for_its_turn(driver: Driver) -> None:
@@ -205,7 +282,7 @@ def test_a_page_waits_for_its_turn(driver: Driver) -> None:
         play.reply("working", wait_ms=5000)
         play.wait(6499)
     assert (play.ends, len(play.sent)) == ([], 1)
-    play.wait(1)
+    play.wait(2)
     assert len(play.sent) == 2
 
 

@@ -40,6 +40,10 @@ export class Attempt {
   movingSends = 0;
   #movingSend = -1;
   #deadlineMs: number;
+  /** A send was refused, or left without a reply. */
+  #wasInVain = false;
+  /** The last send may outlast the deadline until then. */
+  #heldMs = 0;
   #unsettled = new Set<number>();
   /** The error is news: no send was left without a reply since. */
   #hasError = false;
@@ -90,16 +94,26 @@ export class Attempt {
     this.state = "sent";
     this.#unsettled.add(++this.count);
     this.otherNode = this.sameNode = false;
+    this.#heldMs = 0;
     this.dueMs = nowMs < this.#endMs ? this.#endMs + this.#replyMs : nowMs + patienceMs;
   }
 
-  /** Bytes moved at the first time, so no other copy is sent before the second. */
+  /** Bytes moved at the first time, so no other copy is sent before the second.
+   *
+   * To upload a write again that was sent in vain is no progress, but a copy that moves may finish. */
   progress(movedMs: number, dueMs: number): void {
     if (this.state === "sent") this.dueMs = Math.max(this.dueMs, dueMs);
     if (this.#movingSend !== this.count) this.movingSends++;
     this.#movingSend = this.count;
-    if (this.renewalMs && this.movingSends <= MOVING_SENDS_MAX)
-      this.#deadlineMs = Math.max(this.#deadlineMs, movedMs + this.renewalMs, dueMs);
+    if (!this.renewalMs || this.movingSends > MOVING_SENDS_MAX) return;
+    if (this.isWrite && this.#wasInVain) this.#heldMs = Math.max(this.#heldMs, dueMs);
+    else this.#deadlineMs = Math.max(this.#deadlineMs, movedMs + this.renewalMs, dueMs);
+  }
+
+  /** The last send was overdue, but moves again. */
+  resume(): void {
+    this.state = "sent";
+    this.otherNode = false;
   }
 
   /** Starts the timeout again and returns true, if it has passed and no node has returned an error. */
@@ -126,7 +140,7 @@ export class Attempt {
     else this.#unsettled.delete(send);
     this.error = refusal.error;
     this.retryable = refusal.retryable;
-    this.#hasError = true;
+    this.#hasError = this.#wasInVain = true;
     // The node gave up the write at its end, but another send may still be done: the next reply settles it.
     const unsettled = refusal.error === "E_ABORTED" && refusal.outcome === "none" && this.isOpen();
     if (!refusal.retryable && !unsettled) {
@@ -163,10 +177,14 @@ export class Attempt {
     this.otherNode = true;
   }
 
+  get #limitMs(): number {
+    return this.state === "sent" ? Math.max(this.#deadlineMs, this.#heldMs) : this.#deadlineMs;
+  }
+
   /** Handles timeouts and the end of pauses. */
   tick(nowMs: number): void {
     if (this.isOver()) return;
-    if (nowMs >= this.#deadlineMs) {
+    if (nowMs >= this.#limitMs) {
       // An error that a node returned says more than "timeout".
       if (this.isOpen()) this.#fail("E_OPEN", true, "open");
       else this.#fail(this.#hasError ? this.error : "E_TIMEOUT", this.#hasError ? this.retryable : true, "none");
@@ -174,7 +192,7 @@ export class Attempt {
       this.#fail("E_ABORTED", false, "none");
     } else if (this.state === "sent" && nowMs >= this.dueMs) {
       this.state = "ready";
-      this.otherNode = true;
+      this.otherNode = this.#wasInVain = true;
       this.#hasError = false;
     } else if (this.state === "paused" && nowMs >= this.dueMs) {
       this.state = "ready";
@@ -184,7 +202,7 @@ export class Attempt {
   /** When tick() has something to do. */
   nextMs(): number {
     const waits = this.state === "sent" || this.state === "paused";
-    const due = waits ? Math.min(this.dueMs, this.#deadlineMs) : this.#deadlineMs;
+    const due = waits ? Math.min(this.dueMs, this.#limitMs) : this.#deadlineMs;
     return this.#endMs && this.state !== "sent" ? Math.min(due, this.#endMs) : due;
   }
 }

@@ -4,7 +4,7 @@
 import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
 import { TimedOut, type ChangeagentError } from "./errors.js";
-import { PAGE_BYTES_MAX, PART_BYTES, PageSize, SLOW_MS, STALL_MS } from "./link.js";
+import { NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, PageSize, PROOF_MS, QUIET_MS, SLOW_MS, STALL_MS } from "./link.js";
 import { encode, type Fields } from "./msgpack.js";
 import { Node, Refresh, updateMembers } from "./nodes.js";
 import { decode, errorOf, REPAIRABLE, SENTENCES } from "./replies.js";
@@ -70,12 +70,19 @@ export class Request {
   isPending = false;
   /** The parts of its reply took long. */
   wasSlow = false;
+  /** When a later request was found answered; 0: none was. */
+  overtakenMs = 0;
   /** Called instead of `done` if a page reaches its timeout while it may still be arriving. */
   onOverdue: ((error: TimedOut) => void) | undefined;
   done: (request: Request, reply: Fields | undefined) => void = () => {};
 
   constructor(readonly verb: string, readonly fields: Fields) {
     fields.verb = verb;
+  }
+
+  /** Its last send has had no reply in time, and the next one is still to come. */
+  get isOverdue(): boolean {
+    return this.isPending && this.attempt.state === "ready" && this.attempt.otherNode;
   }
 }
 
@@ -217,6 +224,8 @@ export class Engine {
       this.log("invalid reply from", this.nodes[slot]!.endpoint);
       return;
     }
+    const { link } = this.nodes[slot]!;
+    link.heardMs = nowMs;
     if (reply.verb === "reply_part") return this.#onPart(slot, reply, nowMs);
     if (reply.verb === "working") return this.#onWorking(slot, reply, nowMs);
     if (reply.born) this.#noteBorn(BigInt(reply.born), nowMs);
@@ -225,7 +234,10 @@ export class Engine {
     const found = this.#sends.get(reply.req ?? 0);
     if (found === undefined) return; // it has finished; this reply was late
     const { request, send } = found;
-    if (send === request.attempt.count) request.isPending = false;
+    if (send === request.attempt.count) {
+      request.isPending = false;
+      link.answeredMs = Math.max(link.answeredMs, request.sentMs);
+    }
     const checked = this.staleNodes.check(request, send, slot, reply);
     if (checked === undefined) {
       request.attempt.again();
@@ -257,7 +269,18 @@ export class Engine {
 
   #noteProgress(request: Request, waitMs: number, nowMs: number): void {
     if (request.isPage) [this.pageMovedMs, request.attempt.movingSends] = [nowMs, 0]; // a page is never given up while it moves
+    request.overtakenMs = 0;
+    if (request.isOverdue) this.#resume(request);
     request.attempt.progress(nowMs, nowMs + waitMs + this.patienceMs);
+  }
+
+  #movesAgain(request: Request): boolean {
+    return !request.overtakenMs && this.nodes[request.slot]!.link.movedMs > request.attempt.dueMs;
+  }
+
+  #resume({ attempt }: Request): void {
+    attempt.resume();
+    this.#dueMs = Math.min(this.#dueMs, attempt.dueMs);
   }
 
   #onPart(slot: number, part: Fields, nowMs: number): void {
@@ -462,9 +485,18 @@ export class Engine {
     this.#refresh.restart(nowMs);
   }
 
+  /** Whether its last send, or the reply, can be behind other bytes. A reply to a later request shows that it has
+   * arrived. A reply to one that was sent after that would be behind its own. */
+  #mayBeInLine(request: Request, nowMs: number): boolean {
+    if (!request.isPending) return false;
+    const { answeredMs } = this.nodes[request.slot]!.link;
+    if (answeredMs > request.sentMs && nowMs >= request.attempt.dueMs) request.overtakenMs ||= nowMs;
+    return !request.overtakenMs || answeredMs <= request.overtakenMs;
+  }
+
   /** A request also waits while other bytes move on its connection. One that is not sent yet may be behind any. */
   #allowForMotion(request: Request, nowMs: number): void {
-    const { attempt } = request, nodes = attempt.count === 0 ? this.nodes : request.isPending ? [this.nodes[request.slot]!] : [];
+    const { attempt } = request, nodes = attempt.count === 0 ? this.nodes : this.#mayBeInLine(request, nowMs) ? [this.nodes[request.slot]!] : [];
     for (const { link } of nodes)
       if (link.movedMs > (attempt.count > 0 ? request.sentMs : -Infinity)) attempt.progress(link.movedMs, link.expectedMs + this.patienceMs);
     // An older node does not show that the page is moving.
@@ -504,11 +536,16 @@ export class Engine {
     const refreshed = this.hasKeys ? this.#refresh.take(this.nodes, nowMs) : -1;
     this.nodes.forEach((node, slot) => {
       const isDue = nowMs >= node.helloDueMs, isWanted = allOfThem || slot === refreshed || node.link.isDoubted;
-      if (!node.up || !((isDue && node.state === "unknown") || (isWanted && (isDue || !node.link.awaitsHello)))) return;
-      out.push([slot, encode({ ...HELLO, req: HELLO_NUMBER + nowMs, ...(this.certificate && { certificate: this.certificate }) })]);
-      node.helloDueMs = node.link.helloSent(nowMs);
+      if (node.up && ((isDue && node.state === "unknown") || (isWanted && (isDue || !node.link.awaitsHello))))
+        this.#sendHello(slot, nowMs, out);
     });
     if (allOfThem) this.#bornDueMs = nowMs + BORN_MS;
+  }
+
+  #sendHello(slot: number, nowMs: number, out: Send[]): void {
+    const node = this.nodes[slot]!;
+    out.push([slot, encode({ ...HELLO, req: HELLO_NUMBER + nowMs, ...(this.certificate && { certificate: this.certificate }) })]);
+    node.helloDueMs = node.link.helloSent(nowMs);
   }
 
   /** Later requests go to this node while it answers. */
@@ -528,6 +565,32 @@ export class Engine {
     const other = answering.find((slot) => slot !== avoid && !request.outdated?.has(slot)) ?? answering.find((slot) => slot !== avoid);
     if (other !== undefined) this.#current = other;
     return other ?? answering[0] ?? -1;
+  }
+
+  /** A quiet node may be dead. And if the link has paused, each node would serve its copy afterwards. The first send of a
+   * read does without where the proof is a burden: at a distance, and in the background. */
+  #needsProof(request: Request, slot: number, nowMs: number): boolean {
+    const { link } = this.nodes[slot]!, { attempt } = request;
+    if (request.pinned || this.nodes.length === 1) return false;
+    const isRoutine = !request.isCall && request.verb !== "watch_keys";
+    if (attempt.count === 0 && !attempt.isWrite && (isRoutine || link.roundTripMs >= NEAR_MS)) return false;
+    return nowMs - link.heardMs > QUIET_MS || (request.isOverdue && link.heardMs < attempt.dueMs - PROOF_MS);
+  }
+
+  /** As #choose(), but -1 also while the node is asked for a sign of life. */
+  #chooseAlive(request: Request, nowMs: number, out: Send[]): number {
+    for (;;) {
+      const slot = this.#choose(request);
+      if (slot < 0 || !this.#needsProof(request, slot, nowMs)) return slot;
+      const { link } = this.nodes[slot]!;
+      if (!link.awaitsHello) this.#sendHello(slot, nowMs, out);
+      const lateMs = link.askedMs + PROOF_MS + link.slackMs;
+      if (nowMs < lateMs) {
+        this.#dueMs = Math.min(this.#dueMs, lateMs);
+        return -1;
+      }
+      this.#silent(slot, nowMs);
+    }
   }
 
   /** Whether a put has the log times that it needs. They are the same in each retry. */
@@ -560,9 +623,10 @@ export class Engine {
     this.#queue = [];
     for (const request of waiting) {
       request.queued = false;
+      if (request.isOverdue && this.#movesAgain(request)) this.#resume(request);
       if (request.attempt.state !== "ready") continue; // it has finished, or an earlier send was refused meanwhile
       const maySend = (!blocked || request.pinned) && this.#sends.size < UNDER_WAY_MAX && this.#isComplete(request, nowMs);
-      const slot = maySend ? this.#choose(request) : -1;
+      const slot = maySend ? this.#chooseAlive(request, nowMs, out) : -1;
       if (slot >= 0) {
         out.push([slot, this.#encode(request, slot, nowMs)]);
       } else if (!request.attempt.isOver()) {
@@ -587,6 +651,7 @@ export class Engine {
     request.startMs ||= nowMs;
     request.sentMs = nowMs;
     request.isPending = true;
+    request.overtakenMs = 0;
     request.numbers.push(this.#number);
     this.#sends.set(this.#number, { request, send: attempt.count });
     this.#dueMs = Math.min(this.#dueMs, attempt.nextMs());

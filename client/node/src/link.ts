@@ -7,7 +7,9 @@
 /** Between hellos without reply. Older nodes disconnect a client that is silent for 5 s. */
 const HELLO_MS = 500, HELLO_MAX_MS = 3000;
 /** Shorter round trips need no allowance, and longer ones are not believed. */
-const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
+export const NEAR_MS = 100, ROUND_TRIP_MAX_MS = 4000;
+/** A node that was not heard for QUIET_MS must answer a hello within PROOF_MS. */
+export const QUIET_MS = 5000, PROOF_MS = 250;
 /** A transfer that takes longer can delay other requests. */
 export const SLOW_MS = 500;
 /** Such a transfer may pause for STALL_MS while TCP recovers from a loss, and its link counts as slow for REMEMBER_MS. */
@@ -24,8 +26,13 @@ export class Link {
   #slowMs = -Infinity;
   /** The round trip has jumped, so another hello measures it again. */
   isDoubted = false;
-  /** Those without a reply. */
+  /** The node was alive at this time. */
+  heardMs = -Infinity;
+  /** When the newest request that has a reply was sent. */
+  answeredMs = -Infinity;
+  /** Those without a reply, and when the first of them was sent. */
   #hellos = 0;
+  askedMs = 0;
   #parts: Uint8Array[] = [];
   /** Of the reply that the parts belong to. */
   beganMs = 0;
@@ -54,6 +61,7 @@ export class Link {
 
   /** Returns when to send another one if there is no reply. */
   helloSent(nowMs: number): number {
+    if (!this.awaitsHello) this.askedMs = nowMs;
     this.isDoubted = false;
     return nowMs + Math.min((HELLO_MS << Math.min(this.#hellos++, 3)) + this.slackMs, HELLO_MAX_MS);
   }

@@ -32,7 +32,7 @@ class Attempt:
 
     __slots__ = ("state", "is_write", "other_node", "same_node", "count", "deadline_ms", "due_ms", "end_ms",
                  "reply_ms", "unsettled", "stays_open", "error", "retryable", "outcome", "has_error", "pauses",
-                 "renewal_ms", "moving_send", "moving_sends")
+                 "renewal_ms", "moving_send", "moving_sends", "was_in_vain", "held_ms")
 
     def __init__(self, is_write: bool, now_ms: int, timeout_ms: int) -> None:
         self.state = READY
@@ -48,6 +48,8 @@ class Attempt:
         self.pauses = 0
         self.renewal_ms = 0                       # the timeout if it counts from the last progress, otherwise 0
         self.moving_send, self.moving_sends = -1, 0  # the last send that made progress, and how many did
+        self.was_in_vain = False                  # a send was refused, or left without a reply
+        self.held_ms = 0                          # the last send may outlast the deadline until then
 
     def is_open(self) -> bool:
         """A write that may have been done, or may still be."""
@@ -73,19 +75,29 @@ class Attempt:
     def sent(self, now_ms: int, patience_ms: int) -> None:
         """Until the end of a write, and a little longer, only one node is asked: then its "not done" is certain."""
         self.state = SENT
-        self.count += 1
+        self.count, self.held_ms = self.count + 1, 0
         self.unsettled.add(self.count)
         self.other_node = self.same_node = False
         self.due_ms = self.end_ms + self.reply_ms if now_ms < self.end_ms else now_ms + patience_ms
 
     def progress(self, moved_ms: int, due_ms: int) -> None:
-        """Bytes moved at the first time, so no other copy is sent before the second."""
+        """Bytes moved at the first time, so no other copy is sent before the second.
+
+        To upload a write again that was sent in vain is no progress, but a copy that moves may finish."""
         if self.state == SENT:
             self.due_ms = max(self.due_ms, due_ms)
         if self.moving_send != self.count:
             self.moving_send, self.moving_sends = self.count, self.moving_sends + 1
-        if self.renewal_ms and self.moving_sends <= MOVING_SENDS_MAX:
+        if not self.renewal_ms or self.moving_sends > MOVING_SENDS_MAX:
+            return
+        if self.is_write and self.was_in_vain:
+            self.held_ms = max(self.held_ms, due_ms)
+        else:
             self.deadline_ms = max(self.deadline_ms, moved_ms + self.renewal_ms, due_ms)
+
+    def resume(self) -> None:
+        """The last send was overdue, but moves again."""
+        self.state, self.other_node = SENT, False
 
     def done(self) -> None:
         self.state = DONE
@@ -105,6 +117,7 @@ class Attempt:
         else:
             self.unsettled.discard(send)
         self.error, self.retryable, self.has_error = refusal.error, refusal.retryable, True
+        self.was_in_vain = True
         # The node gave up the write at its end, but another send may still be done: the next reply settles it.
         unsettled = refusal.error == "E_ABORTED" and refusal.outcome == "none" and self.is_open()
         if not refusal.retryable and not unsettled:
@@ -129,11 +142,14 @@ class Attempt:
         if self.state == SENT:
             self.state, self.other_node = READY, True
 
+    def _limit_ms(self) -> int:
+        return max(self.deadline_ms, self.held_ms) if self.state == SENT else self.deadline_ms
+
     def tick(self, now_ms: int) -> None:
         """Handles timeouts and the end of pauses."""
         if self.state in (DONE, FAILED):
             return
-        if now_ms >= self.deadline_ms:
+        if now_ms >= self._limit_ms():
             if self.is_open():
                 self.fail("E_OPEN", True, "open")
             else:  # an error that a node returned says more than "timeout"
@@ -143,10 +159,11 @@ class Attempt:
             self.fail("E_ABORTED", False, "none")
         elif self.state == SENT and now_ms >= self.due_ms:
             self.state, self.other_node, self.has_error = READY, True, False
+            self.was_in_vain = True
         elif self.state == PAUSED and now_ms >= self.due_ms:
             self.state = READY
 
     def next_ms(self) -> int:
         """When tick() has something to do."""
-        due = self.due_ms if self.due_ms < self.deadline_ms and self.state in (SENT, PAUSED) else self.deadline_ms
+        due = min(self.due_ms, self._limit_ms()) if self.state in (SENT, PAUSED) else self.deadline_ms
         return min(due, self.end_ms) if self.end_ms and self.state != SENT else due

@@ -11,7 +11,8 @@ from typing import Callable, Deque, Dict, List, Optional, Sequence, Tuple
 
 from ._attempt import DONE, FAILED, PAUSED, READY, SENT, Attempt, Refusal
 from ._codec import pack, set_deadline
-from ._link import LONG_AGO, NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, ROUND_TRIP_MAX_MS, SLOW_MS, STALL_MS, PageSize
+from ._link import (LONG_AGO, NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, PROOF_MS, QUIET_MS, ROUND_TRIP_MAX_MS, SLOW_MS,
+                    STALL_MS, PageSize)
 from ._log import Log
 from ._nodes import (ANSWERS, FOREIGN, UNKNOWN, Node, Refresh, describe_unreachable, resolve_stream, slack_ms,
                      update_members)
@@ -56,6 +57,7 @@ class Engine:
         self.has_keys = False  # only such clients are told the members
         self._refresh = Refresh()
         self._page_size, self._stepped_ms = PageSize(), 0
+        self._was_waiting = False  # the last step left requests unsent, so the program waits for the nodes
         self.page_moved_ms = LONG_AGO  # the last sign that a page is arriving, or waiting for its turn
 
     # ---- the beginning and the end of a request ----
@@ -129,7 +131,9 @@ class Engine:
             self.seen = last
         if put.sent_ms > self._born_ms:
             self._born_ms = put.sent_ms
-        self.nodes[put.slot].link.replied(self.now_ms - put.sent_ms, 0, self.now_ms)
+        link = self.nodes[put.slot].link
+        link.answered(put.sent_ms, self.now_ms)
+        link.replied(self.now_ms - put.sent_ms, 0, self.now_ms)
         put.done(put, reply)
         del self._untracked[number]
         put.done = ignore
@@ -199,6 +203,7 @@ class Engine:
         request, send = found
         if send == request.attempt.count:
             request.is_pending = False
+            self.nodes[slot].link.answered(request.sent_ms, now_ms)
         if born:
             self._born_ms = max(self._born_ms, request.sent_ms)
         checked = self.stale_nodes.check(request, send, slot, reply, now_ms)
@@ -229,11 +234,27 @@ class Engine:
     def _note_progress(self, request: Request, wait_ms: int, now_ms: int) -> None:
         if request.is_page:
             self.page_moved_ms, request.attempt.moving_sends = now_ms, 0  # a page is never given up while it moves
+        request.overtaken_ms = 0
+        if self._is_overdue(request):
+            self._resume(request)
         request.attempt.progress(now_ms, now_ms + wait_ms + self.patience_ms)
+
+    @staticmethod
+    def _is_overdue(request: Request) -> bool:
+        """Its last send has had no reply in time, and the next one is still to come."""
+        return request.is_pending and request.attempt.state == READY and request.attempt.other_node
+
+    def _moves_again(self, request: Request) -> bool:
+        return not request.overtaken_ms and self.nodes[request.slot].link.moved_ms > request.attempt.due_ms
+
+    def _resume(self, request: Request) -> None:
+        request.attempt.resume()
+        self._due_ms = min(self._due_ms, request.attempt.due_ms)
 
     def _on_part(self, slot: int, part: Reply, now_ms: int) -> Optional[Reply]:
         link, number = self.nodes[slot].link, part.get("req") or 0
         size, offset = part.get("size") or 0, part.get("offset") or 0
+        link.heard_ms = now_ms
         try:
             body = link.add_part(number, size, offset, part.get("data") or b"", now_ms)
         except ValueError:
@@ -249,6 +270,7 @@ class Engine:
 
     def _on_working(self, slot: int, working: Reply, now_ms: int) -> Reply:
         link, number = self.nodes[slot].link, working.get("req") or 0
+        link.heard_ms = now_ms
         if not number:
             link.moves_slowly(now_ms)
         elif number in self._sends:
@@ -279,6 +301,8 @@ class Engine:
         if not is_timely and not node.link.round_trip_ms:
             node.link.round_trip_ms = self.nodes[self.current].link.round_trip_ms  # the best guess
         node.link.hello_answered(now_ms - sent_ms if is_timely else -1)
+        heard_ms = now_ms if is_timely or self._was_waiting else min(sent_ms, now_ms)  # it may have stayed unread
+        node.link.heard_ms = max(node.link.heard_ms, heard_ms)
         if cluster and self.cluster and cluster != self.cluster:
             node.state = FOREIGN
             self.log("endpoint belongs to another cluster, not used:", node.endpoint)
@@ -299,6 +323,7 @@ class Engine:
     def _on_hello_failed(self, slot: int, failed: Reply) -> None:
         """What one node says of a certificate, the others say as well. The second time the file was read anew."""
         self.nodes[slot].link.hello_answered(-1)
+        self.nodes[slot].link.heard_ms = self.now_ms
         if failed.get("error") != "E_DENIED":
             return
         self.nodes[slot].denials += 1
@@ -372,6 +397,7 @@ class Engine:
         self._needs_born = False
         if self._queue:
             self._send_queue(now_ms, out)
+        self._was_waiting = bool(self._queue)
         return out
 
     def lost(self, slot: int, now_ms: int) -> None:
@@ -412,10 +438,20 @@ class Engine:
             node.knows_batch = False  # it may come back with another version
             self._refresh.restart(now_ms)
 
+    def _may_be_in_line(self, request: Request, now_ms: int) -> bool:
+        """Whether its last send, or the reply, can be behind other bytes. A reply to a later request shows that it has
+        arrived. A reply to one that was sent after that would be behind its own."""
+        if not request.is_pending:
+            return False
+        answered_ms = self.nodes[request.slot].link.answered_ms
+        if not request.overtaken_ms and answered_ms > request.sent_ms and now_ms >= request.attempt.due_ms:
+            request.overtaken_ms = now_ms
+        return not 0 < request.overtaken_ms < answered_ms
+
     def _allow_for_motion(self, request: Request, now_ms: int) -> None:
         """A request also waits while other bytes move on its connection. One that is not sent yet may be behind any."""
-        attempt = request.attempt
-        for node in self.nodes if not attempt.count else [self.nodes[request.slot]] if request.is_pending else []:
+        attempt, is_in_line = request.attempt, self._may_be_in_line(request, now_ms)
+        for node in self.nodes if not attempt.count else [self.nodes[request.slot]] if is_in_line else []:
             if node.link.moved_ms > (request.sent_ms if attempt.count else LONG_AGO):
                 attempt.progress(node.link.moved_ms, node.link.expected_ms() + self.patience_ms)
         if request.is_page and request.is_pending and not attempt.has_error and now_ms >= attempt.deadline_ms:
@@ -457,13 +493,14 @@ class Engine:
             is_due = now_ms >= node.hello_due_ms and self._lacks_hello(node)
             is_wanted = all_of_them or slot == refreshed or node.link.is_doubted
             if node.up and (is_due or (is_wanted and (now_ms >= node.hello_due_ms or not node.link.awaits_hello()))):
-                out.append((slot, pack({**HELLO, "req": HELLO_NUMBER + now_ms, **self._shown_certificate()})))
-                node.hello_due_ms = node.link.hello_sent(now_ms)
+                self._send_hello(slot, now_ms, out)
         if all_of_them:
             self._born_due_ms = now_ms + BORN_MS
 
-    def _shown_certificate(self) -> Reply:
-        return {"certificate": self.certificate} if self.certificate else {}
+    def _send_hello(self, slot: int, now_ms: int, out: List[Tuple[int, bytes]]) -> None:
+        shown = {"certificate": self.certificate} if self.certificate else {}
+        out.append((slot, pack({**HELLO, "req": HELLO_NUMBER + now_ms, **shown})))
+        self.nodes[slot].hello_due_ms = self.nodes[slot].link.hello_sent(now_ms)
 
     def _choose(self, request: Request) -> int:
         """The slot of a node that answers; -1: there is none. The current one is kept while it does."""
@@ -485,6 +522,33 @@ class Engine:
                 self.current = slot
                 return slot
         return avoid if avoid >= 0 and nodes[avoid].state == ANSWERS else -1
+
+    def _needs_proof(self, request: Request, slot: int, now_ms: int) -> bool:
+        """A quiet node may be dead. And if the link has paused, each node would serve its copy afterwards. The first
+        send of a read does without where the proof is a burden: at a distance, and in the background."""
+        link, attempt = self.nodes[slot].link, request.attempt
+        if request.pinned or len(self.nodes) == 1:
+            return False
+        is_routine = not request.is_call and request.verb != "watch_keys"
+        if not attempt.count and not attempt.is_write and (is_routine or link.round_trip_ms >= NEAR_MS):
+            return False
+        is_overdue = self._is_overdue(request)
+        return now_ms - link.heard_ms > QUIET_MS or (is_overdue and link.heard_ms < attempt.due_ms - PROOF_MS)
+
+    def _choose_alive(self, request: Request, now_ms: int, out: List[Tuple[int, bytes]]) -> int:
+        """As _choose(), but -1 also while the node is asked for a sign of life."""
+        slot = self._choose(request)
+        while slot >= 0 and self._needs_proof(request, slot, now_ms):
+            link = self.nodes[slot].link
+            if not link.awaits_hello():
+                self._send_hello(slot, now_ms, out)
+            late_ms = link.asked_ms + PROOF_MS + link.slack_ms()
+            if now_ms < late_ms:
+                self._due_ms = min(self._due_ms, late_ms)
+                return -1
+            self._silent(slot, now_ms)
+            slot = self._choose(request)
+        return slot
 
     def _is_complete(self, request: Request, now_ms: int) -> bool:
         """Whether a put has the log times that it needs. They are the same in each retry."""
@@ -516,12 +580,14 @@ class Engine:
         for request in waiting:
             attempt = request.attempt
             request.queued = False
+            if self._is_overdue(request) and self._moves_again(request):
+                self._resume(request)
             if attempt.state != READY:
                 continue  # it has finished, or an earlier send was refused meanwhile
             slot = -1
             if (not blocked or request.pinned) and len(self._sends) < UNDER_WAY_MAX and \
                     self._is_complete(request, now_ms):
-                slot = self._choose(request)
+                slot = self._choose_alive(request, now_ms, out)
             if slot >= 0:
                 out.append((slot, self._encode(request, slot, now_ms)))
             elif attempt.state == READY:
@@ -532,7 +598,7 @@ class Engine:
         """That part of step(). Nothing: something is in the way, and they wait for step()."""
         slot, puts = self.current, self._unsent
         if (now_ms >= self._due_ms or self.nodes[slot].state != ANSWERS or now_ms - self._born_ms > OLD_MS
-                or self.nodes[slot].link.round_trip_ms >= NEAR_MS
+                or self.nodes[slot].link.round_trip_ms >= NEAR_MS or now_ms - self.nodes[slot].link.heard_ms > QUIET_MS
                 or len(self._sends) + len(self._untracked) + len(puts) > UNDER_WAY_MAX):
             self._track()
             return []
@@ -562,7 +628,7 @@ class Engine:
         if request.is_page:
             request.start_ms, slack_ms = request.start_ms or now_ms, slack_ms + self._page_size.transfer_ms
         attempt.sent(now_ms, request.patience_ms + slack_ms)
-        request.is_pending = True
+        request.is_pending, request.overtaken_ms = True, 0
         request.numbers.append(number)
         self._sends[number] = (request, attempt.count)
         self._due_ms = min(self._due_ms, attempt.next_ms())

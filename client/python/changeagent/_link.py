@@ -13,17 +13,20 @@ NEAR_MS, ROUND_TRIP_MAX_MS = 100, 4000  # shorter round trips need no allowance,
 SLOW_MS = 500                           # a transfer that takes longer can delay other requests
 STALL_MS = 5000                         # such a transfer may pause this long while TCP recovers from a loss
 REMEMBER_MS = 600000                    # a link counts as slow for this long after such a transfer
+QUIET_MS, PROOF_MS = 5000, 250          # a node that was not heard for the first must answer a hello in the second
 REPLY_BYTES_MAX, PART_BYTES = 8 << 20, 16 << 10  # only an older node sends a reply above PART_BYTES in one piece
 PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
 
 
 class Link:
     __slots__ = ("round_trip_ms", "moved_ms", "asked_ms", "is_doubted", "began_ms", "_slow_ms", "_hellos", "_parts",
-                 "_number", "_size", "_received")
+                 "_number", "_size", "_received", "heard_ms", "answered_ms")
 
     def __init__(self) -> None:
         self.round_trip_ms = 0
         self.moved_ms = self._slow_ms = LONG_AGO  # the last motion, and the last one in the middle of a slow transfer
+        self.heard_ms = LONG_AGO                  # the node was alive at this time
+        self.answered_ms = LONG_AGO               # when the newest request that has a reply was sent
         self.asked_ms = self._hellos = 0          # when the first of the hellos without reply was sent, and their count
         self.is_doubted = False                   # the round trip has jumped, so another hello measures it again
         self._parts: List[bytes] = []
@@ -54,6 +57,12 @@ class Link:
         if 0 <= took_ms <= ROUND_TRIP_MAX_MS:
             self.round_trip_ms, self.is_doubted = took_ms, took_ms >= 2 * self.round_trip_ms + NEAR_MS
         self._hellos = 0
+
+    def answered(self, sent_ms: int, now_ms: int) -> None:
+        """A request has a reply of any kind."""
+        self.heard_ms = now_ms
+        if sent_ms > self.answered_ms:
+            self.answered_ms = sent_ms
 
     def replied(self, took_ms: int, block_ms: int, now_ms: int) -> None:
         """A request has succeeded. It allowed the node to wait for `block_ms`."""

@@ -21,7 +21,7 @@ class Request:
     __slots__ = ("verb", "fields", "done", "attempt", "patience_ms", "timeout_ms", "preferred", "pinned", "slot",
                  "numbers", "refusal", "error", "named", "deadline_ms", "reply_ms", "has_deadline", "queued",
                  "renewed", "is_plain", "start_ms", "sent_ms", "began", "too_old", "tried", "is_for_follower",
-                 "is_call", "is_page", "is_pending", "was_slow")
+                 "is_call", "is_page", "is_pending", "was_slow", "overtaken_ms")
 
     def __init__(self, verb: str, fields: Reply,
                  done: Callable[["Request", Optional[Reply]], None] = ignore) -> None:
@@ -46,6 +46,7 @@ class Request:
         self.is_page = False                     # of a watch or a follower; the engine sets its `bytes`
         self.is_pending = False                  # the last send has no reply yet, and its connection still exists
         self.was_slow = False                    # the parts of its reply took long
+        self.overtaken_ms = 0                    # when a later request was found answered; 0: none was
 
     def write(self) -> Write:
         """Of a put, or the one whose outcome is asked for."""

@@ -356,4 +356,33 @@ TEST(the_default_timeout_counts_only_the_time_without_progress)
     CHECK(attempt.state == ATTEMPT_FAILED && attempt.error == ERR_TIMEOUT);
 }
 
+/* Returns when a write fails whose copies each move for `upload_ms`, and lead to nothing. */
+static uint64_t upload_in_vain(uint64_t upload_ms, bool is_refused)
+{
+    const struct attempt_refusal refusal = {.error = ERR_NO_LEADER, .retryable = true};
+    struct attempt attempt;
+    uint64_t now_ms = 0, sent_ms = 0;
+    attempt_begin(&attempt, true, 0, 30000);
+    attempt.counts_silence = true;
+    for (; attempt.state != ATTEMPT_FAILED; now_ms += 100) {
+        if (attempt.state == ATTEMPT_READY)
+            attempt_sent(&attempt, sent_ms = now_ms, 1500);
+        if (now_ms < sent_ms + upload_ms)
+            attempt_hold(&attempt, now_ms + 1500);
+        else if (is_refused && now_ms == sent_ms + upload_ms)
+            attempt_refused(&attempt, attempt.count, &refusal, now_ms, 0);
+        attempt_tick(&attempt, now_ms);
+    }
+    return now_ms;
+}
+
+TEST(to_upload_a_write_again_is_no_progress_but_a_moving_copy_may_finish)
+{
+    for (int is_refused = 0; is_refused < 2; is_refused++) {
+        uint64_t failed_ms = upload_in_vain(8000, is_refused);
+        CHECK(failed_ms > 37000 && failed_ms < 48000);
+        CHECK(upload_in_vain(80000, is_refused) / 10000 == 16);
+    }
+}
+
 TEST_MAIN()
