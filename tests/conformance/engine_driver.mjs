@@ -25,6 +25,7 @@ const calls = {
   },
   receive: (slot, body, nowMs) => engine.receive(slot, Buffer.from(body, "hex"), nowMs),
   step: (nowMs) => [engine.step(nowMs).map(([slot, body]) => [slot, body.toString("hex")]), ends.splice(0), Math.min(engine.nextMs(), 2 ** 50)],
+  is_abandoned: (slot) => engine.nodes[slot].link.isAbandoned,
   holds: (...given) => hold.holds(...given),
 };
 

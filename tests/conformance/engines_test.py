@@ -42,6 +42,9 @@ class PythonDriver:
     def set_up(self, slot: int, up: bool) -> None:
         self.engine.nodes[slot].up = up
 
+    def is_abandoned(self, slot: int) -> bool:
+        return self.engine.nodes[slot].link.is_abandoned
+
     def done(self, request: Request, reply: Optional[Message]) -> None:
         self.ends.append(request.error.name if request.error else len((reply or {}).get("changes", ())))
 
@@ -256,6 +259,19 @@ def test_no_copies_pile_up_while_the_link_pauses(driver: Driver) -> None:
             play.wait(500)
         play.reply(reply)
         assert (play.ends, len(play.sent)) == ([0], 1)
+
+
+def test_a_reply_that_is_stuck_halfway_is_given_up_when_another_node_is_asked(driver: Driver) -> None:
+    for parts in (0, 3):
+        play = Play(driver)
+        play.start("watch_keys")
+        play.parts("watch_page", 10, 500, only=parts)
+        play.dead = {0, 1}
+        play.wait(12000)
+        assert not driver("is_abandoned", 0)
+        play.dead = {0}
+        play.wait(3010)
+        assert play.sent[1]["slot"] == 1 and driver("is_abandoned", 0) == (parts > 0)
 
 
 def test_to_upload_a_write_again_is_no_progress_but_a_moving_copy_may_finish(driver: Driver) -> None:

@@ -97,7 +97,7 @@ export class Connection {
     this.#dealer = undefined;
     this.#setUp(false);
     try {
-      this.#open();
+      if (!this.#dealer) this.#open(); // the owner may have reopened it meanwhile
     } catch (error) {
       this.owner.log("cannot create a socket for", `${this.endpoint}: ${(error as Error).message}`);
     }

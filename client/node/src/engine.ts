@@ -628,6 +628,7 @@ export class Engine {
       const maySend = (!blocked || request.pinned) && this.#sends.size < UNDER_WAY_MAX && this.#isComplete(request, nowMs);
       const slot = maySend ? this.#chooseAlive(request, nowMs, out) : -1;
       if (slot >= 0) {
+        if (request.isPending && slot !== request.slot) this.nodes[request.slot]!.link.abandon(request.numbers.at(-1)!);
         out.push([slot, this.#encode(request, slot, nowMs)]);
       } else if (!request.attempt.isOver()) {
         blocked ||= !request.pinned; // writes of one connection stay in order

@@ -33,6 +33,8 @@ export class Link {
   /** Those without a reply, and when the first of them was sent. */
   #hellos = 0;
   askedMs = 0;
+  /** The connection is to be replaced: see abandon(). */
+  isAbandoned = false;
   #parts: Uint8Array[] = [];
   /** Of the reply that the parts belong to. */
   beganMs = 0;
@@ -45,7 +47,7 @@ export class Link {
     this.movedMs = -Infinity;
     this.#hellos = 0;
     this.#parts = [];
-    this.isDoubted = false;
+    this.isDoubted = this.isAbandoned = false;
   }
 
   // ---- the round trip ----
@@ -98,6 +100,11 @@ export class Link {
 
   get isReceiving(): boolean {
     return this.#parts.length > 0;
+  }
+
+  /** This request goes to another node. If its reply is stuck halfway, the rest must not take up the link. */
+  abandon(number: number): void {
+    if (this.isReceiving && number === this.#number) this.isAbandoned = true;
   }
 
   /** Returns the reply after its last part, and "invalid" for a part that does not continue a reply. */

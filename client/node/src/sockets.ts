@@ -190,6 +190,9 @@ export class Sockets {
       if (this.#renews) this.#readAgain();
       const failure = this.#connectAll(); // a node may have named others
       if (failure) this.engine.log("cannot create a socket for", failure);
+      this.#connections.forEach((connection, slot) => {
+        if (this.engine.nodes[slot]!.link.isAbandoned) connection.reopen(this.keys, connection.serverKey);
+      });
       this.#connections.forEach(({ up }, slot) => (this.engine.nodes[slot]!.up = up));
       const out = this.engine.step(now);
       if (out.length === 0) return;

@@ -589,6 +589,8 @@ class Engine:
                     self._is_complete(request, now_ms):
                 slot = self._choose_alive(request, now_ms, out)
             if slot >= 0:
+                if request.is_pending and slot != request.slot:
+                    self.nodes[request.slot].link.abandon(request.numbers[-1])
                 out.append((slot, self._encode(request, slot, now_ms)))
             elif attempt.state == READY:
                 blocked = blocked or not request.pinned  # writes of one connection stay in order

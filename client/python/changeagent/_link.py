@@ -20,7 +20,7 @@ PAGE_BYTES_MIN, PAGE_BYTES_MAX = 32 << 10, 1 << 20
 
 class Link:
     __slots__ = ("round_trip_ms", "moved_ms", "asked_ms", "is_doubted", "began_ms", "_slow_ms", "_hellos", "_parts",
-                 "_number", "_size", "_received", "heard_ms", "answered_ms")
+                 "_number", "_size", "_received", "heard_ms", "answered_ms", "is_abandoned")
 
     def __init__(self) -> None:
         self.round_trip_ms = 0
@@ -29,12 +29,14 @@ class Link:
         self.answered_ms = LONG_AGO               # when the newest request that has a reply was sent
         self.asked_ms = self._hellos = 0          # when the first of the hellos without reply was sent, and their count
         self.is_doubted = False                   # the round trip has jumped, so another hello measures it again
+        self.is_abandoned = False                 # the connection is to be replaced: see abandon()
         self._parts: List[bytes] = []
         self.began_ms = self._number = self._size = self._received = 0  # of the reply that the parts belong to
 
     def reset(self) -> None:
         """The connection is lost. The next one probably takes the same path."""
         self.moved_ms, self._hellos, self._parts, self.is_doubted = LONG_AGO, 0, [], False
+        self.is_abandoned = False
 
     # ---- the round trip ----
 
@@ -85,6 +87,11 @@ class Link:
 
     def is_receiving(self) -> bool:
         return bool(self._parts)
+
+    def abandon(self, number: int) -> None:
+        """This request goes to another node. If its reply is stuck halfway, the rest must not take up the link."""
+        if self._parts and number == self._number:
+            self.is_abandoned = True
 
     def add_part(self, number: int, size: int, offset: int, data: bytes, now_ms: int) -> Optional[bytes]:
         """Returns the reply after its last part. Raises ValueError for a part that does not continue a reply."""

@@ -294,6 +294,9 @@ class Sockets:
             self._check_handshakes(self.keys)
         while True:
             for slot, connection in enumerate(self.connections):
+                if self.engine.nodes[slot].link.is_abandoned:
+                    self._connect_again(slot, connection.target.server)
+                    connection = self.connections[slot]
                 if connection.awake:
                     self._receive(slot, connection, now)
             if self._renews:
