@@ -326,12 +326,29 @@ void conn_close(struct conn *conn)
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
+static int epoll_of(const struct conn *conn)
+{
+    const struct zmtp_socket *socket = conn->socket;
+    return conn->accepted && !conn->up && socket->handshakes >= 0 ? socket->handshakes
+                                                                  : socket->epoll;
+}
+
 /* Operation and events are those of epoll_ctl(2). */
 static void conn_watch(struct conn *conn, int operation, uint32_t events)
 {
     struct epoll_event event = {.events = events, .data.u64 = conn->id};
-    int rc = epoll_ctl(conn->socket->epoll, operation, conn->fd, &event);
+    int rc = epoll_ctl(epoll_of(conn), operation, conn->fd, &event);
     conn->ended = conn->ended || rc != 0;
+}
+
+void conn_set_up(struct conn *conn)
+{
+    bool moves = epoll_of(conn) != conn->socket->epoll;
+    if (moves)
+        conn_watch(conn, EPOLL_CTL_DEL, 0);
+    conn->up = true;
+    if (moves)
+        conn_watch(conn, EPOLL_CTL_ADD, EPOLLIN | (conn->blocked ? EPOLLOUT : 0));
 }
 
 static void watch_open(struct conn *conn)

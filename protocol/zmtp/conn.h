@@ -21,6 +21,9 @@ void zmtp_socket_keep_path(struct zmtp_socket *socket, uint64_t now_ms);
 /* Takes the descriptor of an accepted connection, and begins the handshake. */
 void conn_accept(struct zmtp_socket *socket, int fd);
 
+/* The handshake is complete. */
+void conn_set_up(struct conn *conn);
+
 /* The steps of a connection that we open: when due_ms has come, while its name is looked up, and
  * when its descriptor is writable. */
 void conn_try_connect(struct conn *conn);

@@ -13,7 +13,7 @@
 #include <sys/epoll.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, CURVE_ROUND_TRIPS = 2 };
+enum { EVENTS_MAX = 64, HANDSHAKE_EVENTS_MAX = 8, CURVE_ROUND_TRIPS = 2 };
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
@@ -49,12 +49,17 @@ static void on_event(struct zmtp_socket *socket, const struct epoll_event *event
     }
 }
 
-void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms)
+static void handle_events(struct zmtp_socket *socket, int epoll, int most, uint32_t wait_ms)
 {
     struct epoll_event events[EVENTS_MAX];
-    int count = epoll_wait(socket->epoll, events, EVENTS_MAX, (int)wait_ms);
+    int count = epoll_wait(epoll, events, most, (int)wait_ms);
     for (int i = 0; i < count; i++)
         on_event(socket, &events[i]);
+}
+
+void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms)
+{
+    handle_events(socket, socket->epoll, EVENTS_MAX, wait_ms);
 }
 
 /* False: the handler closed the connection. */
@@ -64,7 +69,7 @@ static bool report_up(struct conn *conn)
     uint64_t id = conn->id;
     if (conn->up || conn->zmtp.step != ZMTP_READY)
         return true;
-    conn->up = true;
+    conn_set_up(conn);
     conn->failure = NULL;
     conn->retry_ms = socket->handlers->retry_ms;
     conn->unproven = conn->refusals = 0;
@@ -177,15 +182,27 @@ void zmtp_socket_flush(struct zmtp_socket *socket)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
+/* The descriptor stays readable as long as there is more. */
+static uint32_t drain(struct zmtp_socket *socket, int epoll, int most)
+{
+    struct zmtp_message message;
+    struct conn *from;
+    handle_events(socket, epoll, most, 0);
+    while (zmtp_socket_receive(socket, &from, &message))
+        socket->handlers->message(socket->owner, from, &message);
+    return 0;
+}
+
 static uint32_t on_epoll(void *owner)
 {
     struct zmtp_socket *socket = owner;
-    struct zmtp_message message;
-    struct conn *from;
-    zmtp_socket_wait(socket, 0);
-    while (zmtp_socket_receive(socket, &from, &message))
-        socket->handlers->message(socket->owner, from, &message);
-    return 0; /* the descriptor stays readable as long as there is more */
+    return drain(socket, socket->epoll, EVENTS_MAX);
+}
+
+static uint32_t on_handshakes(void *owner)
+{
+    struct zmtp_socket *socket = owner;
+    return drain(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX);
 }
 
 static void on_timer(void *owner)
@@ -209,7 +226,7 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
     assert(socket->handlers == NULL);
     *socket =
         (struct zmtp_socket){.handlers = handlers, .keys = keys, .owner = owner, .loop = loop};
-    socket->listener = -1;
+    socket->listener = socket->handshakes = -1;
     socket->due_ms = UINT64_MAX;
     socket->ready_last = &socket->ready;
     socket->slots.soft =
@@ -224,6 +241,12 @@ enum err zmtp_socket_open(struct zmtp_socket *socket, const struct zmtp_socket_h
     loop_add_push(loop, on_push, socket);
     socket->timer = loop_add_timer(loop, 0, 0, on_timer, socket);
     socket->turn_timer = loop_add_timer(loop, 0, 0, on_turn_timer, socket);
+    if (keys == NULL || handlers->accept_options == NULL)
+        return ERR_NONE;
+    socket->handshakes = epoll_create1(EPOLL_CLOEXEC);
+    if (socket->handshakes < 0)
+        return ERR_SYSTEM;
+    loop_add_fd(loop, socket->handshakes, on_handshakes, socket);
     return ERR_NONE;
 }
 
@@ -250,6 +273,8 @@ void zmtp_socket_close(struct zmtp_socket *socket)
         unlink(socket->path);
     if (socket->epoll >= 0)
         close(socket->epoll);
+    if (socket->handshakes >= 0)
+        close(socket->handshakes);
     bytes_close(&socket->slots);
     *socket = (struct zmtp_socket){0};
 }

@@ -123,6 +123,9 @@ struct zmtp_socket {
     const struct keys *keys; /* NULL: no CURVE */
     struct loop *loop;
     int epoll, listener; /* -1: none */
+    /* A second epoll, for accepted connections in their CURVE handshake. Few of them are handled in
+     * each turn, so that a fleet that connects does not delay requests. -1: none. */
+    int handshakes;
     uint32_t timer, turn_timer;
     struct cpu_activity activity; /* noted by the owner; a client is the address of its group */
     struct conn_group *waiting;   /* the groups with paused connections */
