@@ -12,9 +12,12 @@
 #include <errno.h>
 #include <netinet/tcp.h>
 #include <nghttp2/nghttp2.h>
+#include <openssl/err.h>
 #include <openssl/ssl.h>
+#include <signal.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
+#include <unistd.h>
 
 enum { EVENTS_MAX = 256, GRPC_HEAD = 5, WINDOW = 16 << 20, READ_SIZE = 64 << 10 };
 
@@ -36,6 +39,7 @@ enum {
 
 struct watcher {
     SSL *tls;
+    const char *port;
     nghttp2_session *session;
     struct bytes request, received;
     bool is_watching; /* the response to Range has arrived */
@@ -233,11 +237,11 @@ static int on_close(nghttp2_session *session, int32_t stream, uint32_t error, vo
 
 /* ---- connections ----------------------------------------------------------------------------- */
 
-static void require_blocked(const struct watcher *watcher, int result)
+static bool is_blocked(const struct watcher *watcher, int result)
 {
     int error = SSL_get_error(watcher->tls, result);
-    require(error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE,
-            "a TLS connection has failed");
+    ERR_clear_error();
+    return error == SSL_ERROR_WANT_READ || error == SSL_ERROR_WANT_WRITE;
 }
 
 static ssize_t send_bytes(nghttp2_session *session, const uint8_t *data, size_t size, int flags,
@@ -247,8 +251,7 @@ static ssize_t send_bytes(nghttp2_session *session, const uint8_t *data, size_t 
     int sent = SSL_write(watcher->tls, data, (int)size);
     if (sent > 0)
         return sent;
-    require_blocked(watcher, sent);
-    return NGHTTP2_ERR_WOULDBLOCK;
+    return is_blocked(watcher, sent) ? NGHTTP2_ERR_WOULDBLOCK : NGHTTP2_ERR_CALLBACK_FAILURE;
 }
 
 static void open_session(struct watcher *watcher)
@@ -267,10 +270,11 @@ static void open_session(struct watcher *watcher)
     nghttp2_session_callbacks_del(callbacks);
 }
 
-static void watcher_open(struct watcher *watcher, SSL_CTX *context, const char *port, int epoll)
+static void watcher_open(struct watcher *watcher, SSL_CTX *context, int epoll)
 {
     const struct sockaddr_in address = {.sin_family = AF_INET,
-                                        .sin_port = htons((uint16_t)strtoul(port, NULL, 10)),
+                                        .sin_port =
+                                            htons((uint16_t)strtoul(watcher->port, NULL, 10)),
                                         .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
     struct epoll_event event = {.events = EPOLLIN | EPOLLOUT | EPOLLET, .data.ptr = watcher};
     int fd = socket(AF_INET, SOCK_STREAM | SOCK_NONBLOCK, 0), one = 1;
@@ -287,17 +291,28 @@ static void watcher_open(struct watcher *watcher, SSL_CTX *context, const char *
     call_range(watcher);
 }
 
-/* SSL_read also performs the handshake. */
-static void watcher_run(struct watcher *watcher)
+/* etcd closes a connection whose client is slow to begin HTTP/2. Its own client then connects
+ * again. */
+static void watcher_reopen(struct watcher *watcher, SSL_CTX *context, int epoll)
+{
+    require(!watcher->is_watching && watcher->received.size == 0, "a TLS connection has failed");
+    close(SSL_get_fd(watcher->tls));
+    SSL_free(watcher->tls);
+    nghttp2_session_del(watcher->session);
+    bytes_clear(&watcher->request);
+    watcher_open(watcher, context, epoll);
+}
+
+/* SSL_read also performs the handshake. Returns false if the connection has failed. */
+static bool watcher_run(struct watcher *watcher)
 {
     static uint8_t data[READ_SIZE];
     int size;
     while ((size = SSL_read(watcher->tls, data, sizeof data)) > 0)
         require(nghttp2_session_mem_recv(watcher->session, data, (size_t)size) == size,
                 "etcd has sent invalid HTTP/2");
-    require_blocked(watcher, size);
-    if (SSL_is_init_finished(watcher->tls))
-        require(nghttp2_session_send(watcher->session) == 0, "cannot send");
+    return is_blocked(watcher, size) &&
+           (!SSL_is_init_finished(watcher->tls) || nghttp2_session_send(watcher->session) == 0);
 }
 
 static SSL_CTX *open_context(const char *certificate)
@@ -319,15 +334,18 @@ int main(int argc, char **argv)
     struct watcher *watchers = bytes_zeroed(count, sizeof *watchers);
     SSL_CTX *context = open_context(argv[4]);
     int epoll = epoll_create1(0);
+    signal(SIGPIPE, SIG_IGN);
     content_open(&content, argv[3], count);
     for (size_t i = 0; i < count; i++) {
         watchers[i].content = &content;
-        watcher_open(&watchers[i], context, argv[5 + (first + i) % ((size_t)argc - 5)], epoll);
+        watchers[i].port = argv[5 + (first + i) % ((size_t)argc - 5)];
+        watcher_open(&watchers[i], context, epoll);
     }
     for (;;) {
         struct epoll_event events[EVENTS_MAX];
         int ready = epoll_wait(epoll, events, EVENTS_MAX, -1);
         for (int i = 0; i < ready; i++)
-            watcher_run(events[i].data.ptr);
+            if (!watcher_run(events[i].data.ptr))
+                watcher_reopen(events[i].data.ptr, context, epoll);
     }
 }
