@@ -20,6 +20,7 @@ static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
     ca->endpoints.at[slot] = (struct endpoint){0};
     TRY(conn_connect(&ca->socket, &node->conn, node->endpoint, server));
     ca->endpoints.count += slot == ca->endpoints.count;
+    ca->socket.is_patient = ca->endpoints.count > 1;
     return ERR_NONE;
 }
 

@@ -40,8 +40,8 @@ static void send_hellos(struct ca *ca, uint64_t now)
         ca->born_asked_ms = now;
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
         bool due = endpoints_hello_due(&ca->endpoints, slot, now) == slot;
-        if ((due || (need_born && is_asked_for_born(ca, slot, now))) &&
-            requests_send_hello(ca, slot))
+        bool is_wanted = due || (need_born && is_asked_for_born(ca, slot, now));
+        if (is_wanted && (requests_send_hello(ca, slot) || (due && ca->nodes[slot].conn.up)))
             endpoints_hello_sent(&ca->endpoints, slot, now);
     }
     if (need_born)
@@ -84,15 +84,22 @@ static void on_lost(const struct ca *ca, struct client_request *request)
 }
 
 /* A request that waits for a handshake or a hello is sent as soon as that arrives. */
+/* The reply to a hello wakes the handle. A fleet that waits for busy nodes must not spin. */
+static uint64_t unsent_wait_ms(const struct ca *ca, uint64_t now)
+{
+    uint32_t slot;
+    if (!endpoints_next(&ca->endpoints, 0, &slot))
+        return QUIET_MS;
+    return ca->born_asked_ms != 0 ? max_u64(SLOW_TICK_MS, (now - ca->born_asked_ms) / 2) : TICK_MS;
+}
+
 static uint64_t due_ms_of(const struct ca *ca, const struct client_request *request, uint64_t now)
 {
     const struct attempt *attempt = &request->attempt;
     uint64_t due_ms = attempt->due_ms;
-    uint32_t slot;
     if (attempt->state == ATTEMPT_READY) {
-        bool awaits_hello = ca->born_asked_ms != 0 || !endpoints_next(&ca->endpoints, 0, &slot);
         bool is_resolving = ca->srv.lookup != NULL || ca->nodes[0].fallback != NULL;
-        due_ms = now + (awaits_hello && !is_resolving ? SLOW_TICK_MS : TICK_MS);
+        due_ms = now + (is_resolving ? TICK_MS : unsent_wait_ms(ca, now));
     }
     if (attempt->state != ATTEMPT_SENT && attempt->end_ms > now)
         due_ms = min_u64(due_ms, attempt->end_ms);
@@ -182,7 +189,9 @@ static void tick(struct ca *ca)
     if (now < ca->tick_due_ms)
         return;
     ca->tick_due_ms = now + TICK_MS;
-    ca->requests_due_ms = now + WAITING_MS;
+    bool only_watches =
+        ca->request_count == 1 && ca->watches != NULL && ca->watches->request != NULL;
+    ca->requests_due_ms = now + (only_watches ? QUIET_MS : WAITING_MS);
     ca->has_changed = false;
     credentials_renewal_tick(ca, now);
     node_list_tick(ca, now);
@@ -277,9 +286,23 @@ static bool is_long_polling(const struct ca *ca, const struct client_request *re
            ca->nodes[request->slot].conn.up && now + QUIET_MS <= request->attempt.due_ms;
 }
 
+/* A connection that is not up has its own timers, and wakes the handle when it is. */
+static uint32_t shortest_wait_of_nodes(const struct ca *ca, uint64_t wait_ms, uint64_t now)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        const struct endpoint *endpoint = &ca->endpoints.at[slot];
+        if (ca->nodes[slot].fallback != NULL)
+            wait_ms = min_u64(wait_ms, SLOW_TICK_MS);
+        if (endpoint->state == ENDPOINT_UNKNOWN && ca->nodes[slot].conn.up)
+            wait_ms = min_u64(wait_ms, max_u64(sub_or_zero(endpoint->hello_due_ms, now), TICK_MS));
+    }
+    return (uint32_t)wait_ms;
+}
+
 static uint32_t longest_wait(const struct ca *ca, uint64_t now)
 {
     uint32_t long_polls = 0;
+    uint64_t quiet_ms = QUIET_MS;
     bool has_timers = false;
     for (const struct ca_follow *follow = ca->follows; follow != NULL; follow = follow->next) {
         bool waits = is_long_polling(ca, follow->request, now);
@@ -289,12 +312,11 @@ static uint32_t longest_wait(const struct ca *ca, uint64_t now)
     for (const struct ca_watch *watch = ca->watches; watch != NULL; watch = watch->next) {
         long_polls += is_long_polling(ca, watch->request, now);
         has_timers |= watch->request == NULL && !watch->has_reported_error;
-        has_timers |= watch->tick != NULL && watch->tick_due_ms < now + QUIET_MS;
+        if (watch->tick != NULL)
+            quiet_ms = min_u64(quiet_ms, max_u64(sub_or_zero(watch->tick_due_ms, now), TICK_MS));
     }
     has_timers |= ca->srv.lookup != NULL;
-    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
-        has_timers |= ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN;
-    uint32_t wait_ms = has_timers ? SLOW_TICK_MS : QUIET_MS;
+    uint32_t wait_ms = shortest_wait_of_nodes(ca, has_timers ? SLOW_TICK_MS : quiet_ms, now);
     if (ca->request_count <= long_polls)
         return wait_ms;
     uint64_t due_ms = ca->has_changed ? 0 : ca->requests_due_ms;

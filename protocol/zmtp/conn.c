@@ -13,7 +13,10 @@
 #include <unistd.h>
 
 enum { SETTLE_MS = 500, TURN_RECEIVE_MAX = 256 << 10 };
-enum { HANDSHAKE_FACTOR = 4, HANDSHAKE_DOUBLINGS_MAX = 2 };
+/* A peer that closes a handshake later than this has run out of time, and not rejected a key. */
+enum { REFUSAL_MS = 4000 };
+
+enum { HANDSHAKE_FACTOR = 4, HANDSHAKE_STEP_FACTOR = 10, HANDSHAKE_DOUBLINGS_MAX = 2 };
 enum { KEPT_MAX = 16 << 20, SMALL_WRITE_MAX = 256 };
 
 /* ---- the table of connections ---------------------------------------------------------------- */
@@ -297,7 +300,8 @@ void conn_end(struct conn *conn, enum err err)
         conn->failure = strerrordesc_np(ETIMEDOUT);
     if (conn->state == CONN_OPEN)
         conn->timeouts = !was_up && err == ERR_TIMEOUT ? conn->timeouts + 1 : 0;
-    bool refused = conn->state == CONN_OPEN && zmtp_handshake_is_refusal(&conn->zmtp, err);
+    bool refused = conn->state == CONN_OPEN && zmtp_handshake_is_refusal(&conn->zmtp, err) &&
+                   (err != ERR_CLOSED || clock_now_ms() < conn->heard_ms + REFUSAL_MS);
     conn->refusals = !accepted && !was_up && refused ? conn->refusals + 1 : 0;
     if (was_up)
         conn->was_cut = conn->is_arriving;
@@ -494,6 +498,9 @@ bool conn_turn_is_over(const struct conn *conn)
 uint64_t conn_handshake_due_ms(const struct conn *conn)
 {
     uint64_t limit_ms = conn->socket->handlers->handshake_ms;
+    bool is_patient = conn->zmtp.step != ZMTP_GREETING || conn->socket->is_patient;
+    if (conn->state == CONN_OPEN && !conn->accepted && is_patient)
+        return conn->heard_ms + limit_ms * HANDSHAKE_STEP_FACTOR;
     if (conn->state == CONN_OPEN && conn->zmtp.step != ZMTP_GREETING)
         limit_ms *= HANDSHAKE_FACTOR;
     else if (conn->state == CONN_OPEN)

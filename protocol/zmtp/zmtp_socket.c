@@ -11,9 +11,17 @@
 #include <errno.h>
 #include <stdio.h>
 #include <sys/epoll.h>
+#include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, HANDSHAKE_EVENTS_MAX = 8, CURVE_ROUND_TRIPS = 2 };
+enum { EVENTS_MAX = 64, CURVE_ROUND_TRIPS = 2 };
+
+enum {
+    HANDSHAKE_EVENTS_MAX = 8,
+    HANDSHAKE_TURN_US = 4000,
+    HANDSHAKE_RECHECK_MS = 1000,
+    HANDSHAKE_MAX_MS = 120000,
+};
 
 /* ---- receiving ------------------------------------------------------------------------------- */
 
@@ -49,12 +57,14 @@ static void on_event(struct zmtp_socket *socket, const struct epoll_event *event
     }
 }
 
-static void handle_events(struct zmtp_socket *socket, int epoll, int most, uint32_t wait_ms)
+/* Returns their number. */
+static int handle_events(struct zmtp_socket *socket, int epoll, int most, uint32_t wait_ms)
 {
     struct epoll_event events[EVENTS_MAX];
     int count = epoll_wait(epoll, events, most, (int)wait_ms);
     for (int i = 0; i < count; i++)
         on_event(socket, &events[i]);
+    return count;
 }
 
 void zmtp_socket_wait(struct zmtp_socket *socket, uint32_t wait_ms)
@@ -103,6 +113,16 @@ bool zmtp_socket_receive(struct zmtp_socket *socket, struct conn **from,
 
 /* ---- ticks ----------------------------------------------------------------------------------- */
 
+/* In a storm of connections, the delay is ours. To close those that wait would waste the work that
+ * was spent on them, and their clients would take it for a rejection of their keys. */
+static bool waits_for_us(const struct conn *conn, uint64_t now_ms)
+{
+    int unread = 0;
+    return conn->accepted && now_ms < conn->began_ms + HANDSHAKE_MAX_MS &&
+           (now_ms < conn->heard_ms + conn->socket->handlers->handshake_ms ||
+            (ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0));
+}
+
 static void tick(struct conn *conn, uint64_t now_ms)
 {
     uint64_t until_ms = conn_handshake_due_ms(conn);
@@ -117,6 +137,8 @@ static void tick(struct conn *conn, uint64_t now_ms)
         conn_check_lookup(conn);
     else if (now_ms < until_ms)
         conn_timers_set(conn, until_ms);
+    else if (waits_for_us(conn, now_ms))
+        conn_timers_set(conn, now_ms + HANDSHAKE_RECHECK_MS);
     else
         conn_end(conn, ERR_TIMEOUT);
 }
@@ -182,27 +204,31 @@ void zmtp_socket_flush(struct zmtp_socket *socket)
 
 /* ---- opening --------------------------------------------------------------------------------- */
 
-/* The descriptor stays readable as long as there is more. */
-static uint32_t drain(struct zmtp_socket *socket, int epoll, int most)
+/* Returns true if there may be more events. */
+static bool drain(struct zmtp_socket *socket, int epoll, int most)
 {
     struct zmtp_message message;
     struct conn *from;
-    handle_events(socket, epoll, most, 0);
+    int count = handle_events(socket, epoll, most, 0);
     while (zmtp_socket_receive(socket, &from, &message))
         socket->handlers->message(socket->owner, from, &message);
-    return 0;
+    return count == most;
 }
 
 static uint32_t on_epoll(void *owner)
 {
     struct zmtp_socket *socket = owner;
-    return drain(socket, socket->epoll, EVENTS_MAX);
+    drain(socket, socket->epoll, EVENTS_MAX);
+    return 0; /* the descriptor stays readable as long as there is more */
 }
 
 static uint32_t on_handshakes(void *owner)
 {
     struct zmtp_socket *socket = owner;
-    return drain(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX);
+    uint64_t until_us = clock_thread_us() + HANDSHAKE_TURN_US;
+    while (drain(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX) && clock_thread_us() < until_us)
+        continue;
+    return 0;
 }
 
 static void on_timer(void *owner)

@@ -126,6 +126,9 @@ struct zmtp_socket {
     /* A second epoll, for accepted connections in their CURVE handshake. Few of them are handled in
      * each turn, so that a fleet that connects does not delay requests. -1: none. */
     int handshakes;
+    /* Set by an owner that has other peers to use while it waits for the greeting of one. A single
+     * endpoint may be a load balancer, at which a new connection reaches another peer. */
+    bool is_patient;
     uint32_t timer, turn_timer;
     struct cpu_activity activity; /* noted by the owner; a client is the address of its group */
     struct conn_group *waiting;   /* the groups with paused connections */
