@@ -11,7 +11,7 @@
 #include "common/clock.h"
 
 enum {
-    TURN_US = 2000,
+    TURN_US = 5000, /* of CPU time, so that a busy machine does not starve downloads */
     SHORT_PAGE_BYTES = 64 << 10,
     SENDING_BYTES_MAX = 16 << 20, /* of new pages; and of slow ones until pages become short */
     SLOW_BYTES_MAX = 96 << 20,
@@ -164,7 +164,7 @@ void downloads_serve(struct api *api, download_reply *reply)
         count_sending(api);
     if (needs_short_pages(downloads))
         shared_pages_shorten(&downloads->pages, SHORT_PAGE_BYTES);
-    for (uint64_t until_us = clock_now_us() + TURN_US; clock_now_us() < until_us;)
+    for (uint64_t until_us = clock_thread_us() + TURN_US; clock_thread_us() < until_us;)
         if (!serve_reader(api, reply))
             return;
     loop_move_timer(&api->base.loop, downloads->timer, 0);

@@ -66,7 +66,7 @@ static bool is_disconnected(struct ca *ca, const struct client_request *request,
 static void find_disconnected(struct ca *ca, bool *disconnected, uint64_t now)
 {
     for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
-        disconnected[slot] = !ca->nodes[slot].conn.up;
+        disconnected[slot] = !ca->nodes[slot].conn.up || ca->nodes[slot].conn.is_silent;
         if (!disconnected[slot] || ca->endpoints.at[slot].state == ENDPOINT_UNKNOWN)
             continue;
         endpoints_disconnected(&ca->endpoints, slot, now);
@@ -189,8 +189,7 @@ static void tick(struct ca *ca)
     if (now < ca->tick_due_ms)
         return;
     ca->tick_due_ms = now + TICK_MS;
-    bool only_watches =
-        ca->request_count == 1 && ca->watches != NULL && ca->watches->request != NULL;
+    bool only_watches = ca->watches != NULL && ca->request_count <= 2; /* and a report */
     ca->requests_due_ms = now + (only_watches ? QUIET_MS : WAITING_MS);
     ca->has_changed = false;
     credentials_renewal_tick(ca, now);

@@ -4,6 +4,7 @@
 
 enum {
     HOLD_MS = 50,              /* between two looks at a request whose time is over */
+    LONG_HOLD_MS = 1000,       /* the same if the caller has set no timeout */
     CONNECTING_MAX_MS = 20000, /* by which handshakes can extend a timeout */
     STALL_MS = 4500,           /* for which retransmissions can hold up a long message */
     WORKING_MAX_MS = 60000,
@@ -32,7 +33,7 @@ static void tick_sent(struct ca *ca, struct client_request *request, uint64_t no
                                             min_u64(request->patience_ms, ca->options.timeout_ms) +
                                             client_allowance_ms(node));
     else if (verdict != PATIENCE_OVERDUE)
-        attempt_hold(&request->attempt, now_ms + HOLD_MS);
+        attempt_hold(&request->attempt, now_ms + HOLD_MS + client_allowance_ms(node) / 8);
 }
 
 /* The kernel of a frozen node still accepts connections, so only its greeting earns it time. */
@@ -71,7 +72,8 @@ static void tick_unsent(struct ca *ca, struct client_request *request, uint64_t 
             request->is_held = true;
     }
     if (request->is_held || was_held) /* what it has waited for is there, and it is sent next */
-        attempt_hold(&request->attempt, now_ms + HOLD_MS);
+        attempt_hold(&request->attempt,
+                     now_ms + (request->attempt.counts_silence ? LONG_HOLD_MS : HOLD_MS));
 }
 
 void time_limits_tick(struct ca *ca, struct client_request *request, uint64_t now_ms)

@@ -223,7 +223,8 @@ static void shut_down(struct conn *conn)
     address_lookup_close(conn->lookup);
     conn->lookup = NULL;
     conn->fd = -1;
-    conn->up = conn->ended = conn->blocked = conn->is_quiet = conn->is_arriving = false;
+    conn->up = conn->is_silent = conn->ended = conn->blocked = conn->is_quiet = conn->is_arriving =
+        false;
     conn->state = CONN_CLOSED;
 }
 
@@ -363,7 +364,7 @@ static void watch_open(struct conn *conn)
 
 enum err conn_check_writable(const struct conn *conn)
 {
-    if (!conn->up)
+    if (!conn->up || conn->is_silent)
         return ERR_CLOSED;
     const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
     bool is_socket_full = handlers->unsent_max > 0 && conn->socket->unsent > handlers->unsent_max;
@@ -425,6 +426,7 @@ void conn_receive(struct conn *conn)
     ssize_t size = at != NULL ? recv(conn->fd, at, capacity, MSG_DONTWAIT) : 0;
     if (size > 0) {
         zmtp_received(&conn->zmtp, (size_t)size);
+        conn->is_silent = false;
         conn->heard_ms = conn->received_ms = clock_now_ms();
     } else if (size == 0 || (errno != EAGAIN && errno != EINTR)) {
         conn->ended = true;

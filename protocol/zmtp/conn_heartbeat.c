@@ -4,7 +4,9 @@
 
 #include "protocol/zmtp/zmtp_frame.h"
 
-enum { PROBE_SHARED_MS = 100 };
+#include <sys/ioctl.h>
+
+enum { PROBE_SHARED_MS = 100, SILENT_MS = 30000 };
 
 static void sample(struct conn *conn, uint64_t now_ms)
 {
@@ -26,6 +28,21 @@ static void ping(struct conn *conn, uint64_t now_ms)
     conn_flush_later(conn);
 }
 
+/* Returns true if the connection stays although its silence is over. A peer whose kernel has taken
+ * everything is frozen or overloaded. A new connection would not help, and the handshakes of a
+ * whole fleet would keep it overloaded. */
+static bool stays_while_silent(struct conn *conn, uint64_t now_ms)
+{
+    struct tcp_sample counters;
+    int unread = 0;
+    if (conn->accepted)
+        return ioctl(conn->fd, FIONREAD, &unread) == 0 && unread > 0; /* the delay is ours */
+    conn->is_silent = conn->socket->is_patient && !conn->is_arriving && conn->unsent == 0 &&
+                      now_ms < conn_silence_end_due_ms(conn) + SILENT_MS &&
+                      tcp_sample_read(conn->fd, &counters) && counters.unacknowledged == 0;
+    return conn->is_silent;
+}
+
 void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
 {
     if (!conn->zmtp.knows_ping && !conn->blocked)
@@ -36,7 +53,10 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
     if (conn->pinged_ms <= conn->heard_ms && now_ms > ping_ms) /* we are late, not the peer */
         conn->heard_ms = min_u64(conn->heard_ms + (now_ms - ping_ms), now_ms - 1);
     if (now_ms >= conn_silence_end_due_ms(conn) && !conn->is_paused) {
-        conn_end(conn, ERR_TIMEOUT);
+        if (stays_while_silent(conn, now_ms))
+            conn_timers_set(conn, now_ms + conn->socket->handlers->heartbeat_ms);
+        else
+            conn_end(conn, ERR_TIMEOUT);
         return;
     }
     if (now_ms >= conn->moved_ms + conn->socket->handlers->heartbeat_ms)

@@ -11,10 +11,15 @@ static bool is_resting(const struct conn *conn)
     return conn->is_quiet && conn->unsent == 0 && !conn->is_arriving;
 }
 
+/* A peer that is slow to answer is pinged less, or a fleet would overload a busy node further. */
+static uint32_t heartbeat_of(const struct conn *conn)
+{
+    return conn->socket->handlers->heartbeat_ms + motion_allowance_ms(&conn->motion) / 2;
+}
+
 static uint32_t interval_ms(const struct conn *conn)
 {
-    const struct zmtp_socket_handlers *handlers = conn->socket->handlers;
-    return is_resting(conn) ? handlers->quiet_ms : handlers->heartbeat_ms;
+    return is_resting(conn) ? conn->socket->handlers->quiet_ms : heartbeat_of(conn);
 }
 
 /* A peer that only receives must still be heard: nodes of earlier releases cannot see that their
@@ -23,9 +28,10 @@ uint64_t conn_silence_ping_due_ms(const struct conn *conn)
 {
     uint64_t due_ms = max_u64(conn->heard_ms, conn->pinged_ms) + interval_ms(conn);
     if (conn->pinged_ms > conn->heard_ms)
-        due_ms = conn->pinged_ms + conn->socket->handlers->heartbeat_ms;
+        due_ms = conn->pinged_ms + heartbeat_of(conn);
     if (!conn->accepted && !is_resting(conn) && conn->moved_ms > conn->pinged_ms)
-        due_ms = min_u64(due_ms, conn->pinged_ms + 2 * (uint64_t)interval_ms(conn));
+        due_ms =
+            min_u64(due_ms, conn->pinged_ms + 2 * (uint64_t)conn->socket->handlers->heartbeat_ms);
     return due_ms;
 }
 
@@ -58,7 +64,8 @@ void conn_silence_schedule(struct conn *conn, uint64_t now_ms)
     uint32_t heartbeat_ms = conn->socket->handlers->heartbeat_ms, grid_ms = heartbeat_ms / 8 + 1;
     uint64_t due_ms = conn_silence_ping_due_ms(conn);
     if (conn_silence_needs_sample(conn))
-        due_ms = min_u64(due_ms, now_ms + (conn->accepted ? heartbeat_ms : grid_ms));
+        due_ms =
+            min_u64(due_ms, now_ms + (conn->accepted ? heartbeat_ms : heartbeat_of(conn) / 8 + 1));
     if (conn->kept > 0)
         due_ms = min_u64(due_ms, now_ms + heartbeat_ms);
     if (conn->accepted)

@@ -14,11 +14,10 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { EVENTS_MAX = 64, CURVE_ROUND_TRIPS = 2 };
+enum { EVENTS_MAX = 64, TURN_US = 3000, CURVE_ROUND_TRIPS = 2 };
 
 enum {
     HANDSHAKE_EVENTS_MAX = 8,
-    HANDSHAKE_TURN_US = 4000,
     HANDSHAKE_RECHECK_MS = 1000,
     HANDSHAKE_MAX_MS = 120000,
 };
@@ -215,20 +214,27 @@ static bool drain(struct zmtp_socket *socket, int epoll, int most)
     return count == most;
 }
 
+/* The descriptor stays readable as long as there is more. */
+static uint32_t drain_for_a_turn(struct zmtp_socket *socket, int epoll, int most)
+{
+    if (!drain(socket, epoll, most))
+        return 0;
+    uint64_t until_us = clock_thread_us() + TURN_US;
+    while (drain(socket, epoll, most) && clock_thread_us() < until_us)
+        continue;
+    return 0;
+}
+
 static uint32_t on_epoll(void *owner)
 {
     struct zmtp_socket *socket = owner;
-    drain(socket, socket->epoll, EVENTS_MAX);
-    return 0; /* the descriptor stays readable as long as there is more */
+    return drain_for_a_turn(socket, socket->epoll, EVENTS_MAX);
 }
 
 static uint32_t on_handshakes(void *owner)
 {
     struct zmtp_socket *socket = owner;
-    uint64_t until_us = clock_thread_us() + HANDSHAKE_TURN_US;
-    while (drain(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX) && clock_thread_us() < until_us)
-        continue;
-    return 0;
+    return drain_for_a_turn(socket, socket->handshakes, HANDSHAKE_EVENTS_MAX);
 }
 
 static void on_timer(void *owner)

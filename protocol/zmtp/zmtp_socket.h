@@ -67,8 +67,9 @@ struct conn {
     enum conn_state state;
     int fd;
     bool accepted, up;
-    bool ended;   /* the peer closed it; messages that it sent before are still to be delivered */
-    bool blocked; /* the kernel takes no more until the peer reads */
+    bool ended;     /* the peer closed it; messages that it sent before are still to be delivered */
+    bool blocked;   /* the kernel takes no more until the peer reads */
+    bool is_silent; /* it is up, but the peer is taken for dead until it sends something */
     bool is_ready, needs_flush, is_paused;
     bool is_quiet, is_timed;
     bool is_arriving; /* a message has arrived in part */
