@@ -7,7 +7,7 @@
 
 enum { TIMEOUT_MS = 30000, PATIENCE_MS = 1500, OUTSTANDING = 4096, TABLE_SIZE_MIN = 64 };
 
-enum { HEARTBEAT_MS = 1700 }; /* two pings in a long poll of 5 s */
+enum { HEARTBEAT_MS = 1760 }; /* two pings in a long poll of 5 s */
 
 static bool parse_keys(struct ca *ca, const struct ca_options *options)
 {
