@@ -21,8 +21,10 @@
  * forgotten, and a condition can name a prefix.
  * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h).
  * Level 6: a condition on a prefix covers any number of keys, tags can be forgotten, and a snapshot
- * may have the table of storage/state/tombstones.h. */
-#define SETTINGS_FEATURE_LEVEL 6
+ * may have the table of storage/state/tombstones.h.
+ * Level 7: consumers can expire, and rejected reports are recorded (consumer_reports.h). The names
+ * of writers are stored. */
+#define SETTINGS_FEATURE_LEVEL 7
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -35,6 +37,8 @@ enum {
     SETTINGS_LEVEL_LARGE_PREFIXES = 6,
     SETTINGS_LEVEL_TAG_RETENTION = 6,
     SETTINGS_LEVEL_TOMBSTONES = 6,
+    SETTINGS_LEVEL_FLEETS = 7,
+    SETTINGS_LEVEL_WRITER_NAMES = 7,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 
