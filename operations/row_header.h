@@ -9,11 +9,21 @@
 #define TOKEN_HEADER    "http-client" /* set by the gateway, but any writer can set it too */
 #define MODE_HEADER     "mode"
 #define MODE_EXECUTABLE "0755"
+#define PRIVATE_HEADER  "changeagent-private"
+#define PRIVATE_VALUE   "true"
+#define ROLLBACK_HEADER "changeagent-rollback" /* the id of the point, in decimal */
 
 /* Returns the value, which is borrowed from the row, or an empty span. */
 struct span row_header(const struct ca_row *row, const char *name);
 
 /* Returns false if the row is NULL or does not expire. */
 bool row_has_ttl(const struct ca_row *row);
+
+/* Returns true if the row is marked as private, and false for NULL. */
+bool row_is_private(const struct ca_row *row);
+
+/* Returns true if the data must not be printed unless the user asks for it: the row is marked as
+ * private, or its data contains a PEM private key. Returns false for NULL. */
+bool row_is_secret(const struct ca_row *row);
 
 #endif
