@@ -112,9 +112,14 @@ static bool is_usable(const struct shared_page *page, uint64_t version, uint64_t
            (page->version == version || now_ms < page->since_ms + SHARED_PAGES_FRESH_MS);
 }
 
+/* A large page that had a single reader is not kept, because a lone client that reads many keys is
+ * faster if each page reuses the memory of the last. */
 static void drop_idle_excess(struct shared_pages *pages)
 {
     const struct shared_page_list *idle = &pages->lists[SHARED_PAGE_IDLE];
+    if (idle->last != NULL && idle->last->uses == 1 &&
+        idle->last->result.rows.size > SHARED_PAGES_SMALL_BYTES)
+        remove_page(pages, idle->last);
     while (idle->bytes > SHARED_PAGES_IDLE_BYTES)
         remove_page(pages, idle->first);
 }
@@ -221,6 +226,7 @@ bool shared_pages_next_reader(struct shared_pages *pages, bool only_small, uint6
     *result = page->result;
     result->ticket = first_reader(page).ticket;
     page->result.cpu_us = 0;
+    page->uses++;
     remove_first_reader(page);
     move_to_end(pages, page, page->readers.size > 0 ? SHARED_PAGE_READY : SHARED_PAGE_IDLE);
     return true;

@@ -41,6 +41,7 @@ struct shared_page {
     struct bytes query;   /* a message read_watch with the queue as its ticket */
     struct bytes readers; /* of struct page_reader; those before `served` are gone */
     size_t served;
+    uint64_t uses;                      /* by all readers so far */
     uint64_t bytes_max, bytes;          /* of a result; what it counts toward its state */
     uint64_t ticket, version, since_ms; /* of the last query; when it was sent, or answered */
     struct message_watch_read result;

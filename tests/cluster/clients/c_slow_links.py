@@ -9,7 +9,7 @@ import msgpack
 import zmq
 
 from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
-from kit.files import write_file, write_files
+from kit.files import text_of, write_file, write_files
 from kit.harness import Sandbox, check, long_only, tool, wait_for
 from kit.nodes import Paused, one_node, wait_level
 from kit.slow_link import SlowLink
@@ -161,3 +161,17 @@ def test_c_library_sends_a_large_put_once_on_the_slowest_links(sandbox: Sandbox)
         execute(*link.command(CHANGEAGENT, "publish", source, prefix, "-e", endpoints_of(nodes)), code=0, timeout=300)
         moved = (link.counters() - before).total
         check(moved <= OVERHEAD * 2000000, "%s: %d bytes for 2 MB" % (prefix, moved))
+
+
+def test_c_library_keeps_its_connection_to_a_node_that_is_only_silent(sandbox: Sandbox) -> None:
+    node = wait_level(one_node(sandbox))
+    proxies = [BufferingProxy(node.places()["api"], 10 ** 8) for _ in range(2)]
+    target, log = os.path.join(sandbox.dir, "live"), os.path.join(sandbox.dir, "sync.log")
+    command(node, "put", "old", "--key", "app/a")
+    sandbox.run([CHANGEAGENT, "sync", "app/", target, "-e", ",".join(proxy.endpoint for proxy in proxies)], stderr=log)
+    wait_for("the first state", 60, lambda: os.path.exists(target) and all(proxy.connections for proxy in proxies))
+    with Paused([node.processes()["api"]]):
+        wait_for("the node to count as lost", 25, lambda: "connection lost" in text_of(log))
+    command(node, "put", "new", "--key", "app/a")
+    wait_for("the change", 60, lambda: read_tree(target) == {"a": b"new"})
+    check([proxy.connections for proxy in proxies] == [1, 1], "sync has connected again")
