@@ -50,6 +50,12 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
  * reports to *cpu_us. A node may do neither. 0 asks for nothing. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
+/* Stores the report of a watcher that does not use this handle, and waits for the result. Returns
+ * the errors of ca_consumer_set. */
+struct consumer_report;
+enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
+                                 struct ca_result *result);
+
 /* Like ca_backup, for a slice of at most `bytes`, which may be up to 1 MiB. */
 struct ca_slice;
 enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,

@@ -8,6 +8,7 @@
 #include "gateway/handlers/checkpoint_info.h"
 #include "gateway/handlers/cluster_info.h"
 #include "gateway/handlers/consumer_info.h"
+#include "gateway/handlers/consumer_report.h"
 #include "gateway/handlers/cors.h"
 #include "gateway/handlers/event_stream.h"
 #include "gateway/handlers/key_diff.h"
@@ -51,6 +52,8 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_rollback_plan] = key_rollback_start,
     [ROUTE_rollback] = key_rollback_start,
     [ROUTE_consumers] = consumer_info_start,
+    [ROUTE_consumer_report] = consumer_report_start,
+    [ROUTE_consumer_remove] = consumer_report_start,
     [ROUTE_rollout] = consumer_info_start,
     [ROUTE_checkpoints] = checkpoint_info_start,
     [ROUTE_token] = token_info_start,

@@ -80,11 +80,12 @@ static void print_metrics(void)
 /* What # and * stand for. */
 static void print_path(const char *path)
 {
+    const char *rest = strcmp(path, "/consumers/*") == 0 ? "NAME" : "KEY";
     for (; *path != '\0'; path++)
         if (*path == '#')
             fputs("ID", stdout);
         else if (*path == '*')
-            fputs("KEY", stdout);
+            fputs(rest, stdout);
         else
             putchar(*path);
 }

@@ -423,11 +423,11 @@ void ca_consumers_close(struct ca_consumers *consumers)
     *consumers = (struct ca_consumers){0};
 }
 
-static enum ca_code put_place(struct ca *ca, const struct consumer_report *place,
-                              struct ca_result *result)
+enum ca_code consumer_put_report(struct ca *ca, const struct consumer_report *report,
+                                 struct ca_result *result)
 {
     SCOPED(bytes) body = {.soft = true};
-    consumer_reports_encode(place, &body);
+    consumer_reports_encode(report, &body);
     return put_table(ca, NULL, &consumers_table, &body, result);
 }
 
@@ -451,10 +451,10 @@ enum ca_code ca_consumer_set(struct ca *ca, const char *name, uint64_t position,
                                           .position = is_moved ? position : 0,
                                           .hold_s = hold_s,
                                           .move = is_moved};
-    return put_place(ca, &place, result);
+    return consumer_put_report(ca, &place, result);
 }
 
 enum ca_code ca_consumer_remove(struct ca *ca, const char *name, struct ca_result *result)
 {
-    return put_place(ca, &(struct consumer_report){.name = client_text(name)}, result);
+    return consumer_put_report(ca, &(struct consumer_report){.name = client_text(name)}, result);
 }

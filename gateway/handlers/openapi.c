@@ -161,6 +161,11 @@ static bool returns_etag(const struct route *route)
     return route->name == ROUTE_key_read || route->name == ROUTE_change_data;
 }
 
+static bool names_consumer(const struct route *route)
+{
+    return route->name == ROUTE_consumer_report || route->name == ROUTE_consumer_remove;
+}
+
 /* Returns the name of what # or * stands for, or NULL. */
 static const char *path_parameter(const struct route *route)
 {
@@ -168,6 +173,8 @@ static const char *path_parameter(const struct route *route)
         return "id";
     if (strchr(route->path, '*') == NULL)
         return NULL;
+    if (names_consumer(route))
+        return "name";
     return bodies[route->name].reply != NULL ? "key" : "file";
 }
 
@@ -185,7 +192,7 @@ static void write_parameters(struct json_out *json, const struct route *route)
         if ((route->params >> slot & 1) != 0)
             write_query_parameter(json, &param_table[slot],
                                   (route_required_params[route->name] >> slot & 1) != 0);
-    if (route_is_write(route))
+    if (route_is_write(route) && !names_consumer(route))
         write_header(json, "Idempotency-Key",
                      "a write that is repeated with the same value takes effect once");
     if (returns_etag(route) || route->name == ROUTE_key_write || route->name == ROUTE_key_delete) {
@@ -246,7 +253,7 @@ static void write_operation(struct json_out *json, const struct route *route)
     write_parameters(json, route);
     if (bodies[route->name].request != NULL) {
         json_out_begin(json, "requestBody", '{');
-        json_out_flag(json, "required", true);
+        json_out_flag(json, "required", !names_consumer(route));
         write_content(json, bodies[route->name].request);
         json_out_end(json, '}');
     }

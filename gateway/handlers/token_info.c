@@ -25,6 +25,8 @@ enum http_next token_info_start(struct http_request *request)
     write_list(&json, "write", rights->write.all, &rights->write.list);
     write_list(&json, "readKeys", false, &rights->read_keys.list);
     write_list(&json, "writeKeys", false, &rights->write_keys.list);
+    if (rights->report_as.count > 0)
+        write_list(&json, "reportAs", false, &rights->report_as);
     json_out_end_line(&json, '}');
     return HTTP_REPLY;
 }

@@ -4,11 +4,13 @@
 #include "common/text.h"
 #include "common/utf8.h"
 #include "protocol/log/cursor.h"
+#include "protocol/tables/consumer_reports.h"
 
 #include <stdio.h>
 
 #define READ_KEYS  "read_keys="
 #define WRITE_KEYS "write_keys="
+#define REPORT_AS  "report_as="
 
 /* ---- rights ---------------------------------------------------------------------------------- */
 
@@ -32,6 +34,14 @@ bool rights_expect_prefix(const struct rights *rights, struct span prefix)
 {
     return rights_read_keys(rights, prefix) || key_prefixes_cover(&rights->write_keys, prefix) ||
            terms_cover_prefix(&rights->read, prefix) || terms_cover_prefix(&rights->write, prefix);
+}
+
+bool rights_report_as(const struct rights *rights, struct span name)
+{
+    for (uint32_t i = 0; rights != NULL && i < rights->report_as.count; i++)
+        if (consumers_is_owned(name, rights->report_as.at[i]))
+            return true;
+    return rights == NULL;
 }
 
 void rights_hide_hash(const struct rights *rights, char *cursor)
@@ -102,14 +112,31 @@ static bool take_prefix(struct key_prefixes *prefixes, struct bytes *text, const
     return key_prefixes_add(prefixes, SPAN(text->data + from, text->size - from - 1), reason);
 }
 
+static bool take_consumer(struct rights *rights, struct span word, const char **reason)
+{
+    struct texts *names = &rights->report_as;
+    size_t from = rights->keys.size + strlen(REPORT_AS), size = word.size - strlen(REPORT_AS);
+    bytes_append_span(&rights->keys, word);
+    bytes_append(&rights->keys, "", 1);
+    struct span name = SPAN(rights->keys.data + from, size);
+    *reason = "report_as takes a name of 1 to 128 characters from a-z A-Z 0-9 . _ -, and can be "
+              "given up to 32 times; the name web also covers web.1";
+    if (!consumer_reports_is_name(name) || names->count == TERMS_MAX)
+        return false;
+    names->at[names->count++] = name;
+    return true;
+}
+
 static bool take_option(struct rights *rights, struct span word, const char **reason)
 {
     if (span_starts_with(word, SPAN_TEXT(READ_KEYS)))
         return take_prefix(&rights->read_keys, &rights->keys, READ_KEYS, word, reason);
     if (span_starts_with(word, SPAN_TEXT(WRITE_KEYS)))
         return take_prefix(&rights->write_keys, &rights->keys, WRITE_KEYS, word, reason);
-    *reason = "only key prefixes and limits can follow NAME READ WRITE HASH; a limit is NAME=N "
-              "with N above 0 and a NAME of:"
+    if (span_starts_with(word, SPAN_TEXT(REPORT_AS)))
+        return take_consumer(rights, word, reason);
+    *reason = "only key prefixes, report_as and limits can follow NAME READ WRITE HASH; a limit is "
+              "NAME=N with N above 0 and a NAME of:"
 #define HTTP_LIMIT(NAME, name, preset, what) " " #name
 #include "gateway/http/http_limits.def"
         ;
@@ -219,7 +246,8 @@ static int usage(const char *reason)
     fprintf(stderr,
             "changeagent-gateway: %s\n"
             "usage: changeagent-gateway --new-token NAME [--read TERM]… [--write TERM]… "
-            "[--read-keys PREFIX]… [--write-keys PREFIX]… [--limit NAME=N]…\n"
+            "[--read-keys PREFIX]… [--write-keys PREFIX]… [--report-as CONSUMER]… "
+            "[--limit NAME=N]…\n"
             "A TERM is a tag, 'PATH/*' for all tags below, or '*' for everything.\n"
             "A PREFIX is plain text, such as flags/, and covers all keys that begin with it.\n",
             reason);
@@ -233,10 +261,11 @@ static void add_term(struct bytes *list, const char *term)
     bytes_append_span(list, SPAN_TEXT(term));
 }
 
-static void add_limit(struct bytes *list, const char *limit)
+static void add_word(struct bytes *list, const char *name, const char *value)
 {
     bytes_append(list, " ", 1);
-    bytes_append_span(list, SPAN_TEXT(limit));
+    bytes_append_span(list, SPAN_TEXT(name));
+    bytes_append_span(list, SPAN_TEXT(value));
 }
 
 /* An invalid prefix is reported when the line is checked. */
@@ -304,11 +333,16 @@ int tokens_print_new(int argc, char **argv)
             add_prefix(&keys, READ_KEYS, value);
         else if (strcmp(argv[i], "--write-keys") == 0)
             add_prefix(&keys, WRITE_KEYS, value);
+        else if (strcmp(argv[i], "--report-as") == 0 && consumer_reports_is_name(SPAN_TEXT(value)))
+            add_word(&keys, REPORT_AS, value);
+        else if (strcmp(argv[i], "--report-as") == 0)
+            return usage("--report-as takes a name of 1 to 128 characters from a-z A-Z 0-9 . _ -; "
+                         "the name web also covers web.1");
         else if (strcmp(argv[i], "--limit") == 0)
-            add_limit(&limits, value);
+            add_word(&limits, "", value);
         else
             return usage("--new-token can be combined only with --read, --write, --read-keys, "
-                         "--write-keys and --limit");
+                         "--write-keys, --report-as and --limit");
     }
     if (name == NULL || !is_name(SPAN_TEXT(name)))
         return usage(NAME_RULE);
@@ -317,7 +351,7 @@ int tokens_print_new(int argc, char **argv)
     int code = print_token(name, bytes_span(&read), bytes_span(&write), bytes_span(&keys));
     if (code == 0 && has_keys)
         fputs("changeagent-gateway: note: upgrade all nodes and gateways before you add this line. "
-              "A gateway without permissions by key rejects the whole file.\n",
+              "A gateway that does not know these permissions rejects the whole file.\n",
               stderr);
     return code;
 }

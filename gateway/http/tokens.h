@@ -7,7 +7,8 @@
  * where the two lists are terms (protocol/log/terms.h) with commas between them, or - for none, and
  * HASH is the BLAKE2b-256 of the token. Limits such as streams=100 may follow (http_limits.def).
  * So may permissions by key, such as read_keys=flags/ and write_keys=flags/, each with one
- * percent-encoded prefix. A gateway that does not know them rejects the file.
+ * percent-encoded prefix, and names of consumers, such as report_as=web. A gateway that does not
+ * know them rejects the file.
  * Empty lines and lines that begin with # are skipped. */
 #ifndef GATEWAY_HTTP_TOKENS_H
 #define GATEWAY_HTTP_TOKENS_H
@@ -18,19 +19,21 @@
 #include "gateway/http/token_cpu.h"
 #include "protocol/log/terms.h"
 
-enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 256 };
+enum { TOKENS_MAX = 4096, TOKEN_NAME_MAX = 32, TOKENS_WRONG_MAX = 384 };
 
-/* What one token may do. Shared by its requests; only `references` and `cpu` change. */
+/* What one token may do. Shared by its requests; only `references` and the counters change. */
 struct rights {
     uint32_t references;
     char name[TOKEN_NAME_MAX + 1];
     uint8_t hash[HASH_SIZE];
     struct terms read, write;
     struct key_prefixes read_keys, write_keys;
+    struct texts report_as; /* names of consumers */
     struct http_limits limits;
     struct token_cpu cpu;
-    struct bytes text; /* of the terms */
-    struct bytes keys; /* the key prefixes, each after its kind and before a NUL */
+    uint64_t report_second, reports; /* in that second; only for the thread of libmicrohttpd */
+    struct bytes text;               /* of the terms */
+    struct bytes keys; /* the key prefixes and names, each after its kind and before a NUL */
 };
 
 struct rights *rights_acquire(struct rights *rights); /* NULL is allowed, here and below */
@@ -61,6 +64,9 @@ static inline bool rights_read_version(const struct rights *rights, const struct
 
 /* True if the token may make a write depend on the keys under this prefix. */
 bool rights_expect_prefix(const struct rights *rights, struct span prefix);
+
+/* True if the token may report as this consumer, and remove it. */
+bool rights_report_as(const struct rights *rights, struct span name);
 
 /* Replaces the hash in a cursor by zeros for who may not read everything: it covers all changes. */
 void rights_hide_hash(const struct rights *rights, char *cursor);

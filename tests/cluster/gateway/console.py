@@ -198,7 +198,7 @@ def test_gateway_rejects_cross_site_writes(sandbox):
     for headers in (other, {"Origin": "null"}, {"Origin": "http://127.0.0.1:1"}, {"Sec-Fetch-Site": "same-site"},
                     {"Origin": gateway.url, "Sec-Fetch-Site": "cross-site"}):
         for method, path in (("POST", "/changes"), ("PUT", "/keys/k"), ("DELETE", "/keys/k"), ("POST", rollback),
-                             ("PUT", "/value?key=k&base=0")):
+                             ("PUT", "/value?key=k&base=0"), ("PUT", "/consumers/web"), ("DELETE", "/consumers/web")):
             check("cors_origins" in call(gateway, method, path, "1", headers, 403)["error"], path)
     call(proxied, "POST", rollback, "", {**other, "Sec-Fetch-Site": "cross-site", "Content-Type": "text/plain"}, 403)
     call(proxied, "POST", rollback, "", {**other, "Content-Type": "text/plain"}, 403)

@@ -22,7 +22,7 @@ class Client:
         self.operations = {operation["operationId"]: (path, method, operation)
                            for path, item in self.description["paths"].items() for method, operation in item.items()}
 
-    def call(self, name, body=None, expected=200, **values):
+    def call(self, name, body=None, expected=200, /, **values):
         template, method, operation = self.operations[name]
         path, query, headers = self.description["servers"][0]["url"] + template, {}, dict(self.token)
         for parameter in operation["parameters"]:
@@ -77,12 +77,15 @@ def call_key_routes(client):
 
 def test_gateway_replies_match_its_openapi_description(sandbox):
     need_library()  # also installs the validator
-    token, line = new_token("admin", "--read", "*", "--write", "*")
+    token, line = new_token("admin", "--read", "*", "--write", "*", "--report-as", "web")
     node, gateway = node_and_gateway(sandbox, "--prefix", "/ca", *token_flags(sandbox, line))
     client = Client(gateway, token)
     last = call_key_routes(client)
     report(node, "edge", prefix="a/", position=1, failure="no", failed_at=last)
     client.call("rollout", change=last)
+    cursor = client.call("changes_read")["next"]
+    client.call("consumer_report", b"no", name="web.1", prefix="a/", cursor=cursor, failed="true")
+    client.call("consumer_remove", name="web.1")
     client.call("changes_read")
     trim_with_noise(node, last)
     head = status(node)["last_id"]

@@ -1,0 +1,197 @@
+#include "gateway/handlers/consumer_report.h"
+
+#include "client/private.h"
+#include "common/clock.h"
+#include "common/json_out.h"
+#include "common/text.h"
+#include "common/utf8.h"
+#include "gateway/cluster/read_job.h"
+#include "gateway/handlers/key_params.h"
+#include "operations/consumer_list.h"
+#include "protocol/log/cursor.h"
+#include "protocol/tables/consumer_reports.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+/* ---- in a thread that asks the cluster ------------------------------------------------------- */
+
+static bool reply_with(struct http_request *request, struct reader *reader, enum ca_code code)
+{
+    struct json_out json = {.to = &request->reply.body};
+    if (code != CA_OK) {
+        const struct ca_error *error = ca_last_error(reader->handle.ca);
+        http_request_fail(request, error, true);
+        if (strcmp(error->name, err_name(ERR_HISTORY)) == 0)
+            reader_reset(reader);
+        return true;
+    }
+    json_out_begin(&json, NULL, '{');
+    json_out_text(&json, "name", request->params.key);
+    json_out_end_line(&json, '}');
+    return true;
+}
+
+static bool reject_over_limit(struct http_request *request, enum http_limit limit)
+{
+    char sentence[HTTP_LIMIT_SENTENCE_MAX];
+    http_limits_explain(limit, request->limits.at[limit], request->rights->name, sentence);
+    http_reply_error(&request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA, "%s", sentence);
+    return false;
+}
+
+/* Adds the number of consumers that match `name` followed by `suffix`. */
+static enum ca_code count_names(struct ca *ca, struct span name, const char *suffix,
+                                uint64_t *count)
+{
+    char pattern[CONSUMER_LONG_NAME_MAX + sizeof ".*"];
+    SCOPED(consumer_list) list = {0};
+    snprintf(pattern, sizeof pattern, "%.*s%s", (int)name.size, name.data, suffix);
+    enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
+    *count += list.all.count;
+    return code;
+}
+
+/* The nodes limit the names of the gateway's key, which all tokens share. */
+static enum ca_code check_room(const struct http_request *request, struct ca *ca, bool *has_room)
+{
+    const struct texts *owned = &request->rights->report_as;
+    uint64_t known = 0, count = 0;
+    enum ca_code code = count_names(ca, request->params.key, "", &known);
+    for (uint32_t i = 0; code == CA_OK && known == 0 && i < owned->count; i++) {
+        code = count_names(ca, owned->at[i], "", &count);
+        if (code == CA_OK)
+            code = count_names(ca, owned->at[i], ".*", &count);
+    }
+    *has_room = count < request->limits.at[HTTP_LIMIT_CONSUMERS];
+    return code;
+}
+
+/* Keeps the end of the body, where a program prints its error, as one line of UTF-8. */
+static void read_reason(struct span body, struct bytes *reason)
+{
+    while (body.size > 0 && strchr(" \t\r\n", body.data[body.size - 1]) != NULL)
+        body.size--;
+    if (body.size > CONSUMER_FAILURE_MAX)
+        body = SPAN(body.data + body.size - CONSUMER_FAILURE_MAX, CONSUMER_FAILURE_MAX);
+    while (body.size > 0) {
+        size_t size = body.data[0] != 0 ? utf8_first_size(body) : 0;
+        if (body.data[0] == '\n')
+            bytes_append(reason, " ", 1);
+        else
+            bytes_append_span(reason, size > 0 ? SPAN(body.data, size) : SPAN_TEXT("?"));
+        size = size > 0 ? size : 1;
+        body = SPAN(body.data + size, body.size - size);
+    }
+    if (reason->size == 0)
+        bytes_append_span(reason, SPAN_TEXT("failed"));
+}
+
+/* The position may go back, because a watcher can restart with an older copy. */
+static enum ca_code send_report(const struct http_request *request, struct ca *ca,
+                                const struct cursor *cursor)
+{
+    const struct params *params = &request->params;
+    bool has_failed = params->number[PARAM_FAILED] != 0;
+    SCOPED(bytes) reason = {0};
+    struct ca_result result;
+    char history[17];
+    snprintf(history, sizeof history, "%016" PRIx64, cursor->history);
+    if (has_failed)
+        read_reason(bytes_span(&request->body), &reason);
+    const struct consumer_report report = {
+        .name = params->key,
+        .history = SPAN_TEXT(history),
+        .position = has_failed ? CONSUMER_UNCHANGED : cursor->id,
+        .hold_s = CONSUMER_UNCHANGED,
+        .move = !has_failed,
+        .prefix = SPAN_TEXT(key_params_selection(params)),
+        .failure = bytes_span(&reason),
+        .failed_at = cursor->id,
+    };
+    return consumer_put_report(ca, &report, &result);
+}
+
+static bool is_same_cluster(const struct cursor *cursor, const struct ca_head *head)
+{
+    struct cursor own;
+    return cursor_parse(SPAN_TEXT(head->cursor), &own) == ERR_NONE &&
+           memcmp(own.cluster, cursor->cluster, sizeof own.cluster) == 0;
+}
+
+static bool store(struct http_request *request, struct reader *reader)
+{
+    struct ca *ca = reader_handle(reader);
+    struct cursor cursor;
+    struct ca_head head;
+    bool has_room = true;
+    if (cursor_parse(request->params.text[PARAM_CURSOR], &cursor) != ERR_NONE)
+        return !key_params_reject(request, PARAM_CURSOR, "must be the cursor of a synced event");
+    if (ca == NULL || ca_head(ca, &head) != CA_OK ||
+        (request->rights != NULL && check_room(request, ca, &has_room) != CA_OK))
+        return read_job_fail(request, reader, ca);
+    if (!has_room)
+        return !reject_over_limit(request, HTTP_LIMIT_CONSUMERS);
+    if (is_same_cluster(&cursor, &head))
+        return reply_with(request, reader, send_report(request, ca, &cursor));
+    http_reply_error(&request->reply, HTTP_GONE, ERR_HISTORY,
+                     "cursor: belongs to another cluster; start the watch again without a cursor");
+    return true;
+}
+
+/* An absent name is not an error, so that the request can be repeated. */
+static bool sign_off(struct http_request *request, struct reader *reader)
+{
+    struct ca *ca = reader_handle(reader);
+    struct ca_result result;
+    if (ca == NULL)
+        return read_job_fail(request, reader, ca);
+    enum ca_code code = ca_consumer_remove(ca, (const char *)request->params.key.data, &result);
+    return reply_with(request, reader, code == CA_NOT_FOUND ? CA_OK : code);
+}
+
+/* ---- in the thread of libmicrohttpd ---------------------------------------------------------- */
+
+static bool allow_name(struct http_request *request)
+{
+    struct span name = request->params.key;
+    if (!consumer_reports_is_name(name))
+        http_reply_error(&request->reply, HTTP_BAD_REQUEST, ERR_BAD_REQUEST,
+                         "the name of a consumer must have 1 to 128 characters from a-z, A-Z, 0-9, "
+                         "'.', '_' and '-'");
+    else if (!rights_report_as(request->rights, name))
+        http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                         "the token %s may not use this name; it needs --report-as with the name, "
+                         "or with the part before one of its dots",
+                         request->rights->name);
+    return request->reply.status == 0;
+}
+
+static bool allow_report(struct http_request *request)
+{
+    if (request->body.size > 0 && request->params.number[PARAM_FAILED] == 0)
+        return key_params_reject(
+            request, PARAM_FAILED,
+            "must be true if there is a body, which is the reason of a failure");
+    return key_params_allow_selection(request, "a watch");
+}
+
+static bool allow_rate(struct http_request *request)
+{
+    struct rights *rights = request->rights;
+    uint64_t second = clock_now_ms() / 1000;
+    if (rights == NULL)
+        return true;
+    rights->reports = rights->report_second == second ? rights->reports + 1 : 1;
+    rights->report_second = second;
+    return rights->reports <= request->limits.at[HTTP_LIMIT_REPORT_RATE] ||
+           reject_over_limit(request, HTTP_LIMIT_REPORT_RATE);
+}
+
+enum http_next consumer_report_start(struct http_request *request)
+{
+    bool signs_off = request->route->name == ROUTE_consumer_remove;
+    if (allow_name(request) && (signs_off || allow_report(request)) && allow_rate(request))
+        return read_job_submit_linearizable(request, signs_off ? sign_off : store);
+    return HTTP_REPLY;
+}
