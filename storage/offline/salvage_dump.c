@@ -1,6 +1,7 @@
 #include "storage/offline/salvage_dump.h"
 
 #include "common/clock.h"
+#include "protocol/export/dump_mode.h"
 #include "storage/state/state_load.h"
 
 #include <inttypes.h>
@@ -18,6 +19,7 @@ static void flush(struct salvage_dump *dump)
 static void write_change(struct salvage_dump *dump, const struct dump_position *position,
                          const struct change *change)
 {
+    dump_mode_restrict(dump->out, change, &dump->has_warned);
     dump->format->append(position, change, &dump->text);
     dump->changes++;
     flush(dump);

@@ -27,6 +27,7 @@ struct salvage_dump {
     struct bytes without_id_ts; /* log times of changes that were written without id, rising */
     uint8_t hash[HASH_SIZE];    /* change hash at last_id, if has_hash */
     bool has_hash, failed;      /* failed: `out` could not be written */
+    bool has_warned;            /* see dump_mode.h */
     uint64_t last_index;        /* of the last record */
     uint64_t records, changes, without_id, without_hash; /* counters */
     uint64_t no_effect;         /* counter: entries that were refused or are duplicates */

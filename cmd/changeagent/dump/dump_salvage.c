@@ -7,6 +7,7 @@
 #include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "protocol/export/dump_binary.h"
+#include "protocol/export/dump_mode.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -33,6 +34,7 @@ struct dump_salvage {
     uint8_t hash[HASH_SIZE];    /* of the last one */
     bool last_is_unproven;      /* its own hash could not be checked */
     bool failed;                /* stdout cannot be written */
+    bool has_warned;            /* see dump_mode.h */
 };
 
 /* Returns the offset of the text, or the size of `head` if it is not there. */
@@ -95,6 +97,7 @@ static void write_change(struct dump_salvage *salvage, const struct dump_record 
     salvage->unproven += !proven;
     memcpy(salvage->hash, record->hash, sizeof salvage->hash);
     salvage->changes++;
+    dump_mode_restrict(stdout, &change, &salvage->has_warned);
     salvage->format->append(&position, &change, &salvage->out);
     flush(salvage);
 }

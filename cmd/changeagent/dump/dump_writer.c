@@ -4,6 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/err.h"
 #include "common/progress.h"
+#include "protocol/export/dump_mode.h"
 #include "protocol/log/change.h"
 #include "protocol/log/cursor.h"
 
@@ -291,6 +292,7 @@ static int add_row(struct dump_writer *writer, struct pending *pending, const st
     bool begins_put = row->ts != pending->ts || pending->count == CHANGES_MAX;
     if (begins_put && !write_pending(writer, pending))
         return write_failed(writer);
+    dump_mode_restrict(writer->file, &change, &writer->has_warned);
     writer->format->append(&position, &change, &pending->out);
     memcpy(pending->hash, row->hash.data, sizeof pending->hash);
     pending->ts = row->ts;

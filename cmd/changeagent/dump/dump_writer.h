@@ -24,6 +24,7 @@ struct dump_writer {
     uint64_t written;     /* changes written by this process, in all files */
     bool appending;       /* the file ends at `intact_size`, ready for the next change */
     bool has_end;         /* the end block follows `intact_size` */
+    bool has_warned;      /* see dump_mode.h */
 };
 
 /* Functions that return int return EXIT_OK, or the exit code of an error that they have reported on

@@ -1,0 +1,15 @@
+/* private_mark.h - the header that marks a value as private.
+ *
+ * It tells programs how to store and show the value. It is not a permission. */
+#ifndef PROTOCOL_LOG_PRIVATE_MARK_H
+#define PROTOCOL_LOG_PRIVATE_MARK_H
+
+#include "common/bytes.h"
+
+#define PRIVATE_HEADER "changeagent-private"
+#define PRIVATE_VALUE  "true"
+
+/* Returns true if the encoded headers, which may be empty, contain the mark. */
+bool private_mark_is_in(struct span headers);
+
+#endif
