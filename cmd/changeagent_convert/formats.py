@@ -78,6 +78,11 @@ class Consul(Format):
         if flags:
             change["headers"] = {"flags": str(flags)}
         change.update(data_of(decode_base64(row, "value")))
+        if name.endswith("/") and change.get("data") == "":
+            self.report(row, "skipped: the record is only a folder, which changeagent does not need")
+            return None
+        if name.endswith("/"):
+            self.warn(row, "the key ends in /, so `changeagent sync` cannot make it a file; rename it if you use sync")
         return None if row.get("session", str, "") and self.skips_expiring(row, "a session") else change
 
 
