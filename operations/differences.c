@@ -1,6 +1,7 @@
 #include "operations/differences.h"
 
 #include "common/utf8.h"
+#include "operations/row_header.h"
 #include "operations/unified_diff.h"
 
 enum { PAGE_ROWS = 10000 };
@@ -15,7 +16,56 @@ static bool has_same_tags(const struct ca_row *one, const struct ca_row *other)
     return true;
 }
 
-unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
+struct header_walk {
+    struct ca_bytes rest, name, value;
+    const char *ignored;
+    bool ignores_message;
+};
+
+static bool next_header(struct header_walk *walk)
+{
+    while (ca_header_next(&walk->rest, &walk->name, &walk->value)) {
+        struct span name = SPAN_OF(walk->name);
+        if (!span_is(name, ROLLBACK_HEADER) &&
+            !(walk->ignores_message && span_is(name, MESSAGE_HEADER)) &&
+            !(walk->ignored != NULL && span_is(name, walk->ignored)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if `other` has each of the headers, in any order. */
+static bool are_headers_in(struct header_walk walk, const struct ca_row *other)
+{
+    while (next_header(&walk)) {
+        struct ca_bytes rest = other->headers, name, value;
+        bool is_found = false;
+        while (!is_found && ca_header_next(&rest, &name, &value))
+            is_found = span_equal(SPAN_OF(name), SPAN_OF(walk.name)) &&
+                       span_equal(SPAN_OF(value), SPAN_OF(walk.value));
+        if (!is_found)
+            return false;
+    }
+    return true;
+}
+
+static bool has_same_headers(const struct ca_row *one, const struct ca_row *other,
+                             const char *ignored)
+{
+    if (span_equal(SPAN_OF(one->headers), SPAN_OF(other->headers)))
+        return true;
+    struct header_walk walk = {.rest = one->headers,
+                               .ignored = ignored,
+                               .ignores_message = row_header(one, ROLLBACK_HEADER).size > 0 ||
+                                                  row_header(other, ROLLBACK_HEADER).size > 0};
+    if (!are_headers_in(walk, other))
+        return false;
+    walk.rest = other->headers;
+    return are_headers_in(walk, one);
+}
+
+unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
+                                    const char *ignored)
 {
     if (from == NULL || to == NULL)
         return DIFFERENCE_DATA;
@@ -23,7 +73,12 @@ unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
            (from->type == to->type ? 0U : DIFFERENCE_TYPE) |
            (span_equal(SPAN_OF(from->ctype), SPAN_OF(to->ctype)) ? 0U : DIFFERENCE_CTYPE) |
            (has_same_tags(from, to) ? 0U : DIFFERENCE_TAGS) |
-           (span_equal(SPAN_OF(from->headers), SPAN_OF(to->headers)) ? 0U : DIFFERENCE_HEADERS);
+           (has_same_headers(from, to, ignored) ? 0U : DIFFERENCE_HEADERS);
+}
+
+unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
+{
+    return differences_compare_except(from, to, NULL);
 }
 
 static enum ca_code peek_key(const struct differences *differences, struct differences_side *side)
@@ -139,6 +194,18 @@ void difference_write_parts(const struct difference *difference, struct json_out
 struct span difference_data(const struct ca_row *row)
 {
     return row != NULL ? SPAN_OF(row->data) : SPAN("", 0);
+}
+
+bool difference_is_private(const struct difference *difference)
+{
+    return difference->keeps_mark || row_is_private(difference->from) ||
+           row_is_private(difference->to);
+}
+
+bool difference_is_secret(const struct difference *difference)
+{
+    return difference->keeps_mark || row_is_secret(difference->from) ||
+           row_is_secret(difference->to);
 }
 
 static bool is_text(struct span data)

@@ -23,6 +23,7 @@ struct difference {
     struct span key;
     const struct ca_row *from, *to; /* NULL: the key is absent at that point */
     unsigned parts;                 /* that differ; only DIFFERENCE_DATA if one row is NULL */
+    bool keeps_mark; /* the key is private, and stays so although `to` is not marked */
 };
 
 struct differences_side {
@@ -41,8 +42,13 @@ struct differences {
     struct differences_side from, to;
 };
 
-/* Returns the parts in which two rows differ. One of them may be NULL. */
+/* Returns the parts in which two rows differ. One of them may be NULL. The mark and the message of
+ * a rollback describe the put and not the value, so they are no difference. */
 unsigned differences_compare(const struct ca_row *from, const struct ca_row *to);
+
+/* The same without the header `ignored`, which may be NULL. */
+unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
+                                    const char *ignored);
 
 /* Finds the next row of one side, or NULL after the last one. The row is borrowed until the caller
  * has incremented `side->next` and calls again. Returns an error of ca_scan_at. */
@@ -70,6 +76,13 @@ void difference_write_parts(const struct difference *difference, struct json_out
 
 /* Returns the data of a row, or an empty span for NULL. */
 struct span difference_data(const struct ca_row *row);
+
+/* Returns true if the key is private on either side. */
+bool difference_is_private(const struct difference *difference);
+
+/* Returns true if it is, or if either side contains a private key. Its hunks must then not be shown
+ * unless the user asks for them. */
+bool difference_is_secret(const struct difference *difference);
 
 /* Appends the hunks of a unified diff of the data. Returns false if it differs and is not text. */
 bool difference_hunks(const struct difference *difference, struct bytes *hunks);

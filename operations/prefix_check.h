@@ -19,20 +19,34 @@ enum prefix_verdict {
 
 struct prefix_check {
     enum prefix_verdict verdict;
-    /* With PREFIX_CHANGED, one of the changes: */
+    /* With PREFIX_CHANGED, one of the changes. With PREFIX_UNCHANGED, `id` is the last change of
+     * the log that was examined. */
     uint64_t id;
     bool removes;
     char key[CHANGE_KEY_MAX + 1];
 };
 
+/* Keys with a TTL belong to running programs, which write them all the time. With this struct, a
+ * check ignores that such a key was written, has expired or was released, unless the caller `needs`
+ * the key to be unchanged. */
+struct prefix_needs {
+    bool (*needs)(const void *owner, struct span key);
+    const void *owner;
+};
+
 /* Examines the changes after `base`, at least up to `head`. A hash of zeros is not compared.
- * Returns the errors of a watch. */
+ * `needs` may be NULL. Returns the errors of a watch. */
 enum ca_code prefix_check_run(struct ca *ca, const char *prefix, const struct cursor *base,
-                              const struct cursor *head, struct prefix_check *check);
+                              const struct cursor *head, const struct prefix_needs *needs,
+                              struct prefix_check *check);
 
 /* Examines a condition on `prefix` and `id` that has failed with this `current`. After
  * PREFIX_UNCHANGED, a condition with `current` as its id is equivalent. */
 enum prefix_verdict prefix_check_conflict(struct ca *ca, const char *prefix, uint64_t id,
                                           uint64_t current);
+
+/* The same with `needs`. After PREFIX_UNCHANGED, `*id` is the id for the next attempt. */
+enum prefix_verdict prefix_check_advance(struct ca *ca, const char *prefix, uint64_t *id,
+                                         uint64_t current, const struct prefix_needs *needs);
 
 #endif

@@ -56,11 +56,11 @@ bool prefix_put_fits(const struct prefix_put *put)
            prefix_put_size(put) <= put->limits->body_bytes_max;
 }
 
-bool prefix_put_has_room(const struct prefix_put *put, const struct difference *difference)
+bool prefix_put_has_room(const struct prefix_put *put, const struct change *change)
 {
     SCOPED(prefix_put) larger = *put;
     larger.changes = (struct bytes){0};
-    prefix_put_add(&larger, difference);
+    prefix_put_add_change(&larger, change);
     return prefix_put_fits(&larger);
 }
 
@@ -75,6 +75,14 @@ void prefix_put_encode(const struct prefix_put *put, uint64_t base, struct bytes
 {
     begin_body(body, put, base);
     bytes_append_span(body, bytes_span(&put->changes));
+}
+
+/* The condition is on a key that the writer may read, and no change ever has this id. */
+void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body)
+{
+    struct prefix_put on_key = *put;
+    on_key.is_key = true;
+    prefix_put_encode(&on_key, INT64_MAX, body);
 }
 
 void prefix_put_close(struct prefix_put *put)

@@ -31,7 +31,7 @@ void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 
 /* Returns true if the put is within its limits, or would be with one more change. */
 bool prefix_put_fits(const struct prefix_put *put);
-bool prefix_put_has_room(const struct prefix_put *put, const struct difference *difference);
+bool prefix_put_has_room(const struct prefix_put *put, const struct change *change);
 
 /* Returns the size of the body, with the longest encoding of the id in its condition. */
 uint64_t prefix_put_size(const struct prefix_put *put);
@@ -40,6 +40,9 @@ uint64_t prefix_put_size(const struct prefix_put *put);
  * after `base`. With `is_key`, `base` must be the newest change of the key, or 0 if it is absent.
  */
 void prefix_put_encode(const struct prefix_put *put, uint64_t base, struct bytes *body);
+
+/* Appends the body with a condition that cannot hold. */
+void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body);
 void prefix_put_close(struct prefix_put *put);
 
 #endif

@@ -1,11 +1,68 @@
 #include "operations/rollback.h"
 
+#include "operations/past_marks.h"
+#include "operations/prefix_put.h"
 #include "operations/row_header.h"
+#include "protocol/wire.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { HEADERS_MAX = 64 };
+
+static enum ca_code keep_mark(struct ca *ca, struct difference *difference)
+{
+    if (difference->to == NULL || row_is_private(difference->to))
+        return CA_OK;
+    if (difference->from == NULL)
+        return row_has_ttl(difference->to)
+                   ? CA_OK
+                   : past_mark_of_key(ca, difference->key, &difference->keeps_mark);
+    difference->keeps_mark = row_is_private(difference->from);
+    if (difference->keeps_mark)
+        difference->parts =
+            differences_compare_except(difference->from, difference->to, PRIVATE_HEADER);
+    return CA_OK;
+}
+
+static uint32_t add_header(struct bytes *pairs, struct span name, struct span value)
+{
+    wire_pack_text(pairs, name);
+    wire_pack_text(pairs, value);
+    return 1;
+}
+
+/* Returns false if the headers exceed the limits of a change. */
+static bool encode_headers(const struct difference *difference, const char *point,
+                           const char *message, struct bytes *headers)
+{
+    SCOPED(bytes) pairs = {0};
+    uint32_t count = 0;
+    struct ca_bytes rest = {0}, name, value;
+    if (difference->to != NULL)
+        rest = difference->to->headers;
+    while (ca_header_next(&rest, &name, &value))
+        if (!span_is(SPAN_OF(name), ROLLBACK_HEADER) && !span_is(SPAN_OF(name), MESSAGE_HEADER) &&
+            !(difference->keeps_mark && span_is(SPAN_OF(name), PRIVATE_HEADER)))
+            count += add_header(&pairs, SPAN_OF(name), SPAN_OF(value));
+    if (difference->keeps_mark)
+        count += add_header(&pairs, SPAN_TEXT(PRIVATE_HEADER), SPAN_TEXT(PRIVATE_VALUE));
+    if (point != NULL)
+        count += add_header(&pairs, SPAN_TEXT(ROLLBACK_HEADER), SPAN_TEXT(point));
+    if (message != NULL)
+        count += add_header(&pairs, SPAN_TEXT(MESSAGE_HEADER), SPAN_TEXT(message));
+    bytes_clear(headers);
+    wire_pack_map(headers, count);
+    bytes_append_span(headers, bytes_span(&pairs));
+    return count <= HEADERS_MAX && headers->size <= CHANGE_HEADERS_MAX;
+}
 
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action)
 {
     enum ca_code code = differences_next_key(differences, difference);
+    if (code == CA_OK)
+        code = keep_mark(differences->ca, difference);
     if (code != CA_OK)
         return code;
     if (difference->parts == 0)
@@ -15,4 +72,16 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
     else
         *action = ROLLBACK_RESTORE;
     return CA_OK;
+}
+
+/* A value without room for more headers is still restored. */
+void rollback_change(const struct differences *differences, const struct difference *difference,
+                     const char *message, struct bytes *headers, struct change *change)
+{
+    char point[24];
+    snprintf(point, sizeof point, "%" PRIu64, differences->to.point.id);
+    if (!encode_headers(difference, point, message, headers))
+        (void)encode_headers(difference, NULL, NULL, headers);
+    prefix_put_change(&(struct prefix_put){0}, difference, change);
+    change->headers = bytes_span(headers);
 }

@@ -5,6 +5,7 @@
 #define OPERATIONS_ROLLBACK_H
 
 #include "operations/differences.h"
+#include "protocol/log/change.h"
 
 enum rollback_action {
     ROLLBACK_KEEP,    /* the key is the same at both points */
@@ -13,8 +14,14 @@ enum rollback_action {
 };
 
 /* `differences` leads from the current state to the earlier one. Returns the next key as
- * differences_next_key does, and what to do with it. */
+ * differences_next_key does, and what to do with it. A private key stays private, also if it has
+ * been deleted. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
+
+/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback and with `message`, which may
+ * be NULL, instead of the earlier message. It borrows from the difference and from `headers`. */
+void rollback_change(const struct differences *differences, const struct difference *difference,
+                     const char *message, struct bytes *headers, struct change *change);
 
 #endif

@@ -38,7 +38,7 @@ bool row_has_ttl(const struct ca_row *row)
 
 bool row_is_private(const struct ca_row *row)
 {
-    return row != NULL && span_is(row_header(row, PRIVATE_HEADER), PRIVATE_VALUE);
+    return row != NULL && private_mark_is_in(SPAN_OF(row->headers));
 }
 
 bool row_is_secret(const struct ca_row *row)

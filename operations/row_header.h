@@ -4,13 +4,12 @@
 
 #include "client/changeagent.h"
 #include "common/bytes.h"
+#include "protocol/log/private_mark.h"
 
 #define MESSAGE_HEADER  "changeagent-message"
 #define TOKEN_HEADER    "http-client" /* set by the gateway, but any writer can set it too */
 #define MODE_HEADER     "mode"
 #define MODE_EXECUTABLE "0755"
-#define PRIVATE_HEADER  "changeagent-private"
-#define PRIVATE_VALUE   "true"
 #define ROLLBACK_HEADER "changeagent-rollback" /* the id of the point, in decimal */
 
 /* Returns the value, which is borrowed from the row, or an empty span. */

@@ -67,6 +67,7 @@ struct args {
     uint32_t default_timeout_ms; /* set by a command: see args_open */
     struct confirm_args confirm; /* of delete */
     struct publish_args publish;
+    struct diff_args diff;
     struct rollback_args rollback;
     struct rollout_args rollout;
     struct sync_args sync;

@@ -21,9 +21,9 @@ struct confirm_args {
     bool dry_run, assume_yes;
 };
 
-struct rollback_args {
-    const char *to;
-    struct confirm_args confirm;
+/* How a diff is shown. */
+struct diff_args {
+    bool stat, shows_secrets;
 };
 
 struct rollout_args {
@@ -31,10 +31,25 @@ struct rollout_args {
     uint64_t expect;
 };
 
+/* What publish and rollback have in common; see publish/prefix_plan.h. */
+struct plan_args {
+    const char *message;
+    bool in_parts, validates;
+    struct diff_args diff;
+};
+
+struct rollback_args {
+    const char *to;
+    struct confirm_args confirm;
+    struct plan_args plan;
+    struct rollout_args rollout; /* --wait-for and the flags that depend on it */
+};
+
 struct publish_args {
-    const char *base, *message;
-    struct args_list tags;
-    bool dry_run, deletes_missing, allow_empty, in_parts;
+    const char *base;
+    struct args_list tags, excluded, private_files, public_files;
+    bool dry_run, deletes_missing, allow_empty, follows_links;
+    struct plan_args plan;
     struct rollout_args rollout; /* --wait-for and the flags that depend on it */
 };
 

@@ -5,6 +5,8 @@
 
 static enum ca_code print_all(struct differences *differences, const struct args *args)
 {
+    struct difference_printer printer = {
+        .file = stdout, .output = args->output, .flags = args->diff};
     struct difference difference;
     enum ca_code code = CA_OK;
     if (args->to_point == NULL)
@@ -12,8 +14,10 @@ static enum ca_code print_all(struct differences *differences, const struct args
     while (code == CA_OK && !ferror(stdout)) {
         code = differences_next(differences, &difference);
         if (code == CA_OK)
-            print_difference(stdout, &difference, args->output);
+            print_difference(&printer, &difference, false);
     }
+    if (code == CA_AGAIN)
+        print_difference_totals(&printer);
     return code == CA_AGAIN ? CA_OK : code;
 }
 

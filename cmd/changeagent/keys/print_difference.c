@@ -19,11 +19,17 @@ static void print_side(FILE *file, const char *mark, struct span key, const stru
         fprintf(file, "\tabsent\n");
 }
 
-static void print_table(FILE *file, const struct difference *difference, const struct bytes *hunks)
+static void print_table(FILE *file, const struct difference *difference, const struct bytes *hunks,
+                        bool is_hidden)
 {
     print_side(file, "---", difference->key, difference->from);
     print_side(file, "+++", difference->key, difference->to);
-    if (hunks == NULL)
+    if (is_hidden && (difference->parts & DIFFERENCE_DATA) != 0)
+        fputs(difference_is_private(difference)
+                  ? "Private data differs\n"
+                  : "Data differs and looks secret; --show-secrets shows it\n",
+              file);
+    else if (!is_hidden && hunks == NULL)
         fprintf(file, "Binary data differs: %zu bytes -> %zu bytes\n",
                 difference_data(difference->from).size, difference_data(difference->to).size);
     for (struct span rest = hunks != NULL ? bytes_span(hunks) : SPAN("", 0); rest.size > 0;) {
@@ -53,7 +59,8 @@ static void write_side(struct json_out *json, const char *name, const struct ca_
     json_out_end(json, '}');
 }
 
-static void print_json(FILE *file, const struct difference *difference, const struct bytes *hunks)
+static void print_json(FILE *file, const struct difference *difference, const struct bytes *hunks,
+                       bool is_hidden)
 {
     SCOPED(bytes) line = {0};
     struct json_out json = {.to = &line};
@@ -62,16 +69,44 @@ static void print_json(FILE *file, const struct difference *difference, const st
     write_side(&json, "from", difference->from);
     write_side(&json, "to", difference->to);
     difference_write_parts(difference, &json);
+    if (is_hidden)
+        json_out_literal(&json, "hidden", "true");
     if (hunks != NULL)
         json_out_text(&json, "diff", bytes_span(hunks));
     json_out_end_line(&json, '}');
     fwrite(line.data, 1, line.size, file);
 }
 
-void print_difference(FILE *file, const struct difference *difference, enum output output)
+static void print_stat(struct difference_printer *printer, const struct difference *difference)
+{
+    bool is_added = difference->from == NULL, is_deleted = difference->to == NULL;
+    printer->added += is_added;
+    printer->deleted += is_deleted;
+    printer->changed += !is_added && !is_deleted;
+    fprintf(printer->file, "%-9s", is_added ? "added" : is_deleted ? "deleted" : "changed");
+    print_escaped(printer->file, difference->key);
+    fputc('\n', printer->file);
+}
+
+void print_difference(struct difference_printer *printer, const struct difference *difference,
+                      bool looks_secret)
 {
     SCOPED(bytes) hunks = {0};
-    bool has_hunks = difference_hunks(difference, &hunks);
-    (output == OUTPUT_TABLE ? print_table : print_json)(file, difference,
-                                                        has_hunks ? &hunks : NULL);
+    bool is_hidden = printer->flags.shows_secrets
+                         ? difference_is_private(difference)
+                         : looks_secret || difference_is_secret(difference);
+    bool has_hunks = !is_hidden && !printer->flags.stat && difference_hunks(difference, &hunks);
+    if (printer->output != OUTPUT_TABLE)
+        print_json(printer->file, difference, has_hunks ? &hunks : NULL, is_hidden);
+    else if (printer->flags.stat)
+        print_stat(printer, difference);
+    else
+        print_table(printer->file, difference, has_hunks ? &hunks : NULL, is_hidden);
+}
+
+void print_difference_totals(const struct difference_printer *printer)
+{
+    if (printer->added + printer->changed + printer->deleted > 0)
+        fprintf(printer->file, "%" PRIu64 " added, %" PRIu64 " changed, %" PRIu64 " deleted\n",
+                printer->added, printer->changed, printer->deleted);
 }

@@ -7,8 +7,22 @@
 
 #include <stdio.h>
 
+/* Set the first three members, and zero the rest. */
+struct difference_printer {
+    FILE *file;
+    enum output output;
+    struct diff_args flags;
+    uint64_t added, changed, deleted;
+};
+
 /* OUTPUT_TABLE prints a unified diff with control characters escaped, or only the sizes if a value
- * is not text. The other formats print one line of JSON. */
-void print_difference(FILE *file, const struct difference *difference, enum output output);
+ * is not text. The other formats print one line of JSON. The data of a private key is never shown.
+ * Without --show-secrets, neither is a PEM private key, nor data of which the caller says that it
+ * `looks_secret`. */
+void print_difference(struct difference_printer *printer, const struct difference *difference,
+                      bool looks_secret);
+
+/* Ends a table of --stat with the totals. */
+void print_difference_totals(const struct difference_printer *printer);
 
 #endif

@@ -1,22 +1,22 @@
 #include "cmd/changeagent/publish/file_row.h"
 
-#include "cmd/changeagent/print_text.h"
 #include "common/file.h"
 #include "operations/differences.h"
 #include "operations/row_header.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
+#include <stdio.h>
+
 static bool read_data(struct file_row *row, const struct source_file *file, uint32_t size_max)
 {
     const char *reason;
     enum err err = file_read(file->path, size_max, FILE_NO_WAIT, &row->data, &reason);
     if (err == ERR_LIMIT)
-        print_stderr("publish: cannot publish %s: it is larger than %u bytes, the cluster's "
-                     "limits.change_bytes",
-                     file->path, size_max);
+        snprintf(row->wrong, sizeof row->wrong,
+                 "it is larger than %u bytes, the cluster's limits.change_bytes", size_max);
     else if (err != ERR_NONE)
-        print_stderr("publish: cannot read %s: %s", file->path, reason);
+        snprintf(row->wrong, sizeof row->wrong, "%s", reason);
     row->row.data = (struct ca_bytes){row->data.data, row->data.size};
     return err == ERR_NONE;
 }
@@ -43,30 +43,37 @@ static bool has_foreign_header(const struct ca_row *row)
 {
     struct ca_bytes headers = row->headers, name, value;
     while (ca_header_next(&headers, &name, &value))
-        if (!span_is(SPAN_OF(name), MODE_HEADER) && !span_is(SPAN_OF(name), MESSAGE_HEADER))
+        if (!span_is(SPAN_OF(name), MODE_HEADER) && !span_is(SPAN_OF(name), MESSAGE_HEADER) &&
+            !span_is(SPAN_OF(name), PRIVATE_HEADER) && !span_is(SPAN_OF(name), ROLLBACK_HEADER))
             return true;
     return false;
 }
 
-/* Only what a consumer of files would notice is a reason to write: the data, the mode, or a TTL
- * that would remove the file. A new message is never shown as a difference. */
+/* Only what a consumer of files would notice is a reason to write: the data, the mode, the private
+ * mark, or a TTL that would remove the file. A new message is never shown as a difference. */
 static unsigned compare(const struct ca_row *current, const struct ca_row *row, bool is_executable)
 {
     unsigned parts = differences_compare(current, row) & ~(unsigned)DIFFERENCE_HEADERS;
     if (current == NULL)
         return parts;
     if (span_is(row_header(current, MODE_HEADER), MODE_EXECUTABLE) != is_executable ||
-        row_header(current, TTL_HEADER).size > 0)
+        row_is_private(current) != row_is_private(row) || row_header(current, TTL_HEADER).size > 0)
         return parts | DIFFERENCE_HEADERS;
     if ((parts & DIFFERENCE_DATA) == 0)
         return 0;
     return has_foreign_header(current) ? parts | DIFFERENCE_HEADERS : parts;
 }
 
-void file_row_encode_headers(struct bytes *headers, bool is_executable, const char *message)
+void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_private,
+                             const char *message)
 {
-    if (is_executable || message != NULL)
-        wire_pack_map(headers, (is_executable ? 1U : 0U) + (message != NULL ? 1U : 0U));
+    uint32_t count = (uint32_t)(is_executable + is_private + (message != NULL));
+    if (count > 0)
+        wire_pack_map(headers, count);
+    if (is_private) {
+        wire_pack_text(headers, SPAN_TEXT(PRIVATE_HEADER));
+        wire_pack_text(headers, SPAN_TEXT(PRIVATE_VALUE));
+    }
     if (is_executable) {
         wire_pack_text(headers, SPAN_TEXT(MODE_HEADER));
         wire_pack_text(headers, SPAN_TEXT(MODE_EXECUTABLE));
@@ -77,7 +84,7 @@ void file_row_encode_headers(struct bytes *headers, bool is_executable, const ch
     }
 }
 
-bool file_row_open(struct file_row *row, const struct source_file *file,
+bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
                    const struct ca_row *current, const struct publish_args *flags,
                    const struct change_limits *limits)
 {
@@ -88,14 +95,14 @@ bool file_row_open(struct file_row *row, const struct source_file *file,
         row->row.ctype = current->ctype;
     }
     set_tags(row, current, &flags->tags);
-    file_row_encode_headers(&row->headers, file->is_executable, flags->message);
+    file_row_encode_headers(&row->headers, file->is_executable, is_private, flags->plan.message);
     row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
     row->parts = compare(current, &row->row, file->is_executable);
     if (row->parts == 0 || row->row.tag_count <= limits->tags_max)
         return true;
-    print_stderr("publish: cannot publish %s: its key would have %u tags, and the limit is %u; "
-                 "give fewer with --tag",
-                 file->path, row->row.tag_count, limits->tags_max);
+    snprintf(row->wrong, sizeof row->wrong,
+             "its key would have %u tags, and the limit is %u; give fewer with --tag",
+             row->row.tag_count, limits->tags_max);
     return false;
 }
 

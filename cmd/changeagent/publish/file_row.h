@@ -11,17 +11,19 @@
 struct file_row {
     struct ca_row row; /* borrows from the other members, the file and the current row */
     unsigned parts;    /* enum difference_part; 0: the key does not have to be written */
+    char wrong[160];   /* why the file cannot be published */
     struct bytes data, headers;
     struct ca_bytes tags[CHANGE_TAGS_MAX + ARGS_LIST_MAX];
 };
 
 /* Appends the headers of a published change, or nothing if it has none. `message` may be NULL. */
-void file_row_encode_headers(struct bytes *headers, bool is_executable, const char *message);
+void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_private,
+                             const char *message);
 
 /* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
- * and gets the tags and the message of the flags. Returns false if the file cannot be read or the
- * row exceeds `limits`, which is reported on stderr. */
-bool file_row_open(struct file_row *row, const struct source_file *file,
+ * and gets the tags and the message of the flags. Returns false, with `wrong`, if the file cannot
+ * be read or the row exceeds `limits`. */
+bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
                    const struct ca_row *current, const struct publish_args *flags,
                    const struct change_limits *limits);
 void file_row_close(struct file_row *row);

@@ -1,23 +1,35 @@
 #include "cmd/changeagent/publish/source_tree.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/publish/path_pattern.h"
 #include "common/text.h"
 #include "common/utf8.h"
 #include "protocol/log/change.h"
 
 #include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
+enum { CAUSES_MAX = 16, SHOWN_PER_CAUSE = 3 };
+
+struct cause {
+    const char *reason;
+    size_t count;
+};
+
 struct walk {
+    const struct publish_args *flags;
     struct source_tree *tree;
     const char *directory; /* as the user named it */
     char *root;            /* its real path */
     size_t prefix_size;
     char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
-    bool has_failed;
+    struct cause causes[CAUSES_MAX];         /* the last one also counts all further causes */
+    bool has_matched[ARGS_LIST_MAX];         /* for each pattern of --private */
+    size_t rejected_count;
 };
 
 /* A directory that is being listed. */
@@ -26,8 +38,14 @@ struct level {
     const char *path; /* real */
 };
 
-static void report(const struct walk *walk, const char *action, const char *reason)
+static void report(struct walk *walk, const char *action, const char *reason)
 {
+    struct cause *cause = walk->causes;
+    while (cause < &walk->causes[CAUSES_MAX - 1] && cause->count > 0 && cause->reason != reason)
+        cause++;
+    cause->reason = reason;
+    if (++cause->count > SHOWN_PER_CAUSE)
+        return;
     bool has_slash = walk->directory[strlen(walk->directory) - 1] == '/';
     fprintf(stderr, "changeagent: publish: %s ", action);
     print_escaped(stderr, SPAN_TEXT(walk->directory));
@@ -39,7 +57,7 @@ static void report(const struct walk *walk, const char *action, const char *reas
 static void reject(struct walk *walk, const char *reason)
 {
     report(walk, "cannot publish", reason);
-    walk->has_failed = true;
+    walk->rejected_count++;
 }
 
 /* Returns a copy of the real path, or NULL with errno set. */
@@ -50,20 +68,41 @@ static char *resolve(const char *directory, const char *name)
     return realpath(joined, real) != NULL ? string_copy(real) : NULL;
 }
 
+/* Returns the rest of a path that is `directory` or lies in it, or NULL. Both are real paths. */
+static const char *path_below(const char *directory, const char *path)
+{
+    size_t size = strcmp(directory, "/") == 0 ? 0 : strlen(directory);
+    if (strncmp(path, directory, size) != 0 || (path[size] != '/' && path[size] != '\0'))
+        return NULL;
+    return path + size + (path[size] == '/');
+}
+
 /* Returns why an entry may not have this real path, or NULL. */
 static const char *check_target(const struct walk *walk, const struct level *level,
                                 const char *path)
 {
-    size_t size = strcmp(walk->root, "/") == 0 ? 0 : strlen(walk->root);
-    if (strncmp(path, walk->root, size) != 0 || (path[size] != '/' && path[size] != '\0'))
-        return "the symbolic link leads outside the directory; replace it with a copy";
-    for (const char *git = path + size; (git = strstr(git, "/.git")) != NULL; git++)
-        if (git[strlen("/.git")] == '/' || git[strlen("/.git")] == '\0')
-            return "the symbolic link leads into .git, which is never published";
+    const char *inside = path_below(walk->root, path);
+    if (inside == NULL && !walk->flags->follows_links)
+        return "the symbolic link leads outside the directory; --follow-links publishes its target";
+    if (path_pattern_matches(".git", inside != NULL ? inside : path))
+        return "the symbolic link leads into .git, which is never published";
     for (; level != NULL; level = level->parent)
-        if (strcmp(level->path, path) == 0)
+        if (path_below(path, level->path) != NULL)
             return "the symbolic link leads to a directory that contains it";
     return NULL;
+}
+
+/* A link to a private file is a copy of it, so the name of the target counts too. */
+static bool match_private(struct walk *walk, const char *path)
+{
+    const struct args_list *patterns = &walk->flags->private_files;
+    const char *inside = path_below(walk->root, path);
+    bool is_private = false;
+    for (uint32_t i = 0; i < patterns->count; i++)
+        if (path_pattern_matches(patterns->at[i], walk->key + walk->prefix_size) ||
+            path_pattern_matches(patterns->at[i], inside != NULL ? inside : strrchr(path, '/') + 1))
+            is_private = walk->has_matched[i] = true;
+    return is_private;
 }
 
 static void add_file(struct walk *walk, const char *path, const struct stat *status)
@@ -73,8 +112,14 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
         tree->capacity = 2 * tree->capacity + 64;
         tree->files = bytes_resize(tree->files, tree->capacity, sizeof *tree->files);
     }
-    tree->files[tree->count++] = (struct source_file){string_copy(walk->key), string_copy(path),
-                                                      (status->st_mode & S_IXUSR) != 0, *status};
+    tree->files[tree->count++] =
+        (struct source_file){.key = string_copy(walk->key),
+                             .path = string_copy(path),
+                             .is_executable = (status->st_mode & S_IXUSR) != 0,
+                             .is_private = match_private(walk, path),
+                             .is_public = path_pattern_any_matches(&walk->flags->public_files,
+                                                                   walk->key + walk->prefix_size),
+                             .status = *status};
 }
 
 static void list_directory(struct walk *walk, const struct level *level);
@@ -101,6 +146,8 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
 static void visit(struct walk *walk, const struct level *level, const char *name)
 {
     char *path = NULL;
+    if (path_pattern_any_matches(&walk->flags->excluded, walk->key + walk->prefix_size))
+        return;
     if (!utf8_is_valid(SPAN_TEXT(name)))
         reject(walk, "its name is not valid UTF-8, which a key must be; rename it");
     else if (strlen(walk->key) > CHANGE_KEY_MAX)
@@ -118,6 +165,16 @@ static bool is_skipped(const char *name)
     return strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, ".git") == 0;
 }
 
+/* A mounted ConfigMap or Secret has its files in a directory such as ..2026_01_01, to which the
+ * link
+ * ..data leads. The visible names are links into that. */
+static bool is_kubernetes_volume(DIR *directory)
+{
+    struct stat status;
+    return fstatat(dirfd(directory), "..data", &status, AT_SYMLINK_NOFOLLOW) == 0 &&
+           S_ISLNK(status.st_mode);
+}
+
 /* The limit on the length of a key bounds the recursion. */
 static void list_directory(struct walk *walk, const struct level *level)
 {
@@ -128,8 +185,9 @@ static void list_directory(struct walk *walk, const struct level *level)
         return;
     }
     const struct dirent *entry;
+    bool is_volume = is_kubernetes_volume(directory);
     for (errno = 0; (entry = readdir(directory)) != NULL; errno = 0) {
-        if (is_skipped(entry->d_name))
+        if (is_skipped(entry->d_name) || (is_volume && strncmp(entry->d_name, "..", 2) == 0))
             continue;
         span_to_string(walk->key + size, sizeof walk->key - size, SPAN_TEXT(entry->d_name));
         visit(walk, level, entry->d_name);
@@ -173,9 +231,25 @@ static bool is_modified(const struct source_file *file)
            now.st_mtim.tv_nsec != listed->st_mtim.tv_nsec;
 }
 
-bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix)
+static void report_result(const struct walk *walk)
 {
-    struct walk walk = {.tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
+    const struct args_list *patterns = &walk->flags->private_files;
+    if (walk->rejected_count > 0)
+        print_stderr("publish: nothing was written, because %zu %s cannot be published; correct "
+                     "that, or use --exclude PATTERN",
+                     walk->rejected_count, walk->rejected_count == 1 ? "entry" : "entries");
+    for (uint32_t i = 0; walk->rejected_count == 0 && i < patterns->count; i++)
+        if (!walk->has_matched[i])
+            print_stderr("publish: warning: --private '%s' matches no file; a pattern is a name, "
+                         "or a path inside %s",
+                         patterns->at[i], walk->directory);
+}
+
+bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
+                      const struct publish_args *flags)
+{
+    struct walk walk = {
+        .flags = flags, .tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
     span_to_string(walk.key, CHANGE_KEY_MAX + 1, SPAN_TEXT(prefix));
     walk.root = resolve(directory, ".");
     if (walk.root == NULL)
@@ -185,7 +259,8 @@ bool source_tree_open(struct source_tree *tree, const char *directory, const cha
     bytes_free(walk.root);
     if (tree->count > 0)
         qsort(tree->files, tree->count, sizeof *tree->files, compare_files);
-    return !walk.has_failed;
+    report_result(&walk);
+    return walk.rejected_count == 0;
 }
 
 void source_tree_close(struct source_tree *tree)
@@ -196,6 +271,11 @@ void source_tree_close(struct source_tree *tree)
     }
     bytes_free(tree->files);
     *tree = (struct source_tree){0};
+}
+
+bool source_tree_has_key(const struct source_tree *tree, struct span key)
+{
+    return span_equal(seek(tree, key), key);
 }
 
 const struct source_file *source_tree_find_modified(const struct source_tree *tree)

@@ -1,10 +1,11 @@
 /* source_tree.h - lists the files of a directory as keys, and reports what cannot become a key.
  *
- * The files are not read here. Entries named .git are skipped. A symbolic link stands for its
- * target, which must be inside the directory. */
+ * The files are not read here. Entries named .git are skipped, and so are the internal entries of a
+ * Kubernetes volume. A symbolic link stands for its target. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
 #define CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
 
+#include "cmd/changeagent/command_args.h"
 #include "common/bytes.h"
 
 #include <sys/stat.h>
@@ -13,7 +14,8 @@ struct source_file {
     char *key;
     char *path; /* absolute, without symbolic links */
     bool is_executable;
-    struct stat status; /* when it was listed */
+    bool is_private, is_public; /* it matches --private, --public */
+    struct stat status;         /* when it was listed */
 };
 
 struct source_tree {
@@ -21,10 +23,13 @@ struct source_tree {
     size_t count, capacity;
 };
 
-/* Lists the files. Each entry that cannot be published is named on stderr, and the result is then
- * false. An empty directory only causes a warning. */
-bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix);
+/* Lists the files that the flags select. Returns false if an entry cannot be published; the first
+ * few of each cause are named on stderr. An empty directory only causes a warning. */
+bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
+                      const struct publish_args *flags);
 void source_tree_close(struct source_tree *tree);
+
+bool source_tree_has_key(const struct source_tree *tree, struct span key);
 
 /* Returns a file that was modified, replaced or removed since it was listed, or NULL. */
 const struct source_file *source_tree_find_modified(const struct source_tree *tree);

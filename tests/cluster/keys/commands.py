@@ -99,6 +99,9 @@ def test_key_commands_roll_back(sandbox):
 
     same(shell.ask_on_terminal(words, b"y\n", lambda: shell.put("other", "3"))[0], 0)
     after = shell.state("--prefix", "f/")
+    before["f/gone"]["headers"] = {}
+    for key in ("f/a", "f/gone"):
+        before[key]["headers"]["changeagent-rollback"] = str(point)
     check(after.pop("f/ttl") and after == before, "%r, not %r" % (after, before))
     same([(row["key"], row["tags"]) for row in shell.rows("list", "--since", head + 2)],
          [("f/a", ["t"]), ("f/gone", []), ("f/late", []), ("f/new", ["u"])])

@@ -1,0 +1,15 @@
+/* path_pattern.h - PURE: matches the paths of files against the patterns of --exclude and
+ * --private.
+ *
+ * A pattern has the wildcards of the shell. Without a slash before its end, it matches a name at
+ * any depth; otherwise it matches from the top. A directory stands for all that it contains. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
+#define CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
+
+#include "cmd/changeagent/command_args.h"
+
+/* `path` is relative to the directory that is published. */
+bool path_pattern_matches(const char *pattern, const char *path);
+bool path_pattern_any_matches(const struct args_list *patterns, const char *path);
+
+#endif

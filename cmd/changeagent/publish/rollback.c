@@ -1,0 +1,149 @@
+/* rollback.c - the command rollback: restores the keys under a prefix to an earlier point. */
+#include "operations/rollback.h"
+#include "cmd/changeagent/confirm.h"
+#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/verbs.h"
+#include "operations/row_header.h"
+
+#include <inttypes.h>
+
+enum { SKIPPED_KEYS_SHOWN = 10 };
+
+struct rollback {
+    const struct args *args;
+    struct differences differences; /* from the current state to the earlier one */
+    struct prefix_plan plan;
+    uint64_t skipped_count;
+    bool leaves_a_key; /* that has no TTL */
+};
+
+/* ---- planning -------------------------------------------------------------------------------- */
+
+static void plan_key(struct rollback *rollback, const struct difference *difference,
+                     enum rollback_action action)
+{
+    const struct ca_row *left = action == ROLLBACK_RESTORE ? difference->to : difference->from;
+    if (left != NULL && !row_has_ttl(left))
+        rollback->leaves_a_key = true;
+    if (action == ROLLBACK_SKIP && ++rollback->skipped_count <= SKIPPED_KEYS_SHOWN)
+        print_stderr("rollback: skipping a key with a TTL: %.*s", (int)difference->key.size,
+                     (const char *)difference->key.data);
+    if (action != ROLLBACK_RESTORE)
+        return;
+    SCOPED(bytes) headers = {0};
+    struct change change;
+    rollback_change(&rollback->differences, difference, rollback->plan.flags->message, &headers,
+                    &change);
+    prefix_plan_add(&rollback->plan, difference, &change, false);
+}
+
+static int plan_keys(struct rollback *rollback)
+{
+    struct differences *differences = &rollback->differences;
+    struct difference difference;
+    enum rollback_action action;
+    enum ca_code code;
+    differences->ca = rollback->plan.ca;
+    differences->from.point.id = rollback->plan.id;
+    while ((code = rollback_next(differences, &difference, &action)) == CA_OK)
+        plan_key(rollback, &difference, action);
+    if (rollback->skipped_count > SKIPPED_KEYS_SHOWN)
+        print_stderr("rollback: skipping %" PRIu64 " more keys with a TTL",
+                     rollback->skipped_count - SKIPPED_KEYS_SHOWN);
+    return code == CA_AGAIN ? EXIT_OK : args_fail(ca_last_error(differences->ca));
+}
+
+static bool ask(const struct rollback *rollback)
+{
+    const struct args *args = rollback->args;
+    uint64_t count = rollback->plan.batch.count, point = rollback->differences.to.point.id;
+    if (!rollback->leaves_a_key)
+        print_stderr("rollback: warning: this deletes every key under %s, because none of them "
+                     "existed at %s; check --to with: changeagent history %s",
+                     rollback->plan.prefix, args->rollback.to, rollback->plan.prefix);
+    return confirm(args, &args->rollback.confirm,
+                   "Roll back %" PRIu64 " key%s to change %" PRIu64 "?", count,
+                   count == 1 ? "" : "s", point);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static bool is_planned(const void *batch, struct span key)
+{
+    return prefix_batch_has_key(batch, key);
+}
+
+static int write_parts(struct rollback *rollback)
+{
+    struct prefix_plan *plan = &rollback->plan;
+    const struct prefix_needs needs = {is_planned, &plan->batch};
+    for (uint32_t i = 0; i < plan->batch.part_count; i++) {
+        struct ca_result result;
+        int exit = prefix_plan_write(plan, i, &needs, &result);
+        if (exit != EXIT_OK && i > 0)
+            print_stderr("rollback: only %u of %u puts are known to be written; run the command "
+                         "again with --to %" PRIu64 " to write the rest",
+                         i, plan->batch.part_count, rollback->differences.to.point.id);
+        if (exit != EXIT_OK)
+            return exit;
+        print_put(&result, rollback->args->output == OUTPUT_TABLE ? OUTPUT_TABLE : OUTPUT_NDJSON);
+    }
+    return EXIT_OK;
+}
+
+static int roll_back(struct rollback *rollback)
+{
+    const struct confirm_args *flags = &rollback->args->rollback.confirm;
+    struct prefix_plan *plan = &rollback->plan;
+    int exit = prefix_plan_open(plan);
+    if (exit == EXIT_OK)
+        exit = plan_keys(rollback);
+    if (exit == EXIT_OK)
+        exit = prefix_plan_show(plan, confirm_plan_file(flags));
+    if (exit == EXIT_OK)
+        exit = prefix_plan_validate(plan);
+    if (exit != EXIT_OK)
+        return exit;
+    if (plan->batch.count == 0)
+        print_stderr("rollback: there is nothing to restore");
+    else if (!ask(rollback))
+        return EXIT_REFUSED;
+    if (flags->dry_run)
+        return EXIT_OK;
+    exit = write_parts(rollback);
+    return exit == EXIT_OK ? prefix_plan_wait(plan) : exit;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int check_arguments(const struct args *args)
+{
+    if (args->rollback.to == NULL && *args->words[0] != '\0')
+        return args_usage(args, "--to is missing: give a change id or a time, such as -1d");
+    return confirm_check_prefix(args, &args->rollback.confirm, args->words[0]);
+}
+
+static void rollback_close(struct rollback *rollback)
+{
+    differences_close(&rollback->differences);
+    prefix_plan_close(&rollback->plan);
+}
+
+int verb_rollback(const struct args *args)
+{
+    SCOPED(rollback)
+    rollback = {.args = args,
+                .differences.prefix = args->words[0],
+                .plan = {.args = args,
+                         .flags = &args->rollback.plan,
+                         .rollout = &args->rollback.rollout,
+                         .prefix = args->words[0]}};
+    if (check_arguments(args) != EXIT_OK || prefix_plan_read_flags(&rollback.plan) != EXIT_OK ||
+        !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point))
+        return EXIT_USAGE;
+    int exit = roll_back(&rollback);
+    return print_flush() ? exit : EXIT_SYSTEM;
+}

@@ -1,0 +1,93 @@
+#include "operations/past_marks.h"
+
+#include "common/text.h"
+#include "operations/row_header.h"
+#include "protocol/log/change.h"
+
+#include <stdlib.h>
+
+enum { SINGLE_QUESTIONS_MAX = 16, PAGE_ROWS = 10000 };
+
+static void add_deletions(struct past_marks *marks, const struct ca_page *page)
+{
+    size_t capacity = marks->count + ca_page_count(page) + 1;
+    marks->keys = bytes_resize(marks->keys, capacity, sizeof *marks->keys);
+    for (uint32_t i = 0; i < ca_page_count(page); i++) {
+        const struct ca_row *row = ca_page_row(page, i);
+        char key[CHANGE_KEY_MAX + 1];
+        span_to_string(key, sizeof key, SPAN_OF(row->key));
+        if (row->removes)
+            marks->keys[marks->count++] = string_copy(key);
+    }
+}
+
+static int compare_keys(const void *one, const void *other)
+{
+    return strcmp(*(const char *const *)one, *(const char *const *)other);
+}
+
+static enum ca_code list_deletions(struct past_marks *marks)
+{
+    const struct ca_key_filter filter = {.prefix = marks->prefix};
+    struct ca_query query = {.limit = PAGE_ROWS, .headers_only = true, .latest = true};
+    struct ca_page_info info = {0};
+    while (!info.at_end) {
+        struct ca_page *page;
+        enum ca_code code = ca_list_keys(marks->ca, &query, &filter, &page);
+        if (code == CA_TRUNCATED && ca_last_error(marks->ca)->first_id > query.since + 1) {
+            query.since = ca_last_error(marks->ca)->first_id - 1;
+            continue;
+        }
+        if (code != CA_OK)
+            return code;
+        add_deletions(marks, page);
+        ca_page_info(page, &info);
+        query.since = info.scanned_to;
+        ca_page_close(page);
+    }
+    qsort(marks->keys, marks->count, sizeof *marks->keys, compare_keys);
+    return CA_OK;
+}
+
+enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
+{
+    char name[CHANGE_KEY_MAX + 1];
+    struct ca_history query = {.key = name, .limit = 2, .headers_only = true};
+    span_to_string(name, sizeof name, key);
+    *is_private = false;
+    for (bool is_done = name[0] == '\0'; !is_done;) {
+        struct ca_page *page;
+        struct ca_page_info info;
+        enum ca_code code = ca_history(ca, &query, &page);
+        if (code != CA_OK)
+            return code;
+        for (uint32_t i = 0; !is_done && i < ca_page_count(page); i++) {
+            is_done = !ca_page_row(page, i)->removes;
+            *is_private = is_done && row_is_private(ca_page_row(page, i));
+        }
+        ca_page_info(page, &info);
+        query.before = info.next_before;
+        is_done = is_done || info.at_end;
+        ca_page_close(page);
+    }
+    return CA_OK;
+}
+
+enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private)
+{
+    enum ca_code code =
+        marks->question_count++ == SINGLE_QUESTIONS_MAX ? list_deletions(marks) : CA_OK;
+    *is_private = false;
+    if (code != CA_OK || (marks->keys != NULL && bsearch(&key, marks->keys, marks->count,
+                                                         sizeof key, compare_keys) == NULL))
+        return code;
+    return past_mark_of_key(marks->ca, SPAN_TEXT(key), is_private);
+}
+
+void past_marks_close(struct past_marks *marks)
+{
+    for (size_t i = 0; i < marks->count; i++)
+        bytes_free(marks->keys[i]);
+    bytes_free(marks->keys);
+    *marks = (struct past_marks){0};
+}

@@ -1,0 +1,44 @@
+/* prefix_batch.h - the changes under a prefix as one put or several, and how they are rehearsed and
+ * written. */
+#ifndef OPERATIONS_PREFIX_BATCH_H
+#define OPERATIONS_PREFIX_BATCH_H
+
+#include "operations/prefix_check.h"
+#include "operations/prefix_put.h"
+
+/* Set the first four members, and zero the rest. It must not be moved afterwards. */
+struct prefix_batch {
+    struct ca *ca;
+    const char *prefix;
+    bool in_parts; /* begin another put when one is full */
+    struct change_limits limits;
+    struct prefix_put *parts;
+    uint32_t part_count;
+    uint64_t count;    /* of changes */
+    struct bytes keys; /* of the changes, each after its size */
+};
+
+/* Reads the limits that a node applies to a new put. Returns an error of ca_settings. */
+enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limits);
+
+/* Copies the change. Returns false if its put exceeds the limits; it is still counted. */
+bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
+bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
+
+/* Checks puts that fit with the rules of a node. Returns a constant sentence about the first
+ * violation, or NULL. */
+const char *prefix_batch_check(const struct prefix_batch *batch);
+
+/* Has permissions and validators applied to each put, which changes no key but may store the data
+ * in the log files. `result->error` is CA_OK if all puts would be accepted. */
+void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
+
+/* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
+ * `needs`. After CA_CONFLICT in `result`, the verdict says why; PREFIX_UNCHANGED then means that
+ * keys with a TTL were written during every attempt. */
+enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
+                                       uint64_t base, const struct prefix_needs *needs,
+                                       struct ca_result *result);
+void prefix_batch_close(struct prefix_batch *batch);
+
+#endif

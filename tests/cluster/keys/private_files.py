@@ -1,0 +1,109 @@
+"""Private values: no diff prints them, their mark stays, and dumps with them belong to their owner."""
+import os
+import subprocess
+from pathlib import Path
+from typing import Any
+
+from kit.files import write_files
+from kit.harness import check
+from kit.keys import trim
+from kit.shell import Shell, publish, same
+
+PEM = "-----BEGIN EC PRIVATE KEY-----\nhunter%d\n-----END EC PRIVATE KEY-----\n"
+MARK = "changeagent-private"
+
+
+def private_keys(shell: Shell) -> list[str]:
+    return sorted(key for key, row in shell.state().items() if row.get("headers", {}).get(MARK) == "true")
+
+
+def check_hidden(shell: Shell, *words: Any) -> None:
+    for output in ("table", "json"):
+        shown = shell.run(*words, "-o", output)
+        check("t/" in shown and "hunter" not in shown + shell.err, "%r: %s" % (words, shown))
+
+
+def test_private_values_are_in_no_diff(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"tls/a": "hunter1\n", "plain": "text\n"})
+    (source / "link").symlink_to("tls/a")
+    unmarked = publish(shell, source, "t/")
+    check_hidden(shell, "publish", source, "t/", "--private", "tls", "--private", "typo", "--dry-run")
+    check("earlier release ignores" in shell.err and "'typo' matches no file" in shell.err, shell.err)
+    marked = publish(shell, source, "t/", "--private", "/tls/")
+    same((marked, private_keys(shell)), (unmarked + 2, ["t/link", "t/tls/a"]))
+    write_files(source, {"tls/a": "hunter2\n"})
+    check_hidden(shell, "publish", source, "t/", "--dry-run", "--show-secrets")
+    check_hidden(shell, "publish", source, "t/", "--dry-run", "--public", "*")
+    last = publish(shell, source, "t/")
+    check_hidden(shell, "diff", "t/", "--from", unmarked, "--show-secrets")
+    check_hidden(shell, "diff", "t/", "--from", last, "--to", unmarked)
+    check_hidden(shell, "rollback", "t/", "--to", unmarked, "--dry-run")
+    check_hidden(shell, "rollback", "t/", "--to", 0, "--dry-run")
+
+
+def test_private_mark_stays_until_it_is_removed(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"z": "hunter1"})
+    unmarked = publish(shell, source, "t/")
+    publish(shell, write_files(source, {"z": "hunter2"}), "t/", "--private", "z")
+    shell.run("rollback", "t/", "--to", unmarked, "--yes")
+    same((private_keys(shell), shell.run("get", "t/z", "--raw")), (["t/z"], "hunter1"))
+    shell.fails(0, "nothing to restore", "rollback", "t/", "--to", unmarked, "--yes")
+    shell.run("delete", "t/z")
+    check("hunter" not in shell.run("rollback", "t/", "--to", unmarked, "--yes"), "the rollback printed the value")
+    same(private_keys(shell), ["t/z"])
+    shell.run("delete", "t/z")
+    publish(shell, source, "t/")
+    same(private_keys(shell), ["t/z"])
+
+    shell.put("other", "")
+    trim(shell.node)
+    publish(shell, write_files(source, {"z": "hunter3"}), "t/")
+    shell.run("delete", "t/z")
+    publish(shell, write_files(source, {"new/%d" % number: "" for number in range(40)}), "t/")
+    same(private_keys(shell), ["t/z"])
+    publish(shell, source, "t/", "--public", "z")
+    publish(shell, source, "t/")
+    same(private_keys(shell), [])
+
+
+def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"key.pem": PEM % 1, ".env": "PASSWORD=hunter\n",
+                                                   "cert.pem": "-----BEGIN CERTIFICATE-----\nvisible\n"})
+    (source / ".env").chmod(0o600)
+    check_hidden(shell, "publish", source, "t/", "--dry-run")
+    check(".env is readable only by its owner" in shell.err and "key.pem contains a private key" in shell.err, shell.err)
+    check("+visible" in shell.run("publish", source, "t/", "--dry-run"), "a certificate is hidden")
+    same(shell.run("publish", source, "t/", "--show-secrets").count("hunter"), 2)
+    same(private_keys(shell), [])
+    last = shell.put("t/key.pem", "replaced")
+    check_hidden(shell, "diff", "t/", "--from", last - 1)
+    check_hidden(shell, "rollback", "t/", "--to", last - 1, "--dry-run")
+    check("-hunter1" in shell.run("diff", "t/", "--from", last - 1, "--show-secrets"), "the flag has no effect")
+
+
+def test_dumps_with_private_values_are_readable_only_by_their_owner(sandbox: Any) -> None:
+    shell, top = Shell(sandbox), Path(sandbox.dir)
+    os.umask(0o022)
+
+    def redirected(name: str, *words: Any) -> int:
+        with open(top / name, "wb") as file:
+            subprocess.run(shell.argv + [str(word) for word in words], stdout=file, stderr=subprocess.DEVNULL, check=True)
+        return (top / name).stat().st_mode & 0o777
+
+    def modes() -> set[int]:
+        shell.run("dump", "--file", top / "continued")
+        shell.run("archive", top / "archive")
+        files = [top / "continued", *(top / "archive").iterdir()]
+        return {redirected("binary", "dump", "--format", "binary"), redirected("salvaged", "salvage", top / "binary"),
+                *(file.stat().st_mode & 0o777 for file in files)}
+
+    shell.put("t/plain", "text")
+    same(modes(), {0o644})
+    shell.put("t/secret", "hunter", "--header", MARK + "=true")
+    same(modes(), {0o600})
+    shell.run("node", "backup", top / "backup")
+    same((top / "backup").stat().st_mode & 0o777, 0o700)
+    same(redirected("from-backup", "salvage", top / "backup"), 0o600)
