@@ -66,6 +66,7 @@ static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_WATCH_KEYS] = reads_request,
     [MESSAGE_SCAN_AT] = reads_request,
     [MESSAGE_KEY_HISTORY] = reads_request,
+    [MESSAGE_WRITER_NAME] = writer_names_request,
     [MESSAGE_ESTIMATE] = reads_request,
     [MESSAGE_OUTCOME] = outcomes_request,
     [MESSAGE_CHECKPOINTS] = checkpoints_request,

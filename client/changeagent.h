@@ -427,6 +427,12 @@ struct ca_history {
  * log. */
 enum ca_code ca_history(struct ca *ca, const struct ca_history *query, struct ca_page **page);
 
+enum { CA_WRITER_NAME_SIZE = 33 };
+
+/* Finds the name of the client that wrote a row. `name` is empty if the row has no writer, if the
+ * name is unknown, or if this client may not see it. */
+enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_WRITER_NAME_SIZE]);
+
 /* A point in the past. Set `id` or `time`, and zero the rest. A successful read replaces `time` by
  * the id that it stands for and fills `history`, so further reads with the same struct see the same
  * state. They fail with E_HISTORY if the cluster was restored in between. */

@@ -160,6 +160,7 @@ static bool client_may(const struct certificate *certificate, const struct messa
     case MESSAGE_CHECKPOINTS:
     case MESSAGE_CONSUMERS:
     case MESSAGE_CONSUMER_PAGE:
+    case MESSAGE_WRITER_NAME:
         return certificate_may_read(certificate);
     case MESSAGE_HOLDERS:
         return certificate->read.all;

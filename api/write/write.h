@@ -23,6 +23,13 @@ void writes_give_up_all(struct api *api, const char *detail); /* this node, from
 void writes_expire(struct api *api);
 void writes_flush(struct api *api); /* sends the proposals of this turn */
 
+/* ---- writer_names.c -------------------------------------------------------------------------- */
+
+/* Proposes the name of the key that sends a put, unless it is known. Call it before the put is
+ * proposed, so that a node that has the put also has the name. */
+void writer_names_record(struct api *api, const struct frontend_route *route, const uint8_t *key);
+request_handler writer_names_request;
+
 /* ---- write_replies.c ------------------------------------------------------------------------- */
 
 void writes_on_effect(struct api *api, const struct effect *effect);

@@ -267,6 +267,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
             reply_over_quota(api, route, message->request, wait_ms);
             return;
         }
+        if (key != NULL && entry_is_write(entry.kind))
+            writer_names_record(api, route, key);
         refusal.err = add_waiter(api, &entry, &waiter, counted, &write);
     }
     if (refusal.err != ERR_NONE) {

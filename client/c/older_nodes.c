@@ -16,6 +16,7 @@ bool older_nodes_is_reply(const struct message *request, const struct message *r
     case MESSAGE_WATCH_KEYS:
     case MESSAGE_SCAN_AT:
     case MESSAGE_KEY_HISTORY:
+    case MESSAGE_WRITER_NAME:
     case MESSAGE_CONSUMER_PAGE:
         return reply->type == MESSAGE_FAILED &&
                span_is(reply->failed.error, err_name(ERR_UNKNOWN_VERB));
@@ -45,6 +46,8 @@ static const char *advice_for(enum message_type type)
         return "no reachable server supports reads at a point in the past; upgrade the servers";
     case MESSAGE_KEY_HISTORY:
         return "no reachable server supports the history of a key; upgrade the servers";
+    case MESSAGE_WRITER_NAME:
+        return "no reachable server knows the names of writers; upgrade the servers";
     case MESSAGE_CONSUMER_PAGE:
         return "no reachable server can tell which consumers have a change; upgrade the servers";
     default:

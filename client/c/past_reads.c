@@ -1,7 +1,9 @@
-/* past_reads.c - the history of a key, and keys as they were at a point in the past. */
+/* past_reads.c - the history of a key, the names of its writers, and keys at a point in the past.
+ */
 #include "client/c/client.h"
 
 #include "common/text.h"
+#include "protocol/tables/clients.h"
 
 static enum err copy_history(void *into, const struct message *reply)
 {
@@ -33,6 +35,26 @@ enum ca_code ca_history(struct ca *ca, const struct ca_history *query, struct ca
     if (code == CA_OK && ca_page_count(*page) > 0)
         client_note_seen(ca, ca_page_row(*page, 0)->id);
     return code;
+}
+
+static enum err copy_writer_name(void *into, const struct message *reply)
+{
+    span_to_string(into, CA_WRITER_NAME_SIZE, reply->writer_name_is.name);
+    return ERR_NONE;
+}
+
+enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_WRITER_NAME_SIZE])
+{
+    name[0] = '\0';
+    if (writer.size == 0)
+        return CA_OK;
+    if (writer.size != CLIENT_WRITER_SIZE)
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "writer: must be that of a row");
+    struct client_request *request = requests_open(ca, MESSAGE_WRITER_NAME);
+    if (request == NULL)
+        return client_no_memory(ca);
+    request->message.writer_name.writer = SPAN(writer.data, writer.size);
+    return client_call(ca, request, copy_writer_name, name);
 }
 
 struct point_read {

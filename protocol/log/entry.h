@@ -58,6 +58,7 @@ enum entry_kind {
     ENTRY_CONSUMER = 15,   /* the place of a consumer (consumers.h) */
     ENTRY_REVOCATION = 16, /* a key that lost its rights (revocations.h) */
     ENTRY_REJECTION = 17,  /* copies of a put whose `born` is before this entry never take effect */
+    ENTRY_WRITER = 18,     /* the name of a key that writes (writers.h) */
 };
 
 /* The body of an ENTRY_REJECTION. */

@@ -5,7 +5,7 @@
 const struct table_def *table_of_kind(enum entry_kind kind)
 {
 #define ADDRESS(NAME, name, flag) &name##_table,
-    static const struct table_def *const defs[] = { ALL_TABLES(ADDRESS) };
+    static const struct table_def *const defs[] = { ALL_TABLES(ADDRESS) NODE_TABLES(ADDRESS) };
     for (size_t i = 0; i < COUNT_OF(defs); i++)
         if (defs[i]->kind == kind)
             return defs[i];

@@ -13,6 +13,7 @@
 #include "protocol/tables/rules.h"
 #include "protocol/tables/settings.h"
 #include "protocol/tables/validators.h"
+#include "protocol/tables/writers.h"
 
 /* Columns: the name in upper and lower case, and the flag in the message `put`. The lower-case name
  * is that of the struct, of the definition (name_table) and of the fields in `watching` and `feed`.
@@ -33,12 +34,15 @@
     FEED(REVOCATIONS, revocations, revoke)
 /* clang-format on */
 
+/* Tables that are kept like those with FEED, but have no flag, because only nodes write them. */
+#define NODE_TABLES(X) X(WRITERS, writers, none)
+
 /* Selections. The settings are in the mark too, but they have no rows. */
 #define TABLE_SKIP(NAME, name, flag)
 #define ALL_TABLES(X)   X(SETTINGS, settings, settings) ROW_TABLES(X, X, X)
 #define MARK_TABLES(X)  ROW_TABLES(X, TABLE_SKIP, TABLE_SKIP)
-#define LARGE_TABLES(X) ROW_TABLES(TABLE_SKIP, X, X)
-#define FEED_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP)
+#define LARGE_TABLES(X) ROW_TABLES(TABLE_SKIP, X, X) NODE_TABLES(X)
+#define FEED_TABLES(X)  ROW_TABLES(TABLE_SKIP, X, TABLE_SKIP) NODE_TABLES(X)
 
 /* Declares the table as a member of a struct. */
 #define TABLE_MEMBER(NAME, name, flag) struct name name;
@@ -64,7 +68,8 @@ bool table_put_needs_operator(const struct message_put *put);
 /* Marks the body of the put as a request for this table. */
 void table_set_put_flag(const struct table_def *def, struct message_put *put);
 
-/* True if a client requested the entry: then its txid gets an outcome. */
+/* True if a client, or the api on its behalf, requested the entry: then its txid gets an outcome.
+ */
 static inline bool entry_is_request(enum entry_kind kind)
 {
     return entry_is_write(kind) || kind == ENTRY_ABORT || kind == ENTRY_REJECTION ||

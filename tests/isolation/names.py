@@ -13,4 +13,5 @@ B_TERMS = [path + "*" for path in B_PATHS] + ["south"]
 # B uses these as tags and as keys.
 B_NAMES = ["%s%s-%02d" % (path, SECRET, number) for path in B_PATHS for number in range(3)] + ["south"]
 B_CLIENTS = ["north", "southern"]
+B_GUEST = SECRET + "-writer"  # a client that writes one of A's keys
 B_LABELS = ["%s.%s-%d" % (client, SECRET, number) for client in B_CLIENTS for number in range(3)]  # rows of tables

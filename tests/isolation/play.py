@@ -10,6 +10,8 @@ import msgpack
 import names
 from access import PATIENCE_S, Certificate, TenantGateway, Token
 from kit.gateway import EVENTS
+from kit.commands import cli
+from kit.credentials import Patient, expect_done
 from kit.harness import Failed, check
 from neighbor import Neighbor, list_checkpoint
 from values import Draw, Probe
@@ -244,6 +246,28 @@ class Play:
             if not self.differences([world.operator(verb, **fields) for world in self.worlds]):
                 self.report("operator, %s: both clusters look the same" % verb, "")
 
+    def check_names_of_writers(self):
+        """B writes a change that A may read. The operator is shown its name, and A is not."""
+        if "writer_name" not in self.requests:
+            return
+        for world in self.worlds:
+            cli("authority", "sign", world.authority.dir, "client", names.B_GUEST, "--write-keys", "flags/")
+            expect_done(Patient(world, names.B_GUEST).put(key="flags/3", data="from B"))
+        self.follow_log()
+        writer = self.worlds[0].rows[-1]["writer"]
+        for world in self.worlds:
+            check(world.operator("writer_name", writer=writer)["name"] == names.B_GUEST, "the operator gets no name")
+            for name, key in world.credentials.writers.items():
+                seen = world.clients["south"].ask("writer_name", writer=key)["name"]
+                check(seen == ("" if name in names.B_CLIENTS else name), "A sees %r as the name of %s" % (seen, name))
+        self.exchange(self.accesses[0], "writer_name", lambda *_: {"verb": "writer_name", "writer": writer}, None)
+        for pair in self.accesses[1:]:
+            for target, make in ((target, make) for target, _, make in pair[0].targets(self)
+                                 if self.routes[target].method == "GET" and not self.is_cached(pair, target)):
+                for field, name in (("key", "flags/3"), ("prefix", "flags/")):
+                    if field in self.routes[target].parameters:
+                        self.exchange(pair, target, make, field, functools.partial(Probe, name=name))
+
     def check_live_stream(self, streams):
         """When the operator has received B's last change, A has received whatever was sent to it."""
         self.neighbors_write()
@@ -279,6 +303,7 @@ class Play:
         self.ask_cached_routes()
         self.check_coverage()
         self.check_controls()
+        self.check_names_of_writers()
         self.check_live_stream(streams)
         for pair in self.accesses:
             for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:

@@ -8,13 +8,13 @@ from neighbor import txid_of
 
 ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome", "checkpoints", "consumers",
            "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history",
-           "consumer_page"}
+           "consumer_page", "writer_name"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
 TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
 DENIED_FIELDS = {"members.ops", *("put." + flag for flag in TABLES)}
 REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
             "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],
-            "key_history": ["key"]}
+            "key_history": ["key"], "writer_name": ["writer"]}
 EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has exactly one of these fields
 REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["prefix"], "search": ["text", "prefix"],
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
@@ -242,6 +242,7 @@ FIELDS = {
     **each("consumers.name consumer_page.after", Draw.consumer),
     "consumer_page.pattern": lambda draw: draw.one("*", "*.?", draw.consumer() + "*"),
     "consumer_page.change": Draw.id,
+    "writer_name.writer": lambda draw: draw.one(bytes(16), *draw.world.credentials.writers.values()),
     "members.ops": among(["cancel"]),
     "members.wait_ms": among(1),
     "members.since": among(1),

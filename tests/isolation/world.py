@@ -8,11 +8,12 @@ import zmq
 from definitions import CHECKOUT, HAS_KEYS
 from kit.changes import write
 from kit.commands import cli
-from kit.credentials import Authority, Client
+from kit.credentials import Authority, Client, fields_of
 from kit.gateway import Gateway, new_token, token_flags
 from kit.harness import check, status, tool, wait_for
 from kit.nodes import feature_level
 from kit.retention import configure
+from zmq.utils import z85
 
 SEGMENT_MIB = 64
 # With a share of the CPU, the length of a page would depend on the load. Earlier releases have no such limit.
@@ -33,6 +34,8 @@ class Credentials:
             cli("authority", "sign", self.authority.dir, "client", name, *flags)
             self.headers[name], line = new_token(name, *flags)
             lines.append(line)
+        self.writers = {name: z85.decode(fields_of(self.authority.file(name))["public-key"])[:16]
+                        for name in ["operator", *clients]}
         self.token_flags = token_flags(sandbox, *lines)
 
 

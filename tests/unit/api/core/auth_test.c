@@ -81,6 +81,7 @@ static const struct row rows[] = {
     {{.type = MESSAGE_VALIDATORS}, OPERATOR},
     {{.type = MESSAGE_CONSUMERS}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_CONSUMER_PAGE}, OPERATOR | ALL | READER},
+    {{.type = MESSAGE_WRITER_NAME}, OPERATOR | ALL | READER},
     {{.type = MESSAGE_PUT, .put.revoke = true}, OPERATOR},
     {{.type = MESSAGE_CLIENTS}, OPERATOR},
     {{.type = MESSAGE_NODE}, OPERATOR},

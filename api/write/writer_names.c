@@ -1,0 +1,86 @@
+/* writer_names.c - records the names of writers (protocol/tables/writers.h), and replies with them.
+ */
+#include "api/write/write.h"
+
+#include "api/clients/clients.h"
+#include "common/clock.h"
+
+/* Within this time the entries for a key have the same txid, so only one of them is in flight. */
+static const uint64_t TXID_PERIOD_NS = 10 * TABLE_NS_PER_S;
+
+/* The txid is a secret of this process, so that no client can use it up beforehand. */
+static void choose_txid(const struct api *api, struct entry *entry)
+{
+    uint64_t halves[2] = {hash_keyed(api->fingerprint_key, entry->body),
+                          entry->born / TXID_PERIOD_NS};
+    halves[1] = hash_keyed(api->fingerprint_key, SPAN(halves, sizeof halves));
+    memcpy(entry->txid, halves, TXID_SIZE);
+}
+
+/* No client waits for the entry. It is pending so that it is proposed again, like the put. */
+static void propose(struct api *api, struct span body)
+{
+    struct entry entry = {.kind = ENTRY_WRITER, .born = api->state.ts, .body = body};
+    struct pending_write *write;
+    choose_txid(api, &entry);
+    if (pending_writes_find(&api->pending_writes, entry.txid, 0) != NULL ||
+        pending_writes_add(&api->pending_writes, &entry, &(struct write_waiter){0},
+                           api->base.loop.now_ms, &write) != ERR_NONE)
+        return;
+    write->waiter_count = 0;
+    write->began_us = clock_now_us();
+    if (writes_may_propose(api))
+        writes_propose(api, write);
+}
+
+void writer_names_record(struct api *api, const struct frontend_route *route, const uint8_t *key)
+{
+    const struct node_state *state = &api->state;
+    if (state->settings.feature_level < SETTINGS_LEVEL_WRITER_NAMES ||
+        !writers_is_due(&state->writers, key, state->ts))
+        return;
+    SCOPED(bytes) body = {0};
+    const struct client *client = clients_of_key(&state->clients, key);
+    const struct certificate *certificate = requesters_find(api, route).certificate;
+    if (client != NULL)
+        writers_encode_body(key, client_name(client), client->is_operator, &body);
+    else if (certificate != NULL)
+        writers_encode_body(key, certificate->name, certificate->role == CERTIFICATE_OPERATOR,
+                            &body);
+    if (body.size > 0)
+        propose(api, bytes_span(&body));
+}
+
+/* A tenant gets the same reply for another tenant's key as for one that is unknown. */
+static struct span find_name(const struct node_state *state, const struct certificate *limits,
+                             const uint8_t *writer)
+{
+    const struct writer *row = writers_find(&state->writers, writer);
+    const struct client *client = clients_of_writer(&state->clients, writer);
+    bool is_tenant = limits != NULL && !limits->read.all;
+    if (!is_tenant && client != NULL)
+        return client_name(client);
+    if (is_tenant && memcmp(limits->key, writer, CLIENT_WRITER_SIZE) == 0)
+        return limits->name;
+    if (row == NULL)
+        return (struct span){0};
+    bool may_see = !is_tenant || row->is_operator || span_equal(writers_name(row), limits->name);
+    return may_see ? writers_name(row) : (struct span){0};
+}
+
+void writer_names_request(struct api *api, const struct frontend_route *route,
+                          const struct message *message)
+{
+    struct span writer = message->writer_name.writer;
+    struct message reply = {.type = MESSAGE_WRITER_NAME_IS, .writer_name_is.born = api->state.ts};
+    struct refusal refusal =
+        writer.size == CLIENT_WRITER_SIZE
+            ? request_readable_stale(&api->state, true)
+            : REFUSED(ERR_BAD_REQUEST, "writer: must be the 16 bytes from a change");
+    if (refusal.err != ERR_NONE) {
+        reply_error(api, route, message->request, refusal.err, refusal.detail);
+        return;
+    }
+    reply.writer_name_is.name = find_name(&api->state, requesters_limits(api, route), writer.data);
+    reply_send(api, route, message->request, &reply);
+}
