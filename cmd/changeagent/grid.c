@@ -1,6 +1,8 @@
 #include "cmd/changeagent/grid.h"
 
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
+#include "common/err.h"
 #include "common/text.h"
 #include "common/time_text.h"
 
@@ -53,6 +55,13 @@ void grid_span(struct grid *grid, struct span text)
 void grid_text(struct grid *grid, const char *text)
 {
     grid_span(grid, SPAN_TEXT(text));
+}
+
+void grid_name(struct grid *grid, struct span name)
+{
+    SCOPED(bytes) shown = {0};
+    print_name_append(&shown, name);
+    grid_span(grid, bytes_span(&shown));
 }
 
 void grid_number(struct grid *grid, uint64_t number)

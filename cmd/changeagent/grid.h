@@ -26,6 +26,7 @@ void grid_heading(struct grid *grid, const char *cells);
 /* Each adds a cell to the current row. grid_time shows whole seconds. */
 void grid_span(struct grid *grid, struct span text);
 void grid_text(struct grid *grid, const char *text);
+void grid_name(struct grid *grid, struct span name); /* see print_name.h */
 void grid_number(struct grid *grid, uint64_t number);
 void grid_time(struct grid *grid, uint64_t ns);
 void grid_format(struct grid *grid, const char *format, ...) __attribute__((format(printf, 2, 3)));

@@ -1,6 +1,7 @@
 /* print.c - changes and results, as tables and as JSON. */
 #include "cmd/changeagent/print.h"
 
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/write_name.h"
@@ -104,13 +105,24 @@ static void append_beginning(struct bytes *cell, struct span text)
         append_size(cell, "... ", text.size);
 }
 
-/* Commas separate tags. One that contains a comma or a quote is written as in CSV. */
+static void append_name(struct bytes *cell, struct span name)
+{
+    SCOPED(bytes) shown = {0};
+    print_name_append(&shown, name);
+    print_text_append(cell, bytes_span(&shown), TEXT_SHOWN_MAX);
+    if (shown.size > TEXT_SHOWN_MAX)
+        append_size(cell, "... ", name.size);
+}
+
+/* Commas separate tags. One that contains a comma or a quote is written as in CSV, unless it needs
+ * escapes. */
 static void append_tag(struct bytes *cell, struct ca_bytes tag)
 {
     SCOPED(bytes) quoted = {0};
     const char *at = tag.data, *end = at + tag.size;
-    if (memchr(at, ',', tag.size) == NULL && memchr(at, '"', tag.size) == NULL) {
-        append_beginning(cell, SPAN_OF(tag));
+    if ((memchr(at, ',', tag.size) == NULL && memchr(at, '"', tag.size) == NULL) ||
+        print_name_has_hidden(SPAN_OF(tag))) {
+        append_name(cell, SPAN_OF(tag));
         return;
     }
     bytes_append(&quoted, "\"", 1);
@@ -144,7 +156,7 @@ static void print_table_row(const struct ca_row *row)
 {
     SCOPED(bytes) key = {0}, tags = {0}, data = {0};
     char time[TIME_TEXT_SIZE];
-    append_beginning(&key, row->has_key ? SPAN_OF(row->key) : SPAN_TEXT("-"));
+    append_name(&key, row->has_key ? SPAN_OF(row->key) : SPAN_TEXT("-"));
     for (uint32_t i = 0; i < row->tag_count; i++) {
         if (i > 0)
             bytes_append(&tags, ",", 1);

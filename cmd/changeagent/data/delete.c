@@ -3,6 +3,7 @@
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/data/put_terms.h"
 #include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
@@ -125,7 +126,7 @@ static void print_key(FILE *file, const char *key, enum output output)
     SCOPED(bytes) line = {0};
     struct json_out json = {.to = &line};
     if (output == OUTPUT_TABLE) {
-        print_escaped(file, SPAN_TEXT(key));
+        print_name(file, SPAN_TEXT(key));
         fputc('\n', file);
         return;
     }
