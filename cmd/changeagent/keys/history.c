@@ -1,4 +1,4 @@
-/* history.c - the verb history: lists the changes of a key, newest first. */
+/* history.c - the verb history: lists the changes of a key or the puts under a prefix. */
 #include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
@@ -6,24 +6,29 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
 #include "common/json_out.h"
+#include "common/text.h"
+#include "operations/put_history.h"
 #include "operations/row_header.h"
 #include "operations/writer.h"
 
 #include <inttypes.h>
 
-enum { PAGE_ROWS = 1000 };
+enum { PAGE_ROWS = 1000, FLUSH_CHANGES = 8192 };
 
 struct history {
     const struct args *args;
     struct ca *ca;
     struct writer_names names;
     struct grid table;
-    uint64_t count; /* of changes printed */
+    uint64_t count, limit; /* of lines */
+    uint64_t first_id;     /* of the log */
 };
 
 /* What is shown about the origin of a change. Each part may be empty. */
 struct origin {
     struct span writer, key_id, token, message;
+    bool is_rollback;
+    uint64_t rollback_to;
 };
 
 static void write_optional(struct json_out *json, const char *name, struct span text)
@@ -34,42 +39,73 @@ static void write_optional(struct json_out *json, const char *name, struct span 
         json_out_literal(json, name, "null");
 }
 
-static void print_json(const struct ca_row *row, const struct origin *origin)
+static void write_writer(struct json_out *json, const struct origin *origin)
 {
-    struct json_out json = {0};
-    json_out_begin(&json, NULL, '{');
-    json_out_number(&json, "id", row->id);
-    json_out_time(&json, "ts", "time", row->ts);
-    write_optional(&json, "writer", origin->writer);
-    write_optional(&json, "key_id", origin->key_id);
-    write_optional(&json, "token", origin->token);
-    json_out_number(&json, "size", row->data_size);
-    json_out_flag(&json, "delete", row->removes);
-    write_optional(&json, "message", origin->message);
-    json_out_end(&json, '}');
-    json_out_print(&json);
+    write_optional(json, "writer", origin->writer);
+    write_optional(json, "key_id", origin->key_id);
+    write_optional(json, "token", origin->token);
 }
 
-static void add_row(struct grid *table, const struct ca_row *row, const struct origin *origin)
+static void find_writer(struct history *history, struct ca_bytes writer,
+                        char key_id[WRITER_KEY_ID_SIZE], struct origin *origin)
+{
+    if (writer.size == 0)
+        return;
+    writer_key_id(writer, key_id);
+    origin->key_id = SPAN_TEXT(key_id);
+    origin->writer = writer_names_find(&history->names, writer, origin->key_id);
+}
+
+/* Ends a row of the table. */
+static void add_origin(struct grid *table, const struct origin *origin)
 {
     SCOPED(bytes) writer = {0}, message = {0};
-    char time[TIME_TEXT_SIZE];
     print_escaped_append(&writer, origin->writer.size > 0 ? origin->writer : SPAN_TEXT("-"));
     if (origin->token.size > 0) {
         bytes_append_span(&writer, SPAN_TEXT(" (claims token "));
         print_escaped_append(&writer, origin->token);
         bytes_append(&writer, ")", 1);
     }
+    if (origin->is_rollback) {
+        char mark[48];
+        snprintf(mark, sizeof mark, "(rollback to %" PRIu64 ")%s", origin->rollback_to,
+                 origin->message.size > 0 ? " " : "");
+        bytes_append_span(&message, SPAN_TEXT(mark));
+    }
     print_escaped_append(&message, origin->message);
+    grid_span(table, bytes_span(&writer));
+    grid_span(table, bytes_span(&message));
+    grid_end_row(table);
+}
+
+/* ---- the changes of a key -------------------------------------------------------------------- */
+
+static void print_change_json(const struct ca_row *row, const struct origin *origin)
+{
+    struct json_out json = {0};
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "id", row->id);
+    json_out_time(&json, "ts", "time", row->ts);
+    write_writer(&json, origin);
+    json_out_number(&json, "size", row->data_size);
+    json_out_flag(&json, "delete", row->removes);
+    write_optional(&json, "message", origin->message);
+    if (origin->is_rollback)
+        json_out_number(&json, "rollback_to", origin->rollback_to);
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+static void add_change(struct grid *table, const struct ca_row *row, const struct origin *origin)
+{
+    char time[TIME_TEXT_SIZE];
     grid_number(table, row->id);
     grid_text(table, print_log_time(row->ts, time));
     if (row->removes)
         grid_text(table, "deleted");
     else
         grid_number(table, row->data_size);
-    grid_span(table, bytes_span(&writer));
-    grid_span(table, bytes_span(&message));
-    grid_end_row(table);
+    add_origin(table, origin);
 }
 
 static void print_change(struct history *history, const struct ca_row *row)
@@ -77,48 +113,135 @@ static void print_change(struct history *history, const struct ca_row *row)
     char key_id[WRITER_KEY_ID_SIZE];
     struct origin origin = {.token = row_header(row, TOKEN_HEADER),
                             .message = row_header(row, MESSAGE_HEADER)};
-    if (row->writer.size > 0) {
-        writer_key_id(row->writer, key_id);
-        origin.key_id = SPAN_TEXT(key_id);
-        origin.writer = writer_names_find(&history->names, history->ca, origin.key_id);
-    }
+    origin.is_rollback = parse_u64(row_header(row, ROLLBACK_HEADER), &origin.rollback_to);
+    find_writer(history, row->writer, key_id, &origin);
     bool is_table = history->args->output == OUTPUT_TABLE;
     if (is_table && history->count == 0)
         grid_heading(&history->table, "id\ttime\tsize\twriter\tmessage");
     if (is_table)
-        add_row(&history->table, row, &origin);
+        add_change(&history->table, row, &origin);
     else
-        print_json(row, &origin);
+        print_change_json(row, &origin);
     history->count++;
 }
 
-static int print_pages(struct history *history)
+static enum ca_code print_changes(struct history *history, const char *key)
 {
-    const struct args *args = history->args;
-    uint64_t limit = args->limit > 0 ? args->limit : UINT64_MAX;
-    struct ca_history query = {.key = args->words[0], .headers_only = true};
+    struct ca_history query = {.key = key, .headers_only = true};
     struct ca_page_info info = {0};
-    while (!info.at_end && history->count < limit && print_flush()) {
+    while (!info.at_end && history->count < history->limit && print_flush()) {
         struct ca_page *page;
-        query.limit = (uint32_t)min_u64(limit - history->count, PAGE_ROWS);
-        if (ca_history(history->ca, &query, &page) != CA_OK)
-            return args_fail(ca_last_error(history->ca));
+        query.limit = (uint32_t)min_u64(history->limit - history->count, PAGE_ROWS);
+        enum ca_code code = ca_history(history->ca, &query, &page);
+        if (code != CA_OK)
+            return code;
         ca_page_info(page, &info);
-        for (uint32_t i = 0; i < ca_page_count(page) && history->count < limit; i++)
+        for (uint32_t i = 0; i < ca_page_count(page) && history->count < history->limit; i++)
             print_change(history, ca_page_row(page, i));
         grid_flush(&history->table);
         query.before = info.next_before;
+        history->first_id = info.first_id;
         ca_page_close(page);
     }
+    return CA_OK;
+}
+
+/* ---- the puts under a prefix ----------------------------------------------------------------- */
+
+static void print_summary_json(const struct put_summary *put, const struct origin *origin)
+{
+    struct json_out json = {0};
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "id", put->last_id);
+    json_out_number(&json, "first_id", put->first_id);
+    json_out_time(&json, "ts", "time", put->ts);
+    write_writer(&json, origin);
+    json_out_number(&json, "files", put->count);
+    json_out_number(&json, "deleted", put->deleted_count);
+    write_optional(&json, "message", origin->message);
+    if (origin->is_rollback)
+        json_out_number(&json, "rollback_to", origin->rollback_to);
+    json_out_end(&json, '}');
+    json_out_print(&json);
+}
+
+static void print_summary(struct history *history, const struct put_summary *put)
+{
+    char key_id[WRITER_KEY_ID_SIZE], time[TIME_TEXT_SIZE];
+    struct origin origin = {.token = put->token,
+                            .message = put->message,
+                            .is_rollback = put->is_rollback,
+                            .rollback_to = put->rollback_to};
+    find_writer(history, put->writer, key_id, &origin);
+    history->count++;
+    if (history->args->output != OUTPUT_TABLE) {
+        print_summary_json(put, &origin);
+        return;
+    }
+    if (history->count == 1)
+        grid_heading(&history->table, "id\ttime\tfiles\twriter\tmessage");
+    grid_number(&history->table, put->last_id);
+    grid_text(&history->table, print_log_time(put->ts, time));
+    grid_number(&history->table, put->count);
+    add_origin(&history->table, &origin);
+}
+
+static enum ca_code print_puts(struct history *history, const char *prefix)
+{
+    SCOPED(put_history) puts = {.ca = history->ca, .prefix = prefix};
+    enum ca_code code = CA_OK;
+    for (uint64_t unflushed = 0; history->count < history->limit;) {
+        struct put_summary put;
+        code = put_history_next(&puts, &put);
+        if (code != CA_OK || put.count == 0)
+            break;
+        print_summary(history, &put);
+        unflushed += put.count;
+        if (unflushed < FLUSH_CHANGES)
+            continue;
+        unflushed = 0;
+        grid_flush(&history->table);
+        if (!print_flush())
+            break;
+    }
+    grid_flush(&history->table);
+    history->first_id = puts.first_id;
+    return code;
+}
+
+/* ---- the command ----------------------------------------------------------------------------- */
+
+static int finish(const struct history *history, enum ca_code code, const char *what,
+                  const char *name)
+{
+    if (code != CA_OK)
+        return args_fail(ca_last_error(history->ca));
     if (!print_flush())
         return EXIT_SYSTEM;
     if (history->count == 0)
-        print_stderr("history: no change of the key %s was found", query.key);
-    if (history->count < limit && info.first_id > 1)
+        print_stderr("history: no change of the %s %s was found", what, name);
+    if (history->count < history->limit && history->first_id > 1)
         print_stderr("history: the log begins at change %" PRIu64
-                     "; older changes of the key may be missing",
-                     info.first_id);
+                     "; older changes of the %s may be missing",
+                     history->first_id, what);
     return history->count > 0 ? EXIT_OK : EXIT_NOT_FOUND;
+}
+
+/* A name that ends in a slash is a prefix, unless a key has exactly that name. */
+static int print_history(struct history *history)
+{
+    const char *prefix = history->args->prefix;
+    if (prefix != NULL)
+        return finish(history, print_puts(history, prefix), "prefix", prefix);
+    const char *name = history->args->words[0];
+    enum ca_code code = print_changes(history, name);
+    bool may_be_prefix = code == CA_OK && name[0] != '\0' && name[strlen(name) - 1] == '/';
+    if (may_be_prefix && history->count == 0)
+        return finish(history, print_puts(history, name), "prefix", name);
+    int status = finish(history, code, "key", name);
+    if (may_be_prefix && status == EXIT_OK)
+        print_stderr("history: %s is itself a key; for the puts under it, use --prefix", name);
+    return status;
 }
 
 static void history_close(struct history *history)
@@ -129,10 +252,18 @@ static void history_close(struct history *history)
 
 int verb_history(const struct args *args)
 {
-    SCOPED(history) history = {.args = args, .table.alignment = "rlr"};
+    SCOPED(history)
+    history = {.args = args,
+               .table.alignment = "rlr",
+               .limit = args->limit > 0 ? args->limit : UINT64_MAX};
+    if ((args->prefix != NULL) == (args->word_count > 0)) {
+        print_stderr("history: give a KEY, a PREFIX/ or --prefix, but only one of them");
+        return EXIT_USAGE;
+    }
     if (args->authority != NULL && !writer_names_read_authority(&history.names, args->authority))
         return EXIT_USAGE;
     if (args_open(args, NULL, &history.ca) != CA_OK)
         return EXIT_USAGE;
-    return print_pages(&history);
+    history.names.cache.ca = history.ca;
+    return print_history(&history);
 }

@@ -4,7 +4,6 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/file.h"
 #include "common/text.h"
-#include "operations/writer.h"
 
 bool writer_names_read_authority(struct writer_names *names, const char *dir)
 {
@@ -22,15 +21,13 @@ void writer_names_close(struct writer_names *names)
     bytes_close(&names->issued);
 }
 
-struct span writer_names_find(struct writer_names *names, struct ca *ca, struct span key_id)
+struct span writer_names_find(struct writer_names *names, struct ca_bytes writer,
+                              struct span key_id)
 {
     struct issued line;
-    if (!names->has_asked && ca_clients(ca, &names->clients) != CA_OK)
-        names->clients.count = 0;
-    names->has_asked = true;
-    const char *name = writer_client_name(&names->clients, key_id);
-    if (name != NULL)
-        return SPAN_TEXT(name);
+    struct span name = writer_name(&names->cache, writer);
+    if (name.size > 0)
+        return name;
     for (struct span rest = bytes_span(&names->issued); authority_next(&rest, &line);)
         if (span_starts_with(line.key, key_id))
             return line.name;

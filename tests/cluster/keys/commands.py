@@ -153,9 +153,10 @@ def test_key_commands_need_only_permissions_by_key_and_name_the_writer(sandbox):
 
     def writer(name, *flags):
         return json.loads(node.run(name, "history", "b/k", "--limit", "1", "-o", "ndjson", *flags))["writer"]
-    same(writer("billing"), key_id)
+    node.run("operator", "authority", "sign", node.authority.dir, "client", "web", "--read-keys", "b/")
+    same(writer("web"), key_id)
     os.remove(os.path.join(node.authority.dir, "authority.key"))
-    same(writer("billing", "--authority", node.authority.dir), "billing")
+    same(writer("web", "--authority", node.authority.dir), "billing")
     public_key = next(word for word in read_text(node.authority.dir, "issued").split() if word.startswith(key_id))
     node.run("operator", "client", "set", "listed", "--public-key", public_key)
     same(writer("operator"), "listed")
