@@ -4,6 +4,8 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+from kit.commands import cli
+from kit.credentials import Node
 from kit.files import write_files
 from kit.harness import check
 from kit.keys import trim
@@ -66,6 +68,19 @@ def test_private_mark_stays_until_it_is_removed(sandbox: Any) -> None:
     publish(shell, source, "t/", "--public", "z")
     publish(shell, source, "t/")
     same(private_keys(shell), [])
+
+
+def test_private_marks_and_validate_need_only_permissions_by_key(sandbox: Any) -> None:
+    node = Node(sandbox)
+    cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "t/", "--write-keys", "t/")
+    cli("authority", "sign", node.authority.dir, "client", "reader", "--read-keys", "t/")
+    source = str(write_files(sandbox.dir + "/source", {"z": "hunter"}))
+    node.run("reader", "publish", source, "t/", "--dry-run")
+    node.run("reader", "publish", source, "t/", "--dry-run", "--validate", code=1)
+    node.run("ci", "publish", source, "t/", "--private", "z", "--validate")
+    node.run("ci", "delete", "t/z")
+    write_files(source, {"new/%d" % number: "" for number in range(40)})
+    check("Private data differs" in node.run("ci", "publish", source, "t/"), "the mark was lost")
 
 
 def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:
