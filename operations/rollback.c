@@ -42,7 +42,8 @@ static bool encode_headers(const struct difference *difference, const char *poin
     if (difference->to != NULL)
         rest = difference->to->headers;
     while (ca_header_next(&rest, &name, &value))
-        if (!span_is(SPAN_OF(name), ROLLBACK_HEADER) && !span_is(SPAN_OF(name), MESSAGE_HEADER) &&
+        if (!span_is(SPAN_OF(name), ROLLBACK_HEADER) &&
+            !(message != NULL && span_is(SPAN_OF(name), MESSAGE_HEADER)) &&
             !(difference->keeps_mark && span_is(SPAN_OF(name), PRIVATE_HEADER)))
             count += add_header(&pairs, SPAN_OF(name), SPAN_OF(value));
     if (difference->keeps_mark)

@@ -19,8 +19,8 @@ enum rollback_action {
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 
-/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback and with `message`, which may
- * be NULL, instead of the earlier message. It borrows from the difference and from `headers`. */
+/* Builds the change for ROLLBACK_RESTORE, with the mark of a rollback. Unless `message` is NULL, it
+ * replaces the message of the value. The change borrows from the difference and from `headers`. */
 void rollback_change(const struct differences *differences, const struct difference *difference,
                      const char *message, struct bytes *headers, struct change *change);
 

@@ -89,7 +89,8 @@ def test_unmarked_secrets_are_hidden_and_cause_a_warning(sandbox: Any) -> None:
                                                    "cert.pem": "-----BEGIN CERTIFICATE-----\nvisible\n"})
     (source / ".env").chmod(0o600)
     check_hidden(shell, "publish", source, "t/", "--dry-run")
-    check(".env is readable only by its owner" in shell.err and "key.pem contains a private key" in shell.err, shell.err)
+    for warning in (".env is readable only by its owner", "key.pem contains a private key"):
+        check(warning in shell.err, shell.err)
     check("+visible" in shell.run("publish", source, "t/", "--dry-run"), "a certificate is hidden")
     same(shell.run("publish", source, "t/", "--show-secrets").count("hunter"), 2)
     same(private_keys(shell), [])
@@ -105,7 +106,7 @@ def test_dumps_with_private_values_are_readable_only_by_their_owner(sandbox: Any
 
     def redirected(name: str, *words: Any) -> int:
         with open(top / name, "wb") as file:
-            subprocess.run(shell.argv + [str(word) for word in words], stdout=file, stderr=subprocess.DEVNULL, check=True)
+            subprocess.run(shell.argv + [str(word) for word in words], stdout=file, stderr=subprocess.PIPE, check=True)
         return (top / name).stat().st_mode & 0o777
 
     def modes() -> set[int]:

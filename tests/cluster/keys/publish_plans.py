@@ -63,7 +63,8 @@ def test_rollback_is_marked_and_waits_for_consumers(sandbox: Any) -> None:
     report(shell.node, "edge.a", prefix="t/", position=bad + 2)
     shell.fails(0, "nothing to restore", *words)
     same(shell.run("diff", "t/", "--from", point), "")
-    check("Metadata" not in shell.run("publish", source, "t/") and "headers" not in shell.state()["t/a"], "the mark stays")
+    check("Metadata" not in shell.run("publish", source, "t/"), "the mark counts as a difference")
+    check("headers" not in shell.state()["t/a"], "publish kept the mark")
     shell.fails(0, "deletes every key under t/", "rollback", "t/", "--to", "-1d", "--yes")
 
     full = shell.write({"key": "full/a", "data": "1", "headers": {str(number): "" for number in range(64)}})
