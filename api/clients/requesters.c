@@ -5,7 +5,7 @@
 
 #include <stdio.h>
 
-enum { WARN_S = 30 * 86400, MEMBERS_MS = 5000, FIRST_MEMBERS_MS = 1000, AFTER_HELLO_MS = 100 };
+enum { MEMBERS_MS = 5000, FIRST_MEMBERS_MS = 1000, AFTER_HELLO_MS = 100 };
 
 static const struct refusal allowed = {ERR_NONE, NULL};
 
@@ -51,7 +51,7 @@ static struct refusal deny(struct api *api, const char *reason)
 static void warn_of_end(const struct certificate *certificate, uint64_t now_ns)
 {
     uint64_t now_s = now_ns / 1000000000;
-    if (certificate->until < now_s || certificate->until - now_s > WARN_S)
+    if (certificate->until < now_s || certificate->until - now_s > CERTIFICATE_WARNING_S)
         return;
     log_warn("certificate_ends", kv_span("name", certificate->name),
              kv_u64("in_days", (certificate->until - now_s) / 86400),

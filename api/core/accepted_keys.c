@@ -134,3 +134,20 @@ struct accepted_key *accepted_keys_find_writer(struct accepted_keys *keys,
 {
     return hash_table_find(&keys->table, SPAN(writer, CLIENT_WRITER_SIZE));
 }
+
+struct accepted_expiry accepted_keys_expiring(const struct accepted_keys *keys,
+                                              const struct revocations *revoked, uint64_t now_s)
+{
+    struct accepted_expiry expiry = {0};
+    const struct accepted_key *at = hash_table_oldest(&keys->table);
+    for (; at != NULL; at = hash_table_newer(&at->link)) {
+        const struct certificate *newest = &at->newest->certificate;
+        bool is_connected = at->newest->holders > 0 || at->newest->next != NULL;
+        if (!is_connected || newest->role == CERTIFICATE_SERVER ||
+            newest->until > now_s + CERTIFICATE_WARNING_S || revocations_has(revoked, at->key))
+            continue;
+        if (expiry.count++ == 0 || newest->until < expiry.first_s)
+            expiry.first_s = newest->until;
+    }
+    return expiry;
+}

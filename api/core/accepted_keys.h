@@ -13,6 +13,7 @@
 #include "api/core/quota.h"
 #include "common/hash_table.h"
 #include "protocol/log/certificate.h"
+#include "protocol/tables/revocations.h"
 
 enum { ACCEPTED_KEYS_MAX = 16384 };
 
@@ -61,5 +62,14 @@ struct accepted_key *accepted_keys_find(struct accepted_keys *keys, const uint8_
 /* Finds a key by its first bytes, which a log entry has, without marking it as used. */
 struct accepted_key *accepted_keys_find_writer(struct accepted_keys *keys,
                                                const uint8_t writer[CLIENT_WRITER_SIZE]);
+
+struct accepted_expiry {
+    uint64_t count, first_s; /* first_s: the earliest `until` among them, or 0 */
+};
+
+/* Counts the keys of connected clients and operators that are not revoked, and whose newest
+ * certificate expires within 30 days. */
+struct accepted_expiry accepted_keys_expiring(const struct accepted_keys *keys,
+                                              const struct revocations *revoked, uint64_t now_s);
 
 #endif

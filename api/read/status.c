@@ -25,6 +25,9 @@ static uint64_t certificate_until_s(const struct api *api)
 
 static void pack_own_counters(const struct api *api, struct bytes *out)
 {
+    uint64_t now_s = log_time_for_certificates(api) / 1000000000;
+    struct accepted_expiry expiry =
+        accepted_keys_expiring(&api->accepted_keys, &api->state.revocations, now_s);
     const struct wire_counter counters[] = {
         {"puts", api->counters.puts},
         {"puts_done", api->counters.puts_done},
@@ -45,6 +48,8 @@ static void pack_own_counters(const struct api *api, struct bytes *out)
         {"consensus_age_ms", age_ms(api, &api->consensus_counters)},
         {"storage_age_ms", age_ms(api, &api->storage_counters)},
         {"certificate_until_s", certificate_until_s(api)},
+        {"clients_expiring", expiry.count},
+        {"clients_expire_in_s", sub_or_zero(expiry.first_s, now_s)},
 #define CLIENT_LIMIT(id, name, preset, unit, sentence) \
     {"limited_" #name, api->limits.reached[LIMIT_##id]},
 #include "protocol/log/client_limits.def"
