@@ -89,6 +89,12 @@ enum ca_code ca_open(const char *const *endpoints, size_t count, const struct ca
  * CA_USAGE also: the file cannot be used; options->log gets the reason. */
 enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, const char *path,
                                  const struct ca_options *options, struct ca **handle);
+/* The same for a file without a secret key, which is in `key_file`; NULL: as ca_open_credentials.
+ * A renewal must have the same key, authority and cluster key. If KEY_FILE.cred exists, the last
+ * good certificate is kept there, and is used while `path` is missing or invalid. */
+enum ca_code ca_open_certificate(const char *const *endpoints, size_t count, const char *path,
+                                 const char *key_file, const struct ca_options *options,
+                                 struct ca **handle);
 void ca_close(struct ca *ca); /* and its followers and watches; NULL is fine */
 
 /* Lends the error of the last call that failed, until the next one does. CA_AGAIN is no failure. */

@@ -25,6 +25,23 @@ void timeout_restart_on_progress(struct ca *ca);
  * that it is working; 0 if never. Heartbeats do not count. */
 uint64_t timeout_progress_ms(const struct ca *ca);
 
+struct credentials_facts {
+    bool is_server;
+    uint64_t until_s; /* when the certificate expires, in seconds since 1970 */
+    char reason[512]; /* after a failure */
+};
+
+/* Loads credentials as ca_open_certificate does. Returns false if they cannot be used. */
+bool credentials_inspect(const char *path, const char *key_file, struct credentials_facts *facts);
+
+/* Returns the name in a certificate with the role client, borrowed from the handle, or NULL. */
+const char *credentials_name(const struct ca *ca);
+
+/* Returns true, with a sentence in `text`, if the handle's certificate expires within 30 days. */
+enum { CREDENTIALS_WARNING_MAX = 160 };
+bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
+                                char text[CREDENTIALS_WARNING_MAX]);
+
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
 

@@ -166,6 +166,22 @@ static enum err parse(struct place *place, struct span text, struct credentials 
 
 /* ---- the file -------------------------------------------------------------------------------- */
 
+/* The file has failed the check for secrets, which does not apply if it has none. */
+static enum err read_public(struct place *place, struct bytes *text, struct credentials *to)
+{
+    struct stat info;
+    const char *reason;
+    TRY(file_read(place->path, FILE_BYTES_MAX, FILE_NO_WAIT, text, &reason));
+    if (memmem(text->data, text->size, "secret-key =", strlen("secret-key =")) != NULL)
+        return ERR_IO;
+    TRY(parse(place, bytes_span(text), to));
+    if (!credentials_are_public(to) || stat(place->path, &info) != 0)
+        return ERR_IO;
+    if ((info.st_mode & (S_IWGRP | S_IWOTH)) != 0)
+        return fail(place, ERR_DENIED, "other users can write it", "run chmod 644 on it");
+    return ERR_NONE;
+}
+
 static enum err read_file(struct place *place, struct bytes *text, struct credentials *to)
 {
     const char *reason;
@@ -173,6 +189,12 @@ static enum err read_file(struct place *place, struct bytes *text, struct creden
         file_read(place->path, FILE_BYTES_MAX, FILE_SECRET | FILE_NO_WAIT, text, &reason);
     if (err == ERR_NONE)
         return parse(place, bytes_span(text), to);
+    if (err == ERR_DENIED) {
+        place->wrong[0] = '\0';
+        enum err as_public = read_public(place, text, to);
+        if (as_public == ERR_NONE || place->wrong[0] != '\0')
+            return as_public;
+    }
     if (err == ERR_NOT_FOUND)
         return fail(place, err, reason, "`changeagent authority sign` writes such a file");
     snprintf(place->wrong, CREDENTIALS_WRONG_MAX, "%.200s: %s", place->path, reason);
@@ -206,6 +228,40 @@ enum err credentials_read(struct credentials *credentials, const char *path,
     return err;
 }
 
+static enum err parse_key(struct place *place, struct span text, uint8_t secret_key[KEY_SIZE])
+{
+    SCOPED(credentials) credentials = {0};
+    struct span rest = text;
+    if (keys_parse(span_take_line(&rest), secret_key) == ERR_NONE)
+        return ERR_NONE;
+    bool has_secret = parse(place, text, &credentials) == ERR_NONE && credentials.has_secret;
+    memcpy(secret_key, credentials.secret_key, KEY_SIZE);
+    place->line = 0;
+    return has_secret ? ERR_NONE
+                      : fail(place, ERR_CONFIG, "it contains no secret key",
+                             "`changeagent key new` creates a key file");
+}
+
+enum err credentials_read_key(uint8_t secret_key[KEY_SIZE], const char *path,
+                              char wrong[CREDENTIALS_WRONG_MAX])
+{
+    struct place place = {.path = path, .wrong = wrong};
+    struct bytes text = {.soft = true};
+    const char *reason;
+    enum err err = file_read(path, FILE_BYTES_MAX, FILE_SECRET | FILE_NO_WAIT, &text, &reason);
+    if (err == ERR_NONE)
+        err = parse_key(&place, bytes_span(&text), secret_key);
+    else
+        snprintf(wrong, CREDENTIALS_WRONG_MAX, "%.200s: %s", path, reason);
+    file_wipe(&text);
+    return err == ERR_IO || err == ERR_LIMIT ? ERR_CONFIG : err;
+}
+
+bool credentials_are_public(const struct credentials *credentials)
+{
+    return !credentials->has_secret && !credentials->has_cluster_secret;
+}
+
 void credentials_close(struct credentials *credentials)
 {
     sodium_memzero(credentials, sizeof *credentials);
@@ -232,9 +288,11 @@ static void add_key(struct bytes *out, const char *name, const uint8_t key[KEY_S
 
 static void print(const struct credentials *from, struct bytes *out)
 {
-    static const char head[] = "# Keep this file secret: it is all that one needs to connect.\n"
-                               "credentials\n    version = 1\n";
-    bytes_append_span(out, SPAN_TEXT(head));
+    const char *note = credentials_are_public(from)
+                           ? "# This file contains no secret. Use it together with its key file.\n"
+                           : "# Keep this file secret: it is all that one needs to connect.\n";
+    bytes_append_span(out, SPAN_TEXT(note));
+    bytes_append_span(out, SPAN_TEXT("credentials\n    version = 1\n"));
     add(out, "role", from->role);
     add(out, "name", from->name);
     add_key(out, "public-key", from->public_key);
@@ -244,10 +302,13 @@ static void print(const struct credentials *from, struct bytes *out)
     for (uint32_t i = 0; i < from->server_key_count; i++)
         add_key(out, "server-key", from->server_keys[i]);
     for (uint32_t i = 0; i < from->authority_count; i++) {
-        SCOPED(bytes) text = {0};
+        SCOPED(bytes) text = {.soft = true};
         base64url_encode(SPAN(from->authorities[i], SIGNING_KEY_SIZE), &text);
         bytes_append(&text, "", 1);
-        add(out, "authority", (const char *)text.data);
+        if (text.failed)
+            out->failed = true;
+        else
+            add(out, "authority", (const char *)text.data);
     }
     if (from->has_cluster_secret)
         add_key(out, "cluster-secret", from->cluster_secret);
@@ -256,9 +317,12 @@ static void print(const struct credentials *from, struct bytes *out)
 /* Beside its place first: a full disk must not leave half a file. */
 enum err credentials_write(const struct credentials *credentials, const char *path)
 {
-    SCOPED(bytes) text = {0};
+    SCOPED(bytes) text = {.soft = true};
+    mode_t mode = credentials_are_public(credentials) ? 0644 : 0600;
     print(credentials, &text);
-    enum err err = file_replace(path, bytes_span(&text), 0600, 0);
+    enum err err = text.failed ? ERR_NOMEM : file_replace(path, bytes_span(&text), mode, 0);
+    if (err == ERR_NONE)
+        (void)chmod(path, mode); /* whatever the umask is */
     sodium_memzero(text.data, text.size);
     return err;
 }

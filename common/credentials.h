@@ -9,7 +9,7 @@
  *       secret-key = "…"                    missing where the key was made elsewhere
  *       certificate = "…"                   protocol/log/certificate.h
  *       server-key = "…"                    of the cluster; twice while it is replaced
- *       authority = "…"                     servers only; twice while it is replaced
+ *       authority = "…"                     that signs; twice while it is replaced
  *       cluster-secret = "…"                servers only: what belongs to the first server-key
  *
  * `changeagent authority` writes these files. Whether a certificate is valid is decided elsewhere.
@@ -43,12 +43,21 @@ struct credentials {
 
 /* Reads a file, or HOSTNAME.cred in a directory. After an error, `wrong` names file, line, cause
  * and remedy.
- * ERR_DENIED: somebody else can read it.  ERR_NOT_FOUND.  ERR_CONFIG: it is damaged, or no such
- * file.  ERR_NOMEM. */
+ * ERR_DENIED: other users can write it, or can read a secret in it.  ERR_NOT_FOUND.  ERR_CONFIG: it
+ * is corrupt, or not a credentials file.  ERR_NOMEM. */
 MUST_USE enum err credentials_read(struct credentials *credentials, const char *path,
                                    char wrong[CREDENTIALS_WRONG_MAX]);
 
-/* Writes the file anew, with mode 0600, or leaves the old one as it was. ERR_IO: errno says why. */
+/* Reads the secret key of a key file (keys.h) or of a credentials file. Errors as credentials_read.
+ */
+MUST_USE enum err credentials_read_key(uint8_t secret_key[KEY_SIZE], const char *path,
+                                       char wrong[CREDENTIALS_WRONG_MAX]);
+
+/* Returns true if they contain no secret, so that every user may read their file. */
+bool credentials_are_public(const struct credentials *credentials);
+
+/* Replaces the file atomically, with mode 0644 if the credentials are public and 0600 otherwise.
+ * ERR_IO: errno says why.  ERR_NOMEM. */
 MUST_USE enum err credentials_write(const struct credentials *credentials, const char *path);
 
 void credentials_close(struct credentials *credentials); /* wipes it from memory */

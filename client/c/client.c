@@ -1,6 +1,7 @@
 /* client.c - opens and closes a handle. */
 #include "client/c/client.h"
 
+#include "client/c/credentials_load.h"
 #include "common/clock.h"
 
 #include <stdlib.h>
@@ -155,8 +156,9 @@ static enum ca_code refuse(const struct ca_options *options, const char *why)
     return CA_USAGE;
 }
 
-enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, const char *path,
-                                 const struct ca_options *options, struct ca **handle)
+enum ca_code ca_open_certificate(const char *const *endpoints, size_t count, const char *path,
+                                 const char *key_file, const struct ca_options *options,
+                                 struct ca **handle)
 {
     struct ca_options all = options != NULL ? *options : (struct ca_options){0};
     struct credentials_renewal *renewal = calloc(1, sizeof *renewal);
@@ -166,14 +168,15 @@ enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, con
         return CA_NOMEM;
     struct credentials *from = &renewal->credentials;
     enum ca_code code = CA_OK;
-    if (path == NULL || strlen(path) >= sizeof renewal->path)
+    if (path == NULL || strlen(path) >= sizeof renewal->path ||
+        (key_file != NULL && strlen(key_file) >= sizeof renewal->key_file))
         code = refuse(&all, "credentials: the path must have at most 4095 bytes");
-    else if (credentials_read(from, path, wrong) != ERR_NONE)
+    else if (!credentials_load(path, key_file, NULL, from, wrong))
         code = refuse(&all, wrong);
-    else if (!from->has_secret)
-        code = refuse(&all, "credentials: the secret key is not in this file; use a key file");
     if (code == CA_OK) {
         memcpy(renewal->path, path, strlen(path) + 1);
+        if (key_file != NULL)
+            memcpy(renewal->key_file, key_file, strlen(key_file) + 1);
         keys_print(from->server_keys[0], texts[0]);
         keys_print(from->public_key, texts[1]);
         keys_print(from->secret_key, texts[2]);
@@ -183,9 +186,18 @@ enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, con
         code = ca_open(endpoints, count, &all, handle);
         explicit_bzero(texts, sizeof texts);
     }
-    if (code == CA_OK)
-        (*handle)->renewal = renewal;
-    else
+    if (code != CA_OK) {
+        credentials_close(from);
         free(renewal);
-    return code;
+        return code;
+    }
+    (*handle)->renewal = renewal;
+    credentials_renewal_warn(*handle, wrong);
+    return CA_OK;
+}
+
+enum ca_code ca_open_credentials(const char *const *endpoints, size_t count, const char *path,
+                                 const struct ca_options *options, struct ca **handle)
+{
+    return ca_open_certificate(endpoints, count, path, NULL, options, handle);
 }

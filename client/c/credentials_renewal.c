@@ -1,14 +1,51 @@
 #include "client/c/credentials_renewal.h"
 
 #include "client/c/client.h"
+#include "client/c/credentials_load.h"
+#include "client/private.h"
+#include "protocol/log/certificate.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 
-enum { PAUSE_MS = 200, TICK_MS = 20 };
+enum { PAUSE_MS = 200, TICK_MS = 20, REREAD_MS = 2000, DAY_S = 86400 };
 
 const char *credentials_renewal_certificate(const struct ca *ca)
 {
     return ca->renewal != NULL ? ca->renewal->credentials.certificate : NULL;
+}
+
+const char *credentials_name(const struct ca *ca)
+{
+    bool is_client = ca->renewal != NULL && strcmp(ca->renewal->credentials.role, "client") == 0;
+    return is_client ? ca->renewal->credentials.name : NULL;
+}
+
+bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
+                                char text[CREDENTIALS_WARNING_MAX])
+{
+    const char *certificate = credentials_renewal_certificate(ca);
+    uint64_t until = certificate != NULL ? certificate_until(SPAN_TEXT(certificate)) : 0;
+    if (until == 0 || until > now_s + CERTIFICATE_WARNING_S)
+        return false;
+    char when[48] = "has expired";
+    unsigned days = (unsigned)(sub_or_zero(until, now_s) / DAY_S) + 1;
+    if (until > now_s)
+        snprintf(when, sizeof when, "expires within %u day%s", days, days > 1 ? "s" : "");
+    snprintf(text, CREDENTIALS_WARNING_MAX,
+             "the certificate of %s %s; renew it with `changeagent authority sign`",
+             ca->renewal->credentials.name, when);
+    return true;
+}
+
+void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRONG_MAX])
+{
+    char line[CREDENTIALS_WRONG_MAX + 64];
+    bool is_new = warning[0] != '\0' && strcmp(warning, ca->renewal->warning) != 0;
+    snprintf(ca->renewal->warning, sizeof ca->renewal->warning, "%s", warning);
+    snprintf(line, sizeof line, "certificate warning: %s; using the last good one", warning);
+    if (is_new && ca->options.log != NULL)
+        ca->options.log(ca->options.log_owner, line);
 }
 
 void credentials_renewal_request(struct ca *ca)
@@ -78,15 +115,21 @@ void credentials_renewal_tick(struct ca *ca, uint64_t now_ms)
 {
     struct credentials_renewal *renewal = ca->renewal;
     char wrong[CREDENTIALS_WRONG_MAX];
-    if (renewal == NULL || !renewal->wanted || now_ms < renewal->due_ms)
+    if (renewal == NULL)
+        return;
+    const char *key_file = renewal->key_file[0] != '\0' ? renewal->key_file : NULL;
+    bool is_due = renewal->wanted ? now_ms >= renewal->due_ms
+                                  : key_file != NULL && now_ms >= renewal->due_ms + REREAD_MS;
+    if (!is_due)
         return;
     renewal->wanted = false;
     renewal->due_ms = now_ms + PAUSE_MS;
     SCOPED(credentials) found = {0};
-    if (credentials_read(&found, renewal->path, wrong) != ERR_NONE || !found.has_secret) {
+    if (!credentials_load(renewal->path, key_file, &renewal->credentials, &found, wrong)) {
         client_log(ca, "credentials not read again:", renewal->path);
         return;
     }
+    credentials_renewal_warn(ca, wrong);
     bool has_new_key = memcmp(found.public_key, ca->own_keys.public_key, KEY_SIZE) != 0;
     if (strcmp(found.certificate, renewal->credentials.certificate) != 0)
         greet_again(ca, now_ms);

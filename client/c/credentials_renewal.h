@@ -1,7 +1,8 @@
 /* credentials_renewal.h - the credentials file of a handle: its keys and its certificate.
  *
  * The file is read again when a node refuses what this client asked for: then its certificate was
- * renewed, or it got another key. */
+ * renewed, or it got another key. With a key file it is also read every few seconds, so that a good
+ * renewal is not missed. */
 #ifndef CLIENT_C_CREDENTIALS_RENEWAL_H
 #define CLIENT_C_CREDENTIALS_RENEWAL_H
 
@@ -14,13 +15,18 @@ struct ca;
 
 struct credentials_renewal {
     char path[CREDENTIALS_PATH_MAX];
-    struct credentials credentials; /* as read last */
+    char key_file[CREDENTIALS_PATH_MAX]; /* or empty */
+    char warning[CREDENTIALS_WRONG_MAX]; /* the last one that was logged */
+    struct credentials credentials;      /* as read last */
     bool wanted;
     uint64_t due_ms; /* not before */
 };
 
 /* Lends the certificate to show; NULL: this handle has none. */
 const char *credentials_renewal_certificate(const struct ca *ca);
+
+/* Logs a warning of credentials_load, unless it is empty or the same as the last one. */
+void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRONG_MAX]);
 
 /* A node has refused something. */
 void credentials_renewal_request(struct ca *ca);

@@ -1,7 +1,6 @@
 #include "client/config/client_config.h"
 
 #include "client/private.h"
-#include "common/credentials.h"
 #include "common/endpoint.h"
 #include "common/text.h"
 
@@ -116,7 +115,8 @@ static enum err check_keys(struct client_config *config, char errmsg[ERRMSG_MAX]
 {
     SCOPED(keys) keys = {0};
     if (config->server_key == NULL || config->key_file == NULL)
-        return reject(errmsg, "%s: is missing; give both the server key and a key file, or neither",
+        return reject(errmsg,
+                      "%s: is missing; give both the server key and a key file, or credentials",
                       config->key_file == NULL ? "key_file" : "server_key");
     if (keys_parse(SPAN_TEXT(config->server_key), keys.public_key) != ERR_NONE)
         return reject(errmsg,
@@ -132,23 +132,17 @@ static enum err check_keys(struct client_config *config, char errmsg[ERRMSG_MAX]
 
 static enum err check_credentials(struct client_config *config, char errmsg[ERRMSG_MAX])
 {
-    SCOPED(credentials) credentials = {0};
-    char wrong[CREDENTIALS_WRONG_MAX];
-    if (credentials_read(&credentials, config->credentials, wrong) != ERR_NONE)
-        return reject(errmsg, "credentials: %s", wrong);
-    if (!credentials.has_secret)
-        return reject(errmsg,
-                      "credentials: %.500s has no secret key, because the key was made elsewhere; "
-                      "use --key-file and --server-key",
-                      config->credentials);
-    config->is_server = strcmp(credentials.role, "server") == 0;
+    struct credentials_facts facts;
+    if (!credentials_inspect(config->credentials, config->key_file, &facts))
+        return reject(errmsg, "credentials: %s", facts.reason);
+    config->is_server = facts.is_server;
     return ERR_NONE;
 }
 
 enum err client_config_check(struct client_config *config, char errmsg[ERRMSG_MAX])
 {
     TRY(check_endpoints(config, errmsg));
-    if (config->server_key != NULL || config->key_file != NULL)
+    if (config->server_key != NULL || (config->key_file != NULL && config->credentials == NULL))
         return check_keys(config, errmsg);
     return config->credentials != NULL ? check_credentials(config, errmsg) : ERR_NONE;
 }
@@ -158,12 +152,13 @@ enum err client_config_check(struct client_config *config, char errmsg[ERRMSG_MA
 static enum ca_code open_with_keys(const struct client_config *config, const char *const *endpoints,
                                    size_t count, struct ca_options options, struct ca **ca)
 {
-    if (config->key_file != NULL) {
+    if (config->server_key != NULL) {
         options.server_key = config->server_key;
         options.public_key = config->public_key;
         options.secret_key = config->secret_key;
     } else if (config->credentials != NULL) {
-        return ca_open_credentials(endpoints, count, config->credentials, &options, ca);
+        return ca_open_certificate(endpoints, count, config->credentials, config->key_file,
+                                   &options, ca);
     }
     return ca_open(endpoints, count, &options, ca);
 }
@@ -211,6 +206,14 @@ enum ca_code client_config_open_endpoint(const struct client_config *config, con
                                          const struct ca_options *options, struct ca **ca)
 {
     return open_handle(config, &endpoint, 1, *options, ca);
+}
+
+uint64_t client_config_until_s(const struct client_config *config)
+{
+    struct credentials_facts facts;
+    bool is_loaded = config->server_key == NULL && config->credentials != NULL &&
+                     credentials_inspect(config->credentials, config->key_file, &facts);
+    return is_loaded ? facts.until_s : 0;
 }
 
 void client_config_close(struct client_config *config)

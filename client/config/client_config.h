@@ -19,7 +19,7 @@ enum { CLIENT_CONFIG_ENDPOINTS_MAX = 64, ERRMSG_MAX = 1024 };
 struct client_config {
     /* Set by the caller, who owns the strings. */
     struct option_list endpoints; /* each is one or more, separated by commas or spaces */
-    const char *credentials;      /* ignored if there is a key file */
+    const char *credentials;      /* ignored if there is a server key */
     const char *server_key, *key_file;
     bool has_whole_paths; /* an element that starts with ipc:// is one path, and is not split */
 
@@ -45,7 +45,7 @@ struct client_config {
         CLIENT_OPTION(section, type, member, server_key, OPTION_TEXT,                      \
                       "public key of the cluster; with key_file, instead of credentials"), \
         CLIENT_OPTION(section, type, member, key_file, OPTION_PATH,                        \
-                      "own key pair, from changeagent key new")
+                      "own key pair, for server_key or for credentials without a secret")
 
 /* Completes and checks the endpoints, and reads the key file or the credentials. Makes no
  * connection and looks up no name. Returns ERR_CONFIG with "OPTION: reason" in `errmsg`. */
@@ -64,6 +64,9 @@ enum ca_code client_config_open_one(const struct client_config *config, uint32_t
 /* Like client_config_open, but for an endpoint that need not be in the configuration. */
 enum ca_code client_config_open_endpoint(const struct client_config *config, const char *endpoint,
                                          const struct ca_options *options, struct ca **ca);
+
+/* Returns when the certificate that a new handle would use expires, in seconds since 1970, or 0. */
+uint64_t client_config_until_s(const struct client_config *config);
 
 /* Wipes the secret key from memory. Handles that are open have their own copy. */
 void client_config_close(struct client_config *config);

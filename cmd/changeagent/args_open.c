@@ -7,6 +7,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "common/bytes.h"
 #include "common/clock.h"
+#include "common/credentials.h"
 #include "common/endpoint.h"
 #include "common/progress.h"
 #include "common/address.h"
@@ -34,6 +35,7 @@ static void print_troubles(void *owner, const char *line)
 {
     bool is_warning = strncmp(line, "checkpoint ", 11) == 0 || strncmp(line, "consumer ", 9) == 0 ||
                       strncmp(line, "stale ", 6) == 0 || strncmp(line, "watch ", 6) == 0 ||
+                      strncmp(line, "certificate ", 12) == 0 ||
                       strncmp(line, "waiting for a repair", 20) == 0;
     if (is_warning || (is_about_waiting(line) && isatty(STDERR_FILENO)))
         print_stderr("%s", line);
@@ -85,10 +87,12 @@ static bool check_hosts(const struct args *args)
         args->endpoints.count > 1 ? ", nor for the other endpoints" : "", reason, endpoint);
 }
 
-/* Keys in flags count more than credentials in the environment. */
+/* Keys in flags count more than credentials in the environment, if there is a server key. */
 static bool uses_credentials(const struct args *args)
 {
-    bool has_keys = args->server_key != NULL || args->key_file != NULL;
+    bool has_keys =
+        args->server_key != NULL ||
+        (args->key_file != NULL && or_from_environment(NULL, "CHANGEAGENT_SERVER_KEY") != NULL);
     return args->credentials != NULL ||
            (!has_keys && or_from_environment(NULL, "CHANGEAGENT_CREDENTIALS") != NULL);
 }
@@ -99,6 +103,24 @@ void args_choose_ports(struct args *args)
                      or_from_environment(args->key_file, "CHANGEAGENT_KEY_FILE") != NULL;
     for (uint32_t i = 0; i < args->portless.count; i++)
         endpoint_text_set_default_port((char *)(uintptr_t)args->portless.at[i], args->has_keys);
+}
+
+/* Credentials with a secret key of their own need no key file, even if the environment has one.
+ * But if KEYFILE.cred exists, the credentials file that goes with it is not trusted to say so. */
+static const char *key_file_for(const struct args *args, const char *path)
+{
+    SCOPED(credentials) credentials = {0};
+    char wrong[CREDENTIALS_WRONG_MAX], saved[CREDENTIALS_PATH_MAX];
+    const char *key_file = or_from_environment(args->key_file, "CHANGEAGENT_KEY_FILE");
+    if (key_file == NULL || (args->key_file != NULL && args->credentials == NULL))
+        return key_file;
+    snprintf(saved, sizeof saved, "%.4090s.cred", key_file);
+    bool is_pair = args->key_file != NULL || args->credentials == NULL;
+    if (is_pair && access(saved, F_OK) == 0)
+        return key_file;
+    bool has_secret =
+        credentials_read(&credentials, path, wrong) == ERR_NONE && credentials.has_secret;
+    return has_secret ? NULL : key_file;
 }
 
 /* Fills `config` from the flags and the environment. It borrows `list` for the endpoints. */
@@ -116,6 +138,7 @@ static void read_config(const struct args *args, struct bytes *list, struct clie
     if (uses_credentials(args)) {
         config->credentials =
             args->credentials != NULL ? args->credentials : getenv("CHANGEAGENT_CREDENTIALS");
+        config->key_file = key_file_for(args, config->credentials);
         return;
     }
     config->key_file = or_from_environment(args->key_file, "CHANGEAGENT_KEY_FILE");

@@ -1,6 +1,5 @@
 #include "gateway/cluster/cluster_access.h"
 
-#include "common/credentials.h"
 #include "common/log.h"
 #include "protocol/log/certificate.h"
 
@@ -22,13 +21,7 @@ enum ca_code cluster_access_open(const struct cluster_access *access, const stru
 
 uint64_t cluster_access_until_s(const struct cluster_access *access)
 {
-    const struct client_config *config = &access->config;
-    SCOPED(credentials) credentials = {0};
-    char wrong[CREDENTIALS_WRONG_MAX];
-    if (config->key_file != NULL || config->credentials == NULL ||
-        credentials_read(&credentials, config->credentials, wrong) != ERR_NONE)
-        return 0;
-    return certificate_until(SPAN_TEXT(credentials.certificate));
+    return client_config_until_s(&access->config);
 }
 
 void cluster_access_change(const struct ca_row *row, struct change *change)

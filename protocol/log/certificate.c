@@ -216,12 +216,12 @@ enum err certificate_read_text(struct span text, struct bytes *body,
 enum err certificate_verify(struct span text, const struct authorities *authorities,
                             struct bytes *body, const char **reason)
 {
-    SCOPED(bytes) all = {0}, message = {0};
+    SCOPED(bytes) all = {.soft = body->soft}, message = {.soft = body->soft};
     TRY(decode(text, &all, reason));
     struct span signed_body = SPAN(all.data + SIGNATURE_SIZE, all.size - SIGNATURE_SIZE);
     bytes_append(&message, purpose, strlen(purpose));
     bytes_append_span(&message, signed_body);
-    for (uint32_t i = 0; i < authorities->count; i++) {
+    for (uint32_t i = 0; i < authorities->count && !message.failed; i++) {
         if (!signature_is_valid(authorities->at[i], bytes_span(&message), all.data))
             continue;
         bytes_append_span(body, signed_body);

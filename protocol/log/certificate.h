@@ -17,7 +17,8 @@
 enum {
     CERTIFICATE_TEXT_MAX = 4096,
     CERTIFICATE_NAME_MAX = 32,
-    CERTIFICATE_AUTHORITIES_MAX = 2, /* two while the authority is replaced */
+    CERTIFICATE_AUTHORITIES_MAX = 2,    /* two while the authority is replaced */
+    CERTIFICATE_WARNING_S = 30 * 86400, /* before it expires */
 };
 
 #define CERTIFICATE_RATE_MAX (UINT64_C(1) << 40)

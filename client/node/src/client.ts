@@ -6,7 +6,7 @@ import {
   type StateOptions, type WatchOptions, type WriteOptions,
 } from "./calls.js";
 import { KEY_BYTES_MAX, checkNames, checkNumber, checkText } from "./codec.js";
-import { readCredentials, type Keys } from "./credentials.js";
+import { CredentialsFile, defaultKeyFile, type Keys } from "./credentials.js";
 import { Engine, Request, logOnce } from "./engine.js";
 import { Refused, UsageError } from "./errors.js";
 import { Follower } from "./follower.js";
@@ -40,10 +40,12 @@ export interface ClientOptions {
   /** The path of a file that `changeagent authority sign` wrote, instead of the keys; the default is
    * CHANGEAGENT_CREDENTIALS. It is read again when it was renewed. */
   credentials?: string;
+  /** The path of the key, if the credentials have no secret; the default is CHANGEAGENT_KEY_FILE. */
+  keyFile?: string;
   /** Gets lines for the log of your program, such as "connection lost to tcp://…". */
   log?: (line: string) => void;
 }
-const OPTION_NAMES = ["timeout", "linearizable", "maxLag", "log", "serverKey", "publicKey", "secretKey", "credentials"];
+const OPTION_NAMES = ["timeout", "linearizable", "maxLag", "log", "serverKey", "publicKey", "secretKey", "credentials", "keyFile"];
 
 export type PutOptions = Omit<NewChange, "data"> & WriteOptions;
 
@@ -99,13 +101,16 @@ export class Client {
     const found = findEndpoints(typeof endpoints === "string" ? [endpoints] : endpoints), own = findKeys(options);
     if (own && options.credentials !== undefined) throw new UsageError("credentials: the keys are in the file; leave them out");
     const path = own ? undefined : (options.credentials ?? (process.env.CHANGEAGENT_CREDENTIALS || undefined));
-    const file = path === undefined ? undefined : readCredentials(path);
+    if (path === undefined && options.keyFile !== undefined) throw new UsageError("keyFile: it needs credentials");
     const timeoutMs = timeout === undefined ? undefined : checkMs("timeout", timeout, 86400000);
     this.engine = new Engine(found, timeoutMs, PATIENCE_MS, logOnce(log, nowMs));
     this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);
     this.engine.wallMs = () => Date.now();
+    const source = path === undefined ? undefined
+      : new CredentialsFile(path, options.keyFile ?? defaultKeyFile(path, options.credentials === undefined), this.engine.warn);
+    const file = source?.read();
     this.engine.certificate = file?.certificate ?? "";
-    this.sockets = new Sockets(this.engine, own ?? file?.keys, path, () => this.work());
+    this.sockets = new Sockets(this.engine, own ?? file?.keys, source, () => this.work());
   }
 
   /** Ends all calls, followers, watches and mirrors, and leaves no socket. */

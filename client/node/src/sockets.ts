@@ -3,7 +3,7 @@ import { Subscriber } from "zeromq";
 import { hasName, resolve } from "./addresses.js";
 import { inBatches } from "./batches.js";
 import { Connection, socketOptions } from "./connection.js";
-import { readCredentials, type Keys } from "./credentials.js";
+import type { CredentialsFile, Keys } from "./credentials.js";
 import type { Engine } from "./engine.js";
 import { Refused } from "./errors.js";
 import type { Stream } from "./follow.js";
@@ -83,7 +83,7 @@ export class Sockets {
   #connections: Connection[] = [];
   #renews = false;
 
-  constructor(readonly engine: Engine, private keys: Keys | undefined, private readonly credentials: string | undefined,
+  constructor(readonly engine: Engine, private keys: Keys | undefined, private readonly credentials: CredentialsFile | undefined,
     private readonly work: () => void) {
     engine.renew = () => (this.#renews = true);
     engine.hasKeys = keys !== undefined;
@@ -166,7 +166,7 @@ export class Sockets {
     this.#renews = false;
     if (this.credentials === undefined) return false;
     try {
-      const { keys, certificate } = readCredentials(this.credentials), isSame = keys.publicKey === this.keys?.publicKey;
+      const { keys, certificate } = this.credentials.read(), isSame = keys.publicKey === this.keys?.publicKey;
       this.engine.certificate = certificate;
       this.keys = keys;
       if (isSame) return false;

@@ -6,7 +6,7 @@ import re
 from typing import Any, List, NamedTuple, Optional, Sequence
 
 from ._calls import check_seconds
-from ._credentials import Keys, read_credentials
+from ._credentials import CredentialsFile, Keys, default_key_file
 from ._nodes import NODES_MAX, is_endpoint
 from .errors import UsageError
 
@@ -18,7 +18,7 @@ class Access(NamedTuple):
 
     keys: Optional[Keys] = None
     certificate: str = ""
-    path: Optional[str] = None  # of the credentials file, if there is one
+    path: Optional[CredentialsFile] = None
 
 
 def find_endpoints(given: Sequence[Any]) -> List[str]:
@@ -37,17 +37,21 @@ def find_endpoints(given: Sequence[Any]) -> List[str]:
 
 
 def find_access(server_key: Optional[str], public_key: Optional[str], secret_key: Optional[str],
-                credentials: Any) -> Access:
+                credentials: Any, key_file: Any = None) -> Access:
     """Without keys or credentials, uses the file in CHANGEAGENT_CREDENTIALS, as the command line does."""
     keys = {"server_key": server_key, "public_key": public_key, "secret_key": secret_key}
     missing = [name for name, key in keys.items() if key is None]
-    if credentials is None and len(missing) == 3:
+    is_default = credentials is None
+    if is_default and len(missing) == 3:
         credentials = os.environ.get("CHANGEAGENT_CREDENTIALS") or None
     if credentials is not None:
         if len(missing) < 3:
             raise UsageError("credentials: the keys are in the file; leave them out")
-        found = read_credentials(credentials)
-        return Access(found.keys, found.certificate, os.path.abspath(credentials))  # the program may call chdir()
+        file = CredentialsFile(credentials, default_key_file(credentials, is_default) if key_file is None else key_file)
+        found = file.read()
+        return Access(found.keys, found.certificate, file)
+    if key_file is not None:
+        raise UsageError("key_file: it needs credentials")
     if len(missing) == 3:
         return Access()
     if missing:

@@ -16,7 +16,7 @@ import zmq
 from ._batches import in_batches
 from ._connection import POLLIN, POLLOUT, Connection, Events, Target, events_of, fd_of
 from ._context import Context, no_resources
-from ._credentials import Keys, read_credentials
+from ._credentials import Keys
 from ._engine import NEVER, Engine
 from ._host_name import HOST_NAME, NO_REPLY_YET, HostName
 from ._options import Access
@@ -237,7 +237,7 @@ class Sockets:
         if self._credentials is None:
             return False
         try:
-            found = read_credentials(self._credentials)
+            found = self._credentials.read()
         except UsageError as error:
             self.engine.log("credentials not read again:", error.detail)
             return False

@@ -1,10 +1,13 @@
 /* authority.c - the verb authority: signs the credentials of servers, clients and operators. */
 #include "cmd/changeagent/admin/authority_folder.h"
+#include "cmd/changeagent/admin/credentials_text.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "client/operate.h"
 #include "common/clock.h"
+#include "common/file.h"
+#include "common/text.h"
 #include "common/time_parse.h"
 
 #include <errno.h>
@@ -14,7 +17,13 @@
 #include <unistd.h>
 
 enum { DAY_S = 86400, FOR_MIN_S = 3600, FOR_MAX_S = 3650 * DAY_S, FOR_CLIENT_S = 365 * DAY_S };
-enum { SAME_END_S = 60 };
+enum { SAME_END_S = 60, NAMES_BYTES_MAX = 64 << 20 };
+
+/* Credentials that were signed, and are written once `issued` has their certificates. */
+struct batch {
+    struct credentials **at;
+    size_t count, moved_count; /* moved: the file with the secret key has left the folder */
+};
 
 /* What is signed, and with what. */
 struct signing {
@@ -24,6 +33,7 @@ struct signing {
     const struct authority *from; /* whose keys and rights are taken over; often `authority` */
     uint64_t for_s;               /* 0: as usual for the role, or with `is_all` as before */
     bool is_all;                  /* every name is signed again */
+    struct batch *batch;
 };
 
 static int refuse_name(const struct args *args, const char *why, struct span name)
@@ -137,64 +147,113 @@ static bool read_old(const struct signing *signing, struct span name, struct cre
     return err == ERR_NONE || err == ERR_NOT_FOUND;
 }
 
+static bool is_revoked(const struct authority *authority, const uint8_t key[KEY_SIZE])
+{
+    char text[KEY_TEXT_SIZE];
+    keys_print(key, text);
+    return authority_find_key(authority, SPAN_TEXT(text), true) != NULL;
+}
+
+static bool set_given_key(const struct signing *signing, struct span name, struct span key,
+                          struct credentials *to)
+{
+    const char *fault = keys_parse(key, to->public_key) != ERR_NONE
+                            ? "--public-key takes 40 characters, as changeagentd --show-key and "
+                              "changeagent key show print them, and so does a key in --file"
+                        : is_revoked(signing->authority, to->public_key)
+                            ? "this key was revoked; create a new one with changeagent key new"
+                            : NULL;
+    if (fault != NULL)
+        refuse_name(signing->args, fault, name);
+    return fault == NULL;
+}
+
 /* A name keeps its key, unless that was revoked or another one is asked for. */
-static bool set_keys(const struct signing *signing, struct span name, bool revoked,
+static bool set_keys(const struct signing *signing, struct span name, const struct issued *former,
                      struct credentials *to)
 {
-    const struct args *args = signing->args;
     SCOPED(credentials) old = {0};
     bool exists;
-    to->has_secret = args->public_key == NULL;
-    if (args->public_key != NULL) {
-        bool valid = keys_parse(SPAN_TEXT(args->public_key), to->public_key) == ERR_NONE;
-        if (!valid)
-            args_usage(args, "--public-key takes 40 characters, as changeagentd --show-key and "
-                             "changeagent key show print them");
-        return valid;
-    }
     if (!read_old(signing, name, &old, &exists))
         return false;
-    if (!exists || revoked || args->new_key) {
+    bool is_moved =
+        !exists && former != NULL && keys_parse(former->key, old.public_key) == ERR_NONE;
+    if ((!exists && !is_moved) || (former != NULL && former->revoked) || signing->args->new_key ||
+        is_revoked(signing->from, old.public_key)) {
         curve_keys_new(to->public_key, to->secret_key);
+        to->has_secret = true;
         return true;
     }
     memcpy(to->public_key, old.public_key, KEY_SIZE);
     memcpy(to->secret_key, old.secret_key, KEY_SIZE);
     to->has_secret = old.has_secret;
+    signing->batch->moved_count += is_moved;
     return true;
 }
 
 /* ---- credentials ----------------------------------------------------------------------------- */
 
-static void trust(const struct authority *authority, bool is_server, struct credentials *to)
+static void trust(const struct authority *authority, struct credentials *to)
 {
     memcpy(to->server_keys[to->server_key_count++], authority->cluster_public, KEY_SIZE);
-    if (is_server)
-        memcpy(to->authorities[to->authority_count++], authority->keys.public_key,
-               SIGNING_KEY_SIZE);
+    memcpy(to->authorities[to->authority_count++], authority->keys.public_key, SIGNING_KEY_SIZE);
 }
 
-static int write_credentials(const struct signing *signing, const struct certificate *certificate,
-                             struct span text, uint64_t lifetime_s, struct credentials *to)
+static void complete(const struct signing *signing, const struct certificate *certificate,
+                     struct span text, struct credentials *to)
 {
-    char path[AUTHORITY_PATH_MAX];
     bool is_server = certificate->role == CERTIFICATE_SERVER;
     snprintf(to->role, sizeof to->role, "%s", certificate_role_name(certificate->role));
     memcpy(to->name, certificate->name.data, certificate->name.size);
     memcpy(to->certificate, text.data, text.size);
-    trust(signing->authority, is_server, to);
+    trust(signing->authority, to);
     if (signing->also != NULL)
-        trust(signing->also, is_server, to);
+        trust(signing->also, to);
     to->has_cluster_secret = is_server;
     memcpy(to->cluster_secret, signing->authority->cluster_secret, is_server ? KEY_SIZE : 0);
-    authority_path(signing->authority, certificate->name, path);
-    if (credentials_write(to, path) != ERR_NONE) {
-        print_stderr("%s: %s", path, strerror(errno));
-        return EXIT_SYSTEM;
+}
+
+static struct credentials *batch_add(struct batch *batch)
+{
+    batch->at = bytes_resize(batch->at, batch->count + 1, sizeof(struct credentials *));
+    return batch->at[batch->count++] = bytes_zeroed(1, sizeof(struct credentials));
+}
+
+static bool batch_has(const struct batch *batch, struct span name)
+{
+    for (size_t i = 0; i < batch->count; i++)
+        if (span_is(name, batch->at[i]->name))
+            return true;
+    return false;
+}
+
+static void batch_close(struct batch *batch)
+{
+    for (size_t i = 0; i < batch->count; i++) {
+        credentials_close(batch->at[i]);
+        bytes_free(batch->at[i]);
     }
-    if (!authority_add(signing->authority, certificate, text, lifetime_s))
+    bytes_free(batch->at);
+}
+
+/* `issued` comes first: no certificate may exist that cannot be revoked. */
+static int write_batch(const struct signing *signing)
+{
+    const struct batch *batch = signing->batch;
+    char path[AUTHORITY_PATH_MAX];
+    if (!authority_save(signing->authority))
         return EXIT_SYSTEM;
-    printf("%s\n", path);
+    for (size_t i = 0; i < batch->count; i++) {
+        if (!authority_write(signing->authority, batch->at[i]))
+            return EXIT_SYSTEM;
+        authority_path(signing->authority, SPAN_TEXT(batch->at[i]->name), path);
+        printf("%s\n", path);
+    }
+    if (batch->moved_count > 0)
+        print_stderr("note: %zu of these names had no file in the directory. They keep their keys, "
+                     "so their new files have no secret key. Do not overwrite a client's old file; "
+                     "pass it as --key-file. For a file with a new key, sign with --new-key",
+                     batch->moved_count);
     return EXIT_OK;
 }
 
@@ -226,12 +285,13 @@ static void set_end(const struct signing *signing, uint64_t lifetime_s,
         certificate->until = former >= end && former < end + SAME_END_S ? former + 1 : end;
 }
 
-/* `former` has the rights that the name had; NULL: it is new. */
+/* `former` has the rights that the name had; NULL: it is new. `key` is NULL unless the key was made
+ * elsewhere. */
 static int sign(const struct signing *signing, enum certificate_role role, struct span name,
-                const struct issued *former)
+                const struct span *key, const struct issued *former)
 {
     SCOPED(bytes) old_body = {0}, text = {0};
-    SCOPED(credentials) credentials = {0};
+    struct credentials *credentials = batch_add(signing->batch);
     struct certificate certificate = {0};
     const char *reason;
     if (former != NULL && !span_is(former->role, certificate_role_name(role)))
@@ -251,31 +311,83 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     set_end(signing, lifetime_s, &certificate);
     if (role == CERTIFICATE_CLIENT && !set_rights(signing->args, revoked, &certificate))
         return EXIT_USAGE;
-    if (!set_keys(signing, name, revoked, &credentials))
+    if (key != NULL ? !set_given_key(signing, name, *key, credentials)
+                    : !set_keys(signing, name, former, credentials))
         return EXIT_USAGE;
-    memcpy(certificate.key, credentials.public_key, KEY_SIZE);
+    memcpy(certificate.key, credentials->public_key, KEY_SIZE);
     if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
         return refuse_name(signing->args, reason, name);
-    return write_credentials(signing, &certificate, bytes_span(&text), lifetime_s, &credentials);
+    complete(signing, &certificate, bytes_span(&text), credentials);
+    authority_add(signing->authority, &certificate, bytes_span(&text), lifetime_s);
+    return EXIT_OK;
 }
 
 /* Every name that `from` knows and has not revoked. */
 static int sign_all(const struct signing *signing)
 {
-    SCOPED(bytes) known = {0};
-    struct issued line, newest;
+    const struct authority *from = signing->from;
     enum certificate_role role;
     int code = EXIT_OK;
-    bytes_append_span(&known, bytes_span(&signing->from->issued)); /* which signing changes */
-    struct authority before = {.issued = known};
-    struct span rest = bytes_span(&known);
-    while (code == EXIT_OK && authority_next(&rest, &line)) {
-        bool is_newest = authority_find(&before, line.name, &newest) &&
-                         newest.certificate.data == line.certificate.data;
-        if (is_newest && !line.revoked && certificate_role_parse(line.role, &role))
-            code = sign(signing, role, line.name, &line);
+    for (size_t i = 0; i < from->line_count && code == EXIT_OK; i++) {
+        const struct issued *line = &from->lines[i];
+        if (!line->revoked && authority_is_newest(from, line) &&
+            certificate_role_parse(line->role, &role))
+            code = sign(signing, role, line->name, NULL, line);
     }
     return code;
+}
+
+static int sign_name(const struct signing *signing, enum certificate_role role, struct span name,
+                     const struct span *key)
+{
+    struct issued former;
+    bool is_known = authority_find(signing->authority, name, &former);
+    return sign(signing, role, name, key, is_known ? &former : NULL);
+}
+
+/* ---- a file of names ------------------------------------------------------------------------- */
+
+static struct span take_word(struct span *rest)
+{
+    size_t start = 0;
+    while (start < rest->size && rest->data[start] <= ' ')
+        start++;
+    size_t end = start;
+    while (end < rest->size && rest->data[end] > ' ')
+        end++;
+    struct span word = SPAN(rest->data + start, end - start);
+    *rest = SPAN(rest->data + end, rest->size - end);
+    return word;
+}
+
+/* A name alone is an error: it is what a script leaves when it fails to fetch the key. */
+static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
+{
+    struct span name = take_word(&line), key = take_word(&line);
+    if (name.size == 0 || name.data[0] == '#')
+        return EXIT_OK;
+    if (key.size == 0 || take_word(&line).size > 0)
+        return refuse_name(signing->args, "each line of --file must be NAME PUBLICKEY", name);
+    if (batch_has(signing->batch, name))
+        return refuse_name(signing->args, "this name appears twice; remove one of them", name);
+    return sign_name(signing, role, name, &key);
+}
+
+static int sign_lines(const struct signing *signing, enum certificate_role role, struct span lines)
+{
+    int code = EXIT_OK;
+    while (code == EXIT_OK && lines.size > 0)
+        code = sign_line(signing, role, span_take_line(&lines));
+    if (code == EXIT_OK && signing->batch->count == 0)
+        return args_usage(signing->args, "%s contains no names", signing->args->file);
+    return code;
+}
+
+static bool read_names(const struct args *args, struct bytes *lines)
+{
+    const char *reason, *path = strcmp(args->file, "-") == 0 ? "/dev/stdin" : args->file;
+    return file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) == ERR_NONE ||
+           ARGS_REJECT(args, "%s: %s", args->file, reason);
 }
 
 /* ---- verbs ----------------------------------------------------------------------------------- */
@@ -283,66 +395,88 @@ static int sign_all(const struct signing *signing)
 static int run_new(const struct args *args)
 {
     struct authority authority = {0}, from = {0};
+    SCOPED(batch) batch = {0};
     struct signing signing = {.args = args,
+                              .batch = &batch,
                               .authority = &authority,
                               .from = args->from_dir != NULL ? &from : &authority,
                               .is_all = args->from_dir != NULL};
     int code = EXIT_SYSTEM;
-    if ((args->from_dir == NULL || authority_open(&from, args->from_dir)) &&
+    if ((args->from_dir == NULL || authority_open(&from, args->from_dir, false)) &&
         authority_make(&authority, args->words[1], args->cluster_key))
         code = args->from_dir != NULL
                    ? sign_all(&signing)
-                   : sign(&signing, CERTIFICATE_OPERATOR, SPAN_TEXT("operator"), NULL);
+                   : sign(&signing, CERTIFICATE_OPERATOR, SPAN_TEXT("operator"), NULL, NULL);
+    if (code == EXIT_OK)
+        code = write_batch(&signing);
     authority_close(&authority);
     authority_close(&from);
     return code;
 }
 
-static int sign_names(const struct signing *signing)
+static int sign_names(const struct signing *signing, struct span lines)
 {
     const struct args *args = signing->args;
     enum certificate_role role;
     int code = EXIT_OK;
-    if (args->word_count < 4 || !certificate_role_parse(SPAN_TEXT(args->words[2]), &role))
+    if (args->word_count < (args->file != NULL ? 3 : 4) ||
+        !certificate_role_parse(SPAN_TEXT(args->words[2]), &role))
         return args_usage(args, "the role or name is missing; write DIR server n1 n2 n3, DIR "
                                 "client NAME, or DIR --all");
-    if (args->public_key != NULL && args->word_count > 4)
+    if (args->public_key != NULL && (args->word_count > 4 || args->file != NULL))
         return args_usage(args, "--public-key can only be used with a single name");
     if (args->limits.count > 0 && role != CERTIFICATE_CLIENT)
         return args_usage(args, "--limit is for clients; servers and operators have no limits");
     if (has_key_flags(args) && role != CERTIFICATE_CLIENT)
         return args_usage(args, "--read-keys and --write-keys can only be used for clients");
-    for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++) {
-        struct span name = SPAN_TEXT(args->words[i]);
-        struct issued former;
-        bool known = authority_find(signing->authority, name, &former);
-        code = sign(signing, role, name, known ? &former : NULL);
-    }
-    return code;
+    struct span key = SPAN_TEXT(args->public_key != NULL ? args->public_key : "");
+    for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++)
+        code = sign_name(signing, role, SPAN_TEXT(args->words[i]),
+                         args->public_key != NULL ? &key : NULL);
+    return code == EXIT_OK && args->file != NULL ? sign_lines(signing, role, lines) : code;
 }
 
 static int run_sign(const struct args *args)
 {
     struct authority authority = {0}, also = {0};
-    struct signing signing = {
-        .args = args, .authority = &authority, .from = &authority, .is_all = args->all};
+    SCOPED(batch) batch = {0};
+    SCOPED(bytes) lines = {0};
+    struct signing signing = {.args = args,
+                              .batch = &batch,
+                              .authority = &authority,
+                              .from = &authority,
+                              .is_all = args->all};
     int code = EXIT_SYSTEM;
     if (args->for_time != NULL && (!duration_parse(args->for_time, &signing.for_s) ||
                                    signing.for_s < FOR_MIN_S || signing.for_s > FOR_MAX_S))
         return args_usage(args, "--for takes 1h to 3650d, not '%s'", args->for_time);
-    if (args->all && (args->word_count > 2 || args->public_key != NULL))
+    if (args->all && (args->word_count > 2 || args->public_key != NULL || args->file != NULL))
         return args_usage(
             args, "--all renews every name, so it cannot be used with a role, a name or a key");
-    if (authority_open(&authority, args->words[1]) &&
-        (args->also == NULL || authority_open(&also, args->also))) {
+    if (args->file != NULL && !read_names(args, &lines))
+        return EXIT_USAGE;
+    if (authority_open(&authority, args->words[1], true) &&
+        (args->also == NULL || authority_open(&also, args->also, false))) {
         signing.also = args->also != NULL ? &also : NULL;
-        code = args->all ? sign_all(&signing) : sign_names(&signing);
+        code = args->all ? sign_all(&signing) : sign_names(&signing, bytes_span(&lines));
     }
+    if (code == EXIT_OK)
+        code = write_batch(&signing);
     if (code == EXIT_OK && has_key_flags(args))
         explain_key_flags(args);
     authority_close(&authority);
     authority_close(&also);
     return code;
+}
+
+static int run_list(const struct args *args)
+{
+    struct authority authority = {0};
+    bool is_open = authority_open(&authority, args->words[1], false);
+    if (is_open)
+        credentials_text_list(&authority, now_s(), args->output);
+    authority_close(&authority);
+    return is_open ? EXIT_OK : EXIT_SYSTEM;
 }
 
 /* ---- revoking -------------------------------------------------------------------------------- */
@@ -363,12 +497,25 @@ static int send_revocation(struct ca *ca, const struct issued *line, uint32_t *c
     return EXIT_OK;
 }
 
+/* Nothing says when the certificate of an unrecorded key expires, so the longest period applies. */
+static void add_if_lost(struct authority *authority, struct span name, struct span text)
+{
+    uint8_t key[KEY_SIZE];
+    if (keys_parse(text, key) != ERR_NONE || authority_find_key(authority, text, false) != NULL)
+        return;
+    print_stderr("warning: %s/issued has no certificate for this key; revoking it for 3650 days. "
+                 "If the key is mistyped, the one that you meant stays valid",
+                 authority->dir);
+    authority_add_lost(authority, name, key, now_s() + FOR_MAX_S + SAME_END_S);
+}
+
 /* Each certificate that the name got: an older one with another key may still be valid. */
 static int revoke_name(struct ca *ca, const struct args *args, struct authority *authority,
                        struct span name)
 {
-    struct span rest = bytes_span(&authority->issued);
     struct span only = args->public_key != NULL ? SPAN_TEXT(args->public_key) : (struct span){0};
+    add_if_lost(authority, name, only);
+    struct span rest = bytes_span(&authority->issued);
     struct issued line;
     uint32_t count = 0;
     int code = EXIT_OK;
@@ -378,7 +525,9 @@ static int revoke_name(struct ca *ca, const struct args *args, struct authority 
     if (code != EXIT_OK)
         return code;
     if (count == 0)
-        return refuse_name(args, "no certificate was issued to this name, or none for this key",
+        return refuse_name(args,
+                           "no certificate was issued to this name, or none for this key; to "
+                           "revoke a key that is not recorded, give --public-key",
                            name);
     return authority_mark_revoked(authority, name, only) ? EXIT_OK : EXIT_SYSTEM;
 }
@@ -412,7 +561,7 @@ static int run_revoke(const struct args *args, bool resends)
     struct ca *ca = NULL;
     char path[AUTHORITY_PATH_MAX];
     int code = EXIT_SYSTEM;
-    if (authority_open(&authority, args->words[1])) {
+    if (authority_open(&authority, args->words[1], !resends)) {
         authority_path(&authority, SPAN_TEXT("operator"), path);
         bool is_given = args->credentials != NULL || getenv("CHANGEAGENT_CREDENTIALS") != NULL ||
                         args->key_file != NULL;
@@ -430,6 +579,7 @@ int verb_authority(const struct args *args)
 {
     const char *action = args->action->name;
     int code = strcmp(action, "new") == 0      ? run_new(args)
+               : strcmp(action, "list") == 0   ? run_list(args)
                : strcmp(action, "revoke") == 0 ? run_revoke(args, false)
                : strcmp(action, "resend") == 0 ? run_revoke(args, true)
                                                : run_sign(args);

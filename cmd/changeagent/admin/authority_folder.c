@@ -5,8 +5,11 @@
 #include "common/text.h"
 #include "common/time_text.h"
 
+#include <dirent.h>
 #include <errno.h>
+#include <fcntl.h>
 #include <stdlib.h>
+#include <sys/file.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -131,39 +134,27 @@ static bool write_cluster_key(const struct authority *authority, const char *pat
     return done;
 }
 
-bool authority_open(struct authority *authority, const char *dir)
+static bool lock(struct authority *authority)
 {
-    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX], issued[AUTHORITY_PATH_MAX];
-    *authority = (struct authority){.dir = dir};
-    join(authority, "authority.key", signing);
-    join(authority, "cluster.key", cluster);
-    join(authority, "issued", issued);
-    return read_signing_key(authority, signing) && read_cluster_key(authority, cluster) &&
-           read_file(issued, &authority->issued);
+    int fd = open(authority->dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    authority->lock = fd + 1;
+    return (fd >= 0 && flock(fd, LOCK_EX) == 0) ||
+           complain(authority->dir, strerror(errno), "the directory cannot be locked");
 }
 
-bool authority_make(struct authority *authority, const char *dir, const char *cluster_key)
+bool authority_write(const struct authority *authority, const struct credentials *credentials)
 {
-    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX], issued[AUTHORITY_PATH_MAX];
-    *authority = (struct authority){.dir = dir};
-    join(authority, "authority.key", signing);
-    join(authority, "cluster.key", cluster);
-    join(authority, "issued", issued);
-    if (cluster_key == NULL)
-        curve_keys_new(authority->cluster_public, authority->cluster_secret);
-    else if (!take_cluster_key(authority, cluster_key))
-        return false;
-    if (mkdir(dir, 0700) != 0 && errno != EEXIST)
-        return complain(dir, strerror(errno), "");
-    return write_signing_key(authority, signing) && write_cluster_key(authority, cluster) &&
-           write_file(issued, SPAN("", 0), true);
-}
-
-void authority_close(struct authority *authority)
-{
-    signing_keys_close(&authority->keys);
-    explicit_bzero(authority->cluster_secret, KEY_SIZE);
-    bytes_close(&authority->issued);
+    char path[AUTHORITY_PATH_MAX], folder[AUTHORITY_PATH_MAX], copy[AUTHORITY_PATH_MAX];
+    authority_path(authority, SPAN_TEXT(credentials->name), path);
+    join(authority, "public", folder);
+    snprintf(copy, sizeof copy, "%.3000s/%s.cred", folder, credentials->name);
+    if (credentials_write(credentials, path) != ERR_NONE)
+        return complain(path, strerror(errno), "sign the name again");
+    bool is_done = credentials_are_public(credentials)
+                       ? (mkdir(folder, 0755) == 0 || errno == EEXIST) &&
+                             credentials_write(credentials, copy) == ERR_NONE
+                       : unlink(copy) == 0 || errno == ENOENT || errno == ENOTDIR;
+    return is_done || complain(copy, strerror(errno), "sign the name again");
 }
 
 /* ---- what was issued ------------------------------------------------------------------------- */
@@ -184,18 +175,46 @@ bool authority_next(struct span *rest, struct issued *line)
     return false;
 }
 
+static void index_lines(struct authority *authority)
+{
+    struct issued line;
+    size_t count = 0;
+    for (struct span rest = bytes_span(&authority->issued); authority_next(&rest, &line);)
+        count++;
+    authority->lines = bytes_resize(authority->lines, count + 1, sizeof line);
+    authority->line_count = 0;
+    for (struct span rest = bytes_span(&authority->issued); authority_next(&rest, &line);)
+        authority->lines[authority->line_count++] = line;
+}
+
 bool authority_find(const struct authority *authority, struct span name, struct issued *line)
 {
-    struct span rest = bytes_span(&authority->issued);
-    struct issued at;
-    bool found = false;
-    while (authority_next(&rest, &at)) {
-        if (!span_equal(at.name, name))
+    for (size_t i = authority->line_count; i-- > 0;) {
+        if (!span_equal(authority->lines[i].name, name))
             continue;
-        *line = at;
-        found = true;
+        *line = authority->lines[i];
+        return true;
     }
-    return found;
+    return false;
+}
+
+bool authority_is_newest(const struct authority *authority, const struct issued *line)
+{
+    const struct issued *later = line + 1, *end = authority->lines + authority->line_count;
+    while (later < end && !span_equal(later->name, line->name))
+        later++;
+    return later == end;
+}
+
+const struct issued *authority_find_key(const struct authority *authority, struct span key,
+                                        bool is_revoked)
+{
+    for (size_t i = 0; i < authority->line_count; i++) {
+        const struct issued *line = &authority->lines[i];
+        if ((line->revoked || !is_revoked) && span_equal(line->key, key))
+            return line;
+    }
+    return NULL;
 }
 
 /* Where the line does not say, the credentials file was written when the certificate was signed. */
@@ -213,26 +232,62 @@ uint64_t authority_lifetime_s(const struct authority *authority, const struct is
     return is_known ? until - (uint64_t)file.st_mtime : 0;
 }
 
-static bool save_issued(const struct authority *authority)
-{
-    char path[AUTHORITY_PATH_MAX];
-    join(authority, "issued", path);
-    return write_file(path, bytes_span(&authority->issued), true);
-}
-
-bool authority_add(struct authority *authority, const struct certificate *certificate,
+void authority_add(struct authority *authority, const struct certificate *certificate,
                    struct span text, uint64_t lifetime_s)
 {
     char line[256], key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
     keys_print(certificate->key, key);
     authority_print_end(certificate->until, end);
-    snprintf(line, sizeof line, "valid %s %.*s %s %s ", certificate_role_name(certificate->role),
-             (int)certificate->name.size, (const char *)certificate->name.data, key, end);
-    bytes_append_span(&authority->issued, SPAN_TEXT(line));
-    bytes_append_span(&authority->issued, text);
+    bool is_revoked = authority_find_key(authority, SPAN_TEXT(key), true) != NULL;
+    snprintf(line, sizeof line, "%s %s %.*s %s %s ", is_revoked ? "revoked" : "valid",
+             certificate_role_name(certificate->role), (int)certificate->name.size,
+             (const char *)certificate->name.data, key, end);
+    bytes_append_span(&authority->added, SPAN_TEXT(line));
+    bytes_append_span(&authority->added, text);
     snprintf(line, sizeof line, " %llu\n", (unsigned long long)lifetime_s);
-    bytes_append_span(&authority->issued, SPAN_TEXT(line));
-    return save_issued(authority);
+    bytes_append_span(&authority->added, SPAN_TEXT(line));
+}
+
+static void append_added(struct authority *authority)
+{
+    struct span text = bytes_span(&authority->issued);
+    if (text.size > 0 && !span_ends_with(text, SPAN_TEXT("\n")))
+        bytes_append(&authority->issued, "\n", 1);
+    bytes_append_span(&authority->issued, bytes_span(&authority->added));
+    bytes_clear(&authority->added);
+    index_lines(authority);
+}
+
+/* The line comes first, so that it does not replace the newest one of the name. Its certificate is
+ * signed with a key that no node trusts. */
+void authority_add_lost(struct authority *authority, struct span name, const uint8_t key[KEY_SIZE],
+                        uint64_t until)
+{
+    SCOPED(bytes) text = {0};
+    struct signing_keys untrusted;
+    struct certificate certificate = {.role = CERTIFICATE_CLIENT, .name = name, .until = until};
+    const char *reason;
+    if (!certificate_name_is_valid(name, CERTIFICATE_CLIENT))
+        certificate.role = CERTIFICATE_SERVER;
+    memcpy(certificate.key, key, KEY_SIZE);
+    signing_keys_new(&untrusted);
+    if (certificate_sign(&certificate, &untrusted, &text, &reason) != ERR_NONE)
+        return;
+    authority_add(authority, &certificate, bytes_span(&text), 0);
+    bytes_append_span(&authority->added, bytes_span(&authority->issued));
+    bytes_clear(&authority->issued);
+    append_added(authority);
+}
+
+bool authority_save(struct authority *authority)
+{
+    char path[AUTHORITY_PATH_MAX];
+    join(authority, "issued", path);
+    append_added(authority);
+    if (authority->issued.size > ISSUED_BYTES_MAX)
+        return complain(path, "it would be larger than 64 MiB",
+                        "remove the lines of expired certificates that were renewed");
+    return write_file(path, bytes_span(&authority->issued), true);
 }
 
 bool authority_mark_revoked(struct authority *authority, struct span name, struct span key)
@@ -250,5 +305,93 @@ bool authority_mark_revoked(struct authority *authority, struct span name, struc
         bytes_append(&marked, "\n", 1);
     }
     bytes_assign(&authority->issued, bytes_span(&marked));
-    return save_issued(authority);
+    return authority_save(authority);
+}
+
+/* ---- the folder ------------------------------------------------------------------------------ */
+
+static bool is_recorded(const struct authority *authority, struct span text)
+{
+    for (size_t i = authority->line_count; i-- > 0;)
+        if (span_equal(authority->lines[i].certificate, text))
+            return true;
+    return false;
+}
+
+static void recover_file(struct authority *authority, const char *name)
+{
+    SCOPED(credentials) credentials = {0};
+    SCOPED(bytes) body = {0};
+    struct authorities own = {.count = 1};
+    struct certificate certificate;
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    const char *reason;
+    join(authority, name, path);
+    if (credentials_read(&credentials, path, wrong) != ERR_NONE)
+        return;
+    struct span text = SPAN_TEXT(credentials.certificate);
+    memcpy(own.at[0], authority->keys.public_key, SIGNING_KEY_SIZE);
+    if (is_recorded(authority, text) ||
+        certificate_verify(text, &own, &body, &reason) != ERR_NONE ||
+        certificate_read(bytes_span(&body), &certificate, &reason) != ERR_NONE)
+        return;
+    struct issued line = {.name = certificate.name};
+    authority_add(authority, &certificate, text,
+                  authority_lifetime_s(authority, &line, certificate.until));
+}
+
+/* Earlier releases lost lines when they signed in parallel. */
+static void recover_lines(struct authority *authority)
+{
+    DIR *dir = opendir(authority->dir);
+    if (dir == NULL)
+        return;
+    for (const struct dirent *entry; (entry = readdir(dir)) != NULL;)
+        if (span_ends_with(SPAN_TEXT(entry->d_name), SPAN_TEXT(".cred")))
+            recover_file(authority, entry->d_name);
+    closedir(dir);
+    append_added(authority);
+}
+
+bool authority_open(struct authority *authority, const char *dir, bool locks)
+{
+    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX], issued[AUTHORITY_PATH_MAX];
+    *authority = (struct authority){.dir = dir};
+    join(authority, "authority.key", signing);
+    join(authority, "cluster.key", cluster);
+    join(authority, "issued", issued);
+    if (!read_signing_key(authority, signing) || (locks && !lock(authority)) ||
+        !read_cluster_key(authority, cluster) || !read_file(issued, &authority->issued))
+        return false;
+    index_lines(authority);
+    recover_lines(authority);
+    return true;
+}
+
+bool authority_make(struct authority *authority, const char *dir, const char *cluster_key)
+{
+    char signing[AUTHORITY_PATH_MAX], cluster[AUTHORITY_PATH_MAX];
+    *authority = (struct authority){.dir = dir};
+    join(authority, "authority.key", signing);
+    join(authority, "cluster.key", cluster);
+    if (cluster_key == NULL)
+        curve_keys_new(authority->cluster_public, authority->cluster_secret);
+    else if (!take_cluster_key(authority, cluster_key))
+        return false;
+    if (mkdir(dir, 0700) != 0 && errno != EEXIST)
+        return complain(dir, strerror(errno), "");
+    return lock(authority) && write_signing_key(authority, signing) &&
+           write_cluster_key(authority, cluster) && authority_save(authority);
+}
+
+void authority_close(struct authority *authority)
+{
+    signing_keys_close(&authority->keys);
+    explicit_bzero(authority->cluster_secret, KEY_SIZE);
+    bytes_close(&authority->issued);
+    bytes_close(&authority->added);
+    bytes_free(authority->lines);
+    if (authority->lock > 0)
+        close(authority->lock - 1);
+    *authority = (struct authority){0};
 }

@@ -5,6 +5,7 @@
  *   issued          a line for each certificate: STATE ROLE NAME PUBLICKEY END CERTIFICATE LIFETIME
  *                   (in seconds; earlier releases did not write it)
  *   NAME.cred       the credentials of NAME (common/credentials.h)
+ *   public/NAME.cred  a copy of those that contain no secret, to be published
  *
  * Functions that fail have said on stderr why. */
 #ifndef CMD_CHANGEAGENT_ADMIN_AUTHORITY_FOLDER_H
@@ -19,7 +20,11 @@ struct authority {
     const char *dir; /* lent */
     struct signing_keys keys;
     uint8_t cluster_public[KEY_SIZE], cluster_secret[KEY_SIZE];
-    struct bytes issued; /* the text of that file */
+    struct bytes issued;  /* the text of that file */
+    struct issued *lines; /* of that text */
+    size_t line_count;
+    struct bytes added; /* lines that authority_save will append */
+    int lock;           /* the descriptor of the locked directory, plus 1 */
 };
 
 /* A line of `issued`, lent from its text. */
@@ -29,11 +34,13 @@ struct issued {
     struct span lifetime; /* may be empty */
 };
 
-/* Reads a folder. */
-bool authority_open(struct authority *authority, const char *dir);
+/* Reads a folder. A certificate of this authority that is in a NAME.cred but not in `issued` is
+ * treated as if it were. To change the folder, set `locks`: that waits for other commands that
+ * change it, and makes them wait until authority_close. */
+bool authority_open(struct authority *authority, const char *dir, bool locks);
 
-/* Makes one with new keys. `cluster_key` may name a key file, or credentials of a server, whose
- * cluster key is taken over; NULL: it gets a new one. */
+/* Makes and locks one with new keys. `cluster_key` may name a key file, or credentials of a server,
+ * whose cluster key is taken over; NULL: it gets a new one. */
 bool authority_make(struct authority *authority, const char *dir, const char *cluster_key);
 
 void authority_close(struct authority *authority);
@@ -44,10 +51,29 @@ bool authority_next(struct span *rest, struct issued *line);
 /* The newest line of this name. False: there is none. */
 bool authority_find(const struct authority *authority, struct span name, struct issued *line);
 
-/* Adds a line, or marks those of a name, and with `key` only of this one, as revoked. */
-bool authority_add(struct authority *authority, const struct certificate *certificate,
+/* Returns true if no later line has the name of this one, which is an element of `lines`. */
+bool authority_is_newest(const struct authority *authority, const struct issued *line);
+
+/* Returns the first line with this key, or NULL. With `is_revoked`, only a revoked line counts. */
+const struct issued *authority_find_key(const struct authority *authority, struct span key,
+                                        bool is_revoked);
+
+/* Notes a certificate, which the functions above find after authority_save. */
+void authority_add(struct authority *authority, const struct certificate *certificate,
                    struct span text, uint64_t lifetime_s);
+
+/* Inserts a line for a key whose certificate is lost, so that it can be revoked until `until`. */
+void authority_add_lost(struct authority *authority, struct span name, const uint8_t key[KEY_SIZE],
+                        uint64_t until);
+
+/* Writes `issued` durably. Lines that were borrowed become invalid. */
+bool authority_save(struct authority *authority);
+
+/* Marks the lines of a name, and with `key` only those of this key, as revoked, and saves. */
 bool authority_mark_revoked(struct authority *authority, struct span name, struct span key);
+
+/* Writes NAME.cred, and writes or removes its public copy. */
+bool authority_write(const struct authority *authority, const struct credentials *credentials);
 
 /* Returns the number of seconds for which the newest certificate of a name was signed, or 0 if that
  * is not known. `until` is its end. */

@@ -1,9 +1,9 @@
 #include "cmd/changeagent/admin/credentials_text.h"
 
-#include "cmd/changeagent/admin/authority_folder.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/json_out.h"
 
+#include <stdlib.h>
 #include <sys/stat.h>
 
 bool credentials_text_is_path(const char *path)
@@ -97,25 +97,41 @@ static void add_limits(struct json_out *json, const struct client_limits *limits
     json_out_end(json, '}');
 }
 
-static void print_json(const struct credentials *from, const struct certificate *certificate,
-                       const char *key, const char *end, bool indented)
+static void add_certificate(struct json_out *json, const struct certificate *certificate)
+{
+    char key[KEY_TEXT_SIZE], end[AUTHORITY_END_SIZE];
+    keys_print(certificate->key, key);
+    authority_print_end(certificate->until, end);
+    json_out_string(json, "role", certificate_role_name(certificate->role));
+    json_out_text(json, "name", certificate->name);
+    json_out_string(json, "key", key);
+    json_out_string(json, "until", end);
+    if (certificate->role != CERTIFICATE_CLIENT)
+        return;
+    add_terms(json, "read", &certificate->read);
+    add_terms(json, "write", &certificate->write);
+    add_prefixes(json, "read_keys", &certificate->read_keys);
+    add_prefixes(json, "write_keys", &certificate->write_keys);
+    json_out_number(json, "changes_s", certificate->changes_s);
+    json_out_number(json, "bytes_s", certificate->bytes_s);
+    add_limits(json, &certificate->limits);
+}
+
+/* `state` may be NULL. */
+static void add_object(struct json_out *json, const struct certificate *certificate,
+                       const char *state)
+{
+    json_out_begin(json, NULL, '{');
+    add_certificate(json, certificate);
+    if (state != NULL)
+        json_out_string(json, "state", state);
+    json_out_end(json, '}');
+}
+
+static void print_json(const struct certificate *certificate, const char *state, bool indented)
 {
     struct json_out json = {.indented = indented};
-    json_out_begin(&json, NULL, '{');
-    json_out_string(&json, "role", from->role);
-    json_out_string(&json, "name", from->name);
-    json_out_string(&json, "key", key);
-    json_out_string(&json, "until", end);
-    if (certificate->role == CERTIFICATE_CLIENT) {
-        add_terms(&json, "read", &certificate->read);
-        add_terms(&json, "write", &certificate->write);
-        add_prefixes(&json, "read_keys", &certificate->read_keys);
-        add_prefixes(&json, "write_keys", &certificate->write_keys);
-        json_out_number(&json, "changes_s", certificate->changes_s);
-        json_out_number(&json, "bytes_s", certificate->bytes_s);
-        add_limits(&json, &certificate->limits);
-    }
-    json_out_end(&json, '}');
+    add_object(&json, certificate, state);
     json_out_print(&json);
 }
 
@@ -140,6 +156,92 @@ int credentials_text_show(const char *path, enum output output)
     if (output == OUTPUT_TABLE)
         print_table(&credentials, &certificate, key, end);
     else
-        print_json(&credentials, &certificate, key, end, output == OUTPUT_JSON);
+        print_json(&certificate, NULL, output == OUTPUT_JSON);
     return EXIT_OK;
+}
+
+/* ---- all names of an authority --------------------------------------------------------------- */
+
+static void print_grant(const char *flag, bool is_all, const struct texts *list)
+{
+    if (is_all)
+        printf(" %s=*", flag);
+    for (uint32_t i = 0; !is_all && i < list->count; i++) {
+        printf(" %s=", flag);
+        print_text(stdout, list->at[i]);
+    }
+}
+
+static void print_name(const struct certificate *certificate, const char *state, int width)
+{
+    char end[AUTHORITY_END_SIZE];
+    authority_print_end(certificate->until, end);
+    printf("%-*.*s  %-8s  %-8s  %s ", width, (int)certificate->name.size,
+           (const char *)certificate->name.data, certificate_role_name(certificate->role), state,
+           end);
+    print_grant("read", certificate->read.all, &certificate->read.list);
+    print_grant("write", certificate->write.all, &certificate->write.list);
+    print_grant("read-keys", false, &certificate->read_keys.list);
+    print_grant("write-keys", false, &certificate->write_keys.list);
+    puts(certificate->role == CERTIFICATE_OPERATOR ? " everything"
+         : certificate->role == CERTIFICATE_SERVER ? " -"
+                                                   : "");
+}
+
+static const char *state_of(const struct issued *line, uint64_t until, uint64_t now_s)
+{
+    return line->revoked                            ? "revoked"
+           : until <= now_s                         ? "expired"
+           : until - now_s <= CERTIFICATE_WARNING_S ? "expiring"
+                                                    : "valid";
+}
+
+static void list_line(const struct issued *line, uint64_t now_s, enum output output, int width,
+                      struct json_out *array)
+{
+    SCOPED(bytes) body = {0};
+    struct certificate certificate;
+    const char *reason;
+    if (certificate_read_text(line->certificate, &body, &certificate, &reason) != ERR_NONE) {
+        print_stderr("the certificate of %.*s cannot be read: %s", (int)line->name.size,
+                     (const char *)line->name.data, reason);
+        return;
+    }
+    const char *state = state_of(line, certificate.until, now_s);
+    if (output == OUTPUT_TABLE)
+        print_name(&certificate, state, width);
+    else if (output == OUTPUT_NDJSON)
+        print_json(&certificate, state, false);
+    else
+        add_object(array, &certificate, state);
+}
+
+static int compare_names(const void *a, const void *b)
+{
+    return span_compare(((const struct issued *)a)->name, ((const struct issued *)b)->name);
+}
+
+void credentials_text_list(const struct authority *authority, uint64_t now_s, enum output output)
+{
+    struct issued *newest = bytes_zeroed(authority->line_count + 1, sizeof *newest);
+    struct json_out array = {.indented = true};
+    size_t count = 0, width = strlen("NAME");
+    for (size_t i = 0; i < authority->line_count; i++) {
+        if (authority_is_newest(authority, &authority->lines[i]))
+            newest[count++] = authority->lines[i];
+        width = max_u64(width, authority->lines[i].name.size);
+    }
+    qsort(newest, count, sizeof *newest, compare_names);
+    if (output == OUTPUT_TABLE)
+        printf("%-*s  %-8s  %-8s  %-20s  PERMISSIONS\n", (int)width, "NAME", "ROLE", "STATE",
+               "EXPIRES");
+    if (output == OUTPUT_JSON)
+        json_out_begin(&array, NULL, '[');
+    for (size_t i = 0; i < count; i++)
+        list_line(&newest[i], now_s, output, (int)width, &array);
+    if (output == OUTPUT_JSON) {
+        json_out_end(&array, ']');
+        json_out_print(&array);
+    }
+    bytes_free(newest);
 }

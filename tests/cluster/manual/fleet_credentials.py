@@ -1,0 +1,82 @@
+"""The section "A fleet" of docs/credentials.md, as printed. Each machine is a directory and a host name."""
+import glob
+import os
+import re
+import shutil
+import subprocess
+from typing import Any
+
+from kit.clocks import DAY, SHIM
+from kit.commands import execute
+from kit.credentials import Node
+from kit.files import read_text, write_file
+from kit.harness import ROOT, check, tool, wait_for
+
+MACHINES = int(os.environ.get("FLEET_MACHINES", "100"))
+
+
+def set_day(day: int) -> None:
+    write_file("clock.new", str(day * DAY))
+    os.rename("clock.new", "clock")
+
+
+def on(host: str, script: str) -> str:
+    return "cd %s; hostname() { echo %s; }\n%s" % (host, host, script.replace("/etc/changeagent", "$PWD"))
+
+
+def run(script: str) -> str:
+    done = execute("sh", "-ec", script, code=0, timeout=300)
+    return str(done.stdout + done.stderr)
+
+
+def start(sandbox: Any, host: str, script: str) -> Any:
+    return sandbox.run(["sh", "-ec", on(host, script.replace("changeagent sync", "exec changeagent sync"))],
+                       stdout=subprocess.DEVNULL, stderr=os.path.abspath(host + "/log"))
+
+
+def wait_for_files(hosts: list[str], pattern: str, expected: str) -> None:
+    def has(host: str) -> bool:
+        path = pattern.format(host)
+        return os.path.exists(path) and read_text(path) == read_text(expected.format(host))
+    for host in hosts:
+        wait_for(pattern.format(host), 120, lambda host=host: has(host), every=0.1)
+
+
+def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
+    section = read_text(ROOT, "docs/credentials.md").split("## A fleet\n")[1].split("\n## ")[0]
+    make_key, sign, follow, renew = re.findall(r"^```sh\n(.*?)^```", section, re.S | re.M)
+    os.chdir(sandbox.dir)
+    set_day(0)
+    os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], LD_PRELOAD=SHIM, CLOCK_FILE=os.path.abspath("clock"))
+    node, hosts = Node(sandbox), ["web%d" % number for number in range(MACHINES)]
+    os.environ.update(CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
+    for host in hosts:
+        os.mkdir(host)
+    write_file("hosts", "".join(run(on(host, make_key)) for host in hosts))
+    run(sign)
+    check(not any("secret-key" in read_text(path) for path in glob.glob("ca/**/web*", recursive=True)), "a secret")
+    running = []
+    for host in hosts:
+        shutil.copy("ca/public/%s.cred" % host, host)
+        running.append(start(sandbox, host, follow))
+    run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % MACHINES)
+
+    set_day(70)
+    run(renew)
+    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")
+
+    # The first certificates have expired. One machine gets a bad file and restarts, and one loses its copy.
+    set_day(100)
+    expired = execute("changeagent", "get", "--key", "certs/web0.cred", "--credentials", "web0/web0.cred", "--key-file",
+                      shutil.copy("web0/host.key", "lone.key"), code=1)
+    check("expired" in expired.stderr or "ended" in expired.stderr, expired.stderr)
+    run("changeagent put corrupt --key certs/web0.cred")
+    wait_for("the warning", 60, lambda: "web0.cred:1" in read_text("web0/log"), every=0.1)
+    for process in running[:2]:
+        process.kill()
+        process.wait()
+    os.unlink("web1/certs")
+    for host in hosts[:2]:
+        start(sandbox, host, follow.split("\n", 1)[1])
+    run(renew.replace("'*.certs'", "'*.certs' --expect %d" % MACHINES))
+    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")
