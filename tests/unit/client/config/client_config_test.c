@@ -70,6 +70,8 @@ TEST(a_wrong_key_option_is_named)
     config.credentials = "/nonexistent.cred";
     CHECK(is_rejected(client_config_check(&config, errmsg), "credentials: ", "/nonexistent.cred"));
     config.key_file = "/nonexistent.key";
+    CHECK(is_rejected(client_config_check(&config, errmsg), "credentials: ", "/nonexistent.key"));
+    config.credentials = NULL;
     CHECK(is_rejected(client_config_check(&config, errmsg), "server_key: ", "is missing"));
     config.server_key = "short";
     CHECK(is_rejected(client_config_check(&config, errmsg), "server_key: ", "Z85"));
