@@ -171,7 +171,7 @@ def test_c_library_keeps_its_connection_to_a_node_that_is_only_silent(sandbox: S
     sandbox.run([CHANGEAGENT, "sync", "app/", target, "-e", ",".join(proxy.endpoint for proxy in proxies)], stderr=log)
     wait_for("the first state", 60, lambda: os.path.exists(target) and all(proxy.connections for proxy in proxies))
     with Paused([node.processes()["api"]]):
-        wait_for("the node to count as lost", 25, lambda: "connection lost" in text_of(log))
+        wait_for("the node to count as lost", 25, lambda: "no reply" in text_of(log))
     command(node, "put", "new", "--key", "app/a")
     wait_for("the change", 60, lambda: read_tree(target) == {"a": b"new"})
     check([proxy.connections for proxy in proxies] == [1, 1], "sync has connected again")
