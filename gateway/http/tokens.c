@@ -4,13 +4,14 @@
 #include "common/text.h"
 #include "common/utf8.h"
 #include "protocol/log/cursor.h"
-#include "protocol/tables/consumer_reports.h"
 
 #include <stdio.h>
 
 #define READ_KEYS  "read_keys="
 #define WRITE_KEYS "write_keys="
 #define REPORT_AS  "report_as="
+
+enum { REPORT_AS_MAX = 128 };
 
 /* ---- rights ---------------------------------------------------------------------------------- */
 
@@ -38,9 +39,11 @@ bool rights_expect_prefix(const struct rights *rights, struct span prefix)
 
 bool rights_report_as(const struct rights *rights, struct span name)
 {
-    for (uint32_t i = 0; rights != NULL && i < rights->report_as.count; i++)
-        if (consumers_is_owned(name, rights->report_as.at[i]))
+    for (uint32_t i = 0; rights != NULL && i < rights->report_as.count; i++) {
+        struct span own = rights->report_as.at[i];
+        if (span_starts_with(name, own) && (name.size == own.size || name.data[own.size] == '.'))
             return true;
+    }
     return rights == NULL;
 }
 
@@ -55,14 +58,14 @@ void rights_hide_hash(const struct rights *rights, char *cursor)
 
 #define NAME_RULE "a name must have 1 to 32 characters from a-z A-Z 0-9 . _ -"
 
-static bool is_name(struct span name)
+static bool is_name(struct span name, size_t size_max)
 {
     for (size_t i = 0; i < name.size; i++)
         if (name.data[i] == 0 ||
             strchr("abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789._-",
                    name.data[i]) == NULL)
             return false;
-    return name.size > 0 && name.size <= TOKEN_NAME_MAX;
+    return name.size > 0 && name.size <= size_max;
 }
 
 static bool read_terms(struct terms *terms, struct span list, const char **reason)
@@ -121,7 +124,7 @@ static bool take_consumer(struct rights *rights, struct span word, const char **
     struct span name = SPAN(rights->keys.data + from, size);
     *reason = "report_as takes a name of 1 to 128 characters from a-z A-Z 0-9 . _ -, and can be "
               "given up to 32 times; the name web also covers web.1";
-    if (!consumer_reports_is_name(name) || names->count == TERMS_MAX)
+    if (!is_name(name, REPORT_AS_MAX) || names->count == TERMS_MAX)
         return false;
     names->at[names->count++] = name;
     return true;
@@ -172,7 +175,7 @@ static const char *read_rights(struct rights *rights, struct span line)
         words[i] = next_word(&line);
     if (words[3].size == 0)
         return "a line must be NAME READ WRITE HASH; changeagent-gateway --new-token prints one";
-    if (!is_name(words[0]))
+    if (!is_name(words[0], TOKEN_NAME_MAX))
         return NAME_RULE;
     snprintf(rights->name, sizeof rights->name, "%.*s", (int)words[0].size, words[0].data);
     if (!read_terms(&rights->read, words[1], &reason) ||
@@ -333,7 +336,7 @@ int tokens_print_new(int argc, char **argv)
             add_prefix(&keys, READ_KEYS, value);
         else if (strcmp(argv[i], "--write-keys") == 0)
             add_prefix(&keys, WRITE_KEYS, value);
-        else if (strcmp(argv[i], "--report-as") == 0 && consumer_reports_is_name(SPAN_TEXT(value)))
+        else if (strcmp(argv[i], "--report-as") == 0 && is_name(SPAN_TEXT(value), REPORT_AS_MAX))
             add_word(&keys, REPORT_AS, value);
         else if (strcmp(argv[i], "--report-as") == 0)
             return usage("--report-as takes a name of 1 to 128 characters from a-z A-Z 0-9 . _ -; "
@@ -344,7 +347,7 @@ int tokens_print_new(int argc, char **argv)
             return usage("--new-token can be combined only with --read, --write, --read-keys, "
                          "--write-keys, --report-as and --limit");
     }
-    if (name == NULL || !is_name(SPAN_TEXT(name)))
+    if (name == NULL || !is_name(SPAN_TEXT(name), TOKEN_NAME_MAX))
         return usage(NAME_RULE);
     bool has_keys = keys.size > 0;
     bytes_append_span(&keys, bytes_span(&limits));
