@@ -1,5 +1,6 @@
 #include "cmd/changeagent/keys/print_difference.h"
 
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/err.h"
 #include "common/json_out.h"
@@ -10,7 +11,7 @@
 static void print_side(FILE *file, const char *mark, struct span key, const struct ca_row *row)
 {
     fprintf(file, "%s ", mark);
-    print_escaped(file, key);
+    print_name(file, key);
     if (row != NULL && row->id == 0)
         fprintf(file, "\tfile\n");
     else if (row != NULL)
@@ -84,7 +85,7 @@ static void print_stat(struct difference_printer *printer, const struct differen
     printer->deleted += is_deleted;
     printer->changed += !is_added && !is_deleted;
     fprintf(printer->file, "%-9s", is_added ? "added" : is_deleted ? "deleted" : "changed");
-    print_escaped(printer->file, difference->key);
+    print_name(printer->file, difference->key);
     fputc('\n', printer->file);
 }
 

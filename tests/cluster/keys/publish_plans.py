@@ -91,6 +91,13 @@ def test_limits_are_checked_before_the_diff_and_rollback_has_parts(sandbox: Any)
     check(shell.run("publish", source, "t/", code=1) == "" and "25 files" in shell.err.splitlines()[10], shell.err)
 
 
+def test_a_diff_quotes_keys_that_look_alike(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    shell.write({"key": "t/dark"}, {"key": "t/dark "})
+    same(shell.run("diff", "t/", "--from", 0, "--stat").splitlines()[:2], ["added    t/dark", 'added    "t/dark "'])
+    check('+++ "t/dark "' in shell.run("diff", "t/", "--from", 0), "the heading hides the space")
+
+
 def test_validate_asks_the_validators_and_writes_nothing(sandbox: Any) -> None:
     shell, validator = Shell(sandbox), StatusValidator()
     source = write_files(sandbox.dir + "/source", {"a": "1"})
