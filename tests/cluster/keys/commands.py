@@ -69,7 +69,7 @@ def test_key_commands_read_the_past(sandbox):
         "--- f/bin\tchange 2", "+++ f/bin\tchange 7", "Binary data differs: 2 bytes -> 4 bytes",
         "--- f/gone\tchange 3", "+++ f/gone\tabsent", "@@ -1 +0,0 @@", "-x", "\\ No newline at end of file",
         "--- f/meta\tchange 4", "+++ f/meta\tchange 9", "Metadata differs: type, tags",
-        "--- f/new\\x0a\tabsent", "+++ f/new\\x0a\tchange 11", "@@ -0,0 +1 @@", "+n", ""])
+        "--- \"f/new\\u{a}\"\tabsent", "+++ \"f/new\\u{a}\"\tchange 11", "@@ -0,0 +1 @@", "+n", ""])
     same(shell.rows("diff", "f/g", "--from", "-1d", "--to", first),
          [{"key": "f/gone", "from": None, "to": {"id": 3, "size": 1}, "differs": ["data"],
            "diff": "@@ -0,0 +1 @@\n+x\n\\ No newline at end of file\n"}])
