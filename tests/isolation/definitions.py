@@ -40,6 +40,9 @@ def routes():
     return [Route(*row[:4], expand(row[4])) for row in rows]
 
 
+HAS_REPORTS = any(route.name == "consumer_report" for route in routes())
+
+
 def visible_fields():
     """Returns a map from the title of each row in the manual's table to its fields."""
     section = read("docs/guarantees.md", ROOT).partition("\n## What tenants can see of each other\n")[2]

@@ -9,7 +9,7 @@ from kit.checkpoints import begin_record, end_record, record
 from kit.harness import check, tool
 from kit.validators import Validator
 import names
-from definitions import HAS_KEYS
+from definitions import HAS_KEYS, HAS_REPORTS
 from zmq.utils import z85
 
 
@@ -90,12 +90,30 @@ class Neighbor:
         by_prefix = HAS_KEYS and self.chance.random() < 0.3
         return {"prefix": self.chance.choice(names.B_PATHS)} if by_prefix else {"tag": self.term()}
 
+    def report_failure(self):
+        """Reports as a watcher, through the gateway that A's token uses too."""
+        world, label = self.world, self.chance.choice(names.B_LABELS)
+        path = "/consumers/%s?prefix=%s&cursor=%s&failed=1" % (label, self.chance.choice(names.B_PATHS),
+                                                               world.cursor(world.last_id))
+        world.gateways["operator"].json("PUT", path, secret(self.chance),
+                                        world.credentials.headers[label.partition(".")[0]])
+
+    def report_without_permission(self):
+        """The cluster may record a rejected report, but not where A sees it."""
+        world, chance = self.world, self.chance
+        report = {"name": chance.choice(names.A_CONSUMERS + names.B_LABELS), "position": world.last_id,
+                  "history": world.hello["history"], "prefix": chance.choice(names.A_READ_KEYS + names.B_PATHS)}
+        world.put(chance.choice(names.B_CLIENTS), report, consumer=True)
+
     def change_tables(self):
         """Changes the tables in ways that do not stop a trim."""
         world, chance = self.world, self.chance
         label = chance.choice(names.B_LABELS)
         place = {"name": label, "position": world.last_id - chance.randrange(2), "history": world.hello["history"]}
         world.put(label.partition(".")[0], place, consumer=True)
+        if HAS_REPORTS:
+            self.report_failure()
+            self.report_without_permission()
         world.put("operator", {**self.selector(), "changes_s": chance.randint(10 ** 4, 10 ** 5)}, rule=True)
         world.put("operator", {"name": label, **self.selector(), "on_failure": 1, "timeout_ms": 50,
                                "url": "http://127.0.0.1:%d/%s" % (self.closed_port, secret(chance)[:20])},

@@ -21,7 +21,7 @@ REPEATS = 2  # requests for each field in a round
 # To keep a seed short, these requests, routes and parameters are sent only once in a round.
 NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "at", "history",
                 "tree", "search", "value_read", "value_write", "value_delete", "versions", "diff", "rollback_plan",
-                "rollback", "consumers", "rollout", "token"}
+                "rollback", "consumers", "rollout", "token", "puts", "writer_name"}
 TRIES_MAX = 200  # for a field that has not been part of a successful request yet
 PAGE_S = 0.2  # a gateway ends a page after this time, and a node a little later
 CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")
@@ -258,7 +258,7 @@ class Play:
         for world in self.worlds:
             check(world.operator("writer_name", writer=writer)["name"] == names.B_GUEST, "the operator gets no name")
             for name, key in world.credentials.writers.items():
-                seen = world.clients["south"].ask("writer_name", writer=key)["name"]
+                seen = world.clients["south"].ask("writer_name", writer=key).get("name", "")
                 check(seen == ("" if name in names.B_CLIENTS else name), "A sees %r as the name of %s" % (seen, name))
         self.exchange(self.accesses[0], "writer_name", lambda *_: {"verb": "writer_name", "writer": writer}, None)
         for pair in self.accesses[1:]:

@@ -19,7 +19,7 @@ EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has e
 REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["prefix"], "search": ["text", "prefix"],
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
                        "diff": ["from"], "rollback_plan": ["to"], "rollback": ["to", "base", "history"],
-                       "rollout": ["change"]}
+                       "rollout": ["change"], "consumer_report": ["prefix", "cursor"]}
 KEY_OR_PREFIX = {"versions", "diff", "rollback_plan", "rollback"}  # these routes get exactly one of the two
 DENIED_ROUTES = {"hooks", "validators"}  # to a gateway with A's certificate; for tokens, routes.def says so
 
@@ -93,7 +93,10 @@ class Draw:
     def body(self, fields):
         label, term = self.consumer(), self.terms(0.5)[0]
         place = {"name": label, "position": self.id(), "history": self.world.hello["history"]}
-        tables = {"consumer": self.one(place, place, dict(place, move=True), dict(place, hold_s=9), {"name": label}),
+        watcher = dict(place, prefix=self.prefix(), **self.one(
+            {}, {"failure": "no", "failed_at": 1, "live": 1}, {"expire_s": 9999}, {"sender": "north", "until_s": 1}))
+        tables = {"consumer": self.one(place, place, dict(place, move=True), dict(place, hold_s=9), {"name": label},
+                                       watcher, {"name": label, "prefix": self.prefix(), "starting": True}),
                   "holder": {"name": label}, "client": {"name": label}, "validator": {"name": label},
                   "rule": {"tag": term}, "checkpoint": {"scope": term}, "settings": {"limits.tags": 64},
                   "revoke": {"writer": bytes(16), "until": 1}}
@@ -132,7 +135,7 @@ class Draw:
         chosen = self.choose(route.parameters, wanted) + REQUIRED_PARAMETERS.get(route.name, [])
         if "history" in chosen and "at" in route.parameters:
             chosen.append("at")
-        if route.method == "PUT":
+        if route.method == "PUT" and "tag" in route.parameters:
             chosen.append("tag")
         if route.name in KEY_OR_PREFIX:
             selection = wanted if wanted in ("key", "prefix") else self.one("key", "prefix")
@@ -283,12 +286,17 @@ PARAMETERS = {
     "pattern": lambda draw: draw.one("*", draw.consumer()),
     "state": among("has", "behind", "failed"),
     "seen-within": among(9999),
+    **each("failed reveal private", among(1)),
+    "puts.before": Draw.id,
+    "expire": among(9999),
+    "consumer_report.prefix": lambda draw: draw.mostly(names.A_READ_KEYS, [draw.prefix()]),
     "node": lambda draw: draw.one("n1", draw.world.hello["node"]),
 }
 
 PATHS = {  # what stands for the final *
     **each("key_read key_history", among_keys),
     **each("key_write key_delete", lambda draw: draw.key(0.8)),
+    **each("consumer_report consumer_remove", Draw.consumer),
     "member": lambda draw: draw.world.hello["node"],
     "page_module": among("dom.js", "absent.js"),
 }
@@ -297,7 +305,8 @@ BODIES = {  # of routes other than GET
     "changes_write": lambda draw: json.dumps(draw.one(draw.change(), {"changes": draw.changes()})),
     "key_write": among('{"a":1}', "[2]"),
     "value_write": among("edited"),
-    **each("key_delete value_delete rollback", among("")),
+    "consumer_report": lambda draw: "the check failed" if "failed" in draw.query else "",
+    **each("key_delete value_delete rollback consumer_remove", among("")),
 }
 
 HEADERS = {

@@ -5,7 +5,7 @@ import time
 import msgpack
 import names
 import zmq
-from definitions import CHECKOUT, HAS_KEYS
+from definitions import CHECKOUT, HAS_KEYS, HAS_REPORTS
 from kit.changes import write
 from kit.commands import cli
 from kit.credentials import Authority, Client, fields_of
@@ -20,6 +20,11 @@ SEGMENT_MIB = 64
 LIMITS = ["cpu_percent=100"] if os.path.exists(os.path.join(CHECKOUT, "docs", "limits.md")) else []
 
 
+def report_flags(name):
+    """With the default rate, whether a report is rejected would depend on the speed of the machine."""
+    return ["--report-as", name, "--limit", "report_rate=100000"] if HAS_REPORTS else []
+
+
 class Credentials:
     """Both clusters use the same keys and tokens, so that `writer` and the certificates are equal."""
 
@@ -32,7 +37,7 @@ class Credentials:
             flags = [word for flag, terms in (*zip(permissions, granted), ("--limit", LIMITS))
                      for term in terms for word in (flag, term)]
             cli("authority", "sign", self.authority.dir, "client", name, *flags)
-            self.headers[name], line = new_token(name, *flags)
+            self.headers[name], line = new_token(name, *flags, *report_flags(name))
             lines.append(line)
         self.writers = {name: z85.decode(fields_of(self.authority.file(name))["public-key"])[:16]
                         for name in ["operator", *clients]}
