@@ -7,10 +7,10 @@ from kit.backups import backup, restored
 from kit.clocks import set_clock
 from kit.commands import cli, command
 from kit.credentials import Node, Patient, expect_done, sign, start_keyed_nodes
-from kit.harness import check, status, wait_for, wait_leader
+from kit.harness import check, wait_for, wait_leader
 from kit.nodes import counter, wait_caught_up, wait_level
 from kit.releases import LEVEL5, older_programs
-from kit.retention import put_large, trim_with_noise
+from kit.retention import configure, put_large, trim_with_noise
 from kit.shell import Shell, same
 
 
@@ -97,19 +97,23 @@ def test_the_name_of_a_writer_outlives_its_certificate_a_snapshot_and_a_restore(
     wait_for("the certificate to expire", 60, lambda: ci.ask("head").get("error") == "E_DENIED", every=0.1)
     check_name(leader)
     shutil.move(os.path.join(sandbox.dir, "away"), authority.dir)
-    put_large(leader.places()["api"], 18)
-    trim_with_noise(leader, status(leader)["last_id"])
+    api = leader.places()["api"]
+    put_large(api, 18)
+    sandbox.load([leader, follower], clients=8, count=150).wait(60)
+    expect_done(configure(api, {"retention.min_records": 20, "retention.peer_records": 1000}))
     for node in (leader, follower):
         wait_for("the deletion of a segment", 60, lambda node=node: counter(node, "storage", "segments_cut"))
     follower.stop()
     follower.start()
     late.start()
     wait_caught_up(nodes)
-    check(counter(late, "storage", "snapshot_bytes_written") > 0, "the node has caught up without a snapshot")
+    check(os.path.isdir(os.path.join(late.data, "generation-00000001")), "no snapshot was installed")
     for node in nodes:
         check_name(node)
     directory = os.path.join(sandbox.dir, "backup")
     same(backup(late, directory)[0], 0)
+    late.stop()
+    cli("verify", late.data)
     check_name(restored(sandbox, sandbox.cluster(0, start=False), directory))
 
 

@@ -1,5 +1,6 @@
 #include "cmd/changeagent/print_name.h"
 
+#include "common/err.h"
 #include "tests/kit/test.h"
 
 static bool shows(const char *name, const char *expected)
