@@ -17,7 +17,7 @@ static void print_table(const struct ca_checkpoints *checkpoints)
     grid_heading(&table, "scope\tchange\ttime\tbytes\tby\turl");
     for (uint32_t i = 0; i < checkpoints->count; i++) {
         const struct ca_checkpoint *checkpoint = &checkpoints->at[i];
-        grid_text(&table, checkpoint->scope);
+        grid_name(&table, SPAN_TEXT(checkpoint->scope));
         grid_number(&table, checkpoint->id);
         grid_time(&table, checkpoint->time);
         grid_number(&table, checkpoint->bytes);
@@ -29,7 +29,7 @@ static void print_table(const struct ca_checkpoints *checkpoints)
         const struct ca_checkpoint_build *build = &checkpoints->builds[i];
         char until[TIME_TEXT_SIZE];
         time_text(build->until, until);
-        grid_text(&table, build->scope);
+        grid_name(&table, SPAN_TEXT(build->scope));
         grid_number(&table, build->id);
         grid_remark(&table, "being made by %s; other checkpointers wait until %.19sZ", build->by,
                     until);

@@ -1,5 +1,6 @@
 /* tables.c - the verbs holder, rule, consumer and validator, and the output of the verb client. */
 #include "cmd/changeagent/print.h"
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/verbs.h"
@@ -166,10 +167,11 @@ static int fail_with_prefix(struct ca *ca)
 
 static void add_selector(struct grid *table, const char *tag, const char *prefix)
 {
+    SCOPED(bytes) cell = {0};
     if (prefix[0] != '\0')
-        grid_format(table, "prefix %s", prefix);
-    else
-        grid_text(table, tag[0] != '\0' ? tag : "-");
+        bytes_append_span(&cell, SPAN_TEXT("prefix "));
+    print_name_append(&cell, SPAN_TEXT(prefix[0] != '\0' ? prefix : tag[0] != '\0' ? tag : "-"));
+    grid_span(table, bytes_span(&cell));
 }
 
 /* ---- rules ----------------------------------------------------------------------------------- */
