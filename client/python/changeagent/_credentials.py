@@ -47,7 +47,8 @@ def _read(path: str, is_key: bool = False) -> str:
     except (OSError, UnicodeDecodeError) as error:
         raise UsageError("credentials: %s" % error) from None
     mode = stat.S_IMODE(info.st_mode)
-    if (is_key or re.search(r"(secret-key|cluster-secret)\s*=", text)) and mode & ~(0o740 if info.st_uid == 0 else 0o700):
+    is_secret = is_key or re.search(r"(secret-key|cluster-secret)\s*=", text)
+    if is_secret and mode & ~(0o740 if info.st_uid == 0 else 0o700):
         raise UsageError("%s: other users can read the secret key in it; run: chmod 600 %s" % (path, path))
     if mode & 0o022:
         raise UsageError("%s: other users can write it; run: chmod 644 %s" % (path, path))
@@ -68,7 +69,8 @@ def _parse(path: str) -> Credentials:
     public, secret = (fields.get(name, [""])[0].encode() for name in ("public-key", "secret-key"))
     if any(len(key) != 40 for key in (*servers, public, secret or public)):
         raise UsageError("%s: a key in it is corrupt; copy the file again" % path)
-    return Credentials(Keys(servers, public, secret), fields["certificate"][0], tuple(fields.get("authority", ())), text)
+    authorities = tuple(fields.get("authority", ()))
+    return Credentials(Keys(servers, public, secret), fields["certificate"][0], authorities, text)
 
 
 def _read_key(path: str) -> Tuple[bytes, bytes]:
@@ -89,7 +91,7 @@ def _verify(certificate: str, authorities: Tuple[str, ...], public: bytes) -> in
         if not any(is_signed(key, PURPOSE + data[64:], data[:64]) for key in keys):
             return 0
         body = msgpack.unpackb(data[64:])
-        return int(body["until"]) if z85.encode(body["key"]) == public else 0
+        return int(body["until"]) if z85.encode(body["key"]) == public else 0  # type: ignore[no-untyped-call]
     except (ValueError, KeyError, TypeError, struct.error):
         return 0
 
@@ -112,7 +114,7 @@ def _objection(last: Credentials, renewal: Credentials) -> Optional[str]:
 def _read_trusted(path: str, public: bytes) -> Credentials:
     found = _parse(path)
     if not _until(found, public):
-        raise UsageError("%s: it is corrupt, or for another key than the one in the key file; sign the name again" % path)
+        raise UsageError("%s: it is corrupt, or does not belong to the key file; sign the name again" % path)
     return found
 
 
@@ -158,7 +160,7 @@ class CredentialsFile:
         if not self._key_file:
             found = _parse(self._path)
             if not found.keys.secret:
-                raise UsageError("%s: no secret-key, because the key was made elsewhere; give key_file too" % self._path)
+                raise UsageError("%s: no secret-key, as the key was made elsewhere; give key_file too" % self._path)
             return found
         public, secret = _read_key(self._key_file)
         self._current = found = self._choose(public)

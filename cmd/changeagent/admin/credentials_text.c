@@ -1,5 +1,6 @@
 #include "cmd/changeagent/admin/credentials_text.h"
 
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "common/json_out.h"
 
@@ -20,7 +21,7 @@ static void print_terms(const char *name, const struct terms *terms)
     printf("%-12s", name);
     for (uint32_t i = 0; !terms->all && i < terms->list.count; i++) {
         fputs(i > 0 ? " " : "", stdout);
-        print_text(stdout, terms->list.at[i]);
+        print_name(stdout, terms->list.at[i]);
     }
     puts(terms->all ? "everything" : terms->list.count == 0 ? "nothing" : "");
 }
@@ -168,11 +169,11 @@ static void print_grant(const char *flag, bool is_all, const struct texts *list)
         printf(" %s=*", flag);
     for (uint32_t i = 0; !is_all && i < list->count; i++) {
         printf(" %s=", flag);
-        print_text(stdout, list->at[i]);
+        print_name(stdout, list->at[i]);
     }
 }
 
-static void print_name(const struct certificate *certificate, const char *state, int width)
+static void print_listed(const struct certificate *certificate, const char *state, int width)
 {
     char end[AUTHORITY_END_SIZE];
     authority_print_end(certificate->until, end);
@@ -209,7 +210,7 @@ static void list_line(const struct issued *line, uint64_t now_s, enum output out
     }
     const char *state = state_of(line, certificate.until, now_s);
     if (output == OUTPUT_TABLE)
-        print_name(&certificate, state, width);
+        print_listed(&certificate, state, width);
     else if (output == OUTPUT_NDJSON)
         print_json(&certificate, state, false);
     else

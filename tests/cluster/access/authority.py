@@ -89,8 +89,9 @@ def test_a_file_of_names_is_signed_completely_or_not_at_all(sandbox: Any) -> Non
     sign(authority, "--file", path, "--for", "29d")
     rows = listed(authority)
     check(len(rows) == 72 and rows["h69"]["key"] == key and rows["h69"]["state"] == "expiring", str(rows["h69"]))
-    check(re.search(r"^h7 +client +expiring +\S+Z +write-keys=a/$", cli("authority", "list", authority.dir), re.M), "table")
-    check(len(os.listdir(os.path.join(authority.dir, "public"))) == 70, "public has other files than those of the hosts")
+    table = cli("authority", "list", authority.dir)
+    check(re.search(r"^h7 +client +expiring +\S+Z +write-keys=a/$", table, re.M), table)
+    check(len(os.listdir(os.path.join(authority.dir, "public"))) == 70, "public has other files")
 
 
 def bad_renewals(sandbox: Any, authority: Authority, key: str, older: str) -> dict[str, str]:
@@ -112,7 +113,8 @@ def bad_renewals(sandbox: Any, authority: Authority, key: str, older: str) -> di
 def test_each_library_accepts_only_a_true_renewal(sandbox: Any) -> None:
     need_library()
     node, (key_file, key), synced = Node(sandbox), new_key(sandbox, "web"), os.path.join(sandbox.dir, "synced.cred")
-    clients = {"C": [CHANGEAGENT, "put", "x", "--key", "a/x", "-e", node.api, "--credentials", synced, "--key-file", key_file],
+    clients = {"C": [CHANGEAGENT, "put", "x", "--key", "a/x", "-e", node.api, "--credentials", synced,
+                     "--key-file", key_file],
                "Python": [sys.executable, "-c", PYTHON, LIBRARY, node.api, synced, key_file],
                "Node": ["node", "--input-type=module", "-e", NODE, NODE_LIBRARY, node.api, synced, key_file]}
     sign(node.authority, "web", "--public-key=" + key, "--for", "40d")

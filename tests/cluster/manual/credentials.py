@@ -75,7 +75,7 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     check("E_DENIED" in site.run(billing % "ca" + "put x --tag coke/other", code=1), "it may only read there")
     site.run(site.take("revoke ca billing"))
     check("revoked" in site.run(billing % "ca" + "list", code=1), "a revoked client reads")
-    check(re.search(r"^billing +client +revoked ", site.run(site.take("authority list")), re.M), "not listed as revoked")
+    check(re.search(r"^billing +client +revoked ", site.run(site.take("authority list")), re.M), "not listed")
     key = json.loads(site.run(site.take("key show") + " -o json"))["key"]
     shown = site.run(site.take("client list"))
     check(key[:20] in shown, "the revoked key %s is not shown: %s" % (key, shown))

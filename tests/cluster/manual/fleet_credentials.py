@@ -12,8 +12,6 @@ from kit.credentials import Node
 from kit.files import read_text, write_file
 from kit.harness import ROOT, check, tool, wait_for
 
-MACHINES = int(os.environ.get("FLEET_MACHINES", "100"))
-
 
 def set_day(day: int) -> None:
     write_file("clock.new", str(day * DAY))
@@ -48,7 +46,7 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     os.chdir(sandbox.dir)
     set_day(0)
     os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], LD_PRELOAD=SHIM, CLOCK_FILE=os.path.abspath("clock"))
-    node, hosts = Node(sandbox), ["web%d" % number for number in range(MACHINES)]
+    node, hosts = Node(sandbox), ["web%d" % number for number in range(sandbox.times(5, 100))]
     os.environ.update(CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
     for host in hosts:
         os.mkdir(host)
@@ -59,7 +57,7 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     for host in hosts:
         shutil.copy("ca/public/%s.cred" % host, host)
         running.append(start(sandbox, host, follow))
-    run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % MACHINES)
+    run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % len(hosts))
 
     set_day(70)
     run(renew)
@@ -78,5 +76,5 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     os.unlink("web1/certs")
     for host in hosts[:2]:
         start(sandbox, host, follow.split("\n", 1)[1])
-    run(renew.replace("'*.certs'", "'*.certs' --expect %d" % MACHINES))
+    run(renew.replace("'*.certs'", "'*.certs' --expect %d" % len(hosts)))
     wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")

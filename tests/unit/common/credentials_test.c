@@ -102,6 +102,23 @@ TEST(a_file_that_others_can_read_is_refused_with_the_command_that_helps)
     CHECK(read_again("") == ERR_NONE);
 }
 
+TEST(a_file_without_a_secret_may_be_read_but_not_written_by_others)
+{
+    SCOPED(credentials) copy = {0};
+    char text[8192], reason[CREDENTIALS_WRONG_MAX];
+    read_text(text);
+    CHECK(credentials_read(&copy, path, reason) == ERR_NONE);
+    copy.has_secret = false;
+    copy.has_cluster_secret = true;
+    CHECK(credentials_write(&copy, path) == ERR_NONE && chmod(path, 0644) == 0);
+    CHECK(read_again("chmod 600") == ERR_DENIED);
+    copy.has_cluster_secret = false;
+    CHECK(credentials_write(&copy, path) == ERR_NONE && read_again("") == ERR_NONE);
+    CHECK(chmod(path, 0664) == 0 && read_again("can write it") == ERR_DENIED);
+    CHECK(chmod(path, 0600) == 0);
+    write_text(text);
+}
+
 TEST(a_file_that_is_cut_off_is_refused)
 {
     char text[8192];
@@ -167,6 +184,7 @@ TEST(base64url_has_one_text_for_each_value)
 
 TEST_MAIN(T_FILE(what_was_written_is_read_again), T_FILE(an_editor_of_windows_does_no_harm),
           T_FILE(a_file_that_others_can_read_is_refused_with_the_command_that_helps),
+          T_FILE(a_file_without_a_secret_may_be_read_but_not_written_by_others),
           T_FILE(a_file_that_is_cut_off_is_refused),
           T_FILE(line_and_name_of_what_is_wrong_are_in_the_message),
           T_FILE(a_secret_key_of_somebody_else_is_noticed),
