@@ -26,6 +26,30 @@ static bool encode_headers(const struct ca_headers *headers, uint64_t ttl_s, str
     return true;
 }
 
+static bool has_tag(const struct texts *tags, struct span tag)
+{
+    for (uint32_t i = 0; i < tags->count; i++)
+        if (span_compare(tags->at[i], tag) == 0)
+            return true;
+    return false;
+}
+
+/* Returns false if there are too many. A repeated tag counts once, as it does at the node. */
+static bool copy_tags(const struct ca_change *change, struct texts *tags)
+{
+    if (change->tag_count > 4 * TEXTS_MAX)
+        return false;
+    for (uint32_t i = 0; i < change->tag_count; i++) {
+        struct span tag = client_text(change->tags[i]);
+        if (change->tag_count > TEXTS_MAX && has_tag(tags, tag))
+            continue;
+        if (tags->count == TEXTS_MAX)
+            return false;
+        tags->at[tags->count++] = tag;
+    }
+    return true;
+}
+
 static bool encode_change(const struct ca_change *change, uint64_t ttl_s, struct bytes *headers,
                           struct bytes *out)
 {
@@ -38,10 +62,8 @@ static bool encode_change(const struct ca_change *change, uint64_t ttl_s, struct
         .data = SPAN_OF(change->data),
     };
     bytes_clear(headers);
-    if (change->tag_count > TEXTS_MAX)
+    if (!copy_tags(change, &row.tags))
         return false;
-    for (uint32_t i = 0; i < change->tag_count; i++)
-        row.tags.at[row.tags.count++] = client_text(change->tags[i]);
     if (change->headers.count > 0 || ttl_s > 0) {
         if (!encode_headers(&change->headers, ttl_s, headers))
             return false;

@@ -3,8 +3,10 @@ import { UsageError } from "./errors.js";
 import { encode, type Fields } from "./msgpack.js";
 import type { Expect, NewChange } from "./types.js";
 
-export const CHANGE_BYTES_MAX = 1 << 20, BODY_BYTES_MAX = 4 << 20, KEY_BYTES_MAX = 1024;
+export const DATA_BYTES_MAX = 1 << 20, BODY_BYTES_MAX = 4 << 20, KEY_BYTES_MAX = 1024;
 const CHANGES_MAX = 1024, TAGS_MAX = 64, TAG_BYTES_MAX = 256, CTYPE_BYTES_MAX = 128, HEADERS_BYTES_MAX = 16 << 10;
+/** Of a change, counting repeated tags. */
+const TAG_ITEMS_MAX = 256;
 const NUMBER_MAX = (1n << 63n) - 1n;
 const CURSOR = /^ca1\.([0-9a-f]{32})\.([0-9a-f]{16})\.([0-9]{1,16})\.([0-9a-f]{64})$/;
 // eslint-disable-next-line no-control-regex -- it is there to find them
@@ -123,11 +125,16 @@ export function hasTtl(changes: readonly NewChange[]): boolean {
   return changes.some((change) => change?.ttl !== undefined);
 }
 
+/** A repeated tag counts once. */
+function withoutExcess(tags: unknown): unknown {
+  return Array.isArray(tags) && tags.length > TAGS_MAX && tags.length <= TAG_ITEMS_MAX ? [...new Set(tags)] : tags;
+}
+
 function changeFields(change: NewChange): Fields {
   checkNames("a change", change, CHANGE_NAMES);
   const data = typeof change.data === "string" ? Buffer.from(change.data) : (change.data ?? new Uint8Array(0));
   if (!(data instanceof Uint8Array)) throw new UsageError(`data: bytes or a string is expected, not ${kindOf(data)}`);
-  const fields: Fields = { type: checkType(change.type ?? 0), tags: checkTags("tags", change.tags ?? [], false) };
+  const fields: Fields = { type: checkType(change.type ?? 0), tags: checkTags("tags", withoutExcess(change.tags ?? []), false) };
   if (change.key !== undefined) fields.key = checkText("key", change.key, KEY_BYTES_MAX);
   if (change.delete) {
     if (change.key === undefined) throw new UsageError("delete: it needs a key");
@@ -136,6 +143,7 @@ function changeFields(change: NewChange): Fields {
   const headers = headersOf(change);
   if (headers && Object.keys(headers).length > 0) fields.headers = encodeHeaders(headers);
   if (change.ctype) fields.ctype = checkText("ctype", change.ctype, CTYPE_BYTES_MAX);
+  if (data.length > DATA_BYTES_MAX) throw new UsageError(`data: ${data.length} bytes; the limit is ${DATA_BYTES_MAX}`, "E_LIMIT");
   fields.data = data;
   return fields;
 }
@@ -147,10 +155,6 @@ function expectFields(one: Expect): Fields {
   const id = checkNumber("expect", one.id);
   if ("prefix" in one) return { prefix: checkKey("expect", one.prefix), id };
   return "key" in one ? { key: checkText("expect", one.key, KEY_BYTES_MAX), id } : { tag: checkTags("expect", [one.tag], false)[0], id };
-}
-
-function checkSize(packed: Buffer, most: number, what: string): void {
-  if (packed.length > most) throw new UsageError(`${what} has ${packed.length} bytes; the limit is ${most}`, "E_LIMIT");
 }
 
 /** The same bytes as in the other libraries, so that a write can be sent again from any of them. A deadline is filled in
@@ -165,9 +169,8 @@ export function encodeBody(changes: readonly NewChange[], expect: readonly Expec
   if (hasTtl(changes)) fields.feature_level = TTL_FEATURE_LEVEL;
   fields.changes = changes.map(changeFields);
   const body = encode(fields);
-  if (body.length > CHANGE_BYTES_MAX) // else no change is that large
-    for (const change of fields.changes) checkSize(encode(change), CHANGE_BYTES_MAX, "data: the change");
-  checkSize(body, BODY_BYTES_MAX, "changes: the put");
+  if (body.length > BODY_BYTES_MAX)
+    throw new UsageError(`changes: the put has ${body.length} bytes; the limit is ${BODY_BYTES_MAX}`, "E_LIMIT");
   return body;
 }
 

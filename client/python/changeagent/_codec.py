@@ -11,8 +11,9 @@ import msgpack
 from .errors import UsageError
 from .types import TTL_HEADER, Change, Expect
 
-CHANGE_BYTES_MAX, BODY_BYTES_MAX, CHANGES_MAX = 1 << 20, 4 << 20, 1024
+DATA_BYTES_MAX, BODY_BYTES_MAX, CHANGES_MAX = 1 << 20, 4 << 20, 1024
 TAGS_MAX, TAG_BYTES_MAX, KEY_BYTES_MAX, CTYPE_BYTES_MAX, HEADERS_BYTES_MAX = 64, 256, 1024, 128, 16 << 10
+TAG_ITEMS_MAX = 256  # of a change, counting repeated tags
 NUMBER_MAX = (1 << 63) - 1
 TTL_MAX_S, TTL_FEATURE_LEVEL = 315360000, 4
 CONTROL = re.compile("[\x00-\x1f\x7f-\x9f]")
@@ -125,6 +126,12 @@ def _are_usual_tags(tags: Any) -> bool:
     return len(text) <= TAGS_MAX and text.isprintable() and all(tags)
 
 
+def _without_excess(tags: Any) -> Any:
+    """A repeated tag counts once."""
+    is_long = isinstance(tags, (list, tuple)) and TAGS_MAX < len(tags) <= TAG_ITEMS_MAX
+    return list(dict.fromkeys(tags)) if is_long and all(isinstance(tag, str) for tag in tags) else tags
+
+
 def encode_change(change: Change) -> bytes:
     """The same bytes as in the other libraries, so that a write can be sent again from any of them."""
     if not isinstance(change, Change):
@@ -136,7 +143,7 @@ def encode_change(change: Change) -> bytes:
         data = bytes(data)
     fields: Dict[str, Any] = {
         "type": kind if type(kind) is int and 0 <= kind <= 0xffff else check_number("type", kind),
-        "tags": tags if _are_usual_tags(tags) else check_tags("tags", tags, False)}
+        "tags": tags if _are_usual_tags(tags) else check_tags("tags", _without_excess(tags), False)}
     if change.key is not None:
         fields["key"] = check_text("key", change.key, KEY_BYTES_MAX)
     if change.delete:
@@ -149,11 +156,10 @@ def encode_change(change: Change) -> bytes:
             _check_ttl(change)
     if change.ctype:
         fields["ctype"] = check_text("ctype", change.ctype, CTYPE_BYTES_MAX)
+    if len(data) > DATA_BYTES_MAX:
+        raise UsageError("data: %d bytes; the limit is %d" % (len(data), DATA_BYTES_MAX), "E_LIMIT")
     fields["data"] = data
-    packed = pack(fields)
-    if len(packed) > CHANGE_BYTES_MAX:
-        raise UsageError("data: the change has %d bytes; the limit is %d" % (len(packed), CHANGE_BYTES_MAX), "E_LIMIT")
-    return packed
+    return pack(fields)
 
 
 def encode_expect(expect: Sequence[Expect]) -> bytes:

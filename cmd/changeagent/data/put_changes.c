@@ -26,7 +26,7 @@ static int add_line(struct ca *ca, const struct args *args, struct put_changes *
     if (!change_line_open(line, ca, text, NULL, change, wrong))
         return args_usage(args, "%s line %llu: %s; nothing was written", name_of(args), number,
                           wrong);
-    *total += line->size;
+    *total += change->data.size; /* bounds the memory; the library checks the exact size */
     if (*total > change_limits_default.body_bytes_max)
         return args_usage(args, "%s line %llu: one put has at most %u bytes", name_of(args), number,
                           change_limits_default.body_bytes_max);

@@ -8,7 +8,7 @@ import json
 import os
 import subprocess
 
-from kit.commands import CHANGEAGENT
+from kit.commands import CHANGEAGENT, execute
 from kit.credentials import Node
 from kit.harness import ROOT, TESTS, Skipped, check
 from kit.machine import need_program
@@ -63,3 +63,10 @@ def need_sqlite():
     with open(__file__, encoding="utf-8") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)  # tests run in parallel
         subprocess.run(["make", "-s", "-C", ROOT, "node-sqlite"], check=True)
+
+
+def run_short_program(*words):
+    """Runs a function of clients/short_programs.mjs, and returns the words that it has printed."""
+    need_library()
+    return execute("node", os.path.join(TESTS, "clients", "short_programs.mjs"), *words, code=0,
+                   env=dict(os.environ, CHANGEAGENT_NODE=NODE_LIBRARY, SETTINGS="{}")).stdout.split()

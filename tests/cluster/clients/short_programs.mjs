@@ -1,0 +1,24 @@
+// The Node programs of mirror_hosts.py and library_limits.py.
+import { existsSync, readFileSync } from "node:fs";
+import { library, waitFor } from "../kit/node_library.mjs";
+
+const [name, api, path] = process.argv.slice(2), client = new library.Client(api, { log: () => {} });
+
+const programs = {
+  async cron() {
+    const mirror = client.mirror("f/", { file: path });
+    await mirror.waitReady({ timeout: Number(process.argv[5]) });
+    console.log(mirror.get("f/a").toString());
+  },
+  async slowListener() {
+    await new Promise((resolve) => client.mirror("f/", { consumer: "node" })
+      .on("change", () => waitFor("the gate", () => existsSync(path), 60000).then(resolve)));
+  },
+  async puts() {
+    for (const changes of JSON.parse(readFileSync(path, "utf8")))
+      console.log(await client.putMany(changes.map((change) => ({ ...change, data: Buffer.alloc(change.data, "x") })))
+        .then(() => "ok", (error) => error.code));
+  },
+};
+await programs[name]();
+await client.close();
