@@ -1,4 +1,5 @@
 /* changeagent.c - the command line: reads the arguments, runs the verb, returns the exit code. */
+#include "cmd/changeagent/first_process.h"
 #include "cmd/changeagent/help.h"
 #include "cmd/changeagent/srv_targets.h"
 #include "cmd/changeagent/verbs.h"
@@ -41,6 +42,7 @@ int main(int argc, char **argv)
     struct args args = {0};
     int code = EXIT_USAGE;
     reserve_standard_streams();
+    first_process_catch_signals();
     if (args_read(&args, argc - 1, argv + 1))
         code = args.help            ? help_print(args.verb, args.action)
                : args.shows_version ? verb_version(&args)

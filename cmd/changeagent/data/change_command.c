@@ -1,7 +1,9 @@
 #include "cmd/changeagent/data/change_command.h"
 
 #include "cmd/changeagent/data/change_variables.h"
+#include "cmd/changeagent/data/orphan.h"
 #include "cmd/changeagent/exec.h"
+#include "cmd/changeagent/first_process.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
 #include "common/clock.h"
@@ -23,15 +25,29 @@ enum { PAUSE_MS = 1000, PAUSE_MAX_MS = 60000, POLL_MS = 200 };
 
 struct launch {
     int input;
-    bool ignores_sigint;
+    const struct change_command *command;
+    pid_t parent;
+    char *mark; /* a variable of the command, which only the child can fill in */
 };
 
 static bool prepare(const void *owner)
 {
     const struct launch *launch = owner;
-    if (launch->ignores_sigint)
+    if (launch->command->consumer != NULL)
+        orphan_mark(launch->command->consumer, launch->parent, launch->mark);
+    if (launch->command->ignores_sigint)
         (void)signal(SIGINT, SIG_IGN);
     return dup2(launch->input, STDIN_FILENO) >= 0 && fcntl(STDIN_FILENO, F_SETFD, 0) == 0;
+}
+
+/* Appends the pointers to the variables to `list`, with `mark` in place of an inherited one. */
+static void list_variables(char **variables, char *mark, struct bytes *list)
+{
+    bytes_append(list, (const void *)&mark, sizeof mark);
+    for (; *variables != NULL; variables++)
+        if (strncmp(*variables, ORPHAN_VARIABLE, strlen(ORPHAN_VARIABLE)) != 0)
+            bytes_append(list, (const void *)variables, sizeof *variables);
+    bytes_append(list, (const void *)variables, sizeof *variables);
 }
 
 /* Waits for the end of the process and returns its status, or -1 if that is not known. Each signal
@@ -65,9 +81,15 @@ static void report(const struct change_command *command, uint64_t id, int status
 static bool run_once(struct change_command *command, struct ca *ca, const struct ca_row *row,
                      char **variables, struct ca_bytes input)
 {
+    SCOPED(bytes) marked = {0};
+    char mark[ORPHAN_MARK_SIZE] = "";
     pid_t pid;
+    if (command->consumer != NULL) {
+        list_variables(variables, mark, &marked);
+        variables = (char **)(void *)marked.data;
+    }
     int fd = exec_memory_file(SPAN_OF(input));
-    const struct launch launch = {fd, command->ignores_sigint};
+    const struct launch launch = {fd, command, getpid(), mark};
     int error = fd < 0 ? errno : exec_child(command->words, variables, prepare, &launch, &pid);
     if (fd >= 0)
         close(fd);
@@ -77,6 +99,7 @@ static bool run_once(struct change_command *command, struct ca *ca, const struct
         return false;
     }
     int status = wait_for_end(ca, pid);
+    first_process_reap();
     if (status != 0)
         report(command, row->id, status);
     return status == 0;
@@ -93,17 +116,36 @@ static bool pause_for(struct ca *ca, uint64_t pause_ms)
     return !stop_signal_received();
 }
 
+/* An orphan that finished last would overwrite the effect of newer changes. Returns false if a
+ * signal has arrived. */
+static bool wait_for_orphans(const char *consumer, struct ca *ca)
+{
+    for (pid_t pid, announced = 0; (pid = orphan_find(consumer)) != 0; announced = pid) {
+        if (pid != announced)
+            print_stderr("follow: waiting for process %d, the command of an earlier follow of "
+                         "consumer %s, to exit",
+                         (int)pid, consumer);
+        if (!pause_for(ca, POLL_MS))
+            return false;
+    }
+    return true;
+}
+
 enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
                                               const struct ca_row *row, const char *cursor,
                                               struct ca_bytes input)
 {
     SCOPED(change_variables) variables = {0};
     uint64_t pause_ms = PAUSE_MS;
+    if (!command->has_run && command->consumer != NULL && !wait_for_orphans(command->consumer, ca))
+        return CHANGE_COMMAND_STOPPED;
+    command->has_run = true;
     change_variables_open(&variables, row, cursor);
     for (uint64_t attempts = 1;; attempts++) {
         if (run_once(command, ca, row, variables.at, input))
             return CHANGE_COMMAND_DONE;
-        if (attempts == command->attempts_max)
+        /* systemd sends SIGTERM to the command too, which is not a failure of the change. */
+        if (attempts == command->attempts_max && !stop_signal_received())
             return CHANGE_COMMAND_FAILED;
         if (!pause_for(ca, pause_ms))
             return CHANGE_COMMAND_STOPPED;
@@ -144,5 +186,5 @@ bool change_command_open(struct change_command *command)
     struct sigaction inherited;
     command->ignores_sigint =
         sigaction(SIGINT, NULL, &inherited) == 0 && inherited.sa_handler == SIG_IGN;
-    return stop_signal_install(false);
+    return stop_signal_install(true);
 }

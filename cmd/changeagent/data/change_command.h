@@ -11,8 +11,10 @@
 
 struct change_command {
     const char *const *words; /* the command, up to a NULL; lent */
+    const char *consumer;     /* its name, or NULL; lent */
     uint64_t attempts_max;    /* for one change; 0: no limit */
     bool ignores_sigint;      /* the command inherits this, as in a background job of a script */
+    bool has_run;
 };
 
 enum change_command_result {
@@ -29,7 +31,7 @@ bool change_command_open(struct change_command *command);
 
 /* Runs it for a change. `input` is its stdin. Meanwhile the handle keeps its connections. After a
  * failure it waits 1 s, then twice as long each time, up to a minute. A signal lets it finish, and
- * a second one ends it. */
+ * a second one ends it. The first run waits for the consumer's orphans (orphan.h). */
 enum change_command_result change_command_run(struct change_command *command, struct ca *ca,
                                               const struct ca_row *row, const char *cursor,
                                               struct ca_bytes input);

@@ -13,7 +13,7 @@
 #include <stdio.h>
 #include <string.h>
 
-/* By SIGTERM or SIGINT: a consumer then sends its place, and ends. */
+/* By SIGTERM, SIGINT or SIGHUP: a consumer then sends its place, and ends. */
 static volatile sig_atomic_t is_stopped;
 
 static void on_signal(int number)
@@ -27,6 +27,8 @@ static void catch_signals(void)
     const struct sigaction action = {.sa_handler = on_signal, .sa_flags = (int)SA_RESETHAND};
     sigaction(SIGTERM, &action, NULL);
     sigaction(SIGINT, &action, NULL);
+    if (signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup(1) stays in effect */
+        sigaction(SIGHUP, &action, NULL);
     sigset_t both; /* the parent may have left them blocked */
     sigemptyset(&both);
     sigaddset(&both, SIGTERM);

@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/data/change_command.h"
 #include "cmd/changeagent/data/follow_error.h"
+#include "cmd/changeagent/first_process.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
@@ -45,6 +46,7 @@ static int follow_all(struct ca *ca, struct ca_follow *follow, const struct args
         if (code == CA_AGAIN) {
             stop_signal_wait(ca_fd(ca), (int)ca_wait_ms(ca));
             ca_poll(ca, 0);
+            first_process_reap();
             continue;
         }
         if (code != CA_OK)
@@ -68,6 +70,7 @@ static int follow_all(struct ca *ca, struct ca_follow *follow, const struct args
 int follow_command(struct ca *ca, struct ca_follow *follow, const struct args *args)
 {
     struct change_command command = {.words = args->words,
+                                     .consumer = args->consumer,
                                      .attempts_max = args->has_retries ? args->retries + 1 : 0};
     SCOPED(bytes) cursor = {0};
     if (!change_command_open(&command)) {

@@ -1,0 +1,12 @@
+/* first_process.h - the duties of a command that runs as the first process of a container. */
+#ifndef CMD_CHANGEAGENT_FIRST_PROCESS_H
+#define CMD_CHANGEAGENT_FIRST_PROCESS_H
+
+/* The kernel discards a signal for which process 1 has no handler. In that process, this makes
+ * SIGTERM, SIGINT and SIGHUP exit with 128 + N, until a command installs its own handlers. */
+void first_process_catch_signals(void);
+
+/* Reaps the orphans that process 1 inherits. The caller must have no child that it waits for. */
+void first_process_reap(void);
+
+#endif
