@@ -19,6 +19,9 @@ import { Watcher, type Ask } from "./watcher.js";
 const RETRY_MS = 1000, RETRY_MAX_MS = 30000;
 /** A change outside of the prefix does not wake a watch, so after this time waitFor() asks for the position. */
 const REFRESH_MS = 250;
+/** How long waitReady() waits for the cluster if the file has a state. After that, close() waits for a node that is
+ * connected: otherwise a program that exits immediately would never update its file over a slow link. */
+const FALLBACK_MS = 800, LINGER_MS = 4000, LINGER_POLL_MS = 20;
 const TIMER_MAX_MS = 2 ** 31 - 1;
 const STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes";
 
@@ -57,6 +60,9 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   /** These count "synced" events, so that a slow listener cannot replace the report of a later state. */
   #synced = 0;
   #reported = 0;
+  /** Whether the watch has delivered a state or an error, and from when on the state of the file counts as ready. */
+  #hasAnswer = false;
+  #fallbackMs: number | undefined;
   #closed: Promise<void> | undefined;
 
   /** @internal */
@@ -150,10 +156,18 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   // ---- waiting ----
 
-  /** Waits for the first state. Rejects with TimedOut, or with Refused if the cluster rejects the watch. */
+  /** Waits for the first state from the cluster. Rejects with TimedOut, or with Refused if the cluster rejects the watch.
+   * If the file has a state, it waits for less than a second, and then uses that one. */
   async waitReady(options: WaitOptions = {}): Promise<void> {
     checkNames("waitReady", options, ["timeout", "signal"]);
+    if (this.ready && !this.#hasAnswer) await this.#waitForAnswer(options);
     await this.#wait("its first state", () => this.ready, options);
+  }
+
+  async #waitForAnswer(options: WaitOptions): Promise<void> {
+    const { timeout = Infinity } = options, leftMs = Math.ceil((this.#fallbackMs ??= nowMs() + FALLBACK_MS) - nowMs());
+    // The caller's own wait reports an invalid timeout or an aborted signal.
+    if (leftMs > 0) await this.#wait("", () => this.#hasAnswer, { ...options, timeout: Math.min(timeout, leftMs) }).catch(() => {});
   }
 
   /** Waits until the mirror includes the change with this id, such as that of your own put. Rejects like waitReady(). */
@@ -200,6 +214,11 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     });
   }
 
+  #answered(): void {
+    this.#hasAnswer = true;
+    this.#wake();
+  }
+
   #wake(): void {
     for (const check of this.#waiting) check();
   }
@@ -217,6 +236,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   async #run(): Promise<void> {
     const { signal } = this.#closing;
     await setImmediate(); // the caller adds its listeners first
+    if (!signal.aborted) this.#reporter?.announce();
     if (this.#snapshot && !signal.aborted && this.listenerCount("change") > 0) this.#notify([...this.keys()], this.#snapshot);
     for (let pauseMs = RETRY_MS; !signal.aborted;) {
       try {
@@ -236,7 +256,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
         "the file and restart the program");
     }
     this.#client.engine.warn(`the mirror of ${JSON.stringify(this.prefix)} is not updated:`, this.#error.message);
-    this.#wake();
+    this.#answered();
   }
 
   /** Returns when the watcher is closed. Events after the last "synced" are then dropped, and the next watch repeats them. */
@@ -251,6 +271,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       if (event.type === "synced") {
         if (this.#hold.holds(event.id, event.stale, this.ready && (isReset || updates.size > 0), nowMs())) {
           this.#error = new NoLeader("E_NO_LEADER", STALE);
+          this.#answered();
           continue;
         }
         await this.#publish(event, updates, isReset);
@@ -263,6 +284,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
       }
       updates = new Map();
       isReset = event.type === "reset";
+      if (isReset && this.#synced > 0) this.#reporter?.announce(); // a restored cluster may not know the name
     }
   }
 
@@ -276,7 +298,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     else [this.#confirmed, this.#confirmedMs] = now;
     this.#file?.save({ snapshot, cursor, confirmed: this.#confirmed }, keys);
     if (keys.length > 0 || isFirst) this.#notify(keys, snapshot);
-    this.#wake();
+    this.#answered();
     const number = ++this.#synced, hasChanged = isReset || updates.size > 0;
     void this.#outcome.then((failure) => {
       if (number < this.#reported) return;
@@ -304,6 +326,9 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   async #close(): Promise<void> {
     this.#signal?.removeEventListener("abort", this.#onAbort);
+    const endMs = (this.#fallbackMs ?? -Infinity) + LINGER_MS;
+    while (!this.#hasAnswer && !this.#signal?.aborted && nowMs() < endMs && this.#client.engine.nodes.some((node) => node.up))
+      await sleep(LINGER_POLL_MS);
     this.#closing.abort();
     this.#wake();
     await this.#running;

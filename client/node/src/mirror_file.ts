@@ -60,9 +60,10 @@ class OwnFile {
     return this.#length > this.#lengthMax;
   }
 
+  /** Also returns false if someone has let other users read it. */
   async isAt(path: string): Promise<boolean> {
     const [own, other] = await Promise.all([this.handle.stat({ bigint: true }), stat(path, { bigint: true }).catch(() => undefined)]);
-    return own.ino === other?.ino && own.dev === other.dev;
+    return own.ino === other?.ino && own.dev === other.dev && (own.mode & 0o077n) === 0n;
   }
 
   async #write(bytes: Buffer, position: number): Promise<void> {

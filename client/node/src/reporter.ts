@@ -9,7 +9,8 @@ import { encode, type Fields } from "./msgpack.js";
 import { nowMs } from "./sockets.js";
 import type { Ask } from "./watcher.js";
 
-const SEND_MS = 1000, RETRY_MAX_MS = 300000, IDLE_MS = 3600000, END_MS = 2000;
+/** The nodes forget a rejected report after 10 minutes, so the retries must be more frequent. */
+const SEND_MS = 1000, RETRY_MAX_MS = 120000, IDLE_MS = 3600000, END_MS = 2000;
 const FAILURE_BYTES_MAX = 200;
 /** How servers reject a report that they do not know. */
 const TOO_OLD = ["E_UNSUPPORTED", "E_BAD_REQUEST"];
@@ -29,6 +30,7 @@ export class Reporter {
   /** Whether the next position may be lower than the one that the cluster has. */
   #moves = true;
   #hasNews = false;
+  #isStarting = false;
   #earliestMs = 0;
   #pauseMs = SEND_MS;
   #timer: NodeJS.Timeout | undefined;
@@ -37,6 +39,12 @@ export class Reporter {
 
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly name: string,
     private readonly prefix: string, private readonly holdS: number) {}
+
+  /** Makes a rollout wait for this mirror until its next state has been reported. */
+  announce(): void {
+    this.#hasNews = this.#isStarting = true;
+    this.#schedule();
+  }
 
   /** Call it for every "synced" event. `hasChanged` is false if no other event came before it. */
   note(id: number, cursor: string, hasChanged: boolean, failure: string | undefined): void {
@@ -49,14 +57,15 @@ export class Reporter {
     }
     this.#moves ||= id < (this.#position ?? Infinity);
     if (failure === undefined) this.#position = id;
-    if (!hasChanged && !isNewHistory) return;
+    if (!hasChanged && !isNewHistory && !this.#isStarting) return;
+    this.#isStarting = false;
     this.#failure = failure === undefined ? undefined : { failure: shorten(failure), failed_at: id };
     this.#hasNews = true;
     this.#schedule();
   }
 
   #schedule(): void {
-    if (this.#sending || this.#isEnding) return;
+    if (this.#sending || this.#isEnding || (this.#isStarting && !this.#hasNews)) return;
     const idleMs = Math.min(IDLE_MS * (1 - Math.random() / 10), (this.holdS * 1000) / 3 || Infinity);
     clearTimeout(this.#timer);
     this.#timer = setTimeout(() => this.#start(), Math.max(this.#earliestMs - nowMs(), this.#hasNews ? 0 : idleMs));
@@ -69,17 +78,28 @@ export class Reporter {
     });
   }
 
+  #put(body: Fields): Promise<unknown> {
+    const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
+    request.isCall = false;
+    return this.ask(request, this.#closing.signal);
+  }
+
+  /** It is not repeated: earlier servers reject it, and a real report follows. */
+  async #sendStart(): Promise<void> {
+    this.#hasNews = false;
+    await this.#put({ name: this.name, prefix: this.prefix, starting: true }).catch(() => {});
+  }
+
   async #send(): Promise<void> {
+    if (this.#isStarting) return this.#sendStart();
     const body: Fields = { name: this.name, prefix: this.prefix, history: this.#history, ...this.#failure };
     if (this.holdS) body.hold_s = this.holdS;
     if (this.#position !== undefined) body.position = this.#position;
     if (this.#position !== undefined && this.#moves) [body.move, this.#moves] = [true, false];
     this.#hasNews = false;
     this.#earliestMs = nowMs() + SEND_MS;
-    const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
-    request.isCall = false;
     try {
-      await this.ask(request, this.#closing.signal);
+      await this.#put(body);
       this.#pauseMs = SEND_MS;
     } catch (error) {
       this.#hasNews = true;

@@ -3,6 +3,7 @@ from __future__ import annotations
 
 import asyncio
 import concurrent.futures
+import contextlib
 import inspect
 import math
 import os
@@ -10,8 +11,8 @@ import sys
 import threading
 import weakref
 from types import TracebackType
-from typing import (TYPE_CHECKING, Any, FrozenSet, ItemsView, Iterator, KeysView, List, Mapping, Optional, Tuple,
-                    Type, TypeVar, Union, ValuesView)
+from typing import (TYPE_CHECKING, Any, Callable, FrozenSet, ItemsView, Iterator, KeysView, List, Mapping, Optional,
+                    Tuple, Type, TypeVar, Union, ValuesView)
 
 from ._calls import check_consumer
 from ._codec import KEY_BYTES_MAX, check_number, check_text, cursor_parse
@@ -67,7 +68,7 @@ class _Mirror(Mapping[str, bytes]):
 
         def read(*arguments: Any) -> Any:
             method, mirror = getattr(_ready_state(updater).rows.values, name), reference()
-            if mirror is not None:
+            if mirror is not None and not updater.is_paused:
                 setattr(mirror, name, method)
             return method(*arguments)
         return read
@@ -148,6 +149,11 @@ class _Mirror(Mapping[str, bytes]):
             raise error
         return False
 
+    def _fallback_s(self, seconds: Optional[float]) -> float:
+        """How long wait_ready() gives the cluster to replace the state of the file. A callback would block that."""
+        left_s = 0 if self._updater.is_own_thread() else self._updater.fallback_s()
+        return left_s if seconds is None else min(left_s, seconds)
+
     def _timed_out(self, id: int) -> TimedOut:
         what = "reach change %d" % id if self._state.cursor else "receive its first state"
         error = self.error
@@ -159,8 +165,9 @@ class _Mirror(Mapping[str, bytes]):
 
 
 def _ready_state(updater: Updater) -> State:
+    updater.resume()
     if not updater.state.cursor:
-        error = updater.error
+        error = updater.reason()
         raise Error("E_NOT_READY", "the mirror of %r has no state yet; call wait_ready() first%s"
                     % (updater.prefix, " (%s)" % error if error else ""))
     return updater.state
@@ -173,8 +180,15 @@ class Mirror(_Mirror):
     __slots__ = ()
 
     def wait_ready(self, timeout: Optional[float] = None) -> None:
-        """Waits for the first state, from the file or from the cluster. Raises TimedOut, or Refused if access is denied
-        or the servers are too old."""
+        """Waits for the first state from the cluster. Raises TimedOut, or Refused if access is denied or the servers
+        are too old. If the file has a state, it waits for less than a second, and then uses that one."""
+        seconds, woken = self._fallback_s(_check_timeout(timeout)), threading.Event()
+        if seconds > 0:
+            try:
+                self._updater.add_waiter(woken.set, 0)
+                woken.wait(self._fallback_s(seconds))
+            finally:
+                self._updater.remove_waiter(woken.set)
         self.wait_for(0, timeout)
 
     def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
@@ -205,6 +219,16 @@ class Mirror(_Mirror):
     def __exit__(self, kind: Optional[Type[BaseException]], error: Optional[BaseException],
                  trace: Optional[TracebackType]) -> None:
         self.close()
+
+
+def _waker(woken: asyncio.Event) -> Callable[[], None]:
+    """Returns a function with which another thread sets the event."""
+    loop = asyncio.get_running_loop()
+
+    def wake() -> None:
+        with contextlib.suppress(RuntimeError):  # the loop is closed
+            loop.call_soon_threadsafe(woken.set)
+    return wake
 
 
 class AsyncMirror(_Mirror):
@@ -239,22 +263,26 @@ class AsyncMirror(_Mirror):
 
     async def wait_ready(self, timeout: Optional[float] = None) -> None:
         """See Mirror.wait_ready."""
+        seconds, woken = self._fallback_s(_check_timeout(timeout)), asyncio.Event()
+        if seconds > 0 and self._updater.task is not asyncio.current_task():
+            wake = _waker(woken)
+            try:
+                self._updater.add_waiter(wake, 0)
+                with contextlib.suppress(asyncio.TimeoutError):
+                    await asyncio.wait_for(woken.wait(), self._fallback_s(seconds))
+            finally:
+                self._updater.remove_waiter(wake)
         await self.wait_for(0, timeout)
 
     async def wait_for(self, id: int, timeout: Optional[float] = None) -> None:
         """See Mirror.wait_for."""
-        seconds, loop, woken = _check_timeout(timeout), asyncio.get_running_loop(), asyncio.Event()
+        seconds, woken = _check_timeout(timeout), asyncio.Event()
         hurry_id, confirmed_ms = self._plan_wait(id)
         if self._has_reached(id, confirmed_ms):
             return
         if self._updater.task is not None and self._updater.task is asyncio.current_task():
             raise UsageError(IN_CALLBACK % "task")
-
-        def wake() -> None:
-            try:
-                loop.call_soon_threadsafe(woken.set)
-            except RuntimeError:
-                pass  # the loop is closed
+        wake = _waker(woken)
 
         async def reach() -> None:
             while not self._has_reached(id, confirmed_ms):
@@ -284,7 +312,7 @@ class AsyncMirror(_Mirror):
 async def close_soon(updaters: List[Updater]) -> None:
     """Waits in another thread, so that the event loop keeps running."""
     for updater in updaters:
-        updater.is_stopped = True
+        updater.is_stopped = not updater.is_refreshing()
     if updaters:
         await asyncio.get_running_loop().run_in_executor(None, close_all, updaters)
 

@@ -1,7 +1,7 @@
 """The reports of a named mirror: which state it uses, or could not use. Time is an argument.
 
-A report is sent after the first state, after each state in which something changed, and otherwise once an hour, or
-three times per hold. At most one is in flight, and at most one is sent per second."""
+A report is sent at the start, after the first state, after each state in which something changed, and otherwise
+once an hour, or three times per hold. At most one is in flight, and at most one is sent per second."""
 from __future__ import annotations
 
 import os
@@ -13,7 +13,7 @@ from ._request import Reply, Request
 from .errors import Refused
 from .types import Synced
 
-SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 300000
+SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 120000  # nodes forget a rejection after 10 minutes
 FAILURE_BYTES_MAX = 200
 TOO_OLD = ("E_UNSUPPORTED", "E_BAD_REQUEST", "E_UNKNOWN_VERB")
 
@@ -37,15 +37,20 @@ class Reporter:
         self._position: Optional[int] = None  # of the last state that was used
         self._failure, self._failed_at = "", 0
         self._resets, self._moved = 1, 0      # the position may go back while these differ
-        self._has_news = False
+        self._has_news = self.is_starting = False
         self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
         self.request: Optional[Request] = None
+
+    def announce(self) -> None:
+        """Makes a rollout wait for this mirror until its next state has been reported."""
+        self._has_news = self.is_starting = True
 
     def note(self, synced: Synced, has_changed: bool, is_reset: bool, failure: str) -> None:
         """`failure` is empty if the application uses this state."""
         cursor = cursor_parse(synced.cursor)
         if cursor is None:
             return
+        self.is_starting = False
         if is_reset or cursor.history != self._history:
             self._history, self._position, has_changed = cursor.history, None, True
             self._resets += 1
@@ -72,6 +77,8 @@ class Reporter:
 
     def _body(self) -> Dict[str, Any]:
         consumer = self._consumer
+        if self.is_starting:
+            return {"name": consumer.name, "prefix": consumer.prefix, "starting": True}
         body: Dict[str, Any] = {"name": consumer.name, "prefix": consumer.prefix, "history": self._history}
         if self._position is not None:
             body["position"] = self._position
@@ -88,14 +95,16 @@ class Reporter:
 
         def done(request: Request, reply: Optional[Reply]) -> None:
             self.request = None
-            if reply is None:
+            if "starting" in body:  # it is not repeated: earlier servers reject it, and a real report follows
+                self._send_ms = 0
+            elif reply is None:
                 self._on_failed(engine, request)
             else:
                 self._pause_ms, self._moved = SEND_MS, resets if "move" in body else self._moved
 
         idle_ms = IDLE_MS - IDLE_MS * os.urandom(1)[0] // 2560  # a fleet that starts together drifts apart
         self._has_news, self._send_ms = False, now_ms + SEND_MS
-        self._renew_ms = now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)
+        self._renew_ms = NEVER if self.is_starting else now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)
         self.request = Request("put", {"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
                                        "body": pack(body)}, done)
         self.request.is_call = False

@@ -10,9 +10,11 @@ import copy
 import logging
 import os
 import threading
+import time
 import weakref
 from typing import Callable, Dict, FrozenSet, List, NamedTuple, Optional, Sequence, Tuple
 
+from . import _uwsgi
 from ._engine import NEVER, Engine
 from ._follow import BLOCK_MS
 from ._log import Log
@@ -36,8 +38,11 @@ POLL_MS = 100        # between two such requests to a node that has not reached 
 STUCK_MS = 10000     # a callback that runs longer is the reason why the mirror is not updated
 RETRY_S = 5          # after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
+FALLBACK_MS = 800    # how long wait_ready() waits for the cluster if the file has a state
+REFRESH_MS = 4000    # after that, close() waits this long for a node that is connected, to update the file
 FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
 STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes"
+NO_HOOKS = "the process was forked without Python's fork hooks; create the mirror in each worker"
 
 
 class Origin(NamedTuple):
@@ -72,6 +77,11 @@ class Updater:
         self._threads: List[threading.Thread] = []
         self._session: Optional[Session] = None
         self._waiter, self._stop = Waiter(), threading.Event()
+        self._has_answer = False                         # the watch has delivered a state, or an error
+        self._fallback_ms = NEVER                        # from then on, the state of the file counts as ready
+        self._announces = True                           # only once: a forked child shares the name
+        self.is_paused = False                           # until uWSGI has forked; see _uwsgi.py
+        self._pid = os.getpid()                          # of the process that has the threads
 
     # ---- for the threads of the program ----
 
@@ -80,23 +90,70 @@ class Updater:
             self._saver.load()
         with State.lock:
             _updaters.add(self)
-        self._start_threads(0)
+        if _uwsgi.stops_threads():
+            self._log("mirror %r is not updated:" % self.prefix, _uwsgi.NO_THREADS)
+        self.is_paused = _uwsgi.will_fork()
+        if self.is_paused:
+            _uwsgi.call_in_workers(_resume_all)
+        else:
+            self._start_threads(0)
+
+    def resume(self) -> None:
+        """Starts a paused mirror if this process is a worker."""
+        if self.is_paused and not _uwsgi.will_fork():
+            with State.lock:
+                if self.is_paused:
+                    self.is_paused, self._has_answer, self._fallback_ms = False, False, NEVER
+                    self._restart(0)
+
+    def _pause(self) -> None:
+        self.stop()
+        self.join()
+        self.is_stopped, self.error, self._threads = False, None, []
 
     def _start_threads(self, delay_s: float) -> None:
-        self._threads = [threading.Thread(target=self._run, args=(delay_s,), name="changeagent-mirror", daemon=True)]
-        if self._saver is not None:
-            self._threads.append(threading.Thread(target=self._saver.run, name="changeagent-mirror-file", daemon=True))
-        for thread in self._threads:
-            thread.start()
+        self._threads = []
+        try:
+            if self._saver is not None:
+                self._start_thread("changeagent-mirror-file", self._saver.run)
+            self._start_thread("changeagent-mirror", lambda: self._run(delay_s))
+        except RuntimeError as cause:
+            self._has_answer, self.error = True, UsageError("the mirror cannot start a thread: %s" % cause, "E_SYSTEM")
+            self._log("mirror %r is not updated:" % self.prefix, self.error.detail)
+
+    def _start_thread(self, name: str, target: Callable[[], None]) -> None:
+        self._threads.append(threading.Thread(target=target, name=name, daemon=True))
+        self._threads[-1].start()
 
     def is_own_thread(self) -> bool:
         return threading.current_thread() in self._threads
 
     def reason(self) -> Optional[Error]:
         """Why the mirror is not being updated, or None."""
+        self.resume()
+        if self._pid != os.getpid():
+            return UsageError(NO_HOOKS, "E_SYSTEM")
+        if self.error is None and _uwsgi.stops_threads():
+            return Error("E_SYSTEM", _uwsgi.NO_THREADS)
         if clock_ms() - self._call_ms >= STUCK_MS:
             return TimedOut("E_TIMEOUT", "a callback of on_change has not returned, and the next state waits for it")
         return copy.copy(self.error)
+
+    def fallback_s(self) -> float:
+        """How much longer wait_ready() waits for the cluster although there is a state."""
+        self.resume()
+        if self._has_answer or self.is_stopped or not self.state.cursor:
+            return 0
+        self._fallback_ms = min(self._fallback_ms, clock_ms() + FALLBACK_MS)
+        return max(0, self._fallback_ms - clock_ms()) / 1000
+
+    def is_refreshing(self) -> bool:
+        """Whether the program has had to use the file, and a node is about to replace that state. Without this, a
+        program that exits immediately would never update its file over a slow link."""
+        session = self._session
+        return (not self._has_answer and not self.is_stopped and session is not None and self._pid == os.getpid()
+                and self._fallback_ms != NEVER and clock_ms() < self._fallback_ms + REFRESH_MS
+                and not self.is_own_thread() and any(node.up for node in session.engine.nodes))
 
     def add_callback(self, callback: Callback, initial: bool) -> None:
         (self._newcomers if initial else self._callbacks).append(callback)
@@ -104,15 +161,19 @@ class Updater:
 
     def add_waiter(self, wake: Callable[[], object], id: int) -> None:
         """`wake` is called from another thread after each state and each error."""
+        if self.is_paused and not self._threads:
+            self._restart(0)
         self._waiters[wake] = id, clock_ms() + HURRY_MS
         self._interrupt()
 
     def remove_waiter(self, wake: Callable[[], object]) -> None:
         self._waiters.pop(wake, None)
+        if self.is_paused and not self._waiters and not self.is_stopped:
+            self._pause()
 
     def _interrupt(self) -> None:
         session = self._session
-        if session is not None:
+        if session is not None and self._pid == os.getpid():
             with session.loop.lock:
                 if self._session is session:
                     session.loop.notify(self._waiter)
@@ -124,27 +185,35 @@ class Updater:
 
     def join(self) -> None:
         """Waits for the last report and the last write of the file, but not indefinitely for a callback or a disk."""
-        if not self.is_own_thread():
-            for thread in self._threads:
-                thread.join(JOIN_S)
+        if not self.is_own_thread() and self._pid == os.getpid():
+            for thread in reversed(self._threads):
+                if thread.is_alive():
+                    thread.join(JOIN_S)
                 if self._saver is not None:
-                    self._saver.stop()  # the first thread cannot do that while a callback blocks it
+                    self._saver.stop()  # the other thread cannot do that while a callback blocks it
 
     def after_fork(self) -> None:
         """The child continues from the state that it has inherited."""
         if self.is_own_thread():  # a callback has forked, and would do so again
             self._callbacks, self._newcomers, self._untold = self._callbacks + self._newcomers, [], None
+        if self.is_paused:
+            self.resume()
+        else:
+            self._restart(FORK_DELAY_S)
+
+    def _restart(self, delay_s: float) -> None:
+        self._pid = os.getpid()
         self._session, self._waiters, self._waiter, self._stop = None, {}, Waiter(), threading.Event()
         self._call_ms = NEVER
         if self._saver is not None:
             self._saver.after_fork()
         if not self.is_stopped:
-            self._start_threads(FORK_DELAY_S)
+            self._start_threads(delay_s)
 
     # ---- states ----
 
     def _set_error(self, error: Optional[Error]) -> None:
-        self.error = error
+        self.error, self._has_answer = error, self._has_answer or not self.is_stopped
         for wake in list(self._waiters):
             wake()
 
@@ -247,9 +316,13 @@ class Updater:
                     update.add(event)
                 elif isinstance(event, Reset):
                     update = Update(True)
+                    if reporter is not None and synced is not None:  # a restored cluster may not know the name
+                        reporter.announce()
                 elif hold.holds(event.id, event.stale, bool(self.state.cursor) and not update.is_empty(), clock_ms()):
                     self._set_error(NoLeader("E_NO_LEADER", STALE))
                 else:
+                    if reporter is not None and reporter.is_starting and (self._callbacks or self._newcomers):
+                        self._flush_report(session, reporter)  # a callback may block this thread for a long time
                     self._publish(update, event)
                     if reporter is not None:
                         reporter.note(event, not update.is_empty(), update.is_reset, self._failure)
@@ -259,7 +332,7 @@ class Updater:
                 if reporter is not None and synced is not None and self._failure:
                     reporter.note(synced, True, False, self._failure)
 
-    def _send_last_report(self, session: Session, reporter: Reporter) -> None:
+    def _flush_report(self, session: Session, reporter: Reporter) -> None:
         end_ms = clock_ms() + LAST_REPORT_MS + session.engine.slack_ms()
         with session.loop.lock:
             for _ in range(2):  # the one in flight, and a newer one
@@ -272,12 +345,14 @@ class Updater:
         origin = self._origin
         session = Session(Engine(origin.endpoints, origin.timeout_ms, origin.patience_ms, self._log), origin.access)
         reporter = None if self._consumer is None else Reporter(self._consumer)
-        self._session = session
+        if reporter is not None and self._announces:
+            reporter.announce()
+        self._session, self._announces = session, False
         try:
             with contextlib.suppress(Abandoned):
                 self._watch(session, reporter)
             if reporter is not None:
-                self._send_last_report(session, reporter)
+                self._flush_report(session, reporter)
         finally:
             with session.loop.lock:
                 self._session = None
@@ -321,9 +396,16 @@ _updaters: weakref.WeakSet[Updater] = weakref.WeakSet()
 
 def close_all(updaters: Sequence[Updater]) -> None:
     for updater in updaters:
+        while updater.is_refreshing():
+            time.sleep(HURRY_MS / 1000)
         updater.stop()
     for updater in updaters:
         updater.join()
+
+
+def _resume_all() -> None:
+    for updater in list(_updaters):
+        updater.resume()
 
 
 def _after_fork() -> None:
