@@ -521,7 +521,14 @@ struct ca_watch_options {
      * watch still starts at `cursor`, not at the reported position. */
     const char *consumer;
     uint32_t hold_s; /* of a consumer, as in struct ca_follow_options */
-    char spare[CA_SPARE - sizeof(const char *) - sizeof(uint32_t)];
+    /* The next two need feature level 7, and have no effect below it. The name disappears this long
+     * after its last report: 3 s to 30 days, or 0 for never. The library reports three times as
+     * often, while ca_watch_next or ca_watch_flush runs. */
+    uint32_t expire_s;
+    /* Also reports when the watch starts or is reset, so that a rollout waits for a consumer that
+     * is still loading or checking its state. */
+    bool announce;
+    char spare[CA_SPARE - sizeof(const char *) - 2 * sizeof(uint32_t) - sizeof(bool)];
 };
 
 enum ca_watch_kind {
@@ -571,8 +578,16 @@ void ca_watch_close(struct ca_watch *watch); /* NULL is fine */
 void ca_watch_ack(struct ca_watch *watch);
 void ca_watch_fail(struct ca_watch *watch, const char *reason);
 
+/* Like ca_watch_fail, if the state at `live_id` is in place but has not taken effect, such as files
+ * whose reload has failed. The id is reported from feature level 7 on; 0 means none. */
+void ca_watch_fail_live(struct ca_watch *watch, const char *reason, uint64_t live_id);
+
 /* Waits until the last report is stored; ca_watch_close does not. Returns CA_TIMEOUT, or CA_REFUSED
  * with E_DENIED, E_LIMIT, E_HISTORY or E_UNSUPPORTED (the cluster is below feature level 5). */
 enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms);
+
+/* Removes the name of the consumer, so that rollouts no longer wait for it. The watch sends no more
+ * reports. Waits and fails like ca_watch_flush. */
+enum ca_code ca_watch_sign_off(struct ca_watch *watch, uint32_t wait_ms);
 
 #endif

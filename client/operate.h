@@ -326,7 +326,11 @@ struct ca_consumer_info {
     uint64_t position, acked, hold_s; /* as in struct ca_consumer */
     uint64_t failed_at;               /* the id of the state that failed */
     enum ca_consumer_state state;
-    char spare[CA_SPARE];
+    uint32_t expire_s; /* as in struct ca_watch_options */
+    uint64_t live;     /* see ca_watch_fail_live */
+    bool is_starting;  /* it has announced itself, and has not reported a state since */
+    bool is_rejected;  /* the cluster does not accept its reports; `failure` says why */
+    char spare[CA_SPARE - sizeof(uint32_t) - sizeof(uint64_t) - 2 * sizeof(bool)];
 };
 
 /* A zeroed query reads the first page of all consumers. */

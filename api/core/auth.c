@@ -295,6 +295,20 @@ static struct refusal check_certificate(const struct requester *requester,
                       (int)certificate->name.size, (const char *)certificate->name.data);
 }
 
+/* From feature level 7 on, apply decides whether a watcher may use its name, so that every node
+ * knows of a rejection. Only a client that may watch the prefix gets that far. */
+static bool is_judged_by_apply(const struct node_state *state, const struct requester *requester,
+                               const struct message *message, char detail[AUTH_DETAIL_MAX])
+{
+    const struct certificate *certificate = requester->certificate;
+    struct span prefix;
+    return state->settings.feature_level >= SETTINGS_LEVEL_FLEETS && certificate != NULL &&
+           certificate->role == CERTIFICATE_CLIENT && is_watcher_report(message, &prefix) &&
+           !is_change_of_tables(&message->put) &&
+           check_end(certificate, requester->now_ns, detail).err == ERR_NONE &&
+           check_all_keys(certificate, prefix, detail).err == ERR_NONE;
+}
+
 /* ---- who may do what ------------------------------------------------------------------------- */
 
 struct refusal auth_check(const struct node_state *state, const struct requester *requester,
@@ -310,6 +324,8 @@ struct refusal auth_check(const struct node_state *state, const struct requester
             return REFUSED(ERR_DENIED, operators_only);
         return ALLOWED;
     }
+    if (is_judged_by_apply(state, requester, message, detail))
+        return ALLOWED;
     if (requester->certificate != NULL &&
         (state->synced || !needs_revocations(requester->certificate, message)))
         return check_certificate(requester, message, detail);

@@ -24,7 +24,11 @@ static bool has_path_condition(struct span body)
 static struct refusal check_consumer_body(uint64_t feature_level, struct span body)
 {
     const char *detail = NULL;
+    struct consumer_report report;
     enum err err = table_check(&consumer_reports_table, body, &detail);
+    if (consumer_reports_parse(body, &report) == ERR_NONE && feature_level < report.feature_level)
+        return REFUSED(ERR_UNSUPPORTED, "live, expire_s, starting: need cluster.feature_level 7; "
+                                        "upgrade all servers");
     if (feature_level >= consumer_reports_table.feature_level)
         return REFUSED(err, detail);
     enum err earlier_err = table_check(&consumers_table, body, &detail);

@@ -5,6 +5,7 @@
 
 #include "api/clients/clients.h"
 #include "protocol/tables/consumer_listing.h"
+#include "protocol/tables/consumer_reports.h"
 
 /* The name of a client that is no operator; empty: it may see all. */
 static struct span owner_of(struct api *api, const struct frontend_route *route)
@@ -118,7 +119,20 @@ enum err consumers_on_table(void *owner, uint32_t neighbour, const struct messag
     return err;
 }
 
-void consumers_set_limit(struct api *api, const struct frontend_route *route, struct entry *entry)
+static void name_sender(const struct certificate *certificate, struct entry *entry,
+                        struct bytes *body)
+{
+    struct consumer_report report;
+    if (consumer_reports_parse(entry->body, &report) != ERR_NONE || report.prefix.data == NULL)
+        return;
+    report.sender = certificate->name;
+    report.until_s = certificate->until;
+    consumer_reports_encode(&report, body);
+    entry->body = bytes_span(body);
+}
+
+void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
+                          struct bytes *body)
 {
     if (entry->kind != ENTRY_CONSUMER ||
         api->state.settings.feature_level < SETTINGS_LEVEL_CONSUMER_SET)
@@ -126,4 +140,7 @@ void consumers_set_limit(struct api *api, const struct frontend_route *route, st
     const struct usage *usage = limits_usage(api, route);
     uint64_t limit = usage != NULL ? usage->limits.at[LIMIT_CONSUMERS] : CONSUMER_SET_MAX;
     entry->change_count = (uint32_t)min_u64(limit, CONSUMER_SET_MAX);
+    const struct certificate *certificate = requesters_limits(api, route);
+    if (certificate != NULL && api->state.settings.feature_level >= SETTINGS_LEVEL_FLEETS)
+        name_sender(certificate, entry, body);
 }

@@ -99,8 +99,10 @@ link_handler consumers_on_read;
 link_handler consumers_on_table; /* from storage of an earlier release */
 
 /* Writes the sender's limit of consumers into an ENTRY_CONSUMER, so that all nodes apply the same.
- */
-void consumers_set_limit(struct api *api, const struct frontend_route *route, struct entry *entry);
+ * The report of a watcher also gets the name and the end of the sender's certificate; the entry
+ * then borrows its body from the empty `body`. */
+void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
+                          struct bytes *body);
 
 /* ---- status.c -------------------------------------------------------------------------------- */
 

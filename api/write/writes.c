@@ -237,6 +237,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     struct entry entry;
     struct pending_write *write;
     struct quota_guest guest;
+    SCOPED(bytes) report = {0};
     struct write_waiter waiter = {.route = *route,
                                   .request = message->request,
                                   .until_all = span_is(message->put.ack, "all"),
@@ -254,7 +255,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
         entry.scope = auth_scope(&api->state, requesters_limits(api, route));
-        consumers_set_limit(api, route, &entry);
+        consumers_set_sender(api, route, &entry, &report);
         if (!limits_check_put(api, route, message, &entry))
             return;
         entry.index = message->put.unordered ? 0 : sender_of(api, route);

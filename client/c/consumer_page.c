@@ -32,9 +32,11 @@ static enum ca_consumer_state state_by_name(struct span name)
     return span_is(name, "behind") ? CA_CONSUMER_BEHIND : CA_CONSUMER_UNKNOWN;
 }
 
-static void copy_text(void *row, struct span key, const struct wire_value *value)
+static void copy_field(void *row, struct span key, const struct wire_value *value)
 {
     struct row_reader *reader = row;
+    if (value->kind == WIRE_U64 && span_is(key, "expire_s"))
+        reader->info.expire_s = (uint32_t)value->number;
     if (value->kind != WIRE_TEXT)
         return;
     if (span_is(key, "name"))
@@ -52,13 +54,16 @@ static const struct reply_column columns[] = {
     REPLY_COLUMN("acked", WIRE_U64, row_reader, info.acked),
     REPLY_COLUMN("hold_s", WIRE_U64, row_reader, info.hold_s),
     REPLY_COLUMN("failed_at", WIRE_U64, row_reader, info.failed_at),
+    REPLY_COLUMN("live", WIRE_U64, row_reader, info.live),
+    REPLY_COLUMN("starting", WIRE_BOOL, row_reader, info.is_starting),
+    REPLY_COLUMN("rejected", WIRE_BOOL, row_reader, info.is_rejected),
     {0},
 };
 
 /* A string with its NUL is no longer than its msgpack encoding. */
 static enum err copy_rows(struct ca_consumer_page *page, struct span rest)
 {
-    const struct reply_rows rows = {.columns = columns, .copy = copy_text};
+    const struct reply_rows rows = {.columns = columns, .copy = copy_field};
     struct wire_value array;
     if (!wire_next(&rest, &array) || array.kind != WIRE_ARRAY || array.number > rest.size)
         return ERR_BAD_MESSAGE;

@@ -1,11 +1,19 @@
 #include "protocol/tables/consumer_listing.h"
 
+#include "protocol/tables/consumer_rejections.h"
+
 enum { UNPAGED_NAME_MAX = 39 };
 
 static void encode_text(const char *name, struct span text, struct bytes *out)
 {
     wire_pack_text(out, SPAN_TEXT(name));
     wire_pack_text(out, text);
+}
+
+static void encode_flag(const char *name, struct bytes *out)
+{
+    wire_pack_text(out, SPAN_TEXT(name));
+    wire_pack_bool(out, true);
 }
 
 static void encode_position(const struct consumer_row *row, uint32_t more_fields, struct bytes *out)
@@ -19,7 +27,8 @@ static void encode_position(const struct consumer_row *row, uint32_t more_fields
 
 static bool is_in_unpaged(const struct consumer_row *row, struct span owner)
 {
-    return row->name.size <= UNPAGED_NAME_MAX && consumers_is_owned(row->name, owner);
+    return row->name.size <= UNPAGED_NAME_MAX && !consumer_set_is_rejection(row) &&
+           consumers_is_owned(row->name, owner);
 }
 
 static uint32_t count_older_rows(const struct consumer_set *set, struct span owner)
@@ -72,26 +81,53 @@ bool consumer_listing_matches(struct span pattern, struct span name)
     return at == pattern.size;
 }
 
-struct span consumer_listing_stem(struct span pattern)
+/* True if the pattern can match a name that `owner` owns. */
+static bool may_match_owned(struct span pattern, struct span owner)
 {
-    size_t size = 0;
-    while (size < pattern.size && pattern.data[size] != '*' && pattern.data[size] != '?')
-        size++;
-    return SPAN(pattern.data, size);
+    struct span stem = SPAN(pattern.data, 0);
+    while (stem.size < pattern.size && pattern.data[stem.size] != '*' &&
+           pattern.data[stem.size] != '?')
+        stem.size++;
+    return consumers_is_owned(stem, owner) ||
+           (stem.size < pattern.size && span_starts_with(owner, stem));
 }
 
-void consumer_listing_encode(const struct consumer_row *row, const char *state, struct bytes *out)
+bool consumer_listing_matches_row(struct span pattern, const struct consumer_row *row)
 {
-    bool has_failed = row->failure.size > 0;
-    encode_position(row, row->has_prefix + 2u * has_failed + (state != NULL), out);
+    if (consumer_listing_matches(pattern, row->name))
+        return true;
+    if (row->kind == CONSUMER_REJECTED_MANY)
+        return may_match_owned(pattern, consumer_rejections_client(row->name));
+    return row->kind == CONSUMER_REJECTED &&
+           consumer_listing_matches(pattern, consumer_rejections_name(row->name));
+}
+
+void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
+                             struct bytes *out)
+{
+    struct span failure = lockout != NULL ? SPAN_TEXT(lockout) : row->failure;
+    bool has_failed = failure.size > 0, is_starting = row->kind == CONSUMER_STARTING;
+    bool is_rejected = lockout != NULL || consumer_set_is_rejection(row);
+    encode_position(row,
+                    row->has_prefix + 2u * has_failed + (state != NULL) + (row->live > 0) +
+                        (row->expire_s > 0) + is_starting + is_rejected,
+                    out);
     if (row->has_prefix)
         encode_text("prefix", row->prefix, out);
     if (has_failed) {
-        encode_text("failure", row->failure, out);
+        encode_text("failure", failure, out);
         wire_pack_counter(out, "failed_at", row->failed_at);
     }
     if (state != NULL)
         encode_text("state", SPAN_TEXT(state), out);
+    if (row->live > 0)
+        wire_pack_counter(out, "live", row->live);
+    if (row->expire_s > 0)
+        wire_pack_counter(out, "expire_s", row->expire_s);
+    if (is_starting)
+        encode_flag("starting", out);
+    if (is_rejected)
+        encode_flag("rejected", out);
 }
 
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,
@@ -100,7 +136,7 @@ uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct 
     if (name.size == 0)
         return encode_all(set, owner, out);
     const struct consumer_row *row = consumer_set_find(set, name);
-    if (row == NULL || !consumers_is_owned(name, owner))
+    if (row == NULL || consumer_set_is_rejection(row) || !consumers_is_owned(name, owner))
         return 0;
     encode_position(row, 0, out);
     return 1;

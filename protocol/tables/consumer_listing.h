@@ -9,11 +9,13 @@
  * empty pattern matches every name. */
 bool consumer_listing_matches(struct span pattern, struct span name);
 
-/* The part of the pattern before its first wildcard. Every name that matches begins with it. */
-struct span consumer_listing_stem(struct span pattern);
+/* The same for a row. That of a rejection also matches by the names for which it stands. */
+bool consumer_listing_matches_row(struct span pattern, const struct consumer_row *row);
 
-/* Appends a row of `consumer_page_is`. `state` may be NULL. */
-void consumer_listing_encode(const struct consumer_row *row, const char *state, struct bytes *out);
+/* Appends a row of `consumer_page_is`. `lockout` is that of consumer_expiry.h. It and `state` may
+ * be NULL. */
+void consumer_listing_encode(const struct consumer_row *row, const char *lockout, const char *state,
+                             struct bytes *out);
 
 /* Appends the rows of `consumers_are`, without the header of their array, and returns their number.
  * With a name, that is at most one row. Otherwise these are the consumers of `owner` whose names

@@ -2,12 +2,37 @@
 
 #include "common/utf8.h"
 #include "protocol/log/cursor.h"
+#include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
 
-enum { NAME, POSITION, HISTORY, HOLD_S, MOVE, PREFIX, FAILURE, FAILED_AT };
+#include <stdio.h>
 
-static const char failure_rule[] =
-    "failure: must be 1 to 200 bytes of UTF-8; it needs a prefix, and failed_at needs a failure";
+enum {
+    NAME,
+    POSITION,
+    HISTORY,
+    HOLD_S,
+    MOVE,
+    PREFIX,
+    FAILURE,
+    FAILED_AT,
+    LIVE,
+    EXPIRE_S,
+    STARTING,
+    SENDER,
+    UNTIL_S
+};
+
+const char consumer_reports_expiry_rule[] =
+    "expire_s: must be 3 to 2592000 seconds (30 days), and needs a prefix";
+static const char name_rule[] =
+    "name: must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'";
+static const char starting_rule[] =
+    "starting: must be a boolean; it needs a prefix, and excludes position, history and failure";
+static const char sender_rule[] = "sender, until_s: are set by the node";
+
+static const char failure_rule[] = "failure: must be 1 to 200 bytes of UTF-8; it needs a prefix, "
+                                   "and failed_at and live need a failure";
 
 /* ---- parsing --------------------------------------------------------------------------------- */
 
@@ -23,10 +48,26 @@ static enum err borrow_text(const struct wire_value *value, size_t size_max, voi
     return ERR_NONE;
 }
 
+static bool is_rejection(struct span name)
+{
+    return name.size > 0 && consumer_rejections_client(name).size > 0;
+}
+
+/* The row of a rejection can be named in order to remove it. */
 static enum err parse_name(const struct wire_value *value, void *to)
 {
-    TRY(consumer_reports_is_name(value->bytes) ? ERR_NONE : ERR_BAD_REQUEST);
-    return borrow_text(value, CONSUMER_LONG_NAME_MAX, to);
+    struct span name = value->bytes;
+    bool is_valid = value->kind == WIRE_TEXT && is_rejection(name)
+                        ? consumer_reports_is_name(consumer_rejections_name(name)) &&
+                              consumer_reports_is_name(consumer_rejections_client(name)) &&
+                              name.size <= CONSUMER_LONG_NAME_MAX
+                        : consumer_reports_is_name(name);
+    return is_valid ? borrow_text(value, CONSUMER_LONG_NAME_MAX, to) : ERR_BAD_REQUEST;
+}
+
+static enum err parse_sender(const struct wire_value *value, void *to)
+{
+    return borrow_text(value, CONSUMER_NAME_MAX, to);
 }
 
 static enum err parse_history(const struct wire_value *value, void *to)
@@ -46,10 +87,30 @@ static enum err parse_failure(const struct wire_value *value, void *to)
     return value->bytes.size > 0 ? borrow_text(value, CONSUMER_FAILURE_MAX, to) : ERR_BAD_REQUEST;
 }
 
+static enum err check_level_7(const struct table_request *parsed, const char **detail)
+{
+    const struct consumer_report *report = (const void *)parsed->values;
+    bool is_watcher = table_given(parsed, PREFIX);
+    if (is_rejection(report->name))
+        return table_reject(ERR_BAD_REQUEST, name_rule, detail);
+    if (table_given(parsed, LIVE) && !table_given(parsed, FAILURE))
+        return table_reject(ERR_BAD_REQUEST, failure_rule, detail);
+    if (table_given(parsed, EXPIRE_S) && (!is_watcher || report->expire_s < CONSUMER_EXPIRE_S_MIN))
+        return table_reject(ERR_BAD_REQUEST, consumer_reports_expiry_rule, detail);
+    if ((table_given(parsed, SENDER) || table_given(parsed, UNTIL_S)) && !is_watcher)
+        return table_reject(ERR_BAD_REQUEST, sender_rule, detail);
+    bool has_state = table_given(parsed, POSITION) || table_given(parsed, HISTORY) ||
+                     table_given(parsed, FAILURE);
+    if (table_given(parsed, STARTING) && (!is_watcher || (report->starting && has_state)))
+        return table_reject(ERR_BAD_REQUEST, starting_rule, detail);
+    return ERR_NONE;
+}
+
 static enum err check(const struct table_request *parsed, const char **detail)
 {
     if (table_only_key_given(parsed))
         return ERR_NONE;
+    TRY(check_level_7(parsed, detail));
     if ((table_given(parsed, FAILURE) && !table_given(parsed, PREFIX)) ||
         (table_given(parsed, FAILED_AT) && !table_given(parsed, FAILURE)))
         return table_reject(ERR_BAD_REQUEST, failure_rule, detail);
@@ -58,7 +119,7 @@ static enum err check(const struct table_request *parsed, const char **detail)
     bool has_more = table_given(parsed, HISTORY) || table_given(parsed, HOLD_S) || report->move;
     if (has_more && !has_position)
         return table_reject(ERR_BAD_REQUEST, consumers_position_rule, detail);
-    if (has_position && !table_given(parsed, HISTORY))
+    if (has_position && !table_given(parsed, HISTORY) && !report->starting)
         return table_reject(ERR_BAD_REQUEST, consumers_history_rule, detail);
     if (report->position == CONSUMER_UNCHANGED)
         return table_reject(ERR_AHEAD, table_explain(&consumers_table, ERR_AHEAD), detail);
@@ -67,18 +128,93 @@ static enum err check(const struct table_request *parsed, const char **detail)
 
 /* ---- applying -------------------------------------------------------------------------------- */
 
-/* Counts the consumers whose name is the same as `name` up to the first dot. */
-static uint32_t count_alike(const struct consumer_set *set, struct span name)
+/* One report while it is applied. */
+struct step {
+    struct consumer_set *set;
+    struct consumer_report report;
+    const struct table_context *log;
+    const struct consumer_origin *origin;
+    struct span owner; /* as in `log`, or the name in the sender's certificate */
+    bool is_extended;  /* a watcher reports, from feature level 7 on */
+    struct bytes *updates;
+};
+
+static bool is_removal(const struct consumer_report *report)
 {
-    uint8_t bound[CONSUMER_LONG_NAME_MAX + 1];
+    return report->history.size == 0 && !report->starting;
+}
+
+/* The limit applies to this name and those below it. */
+static struct span limited_name(const struct step *step)
+{
+    struct span name = step->report.name;
     const uint8_t *dot = memchr(name.data, '.', name.size);
-    size_t size = dot != NULL && dot > name.data ? (size_t)(dot - name.data) : name.size;
-    memcpy(bound, name.data, size);
-    bound[size] = '.';
-    uint32_t first = consumer_set_seek(set, SPAN(bound, size + 1));
-    bound[size] = '.' + 1;
-    uint32_t end = consumer_set_seek(set, SPAN(bound, size + 1));
-    return end - first + (consumer_set_find(set, SPAN(bound, size)) != NULL);
+    if (step->is_extended && step->owner.size > 0)
+        return step->owner;
+    return dot != NULL && dot > name.data ? SPAN(name.data, (size_t)(dot - name.data)) : name;
+}
+
+/* Counts the consumers that `owner` owns. */
+static uint32_t count_owned(const struct consumer_set *set, struct span owner)
+{
+    uint32_t count = 0;
+    for (uint32_t slot = consumer_set_seek(set, owner);
+         slot < set->count && span_starts_with(set->at[slot]->name, owner); slot++)
+        count += !consumer_set_is_rejection(set->at[slot]) &&
+                 consumers_is_owned(set->at[slot]->name, owner);
+    return count;
+}
+
+static void sweep(const struct step *step)
+{
+    const struct consumer_expiry at = {step->log->ts, step->log->history,
+                                       step->origin->revocations};
+    consumer_expiry_sweep(&at, step->set, step->updates);
+}
+
+/* Records the rejection if the report is from a watcher, and returns `err`. */
+static enum err reject(const struct step *step, enum err err, const char *cause)
+{
+    struct span client = limited_name(step);
+    const struct consumer_rejection rejection = {
+        .name = step->report.name,
+        .prefix = step->report.prefix,
+        .client = SPAN(client.data, min_u64(client.size, CONSUMER_NAME_MAX)),
+        .cause = SPAN_TEXT(cause),
+        .ts = step->log->ts};
+    if (step->is_extended)
+        consumer_rejections_add(step->set, &rejection, step->updates);
+    return err;
+}
+
+/* If the name has a row for this prefix, a rollout waits for that row in any case. */
+static enum err deny(const struct step *step)
+{
+    sweep(step);
+    const struct consumer_row *known = consumer_set_find(step->set, step->report.name);
+    if (known != NULL && known->has_prefix && span_equal(known->prefix, step->report.prefix))
+        return ERR_DENIED;
+    return reject(step, ERR_DENIED,
+                  consumers_is_owned(step->report.name, step->owner)
+                      ? "only an operator may set a hold; run it without --for"
+                      : "its certificate does not permit this name; use the certificate's name, "
+                        "alone or followed by a dot and more");
+}
+
+static enum err make_room(const struct step *step)
+{
+    char cause[CONSUMER_FAILURE_MAX];
+    sweep(step);
+    if (step->set->count >= CONSUMER_SET_MAX &&
+        count_owned(step->set, SPAN_TEXT("")) >= CONSUMER_SET_MAX)
+        return reject(step, ERR_LIMIT, "the cluster has reached its limit of 10000 consumers");
+    if (count_owned(step->set, limited_name(step)) < step->origin->limit)
+        return ERR_NONE;
+    snprintf(cause, sizeof cause,
+             "its client has reached the limit consumers=%u; sign its certificate with a higher "
+             "--limit consumers=N, or remove consumers",
+             step->origin->limit);
+    return reject(step, ERR_LIMIT, cause);
 }
 
 /* A position says nothing about another prefix. */
@@ -114,13 +250,25 @@ static void merge(struct consumer_row *row, const struct consumer_report *report
     row->acked = log->ts;
 }
 
-static enum err store(struct consumer_set *set, const struct consumer_report *report,
-                      const struct table_context *log, uint32_t alike_max)
+static void extend(struct consumer_row *row, const struct step *step)
 {
-    const struct consumer_row *known = consumer_set_find(set, report->name);
+    row->kind = step->report.starting ? CONSUMER_STARTING : CONSUMER_REPORTED;
+    row->live = step->report.live;
+    row->expire_s = step->report.expire_s;
+    row->until_s = step->report.until_s;
+    row->report_history = step->log->history;
+    memcpy(row->writer, step->origin->writer, sizeof row->writer);
+}
+
+static enum err store(const struct step *step)
+{
+    const struct consumer_report *report = &step->report;
+    const struct table_context *log = step->log;
+    const struct consumer_row *known = consumer_set_find(step->set, report->name);
     struct consumer_row row = known != NULL ? *known : (struct consumer_row){.name = report->name};
     uint64_t history;
-    if (!cursor_parse_history(report->history, &history) || history != log->history)
+    if (!report->starting &&
+        (!cursor_parse_history(report->history, &history) || history != log->history))
         return ERR_HISTORY;
     if ((report->position != CONSUMER_UNCHANGED && report->position > log->last_id) ||
         report->failed_at > log->last_id)
@@ -128,14 +276,20 @@ static enum err store(struct consumer_set *set, const struct consumer_report *re
     merge(&row, report, log);
     if (!row.has_prefix && row.position + 1 < log->first_id)
         return ERR_TRUNCATED;
-    if (known == NULL &&
-        (set->count >= CONSUMER_SET_MAX || count_alike(set, row.name) >= alike_max))
-        return ERR_LIMIT;
-    consumer_set_store(set, &row);
+    if (known == NULL)
+        TRY(make_room(step));
+    if (step->is_extended)
+        extend(&row, step);
+    consumer_set_store(step->set, &row);
     return ERR_NONE;
 }
 
 /* ---- public ---------------------------------------------------------------------------------- */
+
+static struct wire_value unless_zero(uint64_t number)
+{
+    return table_optional_number(number > 0 ? number : TABLE_UNCHANGED);
+}
 
 bool consumer_reports_is_name(struct span name)
 {
@@ -150,15 +304,20 @@ void consumer_reports_encode(const struct consumer_report *report, struct bytes 
     const struct wire_value values[] = {
         [NAME] = table_text(report->name),
         [POSITION] = table_optional_number(report->position),
-        [HISTORY] = table_text(report->history),
+        [HISTORY] = table_optional_text(report->starting ? (struct span){0} : report->history),
         [HOLD_S] = table_optional_number(report->hold_s),
         [MOVE] = {.kind = report->move ? WIRE_BOOL : WIRE_NIL, .flag = true},
         [PREFIX] = table_optional_text(report->prefix),
         [FAILURE] = table_optional_text(has_failed ? report->failure : (struct span){0}),
         [FAILED_AT] = table_optional_number(has_failed ? report->failed_at : TABLE_UNCHANGED),
+        [LIVE] = unless_zero(has_failed ? report->live : 0),
+        [EXPIRE_S] = unless_zero(report->expire_s),
+        [STARTING] = {.kind = report->starting ? WIRE_BOOL : WIRE_NIL, .flag = true},
+        [SENDER] = table_optional_text(report->sender),
+        [UNTIL_S] = unless_zero(report->until_s),
     };
-    bool removes = report->history.size == 0;
-    table_encode_body(&consumer_reports_table, values, removes ? 1 : COUNT_OF(values), out);
+    table_encode_body(&consumer_reports_table, values, is_removal(report) ? 1 : COUNT_OF(values),
+                      out);
 }
 
 enum err consumer_reports_parse(struct span body, struct consumer_report *report)
@@ -171,6 +330,8 @@ enum err consumer_reports_parse(struct span body, struct consumer_report *report
         report->position = CONSUMER_UNCHANGED;
     if (!table_given(&parsed, HOLD_S))
         report->hold_s = CONSUMER_UNCHANGED;
+    report->feature_level =
+        is_rejection(report->name) ? SETTINGS_LEVEL_FLEETS : parsed.feature_level;
     return ERR_NONE;
 }
 
@@ -189,27 +350,32 @@ const char *consumer_reports_explain(enum err err)
 }
 
 enum err consumer_reports_apply(struct consumer_set *set, struct span body,
-                                const struct table_context *context, uint32_t alike_max,
-                                struct bytes *updates)
+                                const struct table_context *context,
+                                const struct consumer_origin *origin, struct bytes *updates)
 {
-    struct consumer_report report;
-    TRY(consumer_reports_parse(body, &report));
-    if (!consumer_reports_may_send(&report, context->owner))
-        return ERR_DENIED;
-    if (report.history.size > 0)
-        TRY(store(set, &report, context, alike_max));
-    else
-        TRY(consumer_set_remove(set, report.name));
-    consumer_set_encode_update(set, report.name, updates);
+    struct step step = {.set = set, .log = context, .origin = origin, .updates = updates};
+    const struct consumer_report *report = &step.report;
+    TRY(consumer_reports_parse(body, &step.report));
+    if (report->feature_level > context->feature_level)
+        return ERR_BAD_REQUEST;
+    step.owner = context->owner.size > 0 ? context->owner : report->sender;
+    step.is_extended =
+        report->prefix.data != NULL && context->feature_level >= SETTINGS_LEVEL_FLEETS;
+    if (!consumer_reports_may_send(report, step.owner))
+        return deny(&step);
+    if (!is_removal(report))
+        TRY(store(&step));
+    bool was_rejected = consumer_rejections_remove(set, report->name, updates);
+    if (is_removal(report) && consumer_set_remove(set, report->name) != ERR_NONE)
+        return was_rejected ? ERR_NONE : ERR_NOT_FOUND;
+    consumer_set_encode_update(set, report->name, updates);
     return ERR_NONE;
 }
 
 #define FIELD(member, type) COLUMN(#member, type, struct consumer_report, member)
 
 static const struct column columns[] = {
-    [NAME] = {FIELD(name, COLUMN_NAME),
-              "name: must be 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'",
-              .parse = parse_name},
+    [NAME] = {FIELD(name, COLUMN_NAME), name_rule, .parse = parse_name},
     [POSITION] = {FIELD(position, COLUMN_U64), consumers_position_rule},
     [HISTORY] = {FIELD(history, COLUMN_TEXT), consumers_history_rule, .parse = parse_history},
     [HOLD_S] = {FIELD(hold_s, COLUMN_U64), consumers_hold_rule, .max = CONSUMER_HOLD_S_MAX},
@@ -220,6 +386,15 @@ static const struct column columns[] = {
     [FAILURE] = {FIELD(failure, COLUMN_TEXT), failure_rule, .parse = parse_failure},
     [FAILED_AT] = {FIELD(failed_at, COLUMN_U64),
                    "failed_at: must be the id of the state that failed"},
+    [LIVE] = {FIELD(live, COLUMN_U64), "live: must be the id of the state that is in place",
+              .feature_level = SETTINGS_LEVEL_FLEETS},
+    [EXPIRE_S] = {FIELD(expire_s, COLUMN_U64), consumer_reports_expiry_rule,
+                  .max = CONSUMER_EXPIRE_S_MAX, .feature_level = SETTINGS_LEVEL_FLEETS},
+    [STARTING] = {FIELD(starting, COLUMN_FLAG), starting_rule,
+                  .feature_level = SETTINGS_LEVEL_FLEETS},
+    [SENDER] = {FIELD(sender, COLUMN_TEXT), sender_rule, .parse = parse_sender,
+                .feature_level = SETTINGS_LEVEL_FLEETS},
+    [UNTIL_S] = {FIELD(until_s, COLUMN_U64), sender_rule, .feature_level = SETTINGS_LEVEL_FLEETS},
     {0},
 };
 
@@ -231,6 +406,6 @@ const struct table_def consumer_reports_table = {
     .columns = columns,
     .body_max = 2048,
     .rule = "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "
-            "failed_at} of a consumer",
+            "failed_at, live, expire_s, starting} of a consumer",
     .check = check,
 };

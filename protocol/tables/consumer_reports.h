@@ -1,11 +1,16 @@
 /* consumer_reports.h - PURE: how a log entry changes the named consumers from feature level 5 on.
  *
  * The body is that of consumers.h, with a longer name and with the fields that a watcher reports:
- * {prefix, failure, failed_at}. */
+ * {prefix, failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s},
+ * which the api sets for a client with a certificate. */
 #ifndef PROTOCOL_TABLES_CONSUMER_REPORTS_H
 #define PROTOCOL_TABLES_CONSUMER_REPORTS_H
 
-#include "protocol/tables/consumer_set.h"
+#include "protocol/tables/consumer_expiry.h"
+
+enum { CONSUMER_EXPIRE_S_MIN = 3, CONSUMER_EXPIRE_S_MAX = 30 * 86400 };
+
+extern const char consumer_reports_expiry_rule[];
 
 /* For table_parse(). It accepts every body that consumers_table accepts. */
 extern const struct table_def consumer_reports_table;
@@ -13,12 +18,23 @@ extern const struct table_def consumer_reports_table;
 /* The spans are borrowed from the body. */
 struct consumer_report {
     struct span name;
-    struct span history;       /* 16 hex digits; empty: removes the consumer */
+    struct span history; /* 16 hex digits; empty: removes the consumer, unless it is starting */
     uint64_t position, hold_s; /* CONSUMER_UNCHANGED: left out */
     bool move;                 /* the position may also go back */
     struct span prefix;        /* without data: left out */
     struct span failure;       /* empty: left out, together with `failed_at` */
     uint64_t failed_at;
+    uint64_t live, expire_s, until_s; /* as in struct consumer_row; 0: left out */
+    bool starting;                    /* instead of a history, a position and a failure */
+    struct span sender;               /* the name in the certificate; empty: left out */
+    uint64_t feature_level;           /* set by consumer_reports_parse(): the level that it needs */
+};
+
+/* What apply knows about a report besides its body. */
+struct consumer_origin {
+    uint32_t limit;        /* of the sender's consumers */
+    const uint8_t *writer; /* of the entry */
+    const struct revocations *revocations;
 };
 
 /* True if a consumer can have this name. */
@@ -38,11 +54,13 @@ bool consumer_reports_may_send(const struct consumer_report *report, struct span
 /* The message for an error of consumer_reports_apply(), or NULL. */
 const char *consumer_reports_explain(enum err err);
 
-/* Applies the body of an entry, and appends the update of the row. A consumer is not added if
- * `alike_max` consumers have the same name up to the first dot. Returns the errors of table_check()
- * and of consumers_table. */
+/* Applies the body of an entry, and appends the updates of the rows. A consumer is not added if its
+ * sender has reached its limit. That counts the names that a watcher's sender owns, from feature
+ * level 7 on, and otherwise those that are the same up to the first dot. Returns the errors of
+ * table_check() and of consumers_table; ERR_DENIED and ERR_LIMIT can come with updates. */
 MUST_USE enum err consumer_reports_apply(struct consumer_set *set, struct span body,
-                                         const struct table_context *context, uint32_t alike_max,
+                                         const struct table_context *context,
+                                         const struct consumer_origin *origin,
                                          struct bytes *updates);
 
 #endif

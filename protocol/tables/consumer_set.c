@@ -2,16 +2,41 @@
 
 #include "common/hash.h"
 
-/* A saved row is this struct, little-endian, followed by the prefix and the failure. */
+/* A saved row is this struct, little-endian, followed by the prefix and the failure. If it has
+ * SAVED_EXTENSION, a struct saved_extension comes before the prefix. */
 struct saved_row {
     uint64_t position, acked, hold_s, failed_at, history, failure_history;
-    uint32_t has_prefix, prefix_size;
+    uint32_t flags, prefix_size;
+};
+
+enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2 };
+
+/* The members of feature level 7. It is left out if all are zero. */
+struct saved_extension {
+    uint64_t kind, live, expire_s, report_history, until_s;
+    uint8_t writer[16];
 };
 
 _Static_assert(sizeof(struct saved_row) == 56, "saved rows have no padding");
+_Static_assert(sizeof(struct saved_extension) == 56, "saved rows have no padding");
+
+/* Returns the bytes to save, which are borrowed from `extension`. */
+static struct span extension_of(const struct consumer_row *row, struct saved_extension *extension)
+{
+    static const struct saved_extension empty;
+    *extension = (struct saved_extension){.kind = row->kind,
+                                          .live = row->live,
+                                          .expire_s = row->expire_s,
+                                          .report_history = row->report_history,
+                                          .until_s = row->until_s};
+    memcpy(extension->writer, row->writer, sizeof row->writer);
+    return SPAN(extension, memcmp(extension, &empty, sizeof empty) != 0 ? sizeof empty : 0);
+}
 
 static struct saved_row numbers_of(const struct consumer_row *row)
 {
+    struct saved_extension extension;
+    bool is_extended = extension_of(row, &extension).size > 0;
     return (struct saved_row){
         .position = row->position,
         .acked = row->acked,
@@ -19,7 +44,7 @@ static struct saved_row numbers_of(const struct consumer_row *row)
         .failed_at = row->failed_at,
         .history = row->history,
         .failure_history = row->failure_history,
-        .has_prefix = row->has_prefix,
+        .flags = (row->has_prefix ? SAVED_PREFIX : 0) | (is_extended ? SAVED_EXTENSION : 0),
         .prefix_size = (uint32_t)row->prefix.size,
     };
 }
@@ -28,6 +53,8 @@ static uint32_t checksum_of(const struct consumer_row *row)
 {
     const struct saved_row numbers = numbers_of(row);
     uint32_t crc = hash_crc32c(hash_crc32c(0, row->name), SPAN(&numbers, sizeof numbers));
+    struct saved_extension extension;
+    crc = hash_crc32c(crc, extension_of(row, &extension));
     return hash_crc32c(hash_crc32c(crc, row->prefix), row->failure);
 }
 
@@ -75,6 +102,14 @@ static void insert_slot(struct consumer_set *set, uint32_t slot)
     set->count++;
 }
 
+static void remove_slot(struct consumer_set *set, uint32_t slot)
+{
+    free_row(set, slot);
+    set->count--;
+    memmove(set->at + slot, set->at + slot + 1,
+            (set->count - slot) * sizeof(struct consumer_row *));
+}
+
 void consumer_set_close(struct consumer_set *set)
 {
     for (uint32_t slot = 0; slot < set->count; slot++)
@@ -119,10 +154,7 @@ enum err consumer_set_remove(struct consumer_set *set, struct span name)
     uint32_t slot = consumer_set_seek(set, name);
     if (!has_name_at(set, slot, name))
         return ERR_NOT_FOUND;
-    free_row(set, slot);
-    set->count--;
-    memmove(set->at + slot, set->at + slot + 1,
-            (set->count - slot) * sizeof(struct consumer_row *));
+    remove_slot(set, slot);
     return ERR_NONE;
 }
 
@@ -181,20 +213,53 @@ struct update_header {
     uint32_t name_size, saved_size;
 };
 
+static void encode_header(struct span name, size_t saved_size, struct bytes *updates)
+{
+    const struct update_header header = {(uint32_t)name.size, (uint32_t)saved_size};
+    bytes_append(updates, &header, sizeof header);
+    bytes_append_span(updates, name);
+}
+
+static enum err take_extension(struct span *rest, struct consumer_row *row)
+{
+    struct saved_extension extension;
+    if (rest->size < sizeof extension)
+        return ERR_BAD_MESSAGE;
+    memcpy(&extension, rest->data, sizeof extension);
+    if (extension.kind > CONSUMER_REJECTED_MANY)
+        return ERR_BAD_MESSAGE;
+    *rest = SPAN(rest->data + sizeof extension, rest->size - sizeof extension);
+    row->kind = (enum consumer_kind)extension.kind;
+    row->live = extension.live;
+    row->expire_s = extension.expire_s;
+    row->report_history = extension.report_history;
+    row->until_s = extension.until_s;
+    memcpy(row->writer, extension.writer, sizeof row->writer);
+    return ERR_NONE;
+}
+
 void consumer_set_encode_update(const struct consumer_set *set, struct span name,
                                 struct bytes *updates)
 {
     const struct consumer_row *row = consumer_set_find(set, name);
-    size_t size = row != NULL ? sizeof(struct saved_row) + row->prefix.size + row->failure.size : 0;
-    const struct update_header header = {(uint32_t)name.size, (uint32_t)size};
-    bytes_append(updates, &header, sizeof header);
-    bytes_append_span(updates, name);
-    if (row == NULL)
+    if (row == NULL) {
+        encode_header(name, 0, updates);
         return;
+    }
+    struct saved_extension extension;
+    const struct span more = extension_of(row, &extension);
     const struct saved_row numbers = numbers_of(row);
+    encode_header(name, sizeof numbers + more.size + row->prefix.size + row->failure.size, updates);
     bytes_append(updates, &numbers, sizeof numbers);
+    bytes_append_span(updates, more);
     bytes_append_span(updates, row->prefix);
     bytes_append_span(updates, row->failure);
+}
+
+void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *updates)
+{
+    encode_header(set->at[slot]->name, 0, updates);
+    remove_slot(set, slot);
 }
 
 bool consumer_set_next_update(struct span *rest, struct consumer_update *update)
@@ -222,13 +287,9 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
     memcpy(&saved, update->saved.data, sizeof saved);
     struct span strings =
         SPAN(update->saved.data + sizeof saved, update->saved.size - sizeof saved);
-    if (saved.prefix_size > strings.size)
-        return ERR_BAD_MESSAGE;
-    const struct consumer_row row = {
+    struct consumer_row row = {
         .name = update->name,
-        .prefix = SPAN(strings.data, saved.prefix_size),
-        .failure = SPAN(strings.data + saved.prefix_size, strings.size - saved.prefix_size),
-        .has_prefix = saved.has_prefix != 0,
+        .has_prefix = (saved.flags & SAVED_PREFIX) != 0,
         .position = saved.position,
         .acked = saved.acked,
         .hold_s = saved.hold_s,
@@ -236,6 +297,12 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
         .history = saved.history,
         .failure_history = saved.failure_history,
     };
+    if ((saved.flags & SAVED_EXTENSION) != 0)
+        TRY(take_extension(&strings, &row));
+    if (saved.prefix_size > strings.size)
+        return ERR_BAD_MESSAGE;
+    row.prefix = SPAN(strings.data, saved.prefix_size);
+    row.failure = SPAN(strings.data + saved.prefix_size, strings.size - saved.prefix_size);
     consumer_set_store(set, &row);
     return ERR_NONE;
 }

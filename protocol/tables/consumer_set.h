@@ -15,6 +15,14 @@ enum {
     CONSUMER_FAILURE_MAX = 200,
 };
 
+/* The numbers are stored. */
+enum consumer_kind {
+    CONSUMER_REPORTED = 0,
+    CONSUMER_STARTING = 1, /* the watcher is running, and does not know yet which state it has */
+    CONSUMER_REJECTED = 2, /* consumer_rejections.h */
+    CONSUMER_REJECTED_MANY = 3, /* the same, for names that have no row of their own */
+};
+
 /* The strings are borrowed. Those of a row in a set are valid until that row changes. */
 struct consumer_row {
     struct span name, prefix, failure; /* the failure is empty if there is none */
@@ -22,7 +30,19 @@ struct consumer_row {
     uint64_t position, acked, hold_s;  /* as in struct consumer */
     uint64_t failed_at;                /* the id of the state that the consumer could not use */
     uint64_t history, failure_history; /* in which `position` and `failed_at` were reported */
+    /* From feature level 7 on, and only for watchers: */
+    enum consumer_kind kind;
+    uint64_t live;           /* with a failure: the id of the state that is in place, or 0 */
+    uint64_t expire_s;       /* consumer_expiry.h; 0: never */
+    uint64_t report_history; /* in which the last report was stored */
+    uint64_t until_s;        /* the end of the certificate that sent it, or 0 */
+    uint8_t writer[16];      /* as in its entry */
 };
+
+static inline bool consumer_set_is_rejection(const struct consumer_row *row)
+{
+    return row->kind == CONSUMER_REJECTED || row->kind == CONSUMER_REJECTED_MANY;
+}
 
 /* A zeroed set is empty. */
 struct consumer_set {
@@ -68,6 +88,9 @@ struct consumer_update {
 /* Appends the update that brings the row with this name to its state in `set`. */
 void consumer_set_encode_update(const struct consumer_set *set, struct span name,
                                 struct bytes *updates);
+
+/* Removes the row in this slot, and appends its update. */
+void consumer_set_drop(struct consumer_set *set, uint32_t slot, struct bytes *updates);
 
 /* Takes the next update from `*rest`, and borrows its bytes. Returns false at the end. */
 bool consumer_set_next_update(struct span *rest, struct consumer_update *update);

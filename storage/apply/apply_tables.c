@@ -42,9 +42,11 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
 {
     enum apply_table table = table_of(entry->kind);
     assert(table < APPLY_TABLE_COUNT);
+    const struct consumer_origin origin = {consumer_limit(entry), entry->writer,
+                                           &tables->revocations};
     if (table == APPLY_TABLE_CONSUMERS && context->feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
-        return consumer_reports_apply(&tables->consumer_set, entry->body, context,
-                                      consumer_limit(entry), &tables->consumer_updates);
+        return consumer_reports_apply(&tables->consumer_set, entry->body, context, &origin,
+                                      &tables->consumer_updates);
     TRY(table_apply(members[table].def, (char *)tables + members[table].offset, entry->body,
                     context));
     tables->changed[table] = entry->index;

@@ -1,7 +1,10 @@
 #include "storage/reads/read_consumers.h"
 
+#include "common/clock.h"
 #include "protocol/log/terms.h"
+#include "protocol/tables/consumer_expiry.h"
 #include "protocol/tables/consumer_listing.h"
+#include "protocol/tables/consumer_rejections.h"
 
 enum { PAGE_BYTES = 1 << 20 };
 
@@ -10,6 +13,7 @@ struct listing {
     struct prefix_bounds *bounds;
     const struct message_read_consumer_page *request;
     struct key_prefixes readable;
+    struct consumer_expiry expiry;
     struct bytes rows;
     struct message_consumer_page_read *reply;
 };
@@ -20,12 +24,20 @@ static bool may_read_prefix(const struct listing *listing, const struct consumer
                                key_prefixes_cover(&listing->readable, row->prefix));
 }
 
+/* A rejection belongs to the client that caused it, not to the owner of the name. */
+static bool is_owned(const struct consumer_row *row, struct span owner)
+{
+    return consumers_is_owned(
+        consumer_set_is_rejection(row) ? consumer_rejections_client(row->name) : row->name, owner);
+}
+
 static bool is_listed(const struct listing *listing, const struct consumer_row *row)
 {
     const struct message_read_consumer_page *request = listing->request;
     return span_compare(row->name, request->after) > 0 &&
-           (consumers_is_owned(row->name, request->owner) || may_read_prefix(listing, row)) &&
-           consumer_listing_matches(request->pattern, row->name);
+           (is_owned(row, request->owner) || may_read_prefix(listing, row)) &&
+           consumer_listing_matches_row(request->pattern, row) &&
+           !consumer_expiry_is_due(&listing->expiry, row);
 }
 
 /* After a restore, a consumer may be using changes that were lost, whatever its stored position is.
@@ -57,6 +69,10 @@ static enum err decide(const struct listing *listing, const struct consumer_row 
 {
     uint64_t change = listing->request->change;
     bool has, has_lost = false, has_failed = false, is_complete = true;
+    if (row->kind != CONSUMER_REPORTED) {
+        *state = "behind";
+        return ERR_NONE;
+    }
     TRY(check_state(listing, row, change, row->position, row->history, &has, &is_complete));
     if (has && is_complete && row->failure.size > 0 && row->failure_history == row->history &&
         row->failed_at <= listing->service->writer->buffer.at.last_id)
@@ -82,10 +98,7 @@ static bool is_full(const struct listing *listing)
 static enum err fill_page(struct listing *listing, const struct consumer_set *set)
 {
     const struct message_read_consumer_page *request = listing->request;
-    struct span stem = consumer_listing_stem(request->pattern);
-    struct span first = span_compare(request->after, stem) > 0 ? request->after : stem;
-    for (uint32_t slot = consumer_set_seek(set, first);
-         slot < set->count && span_starts_with(set->at[slot]->name, stem); slot++) {
+    for (uint32_t slot = consumer_set_seek(set, request->after); slot < set->count; slot++) {
         const struct consumer_row *row = set->at[slot];
         const char *state = NULL;
         if (!is_listed(listing, row))
@@ -96,7 +109,8 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
             TRY(decide(listing, row, &state));
         if (request->change > 0 && state == NULL)
             return listing->reply->count > 0 ? ERR_NONE : ERR_BUSY;
-        consumer_listing_encode(row, state, &listing->rows);
+        consumer_listing_encode(row, consumer_expiry_lockout(&listing->expiry, row), state,
+                                &listing->rows);
         listing->reply->count++;
     }
     listing->reply->at_end = true;
@@ -111,6 +125,9 @@ static enum err list(struct listing *listing)
     if (listing->service->writer->lost || request->change > buffer->at.last_id)
         return ERR_BEHIND;
     const struct consumer_set *set = apply_tables_consumers(&buffer->tables, &copy);
+    /* Log time stands still while nothing is written. */
+    listing->expiry = (struct consumer_expiry){max_u64(buffer->at.ts, clock_wall_ns(NULL)),
+                                               buffer->at.history, &buffer->tables.revocations};
     if (!request->is_unpaged)
         return fill_page(listing, set);
     listing->reply->count =

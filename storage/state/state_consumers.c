@@ -1,5 +1,6 @@
 #include "storage/state/state_consumers.h"
 
+#include "protocol/tables/consumer_rejections.h"
 #include "storage/file/columns.h"
 
 static enum err write_row(struct store *store, sqlite3_stmt *replace, sqlite3_stmt *remove,
@@ -24,7 +25,8 @@ static enum err read_rows(struct store *store, sqlite3_stmt *read, struct consum
         if (!has_row)
             return set->checksum == checksum ? ERR_NONE : ERR_CORRUPT;
         const struct consumer_update update = {column_blob(read, 0), column_blob(read, 1)};
-        if (set->count == CONSUMER_SET_MAX || consumer_set_apply_update(set, &update) != ERR_NONE)
+        if (set->count == CONSUMER_SET_MAX + CONSUMER_REJECTIONS_MAX ||
+            consumer_set_apply_update(set, &update) != ERR_NONE)
             return ERR_CORRUPT;
     }
 }

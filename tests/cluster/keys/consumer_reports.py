@@ -4,12 +4,11 @@ import os
 import re
 import shutil
 import signal
-import subprocess
 
 from kit import harness
 from kit.backups import backup, restored
 from kit.commands import execute
-from kit.consumers import check_states, consumer_rows, report, report_many, try_report
+from kit.consumers import NamedWatch, check_states, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.disks import verify
 from kit.harness import check, run_tool, tool, wait_for, wait_leader
@@ -180,7 +179,8 @@ def test_a_certificate_limits_the_number_of_consumers_and_who_sees_them(sandbox)
         return client.write(dict(name=name, history=history, **fields), consumer=True)
 
     def names(client):
-        return [row["name"] for row in client.ask("consumer_page", consistency="linearizable")["consumers"]]
+        return [row["name"] for row in client.ask("consumer_page", consistency="linearizable")["consumers"]
+                if not row.get("rejected")]
 
     edge = sign(node, "edge", "--read-keys", "a/", "--limit", "consumers=66")
     web = sign(node, "web", "--read-keys", "a/b/", "--read-keys", "c/")
@@ -194,20 +194,6 @@ def test_a_certificate_limits_the_number_of_consumers_and_who_sees_them(sandbox)
     expect_denied(send(web, "edge.00", prefix="c/"))
     check(names(web) == ["web.%02d" % number for number in range(64)] + ["web.extra"], "%r" % names(web))
     check(len(names(edge)) == 130 and len(names(node.operator)) == 132, "%r" % names(edge))
-
-
-class NamedWatch:
-    def __init__(self, sandbox, node, name, prefix):
-        program = os.path.join(os.path.dirname(harness.LOAD), "report_client")
-        self.process = sandbox.run([program, node.places()["api"], name, prefix, "0"], stdin=subprocess.PIPE,
-                                   stdout=subprocess.PIPE)
-
-    def run(self, *commands):
-        for command in commands:
-            self.process.stdin.write(command + b"\n")
-            self.process.stdin.flush()
-            answer = self.process.stdout.readline().strip()
-            check(answer == b"ok", "%r: %r" % (command, answer))
 
 
 def test_a_c_watch_reports_states_and_failures_but_not_idle_events(sandbox):

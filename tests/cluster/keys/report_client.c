@@ -1,11 +1,12 @@
 /* report_client.c - a named watch that consumer_reports.py drives, one command for each line:
  *
  *   next ID    waits for a synced event with at least this id
- *   ack, fail REASON, flush
+ *   ack, fail REASON, flush, off
+ *   live ID    fails with this live state
  *
  * It answers each with a line, which is "ok" or the name of the error.
  *
- * Usage: report_client ENDPOINT NAME PREFIX HOLD_S */
+ * Usage: report_client ENDPOINT NAME PREFIX HOLD_S [EXPIRE_S]; the last one also announces */
 #include "client/changeagent.h"
 
 #include <stdio.h>
@@ -30,8 +31,12 @@ static enum ca_code run(struct ca_watch *watch, const char *line)
         return wait_for_state(watch, strtoull(line + 5, NULL, 10));
     if (strcmp(line, "flush") == 0)
         return ca_watch_flush(watch, PATIENCE_MS);
+    if (strcmp(line, "off") == 0)
+        return ca_watch_sign_off(watch, PATIENCE_MS);
     if (strcmp(line, "ack") == 0)
         ca_watch_ack(watch);
+    else if (strncmp(line, "live ", 5) == 0)
+        ca_watch_fail_live(watch, "reload", strtoull(line + 5, NULL, 10));
     else
         ca_watch_fail(watch, line + strlen("fail "));
     return CA_OK;
@@ -42,10 +47,14 @@ int main(int argc, char **argv)
     struct ca *ca;
     struct ca_watch *watch;
     char line[1024];
-    if (argc != 5 || ca_open((const char *[]){argv[1]}, 1, NULL, &ca) != CA_OK)
+    if (argc < 5 || ca_open((const char *[]){argv[1]}, 1, NULL, &ca) != CA_OK)
         return 2;
     const struct ca_watch_options options = {
-        .consumer = argv[2], .prefix = argv[3], .hold_s = (uint32_t)strtoul(argv[4], NULL, 10)};
+        .consumer = argv[2],
+        .prefix = argv[3],
+        .hold_s = (uint32_t)strtoul(argv[4], NULL, 10),
+        .announce = argc > 5,
+        .expire_s = argc > 5 ? (uint32_t)strtoul(argv[5], NULL, 10) : 0};
     if (ca_watch_open(ca, &options, &watch) != CA_OK)
         return 2;
     while (fgets(line, sizeof line, stdin) != NULL) {

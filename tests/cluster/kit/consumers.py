@@ -1,8 +1,10 @@
 """The positions and reports of named consumers."""
 import os
+import subprocess
 
 import msgpack
 import zmq
+from kit import harness
 from kit.credentials import expect_done
 from kit.harness import ask_until, check, context, put_map, wait_for
 from kit.keys import expect, try_put
@@ -61,3 +63,17 @@ def report_many(node, names, **fields):
             for reply in [msgpack.unpackb(client.recv()) for _ in part]:
                 if reply["verb"] != "put_done":
                     report(node, part[reply["req"] - 1], **fields)
+
+
+class NamedWatch:
+    def __init__(self, sandbox, node, name, prefix, *expire_s):
+        program = os.path.join(os.path.dirname(harness.LOAD), "report_client")
+        self.process = sandbox.run([program, node.places()["api"], name, prefix, "0", *expire_s],
+                                   stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+
+    def run(self, *commands):
+        for command in commands:
+            self.process.stdin.write(command + b"\n")
+            self.process.stdin.flush()
+            answer = self.process.stdout.readline().strip()
+            check(answer == b"ok", "%r: %r" % (command, answer))

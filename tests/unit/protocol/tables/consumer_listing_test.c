@@ -14,7 +14,6 @@ TEST(a_pattern_matches_the_whole_name)
     CHECK(matches("edge.*", "edge.") && matches("*.fra-?", "edge.fra.fra-1"));
     CHECK(matches("*a*ab", "aaab") && !matches("*a*ab", "ab"));
     CHECK(!matches("edge", "edge.1") && !matches("edge.*", "edge") && !matches("??", "a"));
-    CHECK(span_is(consumer_listing_stem(SPAN_TEXT("ed?e*")), "ed"));
 }
 
 TEST(a_long_name_is_in_the_unpaged_list_only_if_it_is_requested)

@@ -1,6 +1,9 @@
 /* Reports of consumers from feature level 5 on: positions, prefixes, failures and limits. */
 #include "protocol/tables/consumer_reports.h"
 
+#include "protocol/tables/consumer_listing.h"
+#include "protocol/tables/consumer_rejections.h"
+#include "protocol/tables/settings.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
@@ -10,11 +13,15 @@
 static struct consumer_set set, copy; /* the copy only receives the updates */
 static struct table_context at_log;
 static uint32_t alike_max;
+static uint8_t writer[16];
+static struct revocations revocations;
 
 static int set_up(void **state)
 {
     at_log = (struct table_context){.ts = 100, .first_id = 10, .last_id = 1000, .history = 0xabc};
     alike_max = CONSUMER_SET_MAX;
+    revocations.count = 0;
+    writer[0] = 1;
     return 0;
 }
 
@@ -31,8 +38,10 @@ static enum err apply(const struct consumer_report *report)
     SCOPED(bytes) updates = {0};
     struct consumer_update update;
     consumer_reports_encode(report, &body);
-    enum err err = consumer_reports_apply(&set, bytes_span(&body), &at_log, alike_max, &updates);
-    CHECK((updates.size > 0) == (err == ERR_NONE) && updates.size < 1500);
+    const struct consumer_origin origin = {alike_max, writer, &revocations};
+    enum err err = consumer_reports_apply(&set, bytes_span(&body), &at_log, &origin, &updates);
+    CHECK(at_log.feature_level >= SETTINGS_LEVEL_FLEETS ||
+          ((updates.size > 0) == (err == ERR_NONE) && updates.size < 1500));
     for (struct span rest = bytes_span(&updates); consumer_set_next_update(&rest, &update);)
         CHECK(consumer_set_apply_update(&copy, &update) == ERR_NONE);
     CHECK(copy.count == set.count && copy.checksum == set.checksum);
@@ -151,3 +160,82 @@ TEST(a_hold_lasts_for_its_time_unless_its_changes_are_trimmed)
 }
 
 TEST_MAIN_FIXTURE(set_up, tear_down)
+
+/* ---- feature level 7 ------------------------------------------------------------------------- */
+
+static enum err report_as(const char *sender, const char *name, uint64_t expire_s, uint64_t until_s)
+{
+    struct consumer_report body = report_of(name, "x/", 50);
+    at_log.feature_level = SETTINGS_LEVEL_FLEETS;
+    body.sender = SPAN_TEXT(sender);
+    body.expire_s = expire_s;
+    body.until_s = until_s;
+    return apply(&body);
+}
+
+static bool has(const char *name)
+{
+    return consumer_set_find(&copy, SPAN_TEXT(name)) != NULL;
+}
+
+TEST(the_fields_of_level_7_are_rejected_below_it)
+{
+    struct consumer_report body = report_of("a", "x/", 50);
+    at_log.feature_level = SETTINGS_LEVEL_FLEETS - 1;
+    body.expire_s = 60;
+    CHECK(apply(&body) == ERR_BAD_REQUEST);
+    CHECK(apply(&(struct consumer_report){.name = SPAN_TEXT("a@b")}) == ERR_BAD_REQUEST);
+    alike_max = 0;
+    CHECK(report("a", "x/", 50) == ERR_LIMIT && set.count == 0);
+}
+
+TEST(a_rejection_stays_until_the_name_reports_or_is_removed_or_falls_silent)
+{
+    alike_max = 1;
+    CHECK(report_as("e", "e.1", 0, 0) == ERR_NONE && report_as("e", "e.2", 0, 0) == ERR_LIMIT);
+    CHECK(report_as("h", "e.1", 0, 0) == ERR_DENIED && !has("e.1@h"));
+    CHECK(report_as("h", "e.2", 0, 0) == ERR_DENIED && has("e.2@h") && has("e.2@e"));
+    CHECK(report_as("e.2", "e.2", 0, 0) == ERR_NONE && set.count == 2);
+    CHECK(report_as("e", "e.3@e", 0, 0) == ERR_BAD_REQUEST);
+    CHECK(report_as("h", "e.3", 0, 0) == ERR_DENIED && report_as("h", "e.4", 0, 0) == ERR_DENIED);
+    CHECK(apply(&(struct consumer_report){.name = SPAN_TEXT("e.3@h")}) == ERR_NONE &&
+          !has("e.3@h"));
+    at_log.ts += CONSUMER_REJECTION_S * TABLE_NS_PER_S;
+    CHECK(has("e.4@h") && report_as("f", "f", 0, 0) == ERR_NONE && !has("e.4@h"));
+}
+
+TEST(the_rejections_of_a_client_are_bounded_and_still_match_its_names)
+{
+    char name[CONSUMER_LONG_NAME_MAX + 1];
+    uint32_t matches = 0;
+    alike_max = 0;
+    for (int i = 0; i < CONSUMER_REJECTIONS_NAMED_MAX + 100; i++) {
+        snprintf(name, sizeof name, "e.%03d%0123d", i, 0);
+        CHECK(report_as("e", name, 0, 0) == ERR_LIMIT);
+    }
+    CHECK(set.count == CONSUMER_REJECTIONS_NAMED_MAX + 1);
+    for (uint32_t slot = 0; slot < set.count; slot++) {
+        matches += consumer_listing_matches_row(SPAN_TEXT("e.600*"), set.at[slot]);
+        CHECK(!consumer_listing_matches_row(SPAN_TEXT("east.*"), set.at[slot]));
+    }
+    CHECK(matches == 1);
+}
+
+TEST(a_name_expires_unless_its_sender_is_locked_out_or_the_cluster_was_restored)
+{
+    CHECK(report_as("e", "e.gone", 60, 61) == ERR_NONE &&
+          report_as("e", "e.stays", 0, 0) == ERR_NONE);
+    CHECK(report_as("e", "e.ended", 60, 30) == ERR_NONE);
+    revocations = (struct revocations){.at = {{.writer = {2}}}, .count = 1};
+    writer[0] = 2;
+    CHECK(report_as("e", "e.revoked", 60, 0) == ERR_NONE);
+    writer[0] = 1;
+    at_log.ts += 59 * TABLE_NS_PER_S;
+    CHECK(report_as("e", "e.restored", 60, 0) == ERR_NONE && has("e.gone"));
+    at_log.ts += 10 * TABLE_NS_PER_S;
+    alike_max = 5;
+    CHECK(report_as("e", "e.new", 0, 0) == ERR_NONE && !has("e.gone") && set.count == 5);
+    at_log.ts += 100 * TABLE_NS_PER_S;
+    at_log.history = 0xdef;
+    CHECK(report_as("f", "f", 0, 0) == ERR_NONE && has("e.restored"));
+}

@@ -1,0 +1,35 @@
+#include "protocol/tables/consumer_expiry.h"
+
+#include "protocol/log/change.h"
+
+static const char *lockout_at(const struct consumer_expiry *at, const struct consumer_row *row,
+                              uint64_t ts)
+{
+    if (change_writer(row->writer).size > 0 && revocations_has(at->revocations, row->writer))
+        return "its key was revoked";
+    bool has_ended = row->until_s != 0 && row->until_s <= ts / TABLE_NS_PER_S;
+    return has_ended ? "its certificate has expired" : NULL;
+}
+
+const char *consumer_expiry_lockout(const struct consumer_expiry *at,
+                                    const struct consumer_row *row)
+{
+    return lockout_at(at, row, at->ts);
+}
+
+bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consumer_row *row)
+{
+    uint64_t end = row->acked + row->expire_s * TABLE_NS_PER_S;
+    if (row->expire_s == 0 || at->ts < end)
+        return false;
+    return consumer_set_is_rejection(row) ||
+           (row->report_history == at->history && lockout_at(at, row, end) == NULL);
+}
+
+void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
+                           struct bytes *updates)
+{
+    for (uint32_t slot = set->count; slot-- > 0;)
+        if (consumer_expiry_is_due(at, set->at[slot]))
+            consumer_set_drop(set, slot, updates);
+}

@@ -1,0 +1,27 @@
+/* consumer_expiry.h - PURE: when the name of a watcher expires.
+ *
+ * A name expires only if the silence of its watcher means that the machine is gone. It therefore
+ * stays if its certificate is no longer accepted, or if it has not reported since a restore. An
+ * expired row is no longer listed, and is removed when the next row is added. */
+#ifndef PROTOCOL_TABLES_CONSUMER_EXPIRY_H
+#define PROTOCOL_TABLES_CONSUMER_EXPIRY_H
+
+#include "protocol/tables/consumer_set.h"
+#include "protocol/tables/revocations.h"
+
+struct consumer_expiry {
+    uint64_t ts, history;
+    const struct revocations *revocations;
+};
+
+/* Returns why the sender of the row's last report cannot report any more, or NULL. */
+const char *consumer_expiry_lockout(const struct consumer_expiry *at,
+                                    const struct consumer_row *row);
+
+bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consumer_row *row);
+
+/* Removes the expired rows, and appends their updates. */
+void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
+                           struct bytes *updates);
+
+#endif

@@ -1,0 +1,37 @@
+/* consumer_rejections.h - PURE: rows that stand for watchers whose reports are rejected.
+ *
+ * Such a watcher is running, so a rollout must not succeed without it. From feature level 7 on, its
+ * rejected report leaves a row NAME@CLIENT in the set of consumers. No consumer can have such a
+ * name, so a client never changes the row of another. The row expires unless the report is
+ * repeated, and does not count toward a limit of consumers. */
+#ifndef PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
+#define PROTOCOL_TABLES_CONSUMER_REJECTIONS_H
+
+#include "protocol/tables/consumer_set.h"
+
+enum {
+    CONSUMER_REJECTIONS_MAX = 10000,
+    /* Further names of one client share a row for each prefix, which stands for all that it owns.
+     */
+    CONSUMER_REJECTIONS_NAMED_MAX = 512,
+    CONSUMER_REJECTIONS_SHARED_MAX = 16,
+    CONSUMER_REJECTION_S = 600, /* the libraries repeat a rejected report every 180 s */
+};
+
+struct consumer_rejection {
+    struct span name, prefix, client, cause;
+    uint64_t ts;
+};
+
+/* Stores the row of a rejection if there is room, and appends its update. */
+void consumer_rejections_add(struct consumer_set *set, const struct consumer_rejection *rejection,
+                             struct bytes *updates);
+
+/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none. */
+bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
+
+/* Return the parts of a name before and after its `@`. Without one, the client is empty. */
+struct span consumer_rejections_name(struct span row_name);
+struct span consumer_rejections_client(struct span row_name);
+
+#endif
