@@ -36,3 +36,15 @@ void consumer_list_close(struct consumer_list *list)
     bytes_free(list->all.at);
     *list = (struct consumer_list){0};
 }
+
+void consumer_list_write_details(struct json_out *json, const struct ca_consumer_info *info)
+{
+    if (info->live > 0)
+        json_out_number(json, "live", info->live);
+    if (info->expire_s > 0)
+        json_out_number(json, "expire_s", info->expire_s);
+    if (info->is_starting)
+        json_out_flag(json, "starting", true);
+    if (info->is_rejected)
+        json_out_flag(json, "rejected", true);
+}

@@ -5,6 +5,7 @@
 #include "client/operate.h"
 #include "common/bytes.h"
 #include "common/err.h"
+#include "common/json_out.h"
 
 /* A zeroed list is empty. */
 struct consumer_list {
@@ -17,5 +18,8 @@ struct consumer_list {
 enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
                                 uint64_t change);
 void consumer_list_close(struct consumer_list *list);
+
+/* Writes those of live, expire_s, starting and rejected that are set, into an open object. */
+void consumer_list_write_details(struct json_out *json, const struct ca_consumer_info *info);
 
 #endif

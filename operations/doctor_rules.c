@@ -197,7 +197,8 @@ static void judge_failed_consumers(const struct doctor_facts *facts,
     const struct ca_consumer_info *first = NULL;
     uint32_t count = 0;
     for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++)
-        if (facts->consumers->at[i].failure != NULL && count++ == 0)
+        if (facts->consumers->at[i].failure != NULL && !facts->consumers->at[i].is_rejected &&
+            count++ == 0)
             first = &facts->consumers->at[i];
     if (first != NULL)
         doctor_findings_add(findings, DOCTOR_WARN, "consumers",
@@ -206,6 +207,23 @@ static void judge_failed_consumers(const struct doctor_facts *facts,
                             "%u of %u %s a failure; %s failed at change %llu", count,
                             facts->consumers->count, count == 1 ? "reports" : "report", first->name,
                             (unsigned long long)first->failed_at);
+}
+
+static void judge_rejected_consumers(const struct doctor_facts *facts,
+                                     struct doctor_findings *findings)
+{
+    const struct ca_consumer_info *first = NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++) {
+        const struct ca_consumer_info *consumer = &facts->consumers->at[i];
+        if (consumer->is_rejected && consumer->failure != NULL && count++ == 0)
+            first = consumer;
+    }
+    if (first != NULL)
+        doctor_findings_add(findings, DOCTOR_WARN, "consumers",
+                            "rollouts stay incomplete until this is corrected; `changeagent "
+                            "consumer list` shows all causes",
+                            "%u cannot report; %s: %s", count, first->name, first->failure);
 }
 
 /* The newest checkpoint of a scope comes first, and only that one has to be usable. */
@@ -252,6 +270,7 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_holders(facts, findings);
     judge_consumers(facts, findings);
     judge_failed_consumers(facts, findings);
+    judge_rejected_consumers(facts, findings);
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);
@@ -465,6 +484,18 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
 enum { DISK_WARNING_FACTOR = 2 };
 
 /* Below the limit itself, the node reports what it waits for. */
+static void judge_certificates(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    uint64_t count = status_counter(&node->status, "api", "clients_expiring");
+    uint64_t days = status_counter(&node->status, "api", "clients_expire_in_s") / 86400 + 1;
+    if (count > 0)
+        add(findings, DOCTOR_WARN, node,
+            "`changeagent authority list DIR` shows the names; renew them with `changeagent "
+            "authority sign`, and distribute the files",
+            "connected clients whose certificates expire soon: %llu; the first within %llu day%s",
+            (unsigned long long)count, (unsigned long long)days, days > 1 ? "s" : "");
+}
+
 static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
                              struct doctor_findings *findings)
 {
@@ -505,6 +536,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
         judge_wait(facts, node, findings);
     judge_clock(facts, node, findings);
     judge_counters(node, findings);
+    judge_certificates(node, findings);
     judge_free_space(facts, node, findings);
     if (node->is_older)
         add(findings, DOCTOR_WARN, node,

@@ -6,6 +6,8 @@
 /* Every consumer has the state before the first change. */
 enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consumer_info *info)
 {
+    if (info->is_starting || (info->is_rejected && info->state != CA_CONSUMER_HAS))
+        return ROLLOUT_BEHIND;
     if (fleet->is_at_head && info->failure != NULL)
         return ROLLOUT_FAILED;
     if (fleet->is_at_head && info->state == CA_CONSUMER_UNKNOWN)
@@ -15,10 +17,20 @@ enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consum
     return info->state == CA_CONSUMER_FAILED ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
 }
 
+static const struct ca_consumer_info *consumer_at(const struct bytes *list, size_t slot)
+{
+    const struct ca_consumer_info *consumers = (const void *)list->data;
+    return slot < list->size / sizeof *consumers ? &consumers[slot] : NULL;
+}
+
 const struct ca_consumer_info *fleet_consumer(const struct fleet *fleet, size_t slot)
 {
-    const struct ca_consumer_info *consumers = (const void *)fleet->consumers.data;
-    return slot < fleet->consumers.size / sizeof *consumers ? &consumers[slot] : NULL;
+    return consumer_at(&fleet->consumers, slot);
+}
+
+const struct ca_consumer_info *fleet_other(const struct fleet *fleet, size_t slot)
+{
+    return consumer_at(&fleet->others, slot);
 }
 
 static void count(struct fleet *fleet)
@@ -30,8 +42,13 @@ static void count(struct fleet *fleet)
         const struct ca_consumer_info *info = &all->at[i];
         if (fleet->includes != NULL && !fleet->includes(fleet->owner, info))
             continue;
-        if (rollout_add(&fleet->rollout, fleet_state(fleet, info), info->acked, fleet->now_ns))
+        enum rollout_state state = fleet_state(fleet, info);
+        if (fleet->prefix != NULL && !fleet_follows(info, fleet->prefix)) {
+            bytes_append(&fleet->others, info, sizeof *info);
+        } else if (rollout_add(&fleet->rollout, state, info->acked, fleet->now_ns)) {
             bytes_append(&fleet->consumers, info, sizeof *info);
+            fleet->rejected += info->is_rejected && state == ROLLOUT_BEHIND;
+        }
     }
 }
 
@@ -61,14 +78,10 @@ enum ca_code fleet_open_at_head(struct fleet *fleet, struct ca *ca, const char *
     return code;
 }
 
-bool fleet_follows(const struct fleet *fleet, const char *prefix)
+bool fleet_follows(const struct ca_consumer_info *info, const char *prefix)
 {
-    const struct ca_consumer_info *info;
-    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
-        if (info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
-            string_starts_with(info->prefix, prefix))
-            return true;
-    return false;
+    return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
+           string_starts_with(info->prefix, prefix);
 }
 
 void fleet_write_counts(const struct fleet *fleet, struct json_out *json)
@@ -85,4 +98,5 @@ void fleet_close(struct fleet *fleet)
 {
     consumer_list_close(&fleet->list);
     bytes_close(&fleet->consumers);
+    bytes_close(&fleet->others);
 }

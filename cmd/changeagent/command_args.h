@@ -27,7 +27,7 @@ struct diff_args {
 };
 
 struct rollout_args {
-    const char *consumers, *wait, *seen_within;
+    const char *consumers, *prefix, *wait, *seen_within, *ignore_client;
     uint64_t expect;
 };
 

@@ -321,6 +321,7 @@ static void write_consumer(struct json_out *json, const void *list, uint32_t row
         json_out_string(json, "failure", consumer->failure);
         json_out_number(json, "failed_at", consumer->failed_at);
     }
+    consumer_list_write_details(json, consumer);
     json_out_end(json, '}');
 }
 
@@ -337,8 +338,15 @@ static void add_consumer(struct grid *table, const struct ca_consumer_page *page
     else
         grid_text(table, "-");
     if (consumer->prefix != NULL)
-        grid_text(table, consumer->prefix[0] != '\0' ? consumer->prefix : "(all keys)");
-    if (consumer->failure != NULL)
+        grid_name(table, SPAN_TEXT(consumer->prefix[0] != '\0' ? consumer->prefix : "(all keys)"));
+    if (consumer->is_rejected && consumer->failure != NULL)
+        grid_remark(table, "cannot report: %s", consumer->failure);
+    else if (consumer->is_starting)
+        grid_remark(table, "starting");
+    else if (consumer->failure != NULL && consumer->live > 0)
+        grid_remark(table, "failed at %" PRIu64 ", with the files of %" PRIu64 ": %s",
+                    consumer->failed_at, consumer->live, consumer->failure);
+    else if (consumer->failure != NULL)
         grid_remark(table, "failed at %" PRIu64 ": %s", consumer->failed_at, consumer->failure);
     else
         grid_end_row(table);
@@ -407,8 +415,33 @@ static int set_consumer(struct ca *ca, const struct args *args)
     return show_consumers(ca, args, NULL);
 }
 
+static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
+{
+    SCOPED(consumer_list) list = {0};
+    uint32_t removed = 0;
+    enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
+    for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++) {
+        code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
+        removed += code == CA_OK;
+        code = code == CA_NOT_FOUND ? CA_OK : code;
+    }
+    if (removed > 0)
+        print_stderr(
+            "removed %u of %u; rollouts do not wait for one that is still running until it "
+            "reports again",
+            removed, list.all.count);
+    if (code != CA_OK)
+        return args_fail(ca_last_error(ca));
+    if (list.all.count > 0)
+        return show_consumers(ca, args, pattern);
+    print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
+    return EXIT_NOT_FOUND;
+}
+
 static int remove_consumer(struct ca *ca, const struct args *args)
 {
+    if (strpbrk(args->words[1], "*?") != NULL)
+        return remove_matching(ca, args, args->words[1]);
     warn_if_running(ca, args->words[1]);
     if (ca_consumer_remove(ca, args->words[1], NULL) != CA_OK)
         return args_fail(ca_last_error(ca));

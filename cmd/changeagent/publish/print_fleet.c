@@ -1,11 +1,15 @@
 #include "cmd/changeagent/publish/print_fleet.h"
 
+#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/grid.h"
+#include "cmd/changeagent/publish/rollout_causes.h"
 #include "common/json_out.h"
 #include "common/time_text.h"
 
 #include <inttypes.h>
+
+enum { ROWS_MAX = 5 }; /* for each state */
 
 static void print_summary(const struct fleet *fleet, FILE *file)
 {
@@ -15,6 +19,8 @@ static void print_summary(const struct fleet *fleet, FILE *file)
             have == 1 ? "has" : "have", fleet->change);
     if (behind > 0)
         fprintf(file, "; %" PRIu64 " %s behind", behind, behind == 1 ? "is" : "are");
+    if (fleet->rejected > 0)
+        fprintf(file, " (%" PRIu64 " cannot report)", fleet->rejected);
     if (rollout->counts[ROLLOUT_FAILED] > 0)
         fprintf(file, "; %" PRIu64 " failed", rollout->counts[ROLLOUT_FAILED]);
     if (rollout_total(rollout) < rollout->expected)
@@ -32,8 +38,14 @@ static void add_consumer(struct grid *table, const struct ca_consumer_info *info
     time_text(info->acked, acked);
     grid_text(table, info->name);
     grid_text(table, rollout_state_name(state));
-    grid_format(table, "at %" PRIu64, info->position);
-    if (state == ROLLOUT_FAILED && info->failure != NULL) {
+    if (info->live > 0)
+        grid_format(table, "at %" PRIu64 ", with the files of %" PRIu64, info->position,
+                    info->live);
+    else
+        grid_format(table, "at %" PRIu64, info->position);
+    if (info->is_starting && !info->is_rejected) {
+        grid_format(table, "starting; last report %.19sZ", acked);
+    } else if ((state == ROLLOUT_FAILED || info->is_rejected) && info->failure != NULL) {
         print_escaped_append(&failure, SPAN_TEXT(info->failure));
         grid_span(table, bytes_span(&failure));
     } else {
@@ -42,17 +54,45 @@ static void add_consumer(struct grid *table, const struct ca_consumer_info *info
     grid_end_row(table);
 }
 
-static void print_table(const struct fleet *fleet, FILE *file)
+static void print_consumers(const struct fleet *fleet, enum rollout_state state, FILE *file)
 {
-    static const enum rollout_state shown[] = {ROLLOUT_FAILED, ROLLOUT_BEHIND};
     const struct ca_consumer_info *info;
     struct grid table = {.file = file};
-    print_summary(fleet, file);
-    for (size_t i = 0; i < COUNT_OF(shown); i++)
-        for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
-            if (fleet_state(fleet, info) == shown[i])
-                add_consumer(&table, info, shown[i]);
+    uint64_t rows = 0;
+    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
+        if (fleet_state(fleet, info) == state && rows++ < ROWS_MAX)
+            add_consumer(&table, info, state);
     grid_flush(&table);
+    if (rows > ROWS_MAX)
+        fprintf(file, "and %" PRIu64 " more %s; -o json lists all\n", rows - ROWS_MAX,
+                rollout_state_name(state));
+}
+
+static void print_others(const struct fleet *fleet, FILE *file)
+{
+    const struct ca_consumer_info *info;
+    size_t count = 0;
+    for (; (info = fleet_other(fleet, count)) != NULL; count++) {
+        if (count >= ROWS_MAX)
+            continue;
+        fprintf(file, "not counted: %s follows ", info->name);
+        print_name(file, SPAN_TEXT(info->prefix));
+        fputs(", not ", file);
+        print_name(file, SPAN_TEXT(fleet->prefix));
+        fputc('\n', file);
+    }
+    if (count > ROWS_MAX)
+        fprintf(file, "and %zu more that follow other prefixes; -o json lists all\n",
+                count - ROWS_MAX);
+}
+
+static void print_table(const struct fleet *fleet, FILE *file)
+{
+    print_summary(fleet, file);
+    print_consumers(fleet, ROLLOUT_FAILED, file);
+    print_consumers(fleet, ROLLOUT_BEHIND, file);
+    print_others(fleet, file);
+    rollout_causes_print(fleet, file);
 }
 
 static void write_consumer(struct json_out *json, const struct ca_consumer_info *info,
@@ -69,6 +109,7 @@ static void write_consumer(struct json_out *json, const struct ca_consumer_info 
         json_out_string(json, "failure", info->failure);
         json_out_number(json, "failed_at", info->failed_at);
     }
+    consumer_list_write_details(json, info);
     json_out_end(json, '}');
 }
 
@@ -80,6 +121,15 @@ static void print_json(const struct fleet *fleet, FILE *file, bool indented)
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "change", fleet->change);
     fleet_write_counts(fleet, &json);
+    json_out_number(&json, "rejected", fleet->rejected);
+    json_out_begin(&json, "not_counted", '[');
+    for (size_t slot = 0; (info = fleet_other(fleet, slot)) != NULL; slot++) {
+        json_out_begin(&json, NULL, '{');
+        json_out_string(&json, "name", info->name);
+        json_out_string(&json, "prefix", info->prefix);
+        json_out_end(&json, '}');
+    }
+    json_out_end(&json, ']');
     json_out_begin(&json, "consumers", '[');
     for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
         write_consumer(&json, info, fleet_state(fleet, info));

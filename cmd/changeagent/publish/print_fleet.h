@@ -7,8 +7,8 @@
 
 #include <stdio.h>
 
-/* A table has a summary, the consumers that have failed, and those that are behind. JSON has all
- * consumers. */
+/* A table has a summary, the first few consumers that have failed or are behind, and at its end
+ * the most frequent causes. JSON has all consumers. */
 void print_fleet(const struct fleet *fleet, FILE *file, enum output output);
 
 #endif

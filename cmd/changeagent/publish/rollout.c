@@ -5,7 +5,7 @@
 
 int verb_rollout(const struct args *args)
 {
-    struct rollout_wait wait = {0};
+    struct rollout_wait wait = {.prefix = args->rollout.prefix};
     const struct ca_options options = {.linearizable = true};
     struct ca *ca;
     if (!parse_u64(SPAN_TEXT(args->words[0]), &wait.change) || wait.change == 0)

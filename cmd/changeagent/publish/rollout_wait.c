@@ -6,6 +6,11 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/time_parse.h"
+#include "protocol/tables/consumer_listing.h"
+#include "protocol/tables/consumer_rejections.h"
+#include "protocol/tables/settings.h"
+
+#include <inttypes.h>
 
 enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000 };
 
@@ -22,18 +27,83 @@ static bool read_duration(const struct args *args, const char *flag, const char 
     return ARGS_REJECT(args, "%s takes a duration such as 30s, 2m or 1d, not '%s'", flag, text);
 }
 
-static int report(const struct rollout_wait *wait, const struct fleet *fleet, FILE *file,
-                  enum output output)
+static bool is_included(const void *owner, const struct ca_consumer_info *info)
+{
+    const struct rollout_wait *wait = owner;
+    struct span client = consumer_rejections_client(SPAN_TEXT(info->name));
+    return wait->ignored_clients == NULL || wait->ignored_clients[0] == '\0' || client.size == 0 ||
+           !consumer_listing_matches(SPAN_TEXT(wait->ignored_clients), client);
+}
+
+/* A consumer of another prefix "has" every change that does not concern it. */
+static void warn_of_other_prefixes(const struct fleet *fleet, struct ca *ca)
+{
+    struct ca_page *page = NULL;
+    const struct ca_consumer_info *info, *first = NULL;
+    size_t count = 0;
+    if (ca_get(ca, fleet->change, &page) != CA_OK)
+        return;
+    const struct ca_bytes *key = &ca_page_row(page, 0)->key;
+    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
+        if (info->prefix != NULL &&
+            !span_starts_with(SPAN(key->data, key->size), SPAN_TEXT(info->prefix)) && count++ == 0)
+            first = info;
+    ca_page_close(page);
+    if (first != NULL)
+        print_stderr(
+            "warning: this change is outside the prefix of %zu of these consumers, such as "
+            "%s; give --prefix to count only those that follow it",
+            count, first->name);
+}
+
+static void warn_of_older_cluster(struct ca *ca)
+{
+    struct ca_settings settings;
+    if (ca_settings(ca, &settings) != CA_OK)
+        return;
+    for (uint32_t i = 0; i < settings.count; i++)
+        if (strcmp(settings.at[i].name, "cluster.feature_level") == 0 &&
+            settings.at[i].value < SETTINGS_LEVEL_FLEETS)
+            print_stderr("warning: below feature level 7, the cluster does not know consumers that "
+                         "are starting or whose reports it rejects; give --expect, or upgrade all "
+                         "servers");
+}
+
+static void print_next_step(const struct rollout_wait *wait, const struct fleet *fleet)
+{
+    const char *pattern = wait->pattern != NULL ? wait->pattern : "*";
+    enum rollout_result result = rollout_result(&fleet->rollout);
+    if (result == ROLLOUT_HAS_FAILURES)
+        print_stderr("if the change is wrong, publish a correction, or use changeagent rollback");
+    else if (fleet->rejected > 0)
+        print_stderr("correct the certificates or names, and restart these consumers; if they are "
+                     "retired, use changeagent consumer remove");
+    else if (fleet->rollout.counts[ROLLOUT_BEHIND] > 0)
+        print_stderr("check the consumers that are behind, or wait longer with changeagent rollout "
+                     "%" PRIu64 " --wait; if they are retired, use changeagent consumer remove",
+                     fleet->change);
+    else if (result == ROLLOUT_INCOMPLETE)
+        print_stderr(
+            "fewer consumers have reported than expected; check that the others are running");
+    else if (fleet->rollout.ignored == 0 && fleet_other(fleet, 0) != NULL)
+        print_stderr("none of these consumers follows %s; check the prefix on both sides",
+                     wait->prefix);
+    else if (fleet->rollout.ignored == 0)
+        print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
+}
+
+static int report(const struct rollout_wait *wait, const struct fleet *fleet, struct ca *ca,
+                  FILE *file, enum output output)
 {
     enum rollout_result result = rollout_result(&fleet->rollout);
+    if (wait->prefix == NULL && result != ROLLOUT_NO_CONSUMERS)
+        warn_of_other_prefixes(fleet, ca);
+    if (result == ROLLOUT_COMPLETE && wait->expected == 0)
+        warn_of_older_cluster(ca);
     print_fleet(fleet, file, output);
-    if (result == ROLLOUT_NO_CONSUMERS && fleet->rollout.ignored == 0)
-        print_stderr("no consumer matches '%s'; see: changeagent consumer list",
-                     wait->pattern != NULL ? wait->pattern : "*");
-    if (result == ROLLOUT_COMPLETE && wait->prefix != NULL && !fleet_follows(fleet, wait->prefix))
-        print_stderr("warning: none of these consumers follows %s, so the change has no effect on "
-                     "them; check the prefix with: changeagent consumer list",
-                     wait->prefix);
+    fflush(file);
+    if (result != ROLLOUT_COMPLETE)
+        print_next_step(wait, fleet);
     return exit_codes[result];
 }
 
@@ -60,6 +130,7 @@ bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
 {
     wait->pattern = flags->consumers;
     wait->expected = flags->expect;
+    wait->ignored_clients = flags->ignore_client;
     return read_duration(args, "--wait", flags->wait, &wait->wait_s) &&
            read_duration(args, "--seen-within", flags->seen_within, &wait->seen_within_s);
 }
@@ -70,11 +141,14 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
     for (;;) {
         SCOPED(fleet)
         fleet = {.change = wait->change,
+                 .prefix = wait->prefix,
+                 .includes = is_included,
+                 .owner = wait,
                  .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
         enum ca_code code = fleet_open(&fleet, ca, wait->pattern);
         bool is_over = clock_now_ms() >= end_ms;
         if (code == CA_OK && (is_over || !rollout_is_pending(&fleet.rollout)))
-            return report(wait, &fleet, file, output);
+            return report(wait, &fleet, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
             return report_error(ca_last_error(ca));
         pause_before_retry(ca, begin_ms, end_ms);

@@ -9,8 +9,9 @@
 struct rollout_wait {
     uint64_t change;
     const char *pattern; /* NULL: all consumers */
-    const char *prefix;  /* of the change; NULL if it is not known */
-    uint64_t wait_s;     /* 0: ask once */
+    const char *prefix;  /* only consumers that follow it count; NULL: all, with a warning */
+    const char *ignored_clients; /* a pattern for those whose rejections do not count, or NULL */
+    uint64_t wait_s;             /* 0: ask once */
     uint64_t expected, seen_within_s;
 };
 
@@ -18,8 +19,9 @@ struct rollout_wait {
 bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
                              const struct rollout_args *flags);
 
-/* Asks until the result is final or the time is over, and prints the last result on `file`. Returns
- * the exit code of that result, or of an error that is reported. */
+/* Asks until the result is final or the time is over, and prints the last result on `file`, and
+ * then the next step on stderr. Returns the exit code of that result, or of an error that is
+ * reported. */
 int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
                      enum output output);
 

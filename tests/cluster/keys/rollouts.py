@@ -62,7 +62,7 @@ def test_rollout_exit_codes(sandbox):
 
     source = write_files(sandbox.dir + "/source", {"a": "2"})
     for prefix in "t/", "mistyped/":
-        publish(shell, source, prefix, "--wait-for", "new.*")
+        shell.run("publish", source, prefix, "--wait-for", "new.*", code=0 if prefix == "t/" else 3)
         check(("none of these consumers follows" in shell.err) == (prefix != "t/"), shell.err)
     shell.run("publish", source, "t/", "--wait-for", "nobody", code=3)
     check("rollback" not in shell.err, "it suggests a rollback although nothing has failed")

@@ -1,0 +1,13 @@
+/* rollout_causes.h - groups the consumers that have failed, or cannot report, by their causes. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
+#define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
+
+#include "operations/fleet.h"
+
+#include <stdio.h>
+
+/* Prints a line for each of the few most frequent causes, and the most frequent one last. Causes
+ * that differ only in their numbers, such as a time or a process id, are the same. */
+void rollout_causes_print(const struct fleet *fleet, FILE *file);
+
+#endif

@@ -1,0 +1,171 @@
+"""A rollout does not succeed while a consumer that it should count is left out."""
+import json
+import os
+import subprocess
+from typing import Any
+
+from kit.consumers import NamedWatch, consumer_rows, report, report_many, try_report
+from kit.credentials import expect_done, patient_node, sign
+from kit.files import write_files
+from kit.harness import Sandbox, check, tool, wait_for, wait_leader
+from kit.nodes import wait_level
+from kit.releases import LEVEL5, older_programs, start_with
+from kit.shell import Shell
+
+
+class Fleet:
+    """A node with an authority, and one change under app/."""
+
+    def __init__(self, sandbox: Sandbox) -> None:
+        self.node = patient_node(sandbox)
+        operator = self.node.operator
+        wait_for("level 7", 60, lambda: operator.ask("settings")["settings"]["cluster.feature_level"] >= 7)
+        self.history = operator.ask("hello", certificate=operator.fields["certificate"])["history"]
+        self.node.run("operator", "put", "x", "--key", "app/a")
+
+    def sign(self, name: str, *flags: str, prefix: str = "app/") -> Any:
+        return sign(self.node, name, "--read-keys", prefix, *flags)
+
+    def send(self, client: Any, name: str, **more: Any) -> Any:
+        return client.write({"name": name, "history": self.history, "prefix": "app/", "position": 1, **more},
+                            consumer=True)
+
+    def run(self, name: str, *words: str) -> subprocess.CompletedProcess[str]:
+        environment = dict(os.environ, CHANGEAGENT_CREDENTIALS=self.node.authority.file(name))
+        return subprocess.run([os.path.join(tool.BIN, "changeagent"), "-e", self.node.api, *words], env=environment,
+                              capture_output=True, text=True, check=False, timeout=100)
+
+    def rollout(self, code: int, *flags: str, name: str = "operator") -> str:
+        done = self.run(name, "rollout", "1", "--consumers", "*edge*", *flags)
+        check(done.returncode == code, "%r" % done)
+        return done.stdout
+
+
+def test_reports_over_the_limit_make_a_rollout_incomplete(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    edge = fleet.sign("edge")
+    errors = [fleet.send(edge, "edge.%d" % number).get("error") for number in range(70)]
+    check(errors == [None] * 64 + ["E_LIMIT"] * 6, "%r" % errors)
+    out = fleet.rollout(4)
+    check(out.startswith("64 of 70 have change 1; 6 are behind (6 cannot report)"), out)
+    check("and 5 more: its client has reached the limit consumers=64" in out.splitlines()[-1], out)
+    check("consumers=64" in fleet.run("operator", "doctor").stdout, "doctor does not name the limit")
+    edge = fleet.sign("edge", "--limit", "consumers=70")
+    for number in range(64, 70):
+        expect_done(fleet.send(edge, "edge.%d" % number))
+    check(fleet.rollout(0) == "70 of 70 have change 1\n", "the rejections have stayed")
+
+
+def test_a_name_that_is_not_permitted_blocks_only_rollouts_of_its_prefix(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    edge, host, other = fleet.sign("edge"), fleet.sign("host"), fleet.sign("other", prefix="other/")
+    expect_done(fleet.send(edge, "edge.1"))
+    for prefix in "app/", "other/":
+        check(fleet.send(other, "edge.2", prefix=prefix).get("error") == "E_DENIED", prefix)
+    fleet.rollout(0, name="edge")
+    fleet.rollout(0, "--prefix", "app/")
+
+    check(fleet.send(host, "edge.1", position=0, move=True, sender="edge").get("error") == "E_DENIED", "forged")
+    fleet.rollout(0, name="edge")
+    fleet.run("host", "sync", "app/", sandbox.dir + "/live", "--once", "--consumer", "edge.host")
+    check("cause at edge.host@host: its certificate does not permit" in fleet.rollout(4, name="edge"), "no cause")
+    check("@host" not in fleet.run("other", "consumer", "list").stdout, "another tenant sees the rejection")
+    fleet.rollout(0, "--ignore-client", "host", name="edge")
+    fleet.node.run("operator", "consumer", "remove", "*@host")
+    fleet.rollout(0, name="edge")
+
+
+def test_the_name_of_a_revoked_machine_does_not_expire(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    revoked, gone = fleet.sign("revoked"), fleet.sign("gone")
+    expect_done(fleet.send(gone, "gone.edge", position=0))
+    expect_done(fleet.send(revoked, "revoked.edge", position=0, expire_s=3))
+    fleet.node.run("operator", "authority", "revoke", fleet.node.authority.dir, "revoked")
+    expect_done(fleet.send(gone, "gone.edge", position=0, expire_s=3))
+    wait_for("gone.edge to expire", 60, lambda: "gone.edge" not in fleet.rollout(4), every=0.3)
+    check("cause at revoked.edge: its key was revoked" in fleet.rollout(4), "the cause is missing")
+
+
+def test_only_consumers_of_the_prefix_count_and_a_large_failure_is_short(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    change = shell.put("app/a", "1")
+    report(shell.node, "edge.right", prefix="app/", position=change)
+    report(shell.node, "edge.slash", prefix="/app/", position=change)
+    source = write_files(sandbox.dir + "/source", {"a": "1"})
+    shell.run("publish", source, "app/", "--wait-for", "edge.*")
+    check("1 of 1 has" in shell.err and "edge.slash follows /app/" in shell.err, shell.err)
+    shell.run("rollout", change, "--expect", 2)
+    check("outside the prefix of 1" in shell.err, shell.err)
+    result = json.loads(shell.run("rollout", change, "--expect", 2, "--prefix", "app/", "-o", "json", code=4))
+    check(result["not_counted"] == [{"name": "edge.slash", "prefix": "/app/"}], "%r" % result)
+
+    for first, count, cause in (0, 200, "pid 17: lisen"), (200, 200, "pid 4: lisen"), (400, 100, "disk full"):
+        report_many(shell.node, ["edge.%03d" % (first + n) for n in range(count)], prefix="app/", failure=cause,
+                    failed_at=change)
+    lines = shell.run("rollout", change, "--prefix", "app/", code=1).splitlines()
+    check(len(lines) <= 10 and lines[-2:] == ["cause at edge.400 and 99 more: disk full",
+                                              "cause at edge.000 and 399 more: pid 17: lisen"], "%r" % lines)
+    check("rollback" in shell.err.splitlines()[-1], shell.err)
+    shell.run("consumer", "remove", "edge.???")
+    check(len(consumer_rows(shell.node)) == 2, "the pattern has not removed 500 names")
+    shell.fails(3, "no consumer matches", "consumer", "remove", "edge.???")
+
+
+def test_a_watch_announces_itself_keeps_its_name_alive_and_signs_off(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    node, change = wait_level(shell.node, 7), shell.put("app/a", "1")
+    report(node, "edge.1", prefix="app/", position=change)
+    watch = NamedWatch(sandbox, node, "edge.1", "app/", "3600")
+    watch.run(b"flush")
+    check("starting" in shell.run("rollout", change, code=4), "the report of the previous process counts")
+    watch.run(b"next 1", b"ack", b"flush")
+    shell.run("rollout", change)
+    change = shell.put("app/a", "2")
+    watch.run(b"next 2", b"live 2", b"flush")
+    check("at 1, with the files of 2" in shell.run("rollout", change, code=1), "the live files are not named")
+    watch.run(b"off", b"ack", b"flush")
+    check(consumer_rows(node) == [], "the name has stayed")
+
+    watch = NamedWatch(sandbox, node, "edge.2", "app/", "3")
+    watch.run(b"next 2", b"ack", b"flush")
+    first = shell.rows("consumer", "list")
+    watch.process.stdin.write(b"next 1000\n")
+    watch.process.stdin.flush()
+    wait_for("another report", 60, lambda: shell.rows("consumer", "list") not in ([], first), every=0.2)
+    watch.process.kill()
+    wait_for("the name to expire", 60, lambda: consumer_rows(node) == [], every=0.2)
+
+
+def test_reports_before_and_after_the_upgrade_to_level_7(sandbox: Sandbox) -> None:
+    cluster = sandbox.cluster(2, start=False)
+    old, new = cluster.nodes
+    start_with(older_programs(LEVEL5), [old])
+    start_with(tool.BIN, [new])
+    wait_leader(cluster.nodes)
+    wait_level(old)
+    wait_level(new)
+
+    def run(programs: str, node: Any, *words: str) -> subprocess.CompletedProcess[str]:
+        return subprocess.run([os.path.join(programs, "changeagent"), "-e", node.places()["api"], *words],
+                              capture_output=True, text=True, check=False, timeout=100)
+
+    run(tool.BIN, new, "put", "x", "--key", "app/a")
+    for name, node in ("edge.old", old), ("edge.new", new):
+        NamedWatch(sandbox, node, name, "app/", "3600").run(b"flush", b"next 1", b"live 1", b"flush", b"ack", b"flush")
+    check(try_report(new, "edge.x", prefix="", expire_s=60)["error"] == "E_UNSUPPORTED", "below level 7")
+    done = run(tool.BIN, old, "rollout", "1", "--prefix", "app/")
+    check(done.stdout == "2 of 2 have change 1\n" and "below feature level 7" in done.stderr, "%r" % done)
+    rows = consumer_rows(new)
+    old.stop()
+    old.start()
+    check(consumer_rows(wait_level(old, 7)) == rows == consumer_rows(wait_level(new, 7)), "the rows have changed")
+
+    report(old, "edge.new", prefix="app/", position=1, expire_s=3600)
+    check(try_report(old, "edge.x", prefix="app/", sender="host")["error"] == "E_DENIED", "it was not rejected")
+    rows = consumer_rows(old)
+    new.stop()
+    new.start()
+    check(consumer_rows(wait_level(new, 7)) == rows and len(rows) == 3, "the rows differ after a restart")
+    for node in old, new:
+        done = run(older_programs(LEVEL5), node, "rollout", "1")
+        check(done.returncode == 4 and "edge.x@host" in done.stdout, "%r" % done)
