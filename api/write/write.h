@@ -25,9 +25,10 @@ void writes_flush(struct api *api); /* sends the proposals of this turn */
 
 /* ---- writer_names.c -------------------------------------------------------------------------- */
 
-/* Proposes the name of the key that sends a put, unless it is known. Call it before the put is
- * proposed, so that a node that has the put also has the name. */
-void writer_names_record(struct api *api, const struct frontend_route *route, const uint8_t *key);
+/* Adds a pending write with the name of the key that sends a put. Returns it for the caller to
+ * propose, or NULL if none is needed. */
+struct pending_write *writer_names_record(struct api *api, const struct frontend_route *route,
+                                          const uint8_t *key);
 request_handler writer_names_request;
 
 /* ---- write_replies.c ------------------------------------------------------------------------- */

@@ -18,7 +18,7 @@ static void choose_txid(const struct api *api, struct entry *entry)
 }
 
 /* No client waits for the entry. It is pending so that it is proposed again, like the put. */
-static void propose(struct api *api, struct span body)
+static struct pending_write *add_pending(struct api *api, struct span body)
 {
     struct entry entry = {.kind = ENTRY_WRITER, .born = api->state.ts, .body = body};
     struct pending_write *write;
@@ -26,19 +26,19 @@ static void propose(struct api *api, struct span body)
     if (pending_writes_find(&api->pending_writes, entry.txid, 0) != NULL ||
         pending_writes_add(&api->pending_writes, &entry, &(struct write_waiter){0},
                            api->base.loop.now_ms, &write) != ERR_NONE)
-        return;
+        return NULL;
     write->waiter_count = 0;
     write->began_us = clock_now_us();
-    if (writes_may_propose(api))
-        writes_propose(api, write);
+    return write;
 }
 
-void writer_names_record(struct api *api, const struct frontend_route *route, const uint8_t *key)
+struct pending_write *writer_names_record(struct api *api, const struct frontend_route *route,
+                                          const uint8_t *key)
 {
     const struct node_state *state = &api->state;
     if (state->settings.feature_level < SETTINGS_LEVEL_WRITER_NAMES ||
         !writers_is_due(&state->writers, key, state->ts))
-        return;
+        return NULL;
     SCOPED(bytes) body = {0};
     const struct client *client = clients_of_key(&state->clients, key);
     const struct certificate *certificate = requesters_find(api, route).certificate;
@@ -47,8 +47,7 @@ void writer_names_record(struct api *api, const struct frontend_route *route, co
     else if (certificate != NULL)
         writers_encode_body(key, certificate->name, certificate->role == CERTIFICATE_OPERATOR,
                             &body);
-    if (body.size > 0)
-        propose(api, bytes_span(&body));
+    return body.size > 0 ? add_pending(api, bytes_span(&body)) : NULL;
 }
 
 /* A tenant gets the same reply for another tenant's key as for one that is unknown. */

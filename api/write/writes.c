@@ -232,6 +232,14 @@ static uint64_t sender_of(const struct api *api, const struct frontend_route *ro
     return hash_keyed(api->fingerprint_key, SPAN(&route->conn, sizeof route->conn));
 }
 
+/* The name goes first, so that a node that has the put also has the name of its writer. */
+static void propose_name(struct api *api, const struct frontend_route *route, const uint8_t *key)
+{
+    struct pending_write *write = writer_names_record(api, route, key);
+    if (write != NULL && writes_may_propose(api))
+        writes_propose(api, write);
+}
+
 void writes_put(struct api *api, const struct frontend_route *route, const struct message *message)
 {
     struct entry entry;
@@ -269,7 +277,7 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
             return;
         }
         if (key != NULL && entry_is_write(entry.kind))
-            writer_names_record(api, route, key);
+            propose_name(api, route, key);
         refusal.err = add_waiter(api, &entry, &waiter, counted, &write);
     }
     if (refusal.err != ERR_NONE) {

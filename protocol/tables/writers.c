@@ -2,7 +2,8 @@
 
 #include "protocol/tables/settings.h"
 
-enum { WRITER, NAME, OPERATOR, RENEWED, BODY_BYTES_MAX = 256 };
+enum { WRITER, NAME, OPERATOR, RENEWED };
+enum { BODY_BYTES_MAX = 256 };
 
 static const char form_rule[] = "body: must be a msgpack map {writer, name, operator}";
 
