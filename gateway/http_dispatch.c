@@ -23,6 +23,7 @@
 #include "gateway/handlers/openapi.h"
 #include "gateway/handlers/overview.h"
 #include "gateway/handlers/page_files.h"
+#include "gateway/handlers/put_list.h"
 #include "gateway/handlers/token_info.h"
 #include "gateway/handlers/validator_info.h"
 
@@ -48,6 +49,7 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_value_write] = key_value_write_start,
     [ROUTE_value_delete] = key_value_write_start,
     [ROUTE_versions] = key_versions_start,
+    [ROUTE_puts] = put_list_start,
     [ROUTE_diff] = key_diff_start,
     [ROUTE_rollback_plan] = key_rollback_start,
     [ROUTE_rollback] = key_rollback_start,
@@ -55,6 +57,7 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_consumer_report] = consumer_report_start,
     [ROUTE_consumer_remove] = consumer_report_start,
     [ROUTE_rollout] = consumer_info_start,
+    [ROUTE_rollouts] = put_list_rollouts_start,
     [ROUTE_checkpoints] = checkpoint_info_start,
     [ROUTE_token] = token_info_start,
     [ROUTE_validators] = validator_info_start,

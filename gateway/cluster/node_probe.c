@@ -1,5 +1,6 @@
 #include "gateway/cluster/node_probe.h"
 
+#include "operations/row_header.h"
 #include "protocol/export/change_json.h"
 
 #include <stdio.h>
@@ -30,7 +31,7 @@ static void add_change(struct listing *listing, const struct ca_row *row, bool h
         return;
     cluster_access_change(row, &change);
     cut_data(&change);
-    if (!has_data) {
+    if (!has_data || row_is_secret(row)) {
         snprintf(size, sizeof size, "%llu bytes", (unsigned long long)row->data_size);
         change.data = SPAN_TEXT(size);
     }

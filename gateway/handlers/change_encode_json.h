@@ -11,7 +11,10 @@ struct encode_options {
     const struct rights *rights; /* NULL: there are no tokens */
     struct span expect;          /* as in struct change_terms */
     uint64_t ttl_s;              /* for the changes that are not deletions; 0: none */
-    const struct span *message;  /* replaces that in the headers, or removes it if empty; or NULL */
+    /* Of an edit, else NULL. It replaces the message in the headers, or removes it if it is empty.
+     * The mark of a rollback is removed. */
+    const struct span *message;
+    bool marks_private; /* for a change without that header */
 };
 
 /* Appends the body for one change, or for those of {"changes":[…]}. The header http-client of each

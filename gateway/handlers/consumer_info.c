@@ -33,6 +33,14 @@ static void write_consumer(struct json_out *json, const struct fleet *fleet,
     json_out_number(json, "acked", info->acked);
     if (info->hold_s > 0)
         json_out_number(json, "holdS", info->hold_s);
+    if (info->expire_s > 0)
+        json_out_number(json, "expireS", info->expire_s);
+    if (info->live > 0)
+        json_out_number(json, "live", info->live);
+    if (info->is_starting)
+        json_out_flag(json, "starting", true);
+    if (info->is_rejected)
+        json_out_flag(json, "rejected", true);
     if (info->prefix != NULL)
         json_out_string(json, "prefix", info->prefix);
     if (info->failure != NULL) {
@@ -74,6 +82,7 @@ static bool read_fleet(struct http_request *request, struct reader *reader)
     fleet = {.change = params->number[PARAM_CHANGE],
              .rollout = {.expected = params->number[PARAM_EXPECT],
                          .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
+             .prefix = params_string(params, PARAM_PREFIX),
              .includes = is_visible,
              .owner = request->rights};
     if (ca == NULL ||
@@ -83,6 +92,8 @@ static bool read_fleet(struct http_request *request, struct reader *reader)
     json_out_number(&json, "change", fleet.change);
     json_out_number(&json, "now", fleet.now_ns);
     fleet_write_counts(&fleet, &json);
+    json_out_number(&json, "rejected", fleet.rejected);
+    json_out_number(&json, "others", fleet.others.size / sizeof(struct ca_consumer_info));
     write_page(&json, &fleet, params);
     json_out_end_line(&json, '}');
     return true;

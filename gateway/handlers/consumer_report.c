@@ -87,6 +87,20 @@ static void read_reason(struct span body, struct bytes *reason)
         bytes_append_span(reason, SPAN_TEXT("failed"));
 }
 
+static enum ca_code send_start(const struct params *params, struct ca *ca)
+{
+    struct ca_result result;
+    const struct consumer_report report = {
+        .name = params->key,
+        .position = CONSUMER_UNCHANGED,
+        .hold_s = CONSUMER_UNCHANGED,
+        .prefix = SPAN_TEXT(key_params_selection(params)),
+        .expire_s = params->number[PARAM_EXPIRE],
+        .starting = true,
+    };
+    return consumer_put_report(ca, &report, &result);
+}
+
 /* The position may go back, because a watcher can restart with an older copy. */
 static enum ca_code send_report(const struct http_request *request, struct ca *ca,
                                 const struct cursor *cursor)
@@ -108,6 +122,7 @@ static enum ca_code send_report(const struct http_request *request, struct ca *c
         .prefix = SPAN_TEXT(key_params_selection(params)),
         .failure = bytes_span(&reason),
         .failed_at = cursor->id,
+        .expire_s = params->number[PARAM_EXPIRE],
     };
     return consumer_put_report(ca, &report, &result);
 }
@@ -124,14 +139,16 @@ static bool store(struct http_request *request, struct reader *reader)
     struct ca *ca = reader_handle(reader);
     struct cursor cursor;
     struct ca_head head;
-    bool has_room = true;
-    if (cursor_parse(request->params.text[PARAM_CURSOR], &cursor) != ERR_NONE)
+    bool has_room = true, has_cursor = params_has(&request->params, PARAM_CURSOR);
+    if (has_cursor && cursor_parse(request->params.text[PARAM_CURSOR], &cursor) != ERR_NONE)
         return !key_params_reject(request, PARAM_CURSOR, "must be the cursor of a synced event");
     if (ca == NULL || ca_head(ca, &head) != CA_OK ||
         (request->rights != NULL && check_room(request, ca, &has_room) != CA_OK))
         return read_job_fail(request, reader, ca);
     if (!has_room)
         return !reject_over_limit(request, HTTP_LIMIT_CONSUMERS);
+    if (!has_cursor)
+        return reply_with(request, reader, send_start(&request->params, ca));
     if (is_same_cluster(&cursor, &head))
         return reply_with(request, reader, send_report(request, ca, &cursor));
     http_reply_error(&request->reply, HTTP_GONE, ERR_HISTORY,
@@ -173,6 +190,9 @@ static bool allow_report(struct http_request *request)
         return key_params_reject(
             request, PARAM_FAILED,
             "must be true if there is a body, which is the reason of a failure");
+    if (request->params.number[PARAM_FAILED] != 0 && !params_has(&request->params, PARAM_CURSOR))
+        return key_params_reject(request, PARAM_CURSOR,
+                                 "is missing; it names the state that failed");
     return key_params_allow_selection(request, "a watch");
 }
 

@@ -30,15 +30,17 @@ static enum ca_code write_page(struct http_request *request, struct differences 
                                uint64_t deadline_us)
 {
     struct json_out json = {.to = &request->reply.body};
-    struct version_names names = {.ca = differences->ca, .rights = request->rights};
+    struct version_names names = {.cache.ca = differences->ca, .rights = request->rights};
     struct difference difference;
     uint32_t room = params_limit(&request->params);
+    enum version_hunks hunks =
+        request->params.number[PARAM_REVEAL] != 0 ? HUNKS_ALWAYS : HUNKS_UNLESS_SECRET;
     enum ca_code code;
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "differences", '[');
     while ((code = differences_next_key(differences, &difference)) == CA_OK) {
         if (difference.parts != 0) {
-            version_json_difference(&json, &difference, true, &names);
+            version_json_difference(&json, &difference, hunks, &names);
             room--;
         } else if (!is_page_used(&differences->from) && !is_page_used(&differences->to)) {
             continue;

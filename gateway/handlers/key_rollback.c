@@ -8,6 +8,7 @@
 #include "gateway/handlers/version_json.h"
 #include "operations/prefix_put.h"
 #include "operations/rollback.h"
+#include "operations/row_header.h"
 
 #include <stdio.h>
 
@@ -20,6 +21,7 @@ struct plan {
     uint64_t key_id; /* of a single key at the base, or 0 */
     uint64_t begin_ms;
     bool is_preview;
+    bool had_keys;                 /* without a TTL, at the earlier point */
     struct json_out json, skipped; /* of a preview */
     struct version_names names;
     enum err err; /* with `wrong`: why the rollback is not possible */
@@ -35,18 +37,24 @@ static void plan_close(struct plan *plan)
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
+static bool is_unchanged(const struct difference *difference, struct span headers)
+{
+    struct ca_row restored = *difference->to;
+    restored.headers = (struct ca_bytes){headers.data, headers.size};
+    return differences_compare(difference->from, &restored) == 0;
+}
+
 /* The change names the token that restores it. A key that would stay as it is then is left out. */
 static void add_key(struct plan *plan, struct difference difference)
 {
     const struct encode_options options = {.rights = plan->request->rights};
-    SCOPED(bytes) headers = {0};
+    SCOPED(bytes) marked = {0}, headers = {0};
     struct change change;
-    prefix_put_change(&plan->put, &difference, &change);
+    rollback_change(&plan->differences, &difference,
+                    params_string(&plan->request->params, PARAM_MESSAGE), &marked, &change);
     change_encode_headers(&change, &options, &headers);
     change.headers = bytes_span(&headers);
-    if (difference.parts == DIFFERENCE_HEADERS &&
-        span_equal(change.headers,
-                   SPAN(difference.from->headers.data, difference.from->headers.size)))
+    if (difference.parts == DIFFERENCE_HEADERS && is_unchanged(&difference, change.headers))
         return;
     prefix_put_add_change(&plan->put, &change);
     if (!plan->is_preview) {
@@ -55,7 +63,8 @@ static void add_key(struct plan *plan, struct difference difference)
     }
     bool with_hunks =
         plan->json.to->size < HUNKS_BYTES && clock_now_ms() < plan->begin_ms + HUNKS_MS;
-    version_json_difference(&plan->json, &difference, with_hunks, &plan->names);
+    version_json_difference(&plan->json, &difference, with_hunks ? HUNKS_UNLESS_SECRET : HUNKS_NONE,
+                            &plan->names);
 }
 
 static void check_size(struct plan *plan)
@@ -83,6 +92,7 @@ static enum ca_code collect(struct plan *plan)
     while (plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
+        plan->had_keys |= difference.to != NULL && !row_has_ttl(difference.to);
         if (action == ROLLBACK_RESTORE)
             add_key(plan, difference);
         else if (action == ROLLBACK_SKIP && plan->skipped.text.size < HUNKS_BYTES)
@@ -103,6 +113,8 @@ static void end_preview(struct plan *plan)
     bytes_append_span(json->to, bytes_span(&plan->skipped.text));
     json_out_end(json, ']');
     json_out_number(json, "count", plan->put.count);
+    if (plan->put.count > 0 && !plan->had_keys)
+        json_out_flag(json, "deletesAll", true);
     json_out_number(json, "base", plan->differences.from.point.id);
     json_out_number(json, "to", plan->differences.to.point.id);
     json_out_string(json, "history", plan->differences.from.point.history);
@@ -155,7 +167,7 @@ static bool run(struct http_request *request, struct reader *reader)
             .begin_ms = clock_now_ms(),
             .is_preview = !route_is_write(request->route),
             .json.to = &request->reply.body,
-            .names = {.ca = ca, .rights = request->rights}};
+            .names = {.cache.ca = ca, .rights = request->rights}};
     if (!key_params_read_point(request, PARAM_TO, &plan.differences.to.point))
         return true;
     if (ca == NULL)

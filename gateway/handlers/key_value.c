@@ -5,6 +5,7 @@
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
+#include "operations/past_marks.h"
 #include "protocol/log/conditions.h"
 
 #include <stdio.h>
@@ -35,7 +36,7 @@ static enum ca_code find_current(struct ca *ca, const char *key, struct ca_page 
 static void write_value(struct http_request *request, struct ca *ca, const struct ca_row *row)
 {
     struct json_out json = {.to = &request->reply.body};
-    struct version_names names = {.ca = ca, .rights = request->rights};
+    struct version_names names = {.cache.ca = ca, .rights = request->rights};
     struct change change;
     if (row != NULL)
         cluster_access_change(row, &change);
@@ -76,7 +77,7 @@ enum http_next key_value_read_start(struct http_request *request)
 
 /* `base` is NULL for a new key and for a deletion. */
 static enum err encode_edit(const struct http_request *request, const struct ca_row *base,
-                            struct bytes *body, char wrong[ENCODE_WRONG_MAX])
+                            bool marks_private, struct bytes *body, char wrong[ENCODE_WRONG_MAX])
 {
     const struct params *params = &request->params;
     SCOPED(bytes) expect = {0};
@@ -106,15 +107,16 @@ static enum err encode_edit(const struct http_request *request, const struct ca_
                       &(struct condition){.name = change.key, .id = params->number[PARAM_BASE]});
     const struct encode_options options = {.rights = request->rights,
                                            .expect = bytes_span(&expect),
-                                           .message = &params->text[PARAM_MESSAGE]};
+                                           .message = &params->text[PARAM_MESSAGE],
+                                           .marks_private = marks_private};
     return change_encode_one(&change, &options, body, wrong);
 }
 
-static bool submit_edit(struct http_request *request, const struct ca_row *base)
+static bool submit_edit(struct http_request *request, const struct ca_row *base, bool marks_private)
 {
     char wrong[ENCODE_WRONG_MAX];
     struct bytes body = {0};
-    enum err err = encode_edit(request, base, &body, wrong);
+    enum err err = encode_edit(request, base, marks_private, &body, wrong);
     return change_write_from_job(request, &body, err, wrong);
 }
 
@@ -129,6 +131,16 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
     return true;
 }
 
+/* A key that was private when it was deleted stays private. A node that is too old for histories,
+ * or does not show them to the gateway, rejects the question. */
+static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
+{
+    bool was_private = false;
+    enum ca_code code = past_mark_of_key(ca, request->params.text[PARAM_KEY], &was_private);
+    return code == CA_OK || code == CA_REFUSED ? submit_edit(request, NULL, was_private)
+                                               : read_job_fail(request, reader, ca);
+}
+
 /* A repeated request with an Idempotency-Key finds its own change as the current one. It must still
  * be encoded as before, so that the log recognizes it. */
 static bool edit(struct http_request *request, struct reader *reader)
@@ -137,8 +149,10 @@ static bool edit(struct http_request *request, struct reader *reader)
     uint64_t base = request->params.number[PARAM_BASE];
     struct ca *ca = reader_handle(reader);
     struct ca_page *page = NULL;
-    if (base == 0 || request->route->name == ROUTE_value_delete)
-        return submit_edit(request, NULL);
+    if (request->route->name == ROUTE_value_delete)
+        return submit_edit(request, NULL, false);
+    if (ca != NULL && base == 0)
+        return create(request, reader, ca);
     if (ca == NULL || find_current(ca, key, &page) != CA_OK)
         return read_job_fail(request, reader, ca);
     uint64_t current = page != NULL ? ca_page_row(page, 0)->id : 0;
@@ -149,7 +163,7 @@ static bool edit(struct http_request *request, struct reader *reader)
             find_version(ca, key, base, &page) != CA_OK)
             return read_job_fail(request, reader, ca);
     }
-    bool has_reply = page != NULL ? submit_edit(request, ca_page_row(page, 0))
+    bool has_reply = page != NULL ? submit_edit(request, ca_page_row(page, 0), false)
                                   : reject_outdated(request, current);
     ca_page_close(page);
     return has_reply;

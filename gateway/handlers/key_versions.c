@@ -51,7 +51,7 @@ static bool read_versions(struct http_request *request, struct reader *reader)
     const struct params *params = &request->params;
     struct json_out json = {.to = &request->reply.body};
     struct ca *ca = reader_handle(reader);
-    struct version_names names = {.ca = ca, .rights = request->rights};
+    struct version_names names = {.cache.ca = ca, .rights = request->rights};
     struct ca_page *page = NULL;
     struct ca_page_info info;
     if (ca == NULL ||

@@ -10,12 +10,10 @@ static void write_writer_name(struct json_out *json, struct ca_bytes writer,
 {
     char key_id[WRITER_KEY_ID_SIZE];
     writer_key_id(writer, key_id);
-    if (!names->has_asked && rights_read_all(names->rights) &&
-        ca_clients(names->ca, &names->clients) != CA_OK)
-        names->clients.count = 0;
-    names->has_asked = true;
-    const char *name = writer_client_name(&names->clients, SPAN_TEXT(key_id));
-    json_out_string(json, "writerName", name != NULL ? name : key_id);
+    struct span name = {0};
+    if (rights_read_all(names->rights))
+        name = writer_name(&names->cache, writer);
+    json_out_text(json, "writerName", name.size > 0 ? name : SPAN_TEXT(key_id));
 }
 
 static void write_header(struct json_out *json, const char *name, struct span value)
@@ -45,8 +43,24 @@ void version_json_write(struct json_out *json, const char *name, const struct ca
     json_out_end(json, '}');
 }
 
+void version_json_put(struct json_out *json, const struct put_summary *put,
+                      struct version_names *names)
+{
+    json_out_number(json, "firstId", put->first_id);
+    json_out_number(json, "lastId", put->last_id);
+    json_out_number(json, "_ts", put->ts);
+    json_out_number(json, "count", put->count);
+    json_out_number(json, "deleted", put->deleted_count);
+    if (put->writer.size > 0)
+        write_writer_name(json, put->writer, names);
+    write_header(json, "token", put->token);
+    write_header(json, "message", put->message);
+    if (put->is_rollback)
+        json_out_number(json, "rollbackTo", put->rollback_to);
+}
+
 void version_json_difference(struct json_out *json, const struct difference *difference,
-                             bool with_hunks, struct version_names *names)
+                             enum version_hunks wanted, struct version_names *names)
 {
     SCOPED(bytes) hunks = {0};
     json_out_begin(json, NULL, '{');
@@ -56,6 +70,10 @@ void version_json_difference(struct json_out *json, const struct difference *dif
     if (difference->to != NULL)
         version_json_write(json, "to", difference->to, names);
     difference_write_parts(difference, json);
+    bool is_secret = difference_is_secret(difference);
+    if (is_secret)
+        json_out_flag(json, "private", true);
+    bool with_hunks = is_secret ? wanted == HUNKS_ALWAYS : wanted != HUNKS_NONE;
     if (with_hunks && difference_hunks(difference, &hunks))
         json_out_text(json, "diff", bytes_span(&hunks));
     json_out_end(json, '}');

@@ -6,15 +6,15 @@
 
 #include "client/operate.h"
 #include "operations/differences.h"
+#include "operations/put_history.h"
+#include "operations/writer.h"
 #include "gateway/http/tokens.h"
 
-/* Finds the names of writers. Set the first two members, and zero the rest. The cluster is asked
- * for its clients when the first name is needed, and only for a token that may read everything. */
+/* Finds the names of writers. Set `cache.ca` and `rights`, and zero the rest. Only a token that may
+ * read everything learns names. */
 struct version_names {
-    struct ca *ca;
+    struct writer_cache cache;
     const struct rights *rights;
-    bool has_asked;
-    struct ca_clients clients;
 };
 
 /* Writes the fields of a version into an object that is open. `names` may be NULL. */
@@ -25,8 +25,14 @@ void version_json_fields(struct json_out *json, const struct ca_row *row,
 void version_json_write(struct json_out *json, const char *name, const struct ca_row *row,
                         struct version_names *names);
 
+/* Writes the fields of a put into an object that is open. */
+void version_json_put(struct json_out *json, const struct put_summary *put,
+                      struct version_names *names);
+
+enum version_hunks { HUNKS_NONE, HUNKS_UNLESS_SECRET, HUNKS_ALWAYS };
+
 /* Writes a difference as an item of an array. */
 void version_json_difference(struct json_out *json, const struct difference *difference,
-                             bool with_hunks, struct version_names *names);
+                             enum version_hunks wanted, struct version_names *names);
 
 #endif

@@ -28,9 +28,13 @@ export async function a_rollback_writes_only_what_its_preview_showed({ world, ta
   await tab.see("Conflict: a key has changed since this preview");
   assert.deepEqual(await values(), ["bad", "new", "meanwhile"]);
   await tab.button("Preview again").click();
+  await tab.field("Message").fill("the outage");
   await tab.button("Roll back 3 keys").click();
   await tab.see("Rolled back 3 keys");
   assert.deepEqual(await values(), ["good", undefined, undefined]);
+  await tab.visit("history", { prefix: "undo/" });
+  await tab.see(/^rollback to \d+$/, tab.row("the outage"));
+  await tab.expectTexts(tab.main.locator("td[data-label=Keys]"), ["3 (2 deleted)", "1", "2", "1"]);
 }
 
 export async function a_rollback_whose_reply_is_lost_is_not_reported_as_unwritten({ world, tab }) {
@@ -55,4 +59,56 @@ export async function a_list_offers_another_try_only_if_that_can_help({ world, t
   await tab.visit("history", { key: "retried/a" });
   await tab.button("Try again").click();
   await tab.see(/^Versions$/);
+}
+
+export async function a_private_value_is_shown_only_on_request({ world, tab }) {
+  const from = await world.put("hidden/env", "old\n");
+  const id = await world.put("hidden/env", "hunter2\n", { headers: { "changeagent-private": "true" } });
+  await world.put("hidden/tls", "-----BEGIN PRIVATE KEY-----\nhunter3\n-----END PRIVATE KEY-----\n");
+  const views = [
+    ["changes", { prefix: "hidden/" }, /^private$/],
+    ["change", { id }, "Show the value"],
+    ["rollback", { prefix: "hidden/", to: from }, "Show the diff"],
+    ["diff", { prefix: "hidden/", from }, "Show the diff"],
+    ["keys", { key: "hidden/tls" }, "Show the value"],
+    ["keys", { key: "hidden/env" }, "Show the value"],
+  ];
+  for (const [view, params, text] of views) {
+    await tab.visit(view, params);
+    await tab.see(text);
+    assert.doesNotMatch(await tab.page.content(), /hunter/, view);
+    if (typeof text !== "string") continue;
+    await tab.button(text).first().click();
+    await tab.see("hunter");
+  }
+  await tab.button("Show and edit").click();
+  await tab.field("Value").fill("hunter4");
+  await tab.button("Save").click();
+  await tab.see("This value is private");
+  assert.equal((await world.read("hidden/env")).value.toString(), "hunter4");
+}
+
+export async function names_that_look_alike_are_told_apart({ world, tab }) {
+  await world.write(...["dark", "dark ", "dark\u200b"].map(name => ({ key: `alike/${name}`, data: 1 })));
+  await tab.visit("keys", { key: "alike/dark " });
+  await tab.expectTexts(tab.main.locator("a[data-key^='alike/']"), ["dark", '"dark "', '"dark\\u{200b}"']);
+  await tab.expectTexts(tab.main.locator("h2.mono"), ['"alike/dark "']);
+}
+
+export async function the_overview_leads_from_a_failed_rollout_to_its_rollback({ world, tab }) {
+  await world.put("shipped/a", "good\n");
+  const consumers = [world.sync("shipped.1", "shipped/"), world.sync("shipped.typo", "/shipped/"),
+    world.sync("shipped.2", "shipped/", 'grep -q good "$CHANGEAGENT_DIR/a"')];
+  await world.command("rollout", await world.put("shipped/b", "1"), "--consumers", "shipped.*", "--expect", 3, "--wait", "1m");
+  await world.put("shipped/a", "bad\n", { headers: { "changeagent-message": "the bad one" } });
+  await tab.visit("overview");
+  await tab.see("Failed", tab.row("the bad one"));
+  await tab.row("the bad one").getByRole("link", { name: "1 of 2" }).click();
+  await tab.see("Not counted, because they follow other keys");
+  await tab.page.goBack();
+  await tab.row("the bad one").getByRole("link", { name: "Roll back" }).click();
+  await tab.button("Roll back 1 key").click();
+  await tab.link("Follow its rollout").click();
+  await tab.see("2 of 2 have change");
+  for (const consumer of consumers) consumer.kill();
 }

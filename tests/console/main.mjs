@@ -20,6 +20,7 @@ const QUICK = [
   "the_data_of_a_change_is_not_parsed",
   "a_rollout_fails_and_is_repaired",
   "a_rollback_writes_only_what_its_preview_showed",
+  "a_private_value_is_shown_only_on_request",
   "an_edit_keeps_the_metadata",
   "a_conflict_keeps_both_edits",
   "every_view_shows_markup_as_text_and_is_accessible",

@@ -56,7 +56,7 @@ export async function a_million_keys_stay_quick({ world, tab }) {
     ["a folder with 500,000 keys", visit(tab, "keys", { key: keyOf(0) }, "k0000198")],
     ["a folder with 500 folders", visit(tab, "keys", { key: keyOf(1) }, /^d101\/$/)],
     ["a search with many results", visit(tab, "keys", { search: "k000" }, "k0000198")],
-    ["the history of the prefix", visit(tab, "history", { prefix: "big/" }, "big/zebra")],
+    ["the history of the prefix", visit(tab, "history", { prefix: "big/" }, /^Puts$/)],
     ["the history of the first key", visit(tab, "history", { key: keyOf(0) }, /^Versions$/)],
     ["the live log", visit(tab, "changes", {}, "big/zebra")],
     ["a search for the path of the last key", visit(tab, "keys", { search: "big/zeb" }, "big/zebra")]);

@@ -13,6 +13,8 @@ async function fill(world) {
   await world.put("images/logo.png", Buffer.from("89504e470d0a1a0a0000000d49484452000000200000002008060000", "hex"), { ctype: "image/png" });
   await world.put("services/web/limits", '{"requestsPerSecond":500,"burst":50,"regions":["fra","syd"],"retry":{"attempts":3}}',
     { ...because("Raise the limit for the sale"), ctype: "application/json" });
+  await world.write({ key: "nginx/nginx.conf", data_text: nginx("listen", 1), ...because("Add the shop") },
+    { key: "nginx/shop.env", data_text: "SECRET=1\n", headers: { "changeagent-private": "true" } });
   const good = await world.put("nginx/nginx.conf", nginx("listen", 2), because("Serve the shop over TLS"));
   await world.makeCheckpoint();
   await world.startValidator("prices", "prices/", "a price is above 0");
@@ -69,11 +71,12 @@ export async function saveScreenshots(world, browser, directory, isWanted) {
   await save("conflict", "Conflict");
   await show("create", "keys", { new: 1, prefix: "flags/" }, "Content type");
   await show("history", "history", scope, "Use all four cores");
+  await show("private", "diff", { ...scope, from: 0 }, "The value is private");
   await show("diff", "diff", { ...scope, from: good }, "lisen");
   await show("rollback", "rollback", { ...scope, to: good }, "lisen");
   await show("changes", "changes", {}, "deployment 1841");
   await show("consumers", "consumers", {}, "unknown directive");
-  await show("rollout", "rollout", { change: bad }, "unknown directive");
+  await show("rollout", "rollout", { change: bad, ...scope }, "unknown directive");
   await show("checkpoints", "checkpoints", {}, "usable");
   await show("validators", "validators", {}, "orders/");
   await tab.visit("overview");

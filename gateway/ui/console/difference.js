@@ -1,7 +1,9 @@
 // Shows how one key differs between two points, as GET /diff and GET /rollback describe it.
 
-import { h } from "./dom.js";
+import { get } from "./api.js";
+import { h, replace } from "./dom.js";
 import { count, size } from "./format.js";
+import { load } from "./loading.js";
 import { headerTitle, keyLink } from "./version.js";
 import { badge, facts, link } from "./widgets.js";
 
@@ -34,14 +36,30 @@ function changedMetadata({ from, to }) {
   return facts(Object.fromEntries(changed.map(title => [title, [shown(before[title]), " → ", shown(after[title])]])));
 }
 
-export function differenceCard(difference) {
-  const { key, from, to, diff, differs } = difference;
+function changedData({ key, from, to, diff, differs }) {
+  return diff ? unifiedDiff(key, diff) : diff === undefined && (differs.includes("data") || !from || !to) &&
+    h("p.quiet", "The data is binary or too large for a diff. Open the versions to see it.");
+}
+
+function privateData({ key, differs }, points, signal) {
+  const part = h("div.stack", { tabindex: -1 });
+  const show = () => {
+    load(part, signal, async () => (await get("diff", { key, ...points, reveal: 1 }, signal)).differences.map(changedData));
+    part.focus();
+  };
+  replace(part, differs.includes("data") &&
+    h("p.quiet", "The value is private. ", h("button.small", { onclick: show }, "Show the diff")));
+  return part;
+}
+
+// `points` is {from, to, history}: the two states that the difference compares.
+export function differenceCard(difference, points, signal) {
+  const { key, from, to } = difference;
   const side = version => version ? [link("keys", { key, id: version._id }, `change ${version._id}`), ` (${size(version.size)})`] : "absent";
   return h("section.card.stack",
     h("div.bar", h("h2.mono", keyLink(key)),
       h("span.grow", !from ? badge("good", "created") : !to ? badge("bad", "deleted") : badge("accent", "modified")),
       h("span.quiet", side(from), " → ", side(to))),
     from && to && changedMetadata(difference),
-    diff ? unifiedDiff(key, diff) : diff === undefined && (differs.includes("data") || !from || !to) &&
-      h("p.quiet", "The data is binary or too large for a diff. Open the versions to see it."));
+    difference.private ? privateData(difference, points, signal) : changedData(difference));
 }

@@ -27,3 +27,11 @@ export const utc = ns => new Date(ns / 1e6).toISOString().slice(0, 19).replace("
 
 // Times are shown in UTC without a zone, so a time that the user types or copies without one is in UTC too.
 export const withZone = text => text.trim().replace(/^(\d{4}-\d\d-\d\d)[ T]([\d:]+)$/, "$1T$2Z");
+
+const HIDDEN = /[\p{Cc}\p{Default_Ignorable_Code_Point}\p{Zl}\p{Zp}\u2800\ufff9-\ufffb]|(?! )\p{Zs}/gu;
+
+// Quotes a key or a tag that could be taken for another one, as the command line does.
+export function shownName(name) {
+  if (!/^$|^[ "]| $| {2}/.test(name) && name.search(HIDDEN) < 0) return name;
+  return `"${name.replace(/["\\]/g, "\\$&").replace(HIDDEN, each => `\\u{${each.codePointAt(0).toString(16)}}`)}"`;
+}

@@ -3,6 +3,7 @@
 import { h, replace } from "./dom.js";
 import { size } from "./format.js";
 import { formatJson, jsonError } from "./json.js";
+import { isSecret } from "./version.js";
 
 const SHOWN_BYTES = 64 << 10; // laying out a whole large value takes seconds, so that is done only on request
 
@@ -46,7 +47,7 @@ function download(bytes, name) {
   setTimeout(() => URL.revokeObjectURL(url), 60000);
 }
 
-export function valueViewer(bytes, fileName) {
+function openViewer(bytes, fileName) {
   const text = toText(bytes), isJson = text !== null && jsonError(text) === "";
   const formats = {
     ...isJson && { JSON: limit => formatJson(text, limit) },
@@ -78,4 +79,18 @@ export function valueViewer(bytes, fileName) {
       h("span.quiet.grow", size(bytes.length)),
       h("button.small", { type: "button", onclick: () => download(bytes, fileName) }, "Download")),
     body);
+}
+
+export const hasSecret = (change, bytes) => isSecret(change, new TextDecoder().decode(bytes));
+
+// `bytes` is the data of `change`. A private value enters the page only when the user asks for it.
+export function valueViewer(change, bytes, fileName) {
+  if (!hasSecret(change, bytes)) return openViewer(bytes, fileName);
+  const show = () => {
+    replace(viewer, openViewer(bytes, fileName));
+    viewer.focus();
+  };
+  const viewer = h("div", { tabindex: -1 },
+    h("p.empty", "This value is private. ", h("button.small", { type: "button", onclick: show }, "Show the value")));
+  return viewer;
 }

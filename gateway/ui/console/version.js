@@ -1,39 +1,56 @@
 // The parts of a change that several views show: its key, tags, writer and other metadata.
 
 import { h } from "./dom.js";
-import { duration } from "./format.js";
-import { facts, link, time } from "./widgets.js";
+import { duration, shownName } from "./format.js";
+import { badge, facts, link, time } from "./widgets.js";
 
-const OWN_HEADERS = { message: "changeagent-message", token: "http-client", ttl: "changeagent-ttl" };
+const OWN_HEADERS = {
+  message: "changeagent-message", token: "http-client", ttl: "changeagent-ttl", rollback: "changeagent-rollback",
+  private: "changeagent-private",
+};
+const PEM_PRIVATE_KEY = /-----BEGIN [^-]{0,53}PRIVATE KEY/;
 
 // The key or the prefix that the parameters of a view name.
 export const scopeOf = params => params.key ? { key: params.key } : { prefix: params.prefix };
 
-export const keyLink = key => h("span.mono", link("keys", { key }, key));
+export const keyLink = key => h("span.mono", link("keys", { key }, shownName(key)));
 
 export function tagList(tags = []) {
-  return tags.length > 0 && h("span.tags", tags.map(tag => h("span.tag.plain", tag)));
+  return tags.length > 0 && h("span.tags", tags.map(tag => h("span.tag.plain", shownName(tag))));
 }
 
 export function writerOf(change) {
-  const token = change.headers?.[OWN_HEADERS.token], writer = change.writerName ?? change.writer;
+  const token = change.token ?? change.headers?.[OWN_HEADERS.token], writer = change.writerName ?? change.writer;
   return token ? `token ${token}${writer ? ` via ${writer}` : ""}` : writer;
 }
 
-export const messageOf = change => change.headers?.[OWN_HEADERS.message];
+export const messageOf = change => change.message ?? change.headers?.[OWN_HEADERS.message];
+
+// The mark of a rollback and the message, of a change or of a put.
+export function reasonOf(change) {
+  const point = change.rollbackTo ?? change.headers?.[OWN_HEADERS.rollback];
+  return point === undefined ? messageOf(change) : [badge("warn", `rollback to ${point}`), " ", messageOf(change)];
+}
+
+const isMarked = change => change.headers?.[OWN_HEADERS.private] === "true";
+
+// True if the data of a change, which is `text`, may be shown only on request.
+export const isSecret = (change, text) => isMarked(change) || PEM_PRIVATE_KEY.test(text);
 
 export function headerTitle(name) {
-  return name === OWN_HEADERS.message ? "Message" : name === OWN_HEADERS.token ? "Token" : `Header ${name}`;
+  const { message, token, rollback, private: mark } = OWN_HEADERS;
+  return new Map([[message, "Message"], [token, "Token"], [rollback, "Rollback to"], [mark, "Private"]]).get(name) ?? `Header ${name}`;
 }
 
 export function metadata(change) {
   const headers = Object.entries(change.headers ?? {}).filter(([name]) => !Object.values(OWN_HEADERS).includes(name));
   const ttl = change.headers?.[OWN_HEADERS.ttl];
   return facts({
-    "Change": [change._id, " · ", link("rollout", { change: change._id }, "rollout")],
+    "Change": [change._id, " · ", link("rollout", { change: change._id, prefix: change.key }, "rollout")],
     "Written": [time(change._ts), " UTC"],
     "Writer": writerOf(change),
-    "Message": messageOf(change),
+    "Message": reasonOf(change),
+    "Private": isMarked(change) && "yes",
     "Tags": tagList(change.tags),
     "Content type": change.ctype,
     "Type": change.type || null,

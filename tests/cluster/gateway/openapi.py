@@ -85,6 +85,7 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     client.call("rollout", change=last)
     cursor = client.call("changes_read")["next"]
     client.call("consumer_report", b"no", name="web.1", prefix="a/", cursor=cursor, failed="true")
+    check(client.call("rollouts")["puts"] and client.call("puts")["puts"], "no puts")
     client.call("consumer_remove", name="web.1")
     client.call("changes_read")
     trim_with_noise(node, last)

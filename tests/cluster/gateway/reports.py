@@ -1,4 +1,4 @@
-"""HTTP watchers as named consumers, and the proxy of the manual."""
+"""Rollouts over HTTP: reports of watchers, puts and their progress, private values, and the proxy of the manual."""
 import http.client
 import json
 import os
@@ -6,12 +6,15 @@ import re
 import shutil
 import signal
 import subprocess
+from typing import Any
 
 from kit.commands import CHANGEAGENT, execute
+from kit.consumers import report as report_directly
 from kit.files import read_text, write_file
-from kit.gateway import JSON, Gateway, call, new_token, node_and_gateway, put_keys, token_flags
+from kit.gateway import JSON, Gateway, Tenant, call, new_token, node_and_gateway, put_keys, token_flags
 from kit.harness import ROOT, Sandbox, Skipped, check, tool, wait_for
 from kit.manual import blocks
+from kit.nodes import wait_level
 from kit.shell import same
 
 APPLY = "#!/bin/sh\nif tail -n 1 | grep -q wrong; then seq 500; echo 'the flag is wrong'; exit 1; fi\n"
@@ -33,6 +36,7 @@ def consumers(gateway: Gateway, token: dict[str, str]) -> list[tuple[str, str]]:
 def test_gateway_watcher_of_the_manual_takes_part_in_a_rollout(sandbox: Sandbox) -> None:
     token, line = new_token("web", "--read-keys", "flags/", "--report-as", "web")
     node, gateway = node_and_gateway(sandbox, *token_flags(sandbox, line))
+    wait_level(node, 7)
     os.chmod(write_file(os.path.join(sandbox.dir, "apply"), APPLY), 0o755)
     os.mkdir(os.path.join(sandbox.dir, "flags"))
 
@@ -99,6 +103,99 @@ def test_gateway_stores_only_the_reports_that_a_token_permits(sandbox: Sandbox) 
     report("web.2")
     same(consumers(gateway, admin), [("web", "behind"), ("web.2", "has")])
     wait_for("the limit of the rate", 30, lambda: gateway.ask("DELETE", "/consumers/slow", None, slow)[0] == 429)
+
+
+def roll_back(gateway: Gateway, prefix: str, to: int, more: str = "") -> int:
+    plan = call(gateway, "GET", "/rollback?prefix=%s&to=%d" % (prefix, to))
+    path = "/rollback?prefix=%s&to=%d&base=%d&history=%s" % (prefix, to, plan["base"], plan["history"])
+    return int(call(gateway, "POST", path + more)["lastId"])
+
+
+def test_gateway_lets_the_name_of_a_silent_watcher_expire(sandbox: Sandbox) -> None:
+    node, gateway = node_and_gateway(sandbox)
+    wait_level(node, 7)
+    put_keys(gateway, {"app/a": 1})
+    path = "/consumers/web?prefix=app/&cursor=" + call(gateway, "GET", "/changes")["next"]
+    call(gateway, "PUT", path + "&expire=1", status=400)
+    call(gateway, "PUT", "/consumers/web?prefix=app/")
+    same(consumers(gateway, {}), [("web", "behind")])
+    call(gateway, "PUT", path + "&expire=600")
+    same(call(gateway, "GET", "/consumers")["consumers"][0]["expireS"], 600)
+    call(gateway, "PUT", path + "&expire=3")
+    wait_for("the name to expire", 60, lambda: not consumers(gateway, {}))
+
+
+def test_gateway_lists_puts_and_their_rollouts(sandbox: Sandbox) -> None:
+    node, gateway = node_and_gateway(sandbox)
+    good = put_keys(gateway, {"app/a": 1, "app/b": 1})
+    bad = put_keys(gateway, {"other/a": 1, "app/a": 2, "app/b": None, "app/c": 2})
+    check(call(gateway, "GET", "/rollback?prefix=app/&to=0")["deletesAll"], "the warning")
+    undone = roll_back(gateway, "app/", good, "&message=outage")
+    same(call(gateway, "GET", "/rollback?prefix=app/&to=%d" % good)["count"], 0)
+    edited = call(gateway, "PUT", "/value?key=app/a&base=%d" % (undone - 2), "3")["lastId"]
+    first = call(gateway, "GET", "/puts?prefix=app/&limit=3")
+    rest = call(gateway, "GET", "/puts?prefix=app/&before=%d" % first["next"])
+    same((first["atEnd"], rest["atEnd"]), (False, True))
+    fields = ("lastId", "previousId", "count", "deleted", "rollbackTo", "message")
+    same([tuple(map(put.get, fields)) for put in first["puts"] + rest["puts"]],
+         [(edited, undone, 1, 0, None, None), (undone, bad, 3, 1, good, "outage"), (bad, good, 3, 1, None, None),
+          (good, 0, 2, 0, None, None)])
+    same(len(call(gateway, "GET", "/diff?prefix=app/&from=0&to=%d" % good)["differences"]), 2)
+
+    same(call(gateway, "GET", "/rollouts")["puts"], [])
+    ids = [put_keys(gateway, {key: 1}) for key in ("db/a", "db/a", "unfollowed/a")]
+    for name, prefix, position in (("a.1", "app/", edited), ("a.2", "app/", bad), ("typo", "/app/", edited),
+                                   ("d", "db/", ids[0])):
+        report_directly(node, name, prefix=prefix, position=position)
+    same([(put["lastId"], put["has"], put["total"]) for put in call(gateway, "GET", "/rollouts")["puts"]],
+         [(ids[1], 0, 1), (ids[0], 1, 1), (edited, 1, 2), (undone, 1, 2), (bad, 2, 2)])
+    page = call(gateway, "GET", "/rollout?change=%d&prefix=app/" % edited)
+    same((page["has"], page["total"], page["others"]), (1, 2, 2))
+
+
+def test_gateway_with_credentials_names_writers_and_counts_rejected_reports(sandbox: Sandbox) -> None:
+    tenant = Tenant(sandbox)
+    tenant.run("authority", "sign", "ca", "client", "web", "--read-keys", "app/", "--write-keys", "app/",
+               "--limit", "consumers=1")
+    wait_level(tenant.node, 7)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    written = call(gateway, "PUT", "/keys/app/a", "1")
+    wait_for("the name", 30, lambda: call(gateway, "GET", "/puts?prefix=app/")["puts"][0]["writerName"] == "web")
+    for name, status in (("web.1", 200), ("web.2", 413)):
+        call(gateway, "PUT", "/consumers/%s?prefix=app/&cursor=%s" % (name, written["cursor"]), status=status)
+    page = call(gateway, "GET", "/rollout?prefix=app/&change=%d" % written["lastId"])
+    same((page["result"], page["has"], page["rejected"]), ("incomplete", 1, 1))
+
+
+def test_gateway_shows_private_values_only_on_request(sandbox: Sandbox) -> None:
+    _, gateway = node_and_gateway(sandbox)
+    mark = {"changeagent-private": "true"}
+
+    def put(key: str, text: str, **more: Any) -> int:
+        return int(gateway.write({"key": key, "data_text": text, **more})["_id"])
+
+    def is_marked() -> bool:
+        return bool(mark.items() <= call(gateway, "GET", "/value?key=app/env").get("headers", {}).items())
+    public = put("app/env", "old")
+    put("app/env", "hunter2", headers=mark)
+    secret = put("app/tls", "-----BEGIN EC PRIVATE KEY-----\nhunter3\n-----END EC PRIVATE KEY-----\n")
+    wait_for("the status", 30, lambda: len(call(gateway, "GET", "/status")["changes"]) == 3)
+    diffs = ["/diff?prefix=app/&from=%d&to=%d" % points for points in ((public, secret), (secret, public))]
+    for path in (*diffs, "/rollback?prefix=app/&to=%d" % public, "/status", "/search?text=app", "/tree?prefix=app/",
+                 "/history?prefix=app/", "/puts?prefix=app/"):
+        check("hunter" not in json.dumps(call(gateway, "GET", path)), path)
+    for path in diffs:
+        same([(each["private"], "hunter" in each["diff"])
+              for each in call(gateway, "GET", path + "&reveal=true")["differences"]], [(True, True)] * 2)
+
+    roll_back(gateway, "app/", public)
+    check(is_marked(), "a rollback to the time before the mark")
+    base = call(gateway, "GET", "/value?key=app/env")["_id"]
+    base = call(gateway, "PUT", "/value?key=app/env&base=%d" % base, "edited")["_id"]
+    check(is_marked(), "an edit")
+    call(gateway, "DELETE", "/value?key=app/env&base=%d" % base)
+    call(gateway, "PUT", "/value?key=app/env&base=0", "again")
+    check(is_marked(), "a key that is created again")
 
 
 def test_gateway_takes_a_large_post_through_the_nginx_of_the_manual(sandbox: Sandbox) -> None:

@@ -13,6 +13,6 @@ export function showChange(root, { id = "" }, signal) {
   load(content, signal, async () => {
     const [change, { bytes }] = await Promise.all([get(path, {}, signal), request("GET", `${path}/data`, {}, { signal })]);
     return h("section.card.stack", h("h2", change.key ? keyLink(change.key) : "A change without a key"),
-      change.delete ? empty("This change deleted the key.") : valueViewer(bytes, `change-${change._id}`), metadata(change));
+      change.delete ? empty("This change deleted the key.") : valueViewer(change, bytes, `change-${change._id}`), metadata(change));
   });
 }

@@ -6,7 +6,7 @@ import { h, replace, update } from "../dom.js";
 import { shortened, size, withZone } from "../format.js";
 import { pager } from "../loading.js";
 import { defaultPrefix } from "../permissions.js";
-import { keyLink, tagList } from "../version.js";
+import { isSecret, keyLink, tagList } from "../version.js";
 import { badge, empty, errorNotice, field, form, input, link, linkButton, table, tableRow, time } from "../widgets.js";
 
 const PAGE = 50, PREVIEW_LENGTH = 160;
@@ -15,6 +15,7 @@ const BLOCK_S = 20, REFRESH_MS = 250, RETRY_MS = 2000;
 
 function previewOf(change) {
   if (change.delete) return badge("bad", "deleted");
+  if (isSecret(change, change.data_text ?? "")) return badge("plain", "private");
   if (change.data_base64 === undefined) return shortened(change.data_text ?? "", PREVIEW_LENGTH);
   return badge("plain", `binary, ${size(Math.floor(change.data_base64.replace(/=+$/, "").length * 3 / 4))}`);
 }

@@ -3,26 +3,28 @@
 import { go } from "../address.js";
 import { get } from "../api.js";
 import { h } from "../dom.js";
-import { count, number } from "../format.js";
+import { count, number, shownName } from "../format.js";
 import { poll } from "../loading.js";
 import { ago, badge, empty, field, form, input, link, linkButton, meter, select, table } from "../widgets.js";
 
 const PAGE = 100, REFRESH_MS = 2000;
-const TONES = { has: "good", behind: "warn", failed: "bad" };
-const RESULTS = {
+export const TONES = { has: "good", behind: "warn", failed: "bad" };
+export const RESULTS = {
   complete: ["good", "Complete"], incomplete: ["warn", "In progress"], failed: ["bad", "Failed"], no_consumers: ["plain", "No consumers"],
 };
 
 function columns(labels, now) {
   return [
     { title: "Consumer", look: "wrap mono", cell: consumer => consumer.name },
-    { title: "State", look: "tight", cell: ({ state }) => badge(TONES[state], labels[state]) },
-    { title: "Prefix", look: "wrap mono", isLabeled: true, cell: ({ prefix }) => prefix && link("history", { prefix }, prefix) },
+    { title: "State", look: "tight", cell: ({ state, rejected, starting }) =>
+      rejected && state === "behind" ? badge("bad", "report rejected") : badge(TONES[state], starting ? "starting" : labels[state]) },
+    { title: "Prefix", look: "wrap mono", isLabeled: true, cell: ({ prefix }) => prefix && link("history", { prefix }, shownName(prefix)) },
     { title: "Position", look: "number", isLabeled: true, cell: consumer => consumer.position },
     { title: "Lag", look: "number", isLabeled: true, cell: consumer => number(consumer.lag ?? 0) },
     { title: "Last seen", isLabeled: true, cell: ({ acked }) => acked > 0 && ago(acked, now) },
-    { title: "Failure", look: "wrap whole failure", cell: ({ failure, failedAt }) =>
-      failure && [h("span.toned.bad", failure), failedAt > 0 && h("span.quiet.nowrap", ` (at change ${failedAt})`)] },
+    { title: "Failure", look: "wrap whole failure", cell: ({ failure, failedAt, live }) =>
+      failure && [h("span.toned.bad", failure), failedAt > 0 && h("span.quiet.nowrap", ` (at change ${failedAt})`),
+        live > 0 && h("span.quiet", ` The files of change ${live} are live.`)] },
   ];
 }
 
@@ -30,7 +32,8 @@ function progress(report, title, labels) {
   const states = Object.keys(TONES);
   return h("section.card.stack", h("div.bar", { role: "status" }, title),
     meter(states.map(state => [TONES[state], report[state]]), report.total, "tall"),
-    h("p.bar", states.map(state => badge(report[state] > 0 ? TONES[state] : "plain", `${labels[state]}: ${number(report[state])}`))));
+    h("p.bar", states.map(state => badge(report[state] > 0 ? TONES[state] : "plain", `${labels[state]}: ${number(report[state])}`))),
+    report.rejected > 0 && h("p.toned.bad", `The cluster has rejected the reports of ${count(report.rejected, "consumer")}.`));
 }
 
 function consumerList(view, params, report, labels) {
@@ -44,21 +47,28 @@ function consumerList(view, params, report, labels) {
       offset > 0 && pageLink(offset - PAGE, "Previous"), end < report.matched && pageLink(end, "Next")));
 }
 
+function scopeNote({ change, prefix, pattern }, { others }) {
+  if (change && !prefix) return h("p.quiet", "Consumers of other keys count as having this change. Enter its prefix to leave them out.");
+  return others > 0 && h("p.quiet", "Not counted, because they follow other keys: ", link("consumers", { pattern }, count(others, "consumer")), ".");
+}
+
 function showReport(view, root, params, signal, labels, titleOf) {
-  const { change, pattern, state, offset } = params;
+  const { change, pattern, prefix, state, offset } = params;
   root.append(form("form.filters", values => go(values.change ? "rollout" : "consumers", values),
     field("Name pattern", input("pattern", pattern, { placeholder: "edge.*" })),
+    field("Key prefix", input("prefix", prefix, { placeholder: "nginx/" })),
     field("State", select("state", state, { "": "any", ...labels })),
     field("Rollout of change", input("change", change, { inputmode: "numeric", pattern: "[0-9]+", placeholder: "id of a change" })),
     h("button", "Apply")));
   poll(root, signal, REFRESH_MS, async () => {
-    const report = await get(view, { change, pattern, state, offset, limit: PAGE }, signal);
-    return [report.total > 0 && progress(report, titleOf(report), labels), consumerList(view, params, report, labels)];
+    const report = await get(view, { change, pattern, prefix, state, offset, limit: PAGE }, signal);
+    return [report.total > 0 && progress(report, titleOf(report), labels), scopeNote(params, report),
+      consumerList(view, params, report, labels)];
   });
 }
 
-export function showConsumers(root, { pattern, state, offset }, signal) {
-  showReport("consumers", root, { pattern, state, offset }, signal, { has: "up to date", behind: "behind", failed: "failed" },
+export function showConsumers(root, { pattern, prefix, state, offset }, signal) {
+  showReport("consumers", root, { pattern, prefix, state, offset }, signal, { has: "up to date", behind: "behind", failed: "failed" },
     report => h("h2", count(report.total, "consumer")));
 }
 

@@ -4,7 +4,7 @@ import { go } from "../address.js";
 import { get } from "../api.js";
 import { differenceCard } from "../difference.js";
 import { h, replace } from "../dom.js";
-import { withZone } from "../format.js";
+import { shownName, withZone } from "../format.js";
 import { pager } from "../loading.js";
 import { writes } from "../permissions.js";
 import { scopeOf } from "../version.js";
@@ -21,11 +21,11 @@ export function showDiff(root, params, signal) {
     range = { from, to, history, after: next };
     replace(summary, h("p.grow", `From change ${from} to change ${to}`),
       writes(name) && linkButton("rollback", { ...scope, to: from }, `Roll back to change ${from}`));
-    list.append(...differences.map(differenceCard));
+    list.append(...differences.map(each => differenceCard(each, { from, to, history }, signal)));
     return { count: differences.length, atEnd };
   }
   root.append(
-    h("p", "← ", link("history", scope, "History of ", h("span.mono", name))),
+    h("p", "← ", link("history", scope, "History of ", h("span.mono", shownName(name)))),
     form("form.filters", ({ from, to }) => go("diff", { ...scope, from: withZone(from), to: withZone(to) }),
       field("From (change or time)", input("from", params.from, { required: true, placeholder: "1200, -1h or 2026-01-31 14:00" })),
       field("To (change or time)", input("to", params.to, { placeholder: "now" })),

@@ -3,9 +3,10 @@
 import { go } from "../address.js";
 import { get } from "../api.js";
 import { h, replace } from "../dom.js";
+import { shownName } from "../format.js";
 import { load } from "../loading.js";
 import { readsHistory, writes } from "../permissions.js";
-import { valueViewer } from "../value.js";
+import { hasSecret, valueViewer } from "../value.js";
 import { bytesOf, metadata } from "../version.js";
 import { empty, field, form, input, link, linkButton, notice, whileBusy, writeErrorNotice } from "../widgets.js";
 import { writeKey } from "../writing.js";
@@ -26,7 +27,7 @@ function confirmDeletion(parent, version, { key, signal, written }) {
   }
   const dialog = h("dialog.card", { "aria-label": "Delete the key", onclose: () => dialog.remove() },
     form("form.stack", values => whileBusy(button, () => remove(values)),
-      h("h2", "Delete ", h("span.mono", key), "?"),
+      h("h2", "Delete ", h("span.mono", shownName(key)), "?"),
       h("p", "Consumers receive the deletion immediately. You can undo it from the history while the log retains it."),
       field("Message (optional)", input("message", "")),
       problem,
@@ -56,15 +57,15 @@ function keyCard(parent, version, options) {
     replace(parent, keyEditor({ key, version, signal, written, cancel }));
     parent.querySelector("textarea").focus();
   };
-  const editButton = h("button.primary", { onclick: edit }, "Edit");
+  const editButton = h("button.primary", { onclick: edit }, canWrite && hasSecret(version, bytesOf(version)) ? "Show and edit" : "Edit");
   const card = h("section.card.stack",
-    h("div.bar", h("h2.mono.grow", key), h("div.bar",
+    h("div.bar", h("h2.mono.grow", shownName(key)), h("div.bar",
       canWrite && editButton,
       readsHistory(key) && linkButton("history", { key }, "History"),
       canWrite && h("button.danger", { onclick: () => confirmDeletion(parent, version, options) }, "Delete"))),
     id && notice("accent", `This is the version of change ${id}.`, h("p", link("keys", { key }, "Show the current version"))),
     !version ? empty(id ? "This version is not in the log." : "This key does not exist.") :
-      [version.delete ? empty("This change deleted the key.") : valueViewer(bytesOf(version), key.split("/").at(-1)),
+      [version.delete ? empty("This change deleted the key.") : valueViewer(version, bytesOf(version), key.split("/").at(-1)),
         metadata(version)]);
   return card;
 }

@@ -2,7 +2,7 @@
 
 import { get } from "../api.js";
 import { h, replace } from "../dom.js";
-import { utc } from "../format.js";
+import { shownName, utc } from "../format.js";
 import { formatJson, jsonError } from "../json.js";
 import { fromHex, toHex, toText, valueViewer } from "../value.js";
 import { bytesOf, messageOf, writerOf } from "../version.js";
@@ -80,14 +80,14 @@ export function keyEditor({ key, version, signal, written, cancel }) {
     if (!version) return notice("bad", "Conflict: this key already exists. Nothing was written.",
       h("p", "Choose another name, or ", link("keys", { key: name }, "open the existing key"), "."));
     if (current.status === 404) return notice("bad", "Conflict: the key was deleted after you opened it. Nothing was written.",
-      "Your edit is still above. Creating the key again does not restore its tags and headers.", retry("Create it again", null));
+      "Your edit is still above. Creating the key again does not restore its tags and headers, but a private key stays private.", retry("Create it again", null));
     const title = "Conflict: the key has changed since you opened it. Nothing was written.";
     if (current instanceof Error) return notice("bad", title, `Its current version could not be read: ${current.message}`);
     const writer = writerOf(current), message = messageOf(current);
     return notice("bad", title,
       `Change ${current._id} was written at ${utc(current._ts)} UTC${writer ? ` by ${writer}` : ""}` +
         `${message ? `, with the message “${message}”` : ""}. Your edit is still above. This is the current value:`,
-      valueViewer(bytesOf(current), name), retry(`Replace change ${current._id} with my edit`, current));
+      valueViewer(current, bytesOf(current), name), retry(`Replace change ${current._id} with my edit`, current));
   }
 
   async function write(base) {
@@ -98,7 +98,7 @@ export function keyEditor({ key, version, signal, written, cancel }) {
       body = value.bytes();
       const { _id } = await writeKey("PUT", base, { key: name, message, tag, ctype }, { signal, body });
       delete editor.dataset.unsaved;
-      written(name, notice("good", `Saved as change ${_id}.`, h("p", link("rollout", { change: _id }, "Follow its rollout"))));
+      written(name, notice("good", `Saved as change ${_id}.`, h("p", link("rollout", { change: _id, prefix: name }, "Follow its rollout"))));
     } catch (error) {
       if (!signal.aborted) showProblem(error.status === 412 ? await explainConflict(name, body) : writeErrorNotice(error));
     }
@@ -122,7 +122,7 @@ export function keyEditor({ key, version, signal, written, cancel }) {
   }
 
   const editor = form("form.card.stack", () => whileBusy(saveButton, save),
-    version ? h("h2.mono", key) : [h("h2", "New key"), field("Key", input("key", key, { required: true }))],
+    version ? h("h2.mono", shownName(key)) : [h("h2", "New key"), field("Key", input("key", key, { required: true }))],
     value.elements,
     version ? h("p.quiet", `You are editing change ${version._id}. The key keeps its tags, type, content type and headers.`) :
       h("div.filters", field("Tags, separated by commas (optional)", input("tags", "")),

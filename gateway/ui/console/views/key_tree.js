@@ -3,7 +3,7 @@
 import { address } from "../address.js";
 import { get } from "../api.js";
 import { h } from "../dom.js";
-import { count } from "../format.js";
+import { count, shownName } from "../format.js";
 import { pager } from "../loading.js";
 import { readablePrefixes } from "../permissions.js";
 import { empty } from "../widgets.js";
@@ -11,7 +11,8 @@ import { empty } from "../widgets.js";
 const PAGE = 100;
 
 function keyItem(key, label, { selected, search }) {
-  return h("li", h("a.mono", { href: address("keys", { key, search }), "data-key": key, "aria-current": key === selected() && "true" }, label));
+  return h("li", h("a.mono", { href: address("keys", { key, search }), "data-key": key, "aria-current": key === selected() && "true" },
+    shownName(label)));
 }
 
 function folderItem(prefix, label, tree) {
@@ -20,7 +21,7 @@ function folderItem(prefix, label, tree) {
     else tree.opened.delete(prefix);
     if (folder.open && folder.children.length === 1) folder.append(level(prefix, tree));
   };
-  const folder = h("details", { ontoggle, open: tree.opened.has(prefix), "data-prefix": prefix }, h("summary.mono", label));
+  const folder = h("details", { ontoggle, open: tree.opened.has(prefix), "data-prefix": prefix }, h("summary.mono", shownName(label)));
   return h("li", folder);
 }
 

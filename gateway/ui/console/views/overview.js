@@ -1,11 +1,16 @@
-// The state of the cluster: verdict, findings, charts, members, disks and retention.
+// The state of the cluster: verdict, findings, rollouts, charts, members, disks and retention.
 
+import { get, pause } from "../api.js";
 import { chart } from "../chart.js";
 import { h, update } from "../dom.js";
-import { capitalized, count, duration, number, rounded, size } from "../format.js";
+import { capitalized, count, duration, number, rounded, shownName, size } from "../format.js";
 import { onHealth } from "../health.js";
-import { badge, card, facts, meter, table, time, toneOf } from "../widgets.js";
+import { writes } from "../permissions.js";
+import { KEYS_COLUMN, MESSAGE_COLUMN, TIME_COLUMN, WRITER_COLUMN } from "../puts.js";
+import { badge, card, facts, link, meter, table, time, toneOf } from "../widgets.js";
+import { RESULTS, TONES } from "./consumers.js";
 
+const ROLLOUTS_MS = 3000;
 const LEVELS = { ok: "OK", warn: "Warning", bad: "Problem" };
 const INDIRECT_MEMBERS = "The gateway has no working address for some members, so their figures are missing. " +
   "Add them to its `--endpoints`, or run `changeagent member set NODE name=NAME api=tcp://HOST:PORT`.";
@@ -33,6 +38,37 @@ const MEMBER_COLUMNS = [
   { title: "State size", look: "number", isLabeled: true, cell: member => sizeIfKnown(member.stateBytes) },
   { title: "Disk", look: "whole nowrap disk", isLabeled: true, cell: diskOf },
 ];
+
+function progressOf(put) {
+  return [link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`), " ",
+    badge(...RESULTS[put.result]), meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
+}
+
+function actionsOf({ prefix, previousId, lastId }) {
+  return previousId !== undefined && h("span.actions", link("diff", { prefix, from: previousId, to: lastId }, "Diff"),
+    prefix !== "" && previousId > 0 && writes(prefix) && link("rollback", { prefix, to: previousId }, "Roll back"));
+}
+
+const ROLLOUT_COLUMNS = [
+  TIME_COLUMN,
+  { title: "Prefix", look: "wrap mono", cell: ({ prefix }) => prefix ? link("history", { prefix }, shownName(prefix)) : "all keys" },
+  KEYS_COLUMN,
+  WRITER_COLUMN,
+  MESSAGE_COLUMN,
+  { title: "Progress", look: "whole nowrap disk", cell: progressOf },
+  { title: "Actions", look: "tight", cell: actionsOf },
+];
+
+// The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
+async function followRollouts(parent, signal) {
+  while (!signal.aborted) {
+    const reply = await get("rollouts", {}, signal).catch(() => null);
+    parent.classList.toggle("stale", reply === null);
+    if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, reply.puts),
+      !reply.complete && h("p.quiet", "There are too many watched prefixes to examine them all, so newer puts may be missing.")));
+    await pause(ROLLOUTS_MS, signal);
+  }
+}
 
 // A remedy has its commands in backticks.
 const withCode = text => text.split("`").map((part, at) => at % 2 === 1 ? h("code", part) : part);
@@ -68,10 +104,8 @@ const NAMES = new Intl.Collator("en", { numeric: true });
 const sortedBy = (field, items) => [...items].sort((a, b) => NAMES.compare(a[field] ?? "", b[field] ?? ""));
 
 function details(overview, samples) {
-  const problems = overview.findings.filter(({ level }) => level !== "ok");
   const passed = sortedBy("subject", overview.findings.filter(({ level }) => level === "ok"));
   return [
-    h("div", problems.length > 0 && card("Findings", findingList(problems))),
     charts(samples),
     card("Members", table("Members", MEMBER_COLUMNS, sortedBy("name", overview.members)),
       overview.members.some(member => member.up && !member.replied) && h("p.quiet", withCode(INDIRECT_MEMBERS))),
@@ -82,12 +116,15 @@ function details(overview, samples) {
 
 export function showOverview(root, params, signal) {
   const line = h("p.notice.verdict.plain", { id: "verdict", role: "status" }, "Asking the members…");
-  const content = h("div.sections");
-  root.append(line, content);
+  const findings = h("div"), rollouts = h("div"), content = h("div.sections");
+  root.append(line, findings, rollouts, content);
+  followRollouts(rollouts, signal);
   onHealth(signal, ({ verdict, overview, samples, isStale }) => {
     line.className = `notice verdict ${toneOf(verdict.level)}`;
     update(line, h("strong", verdict.text));
-    content.classList.toggle("stale", isStale);
+    const problems = overview?.findings.filter(({ level }) => level !== "ok") ?? [];
+    for (const part of [findings, content]) part.classList.toggle("stale", isStale);
+    update(findings, problems.length > 0 && card("Findings", findingList(problems)));
     update(content, overview && details(overview, samples));
   });
 }

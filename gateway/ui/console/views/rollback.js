@@ -4,18 +4,18 @@ import { go } from "../address.js";
 import { call, get } from "../api.js";
 import { differenceCard } from "../difference.js";
 import { h, replace } from "../dom.js";
-import { count, withZone } from "../format.js";
+import { count, shownName, withZone } from "../format.js";
 import { load, pager } from "../loading.js";
 import { scopeOf } from "../version.js";
 import { actionButton, field, form, hasUnknownOutcome, input, link, notice, writeErrorNotice } from "../widgets.js";
 
 const PAGE = 25;
 
-function differenceList(differences, signal) {
+function differenceList(differences, points, signal) {
   const list = h("div.sections"), rest = [...differences];
   async function loadPage() {
     const page = rest.splice(0, PAGE);
-    list.append(...page.map(differenceCard));
+    list.append(...page.map(each => differenceCard(each, points, signal)));
     return { count: page.length, atEnd: rest.length === 0 };
   }
   return [list, pager({ signal, loadPage, wanted: PAGE, moreLabel: "Show more keys" })];
@@ -24,16 +24,17 @@ function differenceList(differences, signal) {
 function preview(parent, scope, plan, { signal, previewAgain }) {
   const { to, base, history, differences = [], skipped = [] } = plan;
   const problem = h("div"), skippedKeys = skipped.length > 0 &&
-    notice("warn", `${count(skipped.length, "key")} with a TTL will be left alone`, h("p.mono", skipped.join(", ")));
+    notice("warn", `${count(skipped.length, "key")} with a TTL will be left alone`, h("p.mono", skipped.map(shownName).join(", ")));
   if (plan.count === 0) return [notice("good", `Nothing to roll back: no key would change by returning to change ${to}.`), skippedKeys];
 
+  const message = input("message", "", { placeholder: "Why you are rolling back" });
   let mayHaveSucceeded = false;
   async function rollBack() {
     try {
-      const { lastId } = await call("POST", "rollback", { ...scope, to, base, history },
+      const { lastId } = await call("POST", "rollback", { ...scope, to, base, history, message: message.value },
         { signal, headers: { "Content-Type": "application/json" } });
       replace(parent, notice("good", `Rolled back ${count(plan.count, "key")} in change ${lastId}.`,
-        h("p", link("rollout", { change: lastId }, "Follow its rollout"))));
+        h("p", link("rollout", { change: lastId, prefix: scope.key ?? scope.prefix }, "Follow its rollout"))));
       parent.focus();
     } catch (error) {
       mayHaveSucceeded ||= hasUnknownOutcome(error);
@@ -45,11 +46,12 @@ function preview(parent, scope, plan, { signal, previewAgain }) {
   }
   return [
     h("section.card.stack", h("h2", "Preview"),
-      h("div.bar",
-        h("p.grow", `This returns ${count(plan.count, "key")} to the state at change ${to}, in one atomic write. Nothing has been written yet.`),
+      h("p", `This returns ${count(plan.count, "key")} to the state at change ${to}, in one atomic write. Nothing has been written yet.`),
+      plan.deletesAll && notice("warn", `This rollback only deletes, because no such key existed at change ${to}.`),
+      h("div.filters", field("Message (optional)", message),
         actionButton("button.primary.danger", `Roll back ${count(plan.count, "key")}`, rollBack)),
       skippedKeys, problem),
-    differenceList(differences, signal),
+    differenceList(differences, { from: base, to, history }, signal),
   ];
 }
 
@@ -57,7 +59,7 @@ export function showRollback(root, params, signal) {
   const scope = scopeOf(params), content = h("div.sections", { tabindex: -1 });
   const previewAgain = () => go("rollback", params);
   root.append(
-    h("p", "← ", link("history", scope, "History of ", h("span.mono", scope.key ?? scope.prefix))),
+    h("p", "← ", link("history", scope, "History of ", h("span.mono", shownName(scope.key ?? scope.prefix ?? "")))),
     form("form.filters", ({ to }) => go("rollback", { ...scope, to: withZone(to) }),
       field("Roll back to (change or time)", input("to", params.to, { required: true, placeholder: "1200, -1h or 2026-01-31 14:00" })),
       h("button", "Preview")),

@@ -1,0 +1,172 @@
+#include "gateway/handlers/put_list.h"
+
+#include "common/clock.h"
+#include "gateway/cluster/read_job.h"
+#include "gateway/handlers/key_params.h"
+#include "gateway/handlers/version_json.h"
+#include "operations/fleet.h"
+
+#include <stdlib.h>
+
+enum { ROLLOUTS_MAX = 5, SEARCH_MS = 1000 };
+
+/* Writes the fields of `put`, and replaces it by the put before it, which a diff starts from. */
+static enum ca_code write_put(struct json_out *json, struct put_history *history,
+                              struct put_summary *put, struct version_names *names)
+{
+    version_json_put(json, put, names);
+    enum ca_code code = put_history_next(history, put);
+    if (put->count > 0 || history->first_id <= 1)
+        json_out_number(json, "previousId", put->last_id);
+    return code;
+}
+
+/* ---- the puts under a prefix ----------------------------------------------------------------- */
+
+static bool read_puts(struct http_request *request, struct reader *reader)
+{
+    const struct params *params = &request->params;
+    struct json_out json = {.to = &request->reply.body};
+    struct ca *ca = reader_handle(reader);
+    struct version_names names = {.cache.ca = ca, .rights = request->rights};
+    SCOPED(put_history)
+    history = {
+        .ca = ca, .prefix = key_params_selection(params), .before = params->number[PARAM_BEFORE]};
+    uint64_t deadline_us = read_job_deadline_us(reader), next = 0;
+    struct put_summary put;
+    if (ca == NULL || put_history_next(&history, &put) != CA_OK)
+        return read_job_fail(request, reader, ca);
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "puts", '[');
+    for (uint32_t room = params_limit(params); room > 0 && put.count > 0; room--) {
+        next = put.first_id;
+        json_out_begin(&json, NULL, '{');
+        if (write_put(&json, &history, &put, &names) != CA_OK)
+            return read_job_fail(request, reader, ca);
+        json_out_end(&json, '}');
+        if (clock_now_us() >= deadline_us)
+            break;
+    }
+    json_out_end(&json, ']');
+    json_out_flag(&json, "atEnd", put.count == 0);
+    json_out_number(&json, "next", put.count > 0 ? next : 0);
+    json_out_number(&json, "firstId", max_u64(history.first_id, 1));
+    json_out_end_line(&json, '}');
+    return true;
+}
+
+/* ---- the latest puts that watchers follow ---------------------------------------------------- */
+
+struct latest {
+    struct followed_put {
+        const char *prefix; /* borrowed from the consumers */
+        uint64_t last_id;   /* 0: the slot is unused */
+    } at[ROLLOUTS_MAX];     /* newest first */
+    bool is_complete;
+};
+
+static bool is_among_latest(const struct latest *latest, uint64_t id)
+{
+    return id > latest->at[ROLLOUTS_MAX - 1].last_id;
+}
+
+static void insert(struct latest *latest, struct followed_put put)
+{
+    size_t slot = ROLLOUTS_MAX - 1;
+    for (; slot > 0 && latest->at[slot - 1].last_id < put.last_id; slot--)
+        latest->at[slot] = latest->at[slot - 1];
+    latest->at[slot] = put;
+}
+
+static enum ca_code add_prefix(struct latest *latest, struct ca *ca, const char *prefix)
+{
+    SCOPED(put_history) history = {.ca = ca, .prefix = prefix};
+    struct put_summary put;
+    enum ca_code code;
+    while ((code = put_history_next(&history, &put)) == CA_OK &&
+           is_among_latest(latest, put.last_id))
+        insert(latest, (struct followed_put){prefix, put.last_id});
+    return code;
+}
+
+static int compare_prefixes(const void *one, const void *other)
+{
+    return strcmp(*(const char *const *)one, *(const char *const *)other);
+}
+
+static enum ca_code find_latest(struct latest *latest, struct ca *ca,
+                                const struct ca_consumer_page *consumers)
+{
+    const char **prefixes = bytes_zeroed(consumers->count + 1, sizeof *prefixes);
+    uint64_t deadline_ms = clock_now_ms() + SEARCH_MS;
+    size_t count = 0, slot = 0;
+    enum ca_code code = CA_OK;
+    for (uint32_t i = 0; i < consumers->count; i++)
+        if (consumers->at[i].prefix != NULL)
+            prefixes[count++] = consumers->at[i].prefix;
+    qsort(prefixes, count, sizeof *prefixes, compare_prefixes);
+    for (; code == CA_OK && slot < count; slot++) {
+        if (slot > 0 && strcmp(prefixes[slot - 1], prefixes[slot]) == 0)
+            continue;
+        if (clock_now_ms() >= deadline_ms)
+            break;
+        code = add_prefix(latest, ca, prefixes[slot]);
+    }
+    latest->is_complete = slot == count;
+    bytes_free(prefixes);
+    return code;
+}
+
+static enum ca_code write_rollout(struct json_out *json, const struct followed_put *followed,
+                                  struct version_names *names)
+{
+    struct ca *ca = names->cache.ca;
+    SCOPED(put_history)
+    history = {.ca = ca, .prefix = followed->prefix, .before = followed->last_id + 1};
+    SCOPED(fleet) fleet = {.change = followed->last_id, .prefix = followed->prefix};
+    struct put_summary put;
+    enum ca_code code = fleet_open(&fleet, ca, NULL);
+    if (code == CA_OK)
+        code = put_history_next(&history, &put);
+    if (code != CA_OK || put.count == 0)
+        return code;
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "prefix", followed->prefix);
+    fleet_write_counts(&fleet, json);
+    code = write_put(json, &history, &put, names);
+    json_out_end(json, '}');
+    return code;
+}
+
+static bool read_rollouts(struct http_request *request, struct reader *reader)
+{
+    struct json_out json = {.to = &request->reply.body};
+    struct ca *ca = reader_handle(reader);
+    struct version_names names = {.cache.ca = ca, .rights = request->rights};
+    SCOPED(consumer_list) consumers = {0};
+    struct latest latest = {0};
+    if (ca == NULL || consumer_list_read(&consumers, ca, NULL, 0) != CA_OK ||
+        find_latest(&latest, ca, &consumers.all) != CA_OK)
+        return read_job_fail(request, reader, ca);
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "puts", '[');
+    for (size_t i = 0; i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
+        if (write_rollout(&json, &latest.at[i], &names) != CA_OK)
+            return read_job_fail(request, reader, ca);
+    json_out_end(&json, ']');
+    json_out_flag(&json, "complete", latest.is_complete);
+    json_out_end_line(&json, '}');
+    return true;
+}
+
+enum http_next put_list_start(struct http_request *request)
+{
+    if (key_params_read_before(request) && key_params_allow_selection(request, "a history"))
+        return read_job_submit(request, read_puts);
+    return HTTP_REPLY;
+}
+
+enum http_next put_list_rollouts_start(struct http_request *request)
+{
+    return read_job_submit(request, read_rollouts);
+}
