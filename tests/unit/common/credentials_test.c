@@ -105,18 +105,16 @@ TEST(a_file_that_others_can_read_is_refused_with_the_command_that_helps)
 TEST(a_file_without_a_secret_may_be_read_but_not_written_by_others)
 {
     SCOPED(credentials) copy = {0};
-    char text[8192], reason[CREDENTIALS_WRONG_MAX];
-    read_text(text);
+    char reason[CREDENTIALS_WRONG_MAX];
     CHECK(credentials_read(&copy, path, reason) == ERR_NONE);
     copy.has_secret = false;
     copy.has_cluster_secret = true;
     CHECK(credentials_write(&copy, path) == ERR_NONE && chmod(path, 0644) == 0);
     CHECK(read_again("chmod 600") == ERR_DENIED);
     copy.has_cluster_secret = false;
-    CHECK(credentials_write(&copy, path) == ERR_NONE && read_again("") == ERR_NONE);
+    CHECK(credentials_write(&copy, path) == ERR_NONE);
+    CHECK(credentials_read(&copy, path, reason) == ERR_NONE && credentials_are_public(&copy));
     CHECK(chmod(path, 0664) == 0 && read_again("can write it") == ERR_DENIED);
-    CHECK(chmod(path, 0600) == 0);
-    write_text(text);
 }
 
 TEST(a_file_that_is_cut_off_is_refused)
