@@ -55,9 +55,10 @@ struct publish_args {
 
 struct sync_args {
     const char *sqlite, *mode;
-    const char *check, *reload, *command_timeout;
-    const char *consumer, *for_time;
-    bool allow_empty, once;
+    const char *render, *check, *reload, *command_timeout;
+    const char *min_interval, *keep_old;
+    const char *consumer, *for_time, *expire;
+    bool check_at_dir, allow_empty, once;
 };
 
 #endif

@@ -3,6 +3,15 @@
 /* A writer that waits for one slow reader keeps all new readers out, so it does not wait long. */
 enum { BUSY_WAIT_MS = 500 };
 
+static void packed_header(sqlite3_context *context, int count, sqlite3_value **values)
+{
+    (void)count;
+    const uint8_t *packed = sqlite3_value_blob(values[0]);
+    const struct ca_row row = {.headers = {packed, (size_t)sqlite3_value_bytes(values[0])}};
+    struct span value = row_header(&row, (const char *)sqlite3_value_text(values[1]));
+    sqlite3_result_text(context, (const char *)value.data, (int)value.size, SQLITE_TRANSIENT);
+}
+
 enum err database_open(struct database *database, const char *path, const char *temporary,
                        struct failure *failure)
 {
@@ -13,6 +22,9 @@ enum err database_open(struct database *database, const char *path, const char *
     int result = sqlite3_open_v2(path, &database->db, flags, NULL);
     if (result != SQLITE_OK)
         return failure_set(failure, ERR_IO, "%s: %s", sqlite3_errstr(result), path);
+    TRY(database_check(database, sqlite3_create_function(database->db, "packed_header", 2,
+                                                         SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
+                                                         packed_header, NULL, NULL)));
     return database_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS));
 }
 
@@ -62,6 +74,17 @@ enum err database_next(struct database *database, sqlite3_stmt *statement, bool 
     *has_row = result == SQLITE_ROW;
     if (!*has_row)
         sqlite3_reset(statement);
+    return err;
+}
+
+enum err database_number(struct database *database, const char *sql, uint64_t *number)
+{
+    sqlite3_stmt *query;
+    bool has_row;
+    TRY(database_prepare(database, sql, &query));
+    enum err err = database_next(database, query, &has_row);
+    *number = has_row ? (uint64_t)sqlite3_column_int64(query, 0) : 0;
+    sqlite3_finalize(query);
     return err;
 }
 

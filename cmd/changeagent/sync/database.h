@@ -7,6 +7,14 @@
 
 #include "client/sqlite/checkpoint_tables.h"
 #include "cmd/changeagent/sync/failure.h"
+#include "operations/row_header.h"
+
+/* An SQL expression for a header of a row. Headers that JSON cannot represent are msgpack. */
+#define DATABASE_HEADER(name)                                                        \
+    "(CASE typeof(headers) WHEN 'text' THEN json_extract(headers, '$.\"" name "\"')" \
+    " WHEN 'blob' THEN packed_header(headers, '" name "') END)"
+
+#define DATABASE_IS_PRIVATE DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
 
 /* Zeroed is closed. */
 struct database {
@@ -36,6 +44,9 @@ MUST_USE enum err database_execute(struct database *database, sqlite3_stmt *stat
 
 /* Advances to the next row. After the last one, the statement is reset. */
 MUST_USE enum err database_next(struct database *database, sqlite3_stmt *statement, bool *has_row);
+
+/* Runs a query that returns one number. */
+MUST_USE enum err database_number(struct database *database, const char *sql, uint64_t *number);
 
 /* Returns text or a blob of the current row, borrowed until the statement advances. */
 struct span database_column(sqlite3_stmt *statement, int column);

@@ -1,48 +1,171 @@
 #include "cmd/changeagent/sync/directory.h"
 
 #include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/sync/tree_walk.h"
 #include "common/clock.h"
+#include "common/text.h"
 
 #include <inttypes.h>
+#include <stdio.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
-static enum err try_candidate(struct directory *directory, struct local_copy *copy,
-                              struct version *candidate, struct failure *failure)
+/* One attempt to bring the directory to a state. */
+struct update {
+    struct directory *directory;
+    struct local_copy *copy;
+    struct failure *failure;
+    struct file_modes modes;
+    uint64_t keys; /* those that become files */
+    struct version candidate;
+    bool differs;
+    /* For the render command. Both are in the temporary directory, which no other user can enter,
+     * so a file is safe until the command has set its mode. */
+    char source[PATH_MAX], output[PATH_MAX];
+};
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static bool has_foreign_entries(const struct version *live)
 {
+    struct tree_size size;
+    return !tree_walk_count(live->path, &size) || size.files != live->files ||
+           size.empty_directories > 0;
+}
+
+static enum err compare_keys(struct update *update)
+{
+    const struct version *live = &update->directory->live;
+    update->candidate.files = update->keys;
+    update->differs = live->path[0] == '\0' || live->files != update->keys ||
+                      (update->copy->all_changed && has_foreign_entries(live));
+    if (update->differs)
+        return ERR_NONE;
+    return version_tree_differs(update->copy, &update->modes, live->path, &update->differs);
+}
+
+static enum err render_and_compare(struct update *update)
+{
+    const struct directory *directory = update->directory;
+    const struct hook_call call = {.watch = directory->watch,
+                                   .directory = update->output,
+                                   .source = update->source,
+                                   .id = update->candidate.id};
+    struct tree_size size;
+    char name[32];
+    path_join(update->source, sizeof update->source, directory->state->temporary, "source");
+    /* The children of a killed `sync` may still write to the path that they were given. */
+    snprintf(name, sizeof name, "output-%016" PRIx64, random_u64());
+    path_join(update->output, sizeof update->output, directory->state->temporary, name);
+    TRY(version_tree_write(update->copy, &update->modes, update->source));
+    if (mkdir(update->output, update->modes.directory) != 0)
+        return failure_set_errno(update->failure, "create", update->output);
+    TRY(hook_run(&directory->render, &call, update->failure));
+    if (!tree_walk_unlock(update->output) || !tree_walk_count(update->output, &size))
+        return failure_set_errno(update->failure, "read", "the output of --render");
+    update->candidate.files = size.files;
+    update->differs = !tree_walk_equal(update->output, directory->live.path);
+    return ERR_NONE;
+}
+
+/* ---- replacing ------------------------------------------------------------------------------- */
+
+static enum err check_not_empty(const struct update *update)
+{
+    if (update->directory->live.files == 0 || update->directory->allow_empty)
+        return ERR_NONE;
+    if (update->keys == 0)
+        return failure_set(update->failure, ERR_CONFIG,
+                           "the prefix has no keys; to remove all files, use --allow-empty");
+    if (update->candidate.files == 0)
+        return failure_set(update->failure, ERR_REJECTED,
+                           "render: it has written no files to $CHANGEAGENT_DIR; to remove all "
+                           "files, use --allow-empty");
+    return ERR_NONE;
+}
+
+static enum err build(struct update *update)
+{
+    const struct directory *directory = update->directory;
+    const char *path = update->candidate.path;
     const char *live = directory->live.path[0] != '\0' ? directory->live.path : NULL;
-    TRY(version_set_begin(directory->state, candidate, directory->reload.command != NULL, failure));
-    TRY(version_tree_build(copy, &directory->modes, live, directory->verified_ns, candidate->path));
-    uint64_t built_ns = clock_wall_ns(NULL);
-    TRY(hook_run(&directory->check, candidate->path, candidate->id, failure));
+    if (directory->render.command == NULL)
+        return version_tree_build(update->copy, &update->modes, live, directory->verified_ns, path);
+    if (rename(update->output, path) != 0 || !tree_walk_sync(path))
+        return failure_set_errno(update->failure, "create", path);
+    return ERR_NONE;
+}
+
+static enum err check(const struct update *update)
+{
+    const struct directory *directory = update->directory;
+    const struct state_dir *state = directory->state;
+    const struct version *candidate = &update->candidate;
+    struct version linked = directory->live;
+    const struct private_view view = {state, candidate->path, linked.path};
+    struct hook_call call = {
+        .directory = candidate->path, .id = candidate->id, .live = state->target};
+    if (directory->check_at_dir)
+        call = (struct hook_call){.directory = state->target, .id = candidate->id, .view = &view};
+    if (directory->check_at_dir && linked.path[0] == '\0')
+        TRY(version_set_link_placeholder(state, &linked, update->failure));
+    call.watch = directory->watch;
+    TRY(hook_run(&directory->check, &call, update->failure));
     if (access(candidate->path, F_OK) != 0)
-        return failure_set(failure, ERR_REJECTED,
+        return failure_set(update->failure, ERR_REJECTED,
                            "check: it has removed $CHANGEAGENT_DIR, which it may only read");
-    TRY(version_set_switch(directory->state, failure));
+    return ERR_NONE;
+}
+
+static enum err try_candidate(struct update *update)
+{
+    struct directory *directory = update->directory;
+    TRY(version_set_begin(directory->state, &update->candidate, directory->reload.command != NULL,
+                          update->failure));
+    TRY(build(update));
+    uint64_t built_ns = clock_wall_ns(NULL);
+    TRY(check(update));
+    TRY(version_set_switch(directory->state, update->failure));
     directory->verified_ns = built_ns;
     return ERR_NONE;
 }
 
-static enum err replace_live(struct directory *directory, struct local_copy *copy, uint64_t id,
-                             struct failure *failure)
+static enum err replace_live(struct update *update)
 {
-    struct version candidate = {.id = id, .files = copy->rows};
-    if (candidate.files == 0 && directory->live.files > 0 && !directory->allow_empty)
-        return failure_set(failure, ERR_REJECTED,
-                           "the prefix has no keys; to remove all files, use --allow-empty");
-    enum err err = try_candidate(directory, copy, &candidate, failure);
+    struct directory *directory = update->directory;
+    TRY(check_not_empty(update));
+    enum err err = try_candidate(update);
     version_set_discard(directory->state);
     TRY(err);
-    directory->live = candidate;
-    print_stderr("sync: switched %s to change %" PRIu64, directory->state->target, id);
-    if (candidate.files == 0 && !directory->allow_empty)
+    directory->live = update->candidate;
+    print_stderr("sync: switched %s to change %" PRIu64, directory->state->target,
+                 directory->live.id);
+    if (update->keys == 0 && !directory->allow_empty)
         print_stderr("sync: warning: the directory is empty, because no key begins with '%s'",
-                     copy->options.prefix);
+                     update->copy->options.prefix);
     return ERR_NONE;
 }
+
+static void update_close(struct update *update)
+{
+    (void)tree_walk_remove(update->source);
+    (void)tree_walk_remove(update->output);
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
 
 enum err directory_update(struct directory *directory, struct local_copy *copy, uint64_t id,
                           struct failure *failure)
 {
+    const struct file_modes *modes = &directory->modes;
+    mode_t allowed = directory->state->allowed;
+    SCOPED(update)
+    update = {
+        .directory = directory,
+        .copy = copy,
+        .failure = failure,
+        .modes = {modes->plain & allowed, modes->executable & allowed, modes->directory & allowed},
+        .candidate.id = id};
     struct version live;
     TRY(version_set_read_live(directory->state, &live, failure));
     if (strcmp(live.path, directory->live.path) != 0)
@@ -50,11 +173,10 @@ enum err directory_update(struct directory *directory, struct local_copy *copy, 
     if (copy->all_changed)
         directory->verified_ns = clock_wall_ns(NULL);
     directory->live = live;
-    bool differs = live.path[0] == '\0' || live.files != copy->rows;
-    if (!differs)
-        TRY(version_tree_differs(copy, &directory->modes, live.path, &differs));
-    if (differs)
-        TRY(replace_live(directory, copy, id, failure));
+    TRY(version_tree_count(copy, &update.keys));
+    TRY(directory->render.command != NULL ? render_and_compare(&update) : compare_keys(&update));
+    if (update.differs)
+        TRY(replace_live(&update));
     return local_copy_forget_changed(copy);
 }
 
@@ -73,7 +195,9 @@ bool directory_needs_reload(const struct directory *directory)
 
 enum err directory_reload(struct directory *directory, struct failure *failure)
 {
-    TRY(hook_run(&directory->reload, directory->state->target, directory->live.id, failure));
+    const struct hook_call call = {
+        .watch = directory->watch, .directory = directory->state->target, .id = directory->live.id};
+    TRY(hook_run(&directory->reload, &call, failure));
     version_set_mark_reloaded(&directory->live);
     return ERR_NONE;
 }

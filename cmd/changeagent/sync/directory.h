@@ -1,5 +1,5 @@
-/* directory.h - brings a synced directory to the state of the local copy: build, check, switch and
- * reload. When to do that, and when to retry, is decided in sync_loop.h. */
+/* directory.h - brings a synced directory to the state of the local copy: build or render, check,
+ * switch and reload. When to do that, and when to retry, is decided in sync_loop.h. */
 #ifndef CMD_CHANGEAGENT_SYNC_DIRECTORY_H
 #define CMD_CHANGEAGENT_SYNC_DIRECTORY_H
 
@@ -10,14 +10,17 @@
 struct directory {
     const struct state_dir *state;
     struct file_modes modes;
-    struct hook check, reload;
-    bool allow_empty;
-    struct version live;  /* as of the last call */
-    uint64_t verified_ns; /* wall time at which all its files were known to equal their keys */
+    struct hook render, check, reload;
+    bool allow_empty, check_at_dir;
+    uint64_t keep_s;        /* how long a replaced version stays */
+    struct ca_watch *watch; /* for struct hook_call */
+    struct version live;    /* as of the last call */
+    uint64_t verified_ns;   /* wall time at which all its files were known to equal their keys */
 };
 
 /* Switches to a new version if the copy, which is at change `id`, differs from the live one.
- * Returns ERR_REJECTED if this state must not go live, so that a retry is pointless; ERR_ABORTED
+ * Returns ERR_CONFIG if the keys cannot go live, so that a retry is pointless; ERR_REJECTED if a
+ * command has failed; ERR_ABORTED
  * after a stop signal; or another error, which may be temporary. */
 MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
                                    uint64_t id, struct failure *failure);

@@ -1,7 +1,9 @@
 #include "cmd/changeagent/sync/hook.h"
 
 #include "cmd/changeagent/exec.h"
+#include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
+#include "cmd/changeagent/sync/output_summary.h"
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"
@@ -19,16 +21,16 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { GRACE_MS = 2000, OUTPUT_KEPT = 2048 };
+enum { GRACE_MS = 2000, REPORT_MS = 500 };
 
 /* Zeroed is closed. */
 struct process {
     const struct hook *hook;
-    const char *directory;
+    const struct hook_call *call;
     char id[U64_DIGITS_MAX + 1];
     pid_t parent, pid;
     int read_fd, write_fd;
-    struct bytes output; /* its first bytes */
+    struct output_summary output;
 };
 
 static void close_fd(int *fd)
@@ -51,12 +53,16 @@ static int open_empty_input(void)
 static bool prepare_shell(const void *owner)
 {
     const struct process *process = owner;
+    const struct hook_call *call = process->call;
+    if (call->view != NULL && !private_view_enter(call->view))
+        return false;
     umask(process->hook->umask);
     return setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
            getppid() == process->parent && dup2(open_empty_input(), STDIN_FILENO) >= 0 &&
            dup2(process->write_fd, STDOUT_FILENO) >= 0 &&
            dup2(process->write_fd, STDERR_FILENO) >= 0 &&
-           setenv("CHANGEAGENT_DIR", process->directory, 1) == 0 &&
+           setenv("CHANGEAGENT_DIR", call->directory, 1) == 0 &&
+           (call->source == NULL || setenv("CHANGEAGENT_SOURCE", call->source, 1) == 0) &&
            setenv("CHANGEAGENT_ID", process->id, 1) == 0;
 }
 
@@ -89,7 +95,7 @@ static void process_close(struct process *process)
 {
     close_fd(&process->read_fd);
     close_fd(&process->write_fd);
-    bytes_close(&process->output);
+    output_summary_close(&process->output);
 }
 
 /* One read takes all that a pipe can hold. The pipe is closed when it has no writer left. */
@@ -101,17 +107,21 @@ static void copy_output(struct process *process)
         close_fd(&process->read_fd);
     if (size <= 0)
         return;
-    bytes_append(&process->output, buffer,
-                 min_u64((size_t)size, OUTPUT_KEPT - process->output.size));
+    output_summary_add(&process->output, SPAN(buffer, (size_t)size));
     (void)file_write_all(STDERR_FILENO, SPAN(buffer, (size_t)size));
 }
 
 /* Returns false if the process is still running at `end_ms`, or after a stop signal that counts. */
 static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_stop)
 {
+    uint64_t report_ms = clock_now_ms() + REPORT_MS;
     while (
         !exec_wait(process->pid, process->read_fd > 0 ? process->read_fd : -1, process->hook->ca)) {
         copy_output(process);
+        if (process->call->watch != NULL && clock_now_ms() >= report_ms) {
+            (void)ca_watch_flush(process->call->watch, 0);
+            report_ms = clock_now_ms() + REPORT_MS;
+        }
         if (clock_now_ms() >= end_ms || (can_stop && stop_signal_received()))
             return false;
     }
@@ -139,57 +149,57 @@ static void finish_output(struct process *process)
 
 /* ---- the result ------------------------------------------------------------------------------ */
 
-/* Joins the lines, and removes the long name of the directory from paths. */
-static void summarize_output(const struct process *process, struct bytes *line)
-{
-    char text[PATH_MAX];
-    struct span directory = SPAN_TEXT(path_join(text, sizeof text, process->directory, ""));
-    bool has_gap = false;
-    for (struct span rest = bytes_span(&process->output); rest.size > 0;) {
-        size_t size = span_starts_with(rest, directory) ? directory.size : 1;
-        if (size == 1 && rest.data[0] > ' ') {
-            bytes_append(line, " ", has_gap && line->size > 0);
-            bytes_append(line, rest.data, 1);
-        }
-        if (size == 1)
-            has_gap = rest.data[0] <= ' ';
-        rest = SPAN(rest.data + size, rest.size - size);
-    }
-    bytes_append(line, "", 1);
-}
-
-static enum err describe(const struct process *process, bool is_in_time, int status,
+static enum err describe(struct process *process, bool is_in_time, int status,
                          struct failure *failure)
 {
-    const char *name = process->hook->name;
-    SCOPED(bytes) line = {0};
-    summarize_output(process, &line);
-    const char *output = (const char *)line.data, *colon = line.size > 1 ? ": " : "";
+    const char *output = output_summary_finish(&process->output);
+    const char *colon = output[0] != '\0' ? ": " : "";
+    char name[80];
+    snprintf(name, sizeof name, "%s%s", process->hook->name,
+             process->output.names_watched ? " (of the live files? see --check-at-dir)" : "");
+    if (process->output.names_watched)
+        print_stderr("sync: the output of the %s names %s, which still has the previous files. If "
+                     "the new files refer to it by an absolute path, add --check-at-dir",
+                     process->hook->name, process->call->live);
     if (!is_in_time)
         return failure_set(failure, ERR_REJECTED, "%s: timed out after %" PRIu64 " s%s%s", name,
                            process->hook->timeout_s, colon, output);
     if (WIFSIGNALED(status))
         return failure_set(failure, ERR_REJECTED, "%s: killed by signal %d%s%s", name,
                            WTERMSIG(status), colon, output);
-    if (line.size > 1)
+    if (output[0] != '\0')
         return failure_set(failure, ERR_REJECTED, "%s: %s", name, output);
     return failure_set(failure, ERR_REJECTED, "%s: exit code %d", name, WEXITSTATUS(status));
 }
 
-enum err hook_run(const struct hook *hook, const char *directory, uint64_t id,
-                  struct failure *failure)
+static enum err fail_to_start(const struct process *process, int error, struct failure *failure)
 {
-    SCOPED(process) process = {.hook = hook, .directory = directory, .parent = getpid()};
+    const char *name = process->hook->name;
+    if (process->call->view == NULL || access("/bin/sh", X_OK) != 0)
+        return failure_set(failure, ERR_SYSTEM, "%s: cannot run /bin/sh: %s", name,
+                           strerror(error));
+    return failure_set(
+        failure, ERR_SYSTEM,
+        "%s: cannot create a mount namespace: %s; --check-at-dir needs root or user namespaces",
+        name, strerror(error));
+}
+
+enum err hook_run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
+{
+    SCOPED(process) process = {.hook = hook, .call = call, .parent = getpid()};
+    char hidden[PATH_MAX], watched[PATH_MAX];
     int status = -1;
     if (hook->command == NULL)
         return ERR_NONE;
-    while (waitpid(-1, NULL, WNOHANG) > 0) /* the copies of cat that have exited */
-        continue;
-    format_u64(id, process.id);
+    hook_reap();
+    process.output.hidden = SPAN_TEXT(path_join(
+        hidden, sizeof hidden, call->source != NULL ? call->source : call->directory, ""));
+    if (call->live != NULL)
+        process.output.watched = SPAN_TEXT(path_join(watched, sizeof watched, call->live, ""));
+    format_u64(call->id, process.id);
     int error = process_open(&process);
     if (error != 0)
-        return failure_set(failure, ERR_SYSTEM, "%s: cannot run /bin/sh: %s", hook->name,
-                           strerror(error));
+        return fail_to_start(&process, error, failure);
     bool is_in_time = wait_for_exit(&process, clock_now_ms() + 1000 * hook->timeout_s, true);
     if (!is_in_time)
         terminate(&process);
@@ -198,4 +208,10 @@ enum err hook_run(const struct hook *hook, const char *directory, uint64_t id,
     if (is_in_time && status == 0)
         return ERR_NONE;
     return stop_signal_received() ? ERR_ABORTED : describe(&process, is_in_time, status, failure);
+}
+
+void hook_reap(void)
+{
+    while (waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
 }

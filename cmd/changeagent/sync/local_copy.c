@@ -1,5 +1,7 @@
 #include "cmd/changeagent/sync/local_copy.h"
 
+#include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/sync/copy_mode.h"
 #include "common/file.h"
 #include "common/text.h"
 
@@ -12,9 +14,9 @@
 
 enum { FORMAT_VERSION = 1 };
 
-/* A reader of a WAL database needs write permission whenever no writer is running. */
-static const char shared_sql[] = "PRAGMA main.journal_mode = DELETE;"
-                                 "PRAGMA main.synchronous = EXTRA;";
+/* The journal mode stays as it is. A reader of a WAL database needs write permission whenever no
+ * writer is running, so that is the application's choice. */
+static const char shared_sql[] = "PRAGMA main.synchronous = EXTRA;";
 
 static const char private_sql[] = "PRAGMA main.journal_mode = WAL;"
                                   "PRAGMA main.journal_size_limit = 1048576;"
@@ -121,15 +123,29 @@ static enum err read_about(struct local_copy *copy, struct failure *failure)
     return database_check(&copy->database, sqlite3_reset(about));
 }
 
-static enum err open_existing(struct local_copy *copy, const struct stat *info,
-                              struct failure *failure)
+static enum err count_tables(struct database *database, const char *path, uint64_t *tables)
 {
+    enum err err = database_number(database, "SELECT count(*) FROM sqlite_master", tables);
+    if (err == ERR_CORRUPT && sqlite3_errcode(database->db) == SQLITE_NOTADB)
+        return reject_foreign(path, database->failure);
+    return err;
+}
+
+static enum err open_existing(struct local_copy *copy, struct failure *failure)
+{
+    uint64_t tables;
     const struct local_copy_options *options = &copy->options;
     TRY(local_copy_check_path(options->path, failure));
     TRY(connect_to(copy, options->path, failure));
+    TRY(count_tables(&copy->database, options->path, &tables));
+    if (tables == 0) {
+        database_close(&copy->database);
+        return open_draft(copy, failure);
+    }
     TRY(read_about(copy, failure));
-    if ((info->st_mode & ALLPERMS) != options->mode && chmod(options->path, options->mode) != 0)
-        return failure_set_errno(failure, "set the mode of", options->path);
+    TRY(options->is_private
+            ? copy_mode_restrict(&copy->database, options->mode)
+            : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
     TRY(database_run(&copy->database, options->is_private ? private_sql : shared_sql));
     return prepare_statements(copy);
 }
@@ -187,7 +203,27 @@ static enum err put_about(struct local_copy *copy, const char *text)
     return database_execute(&copy->database, put);
 }
 
-static enum err publish_draft(struct local_copy *copy)
+/* The application may have the file open, so it must not be replaced. */
+static enum err fill_empty_file(struct local_copy *copy)
+{
+    const struct local_copy_options *options = &copy->options;
+    SCOPED(database) file = {0};
+    uint64_t tables;
+    TRY(local_copy_check_path(options->path, copy->database.failure));
+    TRY(database_open(&file, options->path, options->state->temporary, copy->database.failure));
+    TRY(count_tables(&file, options->path, &tables));
+    if (tables > 0)
+        return reject_foreign(options->path, file.failure);
+    TRY(database_run(&file, shared_sql));
+    if (copy->is_restricted || (options->mode & S_IROTH) == 0)
+        TRY(copy_mode_restrict(&file, options->mode));
+    sqlite3_backup *backup = sqlite3_backup_init(file.db, "main", copy->database.db, "main");
+    int result = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_NOMEM;
+    (void)sqlite3_backup_finish(backup);
+    return database_check(&file, result);
+}
+
+static enum err rename_draft(struct local_copy *copy)
 {
     const struct local_copy_options options = copy->options;
     struct failure *failure = copy->database.failure;
@@ -197,11 +233,23 @@ static enum err publish_draft(struct local_copy *copy)
     if (!file_sync(draft))
         return failure_set_errno(failure, "sync", draft);
     if (access(options.path, F_OK) == 0)
-        return reject_foreign(options.path, failure);
+        return failure_set(failure, ERR_BUSY, "another program has just created %s", options.path);
     local_copy_remove(options.path);
     span_to_string(directory, sizeof directory, SPAN_TEXT(options.path));
     if (rename(draft, options.path) != 0 || !file_sync(dirname(directory)))
         return failure_set_errno(failure, "create", options.path);
+    return ERR_NONE;
+}
+
+static enum err publish_draft(struct local_copy *copy)
+{
+    const struct local_copy_options options = copy->options;
+    struct failure *failure = copy->database.failure;
+    char draft[PATH_MAX];
+    draft_path(copy, draft);
+    TRY(access(options.path, F_OK) == 0 ? fill_empty_file(copy) : rename_draft(copy));
+    local_copy_close(copy);
+    local_copy_remove(draft);
     TRY(local_copy_open(copy, &options, failure));
     return copy->is_draft ? report_removed(options.path, failure) : ERR_NONE;
 }
@@ -223,7 +271,7 @@ enum err local_copy_open(struct local_copy *copy, const struct local_copy_option
     if (lstat(options->path, &info) != 0)
         return errno == ENOENT ? open_draft(copy, failure)
                                : failure_set_errno(failure, "read", options->path);
-    return open_existing(copy, &info, failure);
+    return open_existing(copy, failure);
 }
 
 void local_copy_close(struct local_copy *copy)
@@ -254,6 +302,7 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
         copy->has_reset = true;
         return database_run(database, "DELETE FROM staged");
     }
+    copy->has_private = copy->has_private || row_is_private(event->row);
     int result = checkpoint_tables_bind_row(copy->stage, event->row, &copy->tags, &copy->headers);
     result |= sqlite3_bind_int(copy->stage, 10, event->row->removes);
     TRY(database_check(database, result));
@@ -265,14 +314,25 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
     struct database *database = &copy->database;
     if (!sqlite3_get_autocommit(database->db))
         TRY(database_run(database, "COMMIT"));
+    if (copy->has_private && !copy->options.is_private) {
+        if (!copy->is_restricted && (copy->options.mode & S_IRWXU) != copy->options.mode)
+            print_stderr("sync: warning: only the owner can read %s while it has a private value",
+                         copy->options.path);
+        TRY(copy_mode_restrict(database, copy->options.mode));
+        copy->is_restricted = true;
+    }
     /* Without the exclusive lock, SQLite could not move changed pages out of memory. */
     TRY(database_run(database, "BEGIN EXCLUSIVE"));
     TRY(apply_staged(copy));
     TRY(put_about(copy, cursor));
     TRY(database_run(database, "COMMIT"));
     span_to_string(copy->cursor, sizeof copy->cursor, SPAN_TEXT(cursor));
-    copy->has_staged = copy->has_reset = false;
-    return copy->is_draft ? publish_draft(copy) : ERR_NONE;
+    copy->has_staged = copy->has_reset = copy->has_private = false;
+    if (copy->is_draft)
+        return publish_draft(copy);
+    return copy->is_restricted
+               ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
+               : ERR_NONE;
 }
 
 enum err local_copy_forget_changed(struct local_copy *copy)

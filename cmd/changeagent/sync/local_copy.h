@@ -2,7 +2,8 @@
  *
  * The file always holds a complete state and its cursor. Events of a watch are collected in a
  * temporary table, which locks nothing and spills to disk, and become visible in one transaction.
- * A new file gets its name only with its first state.
+ * A new file gets its name only with its first state. A database without tables, as an application
+ * creates by opening the path, is filled in place.
  *
  * Errors are those of database.h. After an error, the caller must close the copy. */
 #ifndef CMD_CHANGEAGENT_SYNC_LOCAL_COPY_H
@@ -30,9 +31,11 @@ struct local_copy {
     struct bytes tags, headers;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;
-    bool is_draft;   /* the file is still in the temporary directory */
-    bool has_staged; /* events that are not committed */
-    bool has_reset;  /* one of them is a reset */
+    bool is_draft;      /* the file is still in the temporary directory */
+    bool has_staged;    /* events that are not committed */
+    bool has_reset;     /* one of them is a reset */
+    bool has_private;   /* one of them is a private value */
+    bool is_restricted; /* see copy_mode.h */
     /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
     bool all_changed;
 };

@@ -1,5 +1,6 @@
 #include "cmd/changeagent/sync/state_dir.h"
 
+#include "cmd/changeagent/sync/tree_walk.h"
 #include "common/file.h"
 #include "common/text.h"
 
@@ -56,6 +57,18 @@ static bool set_mode(const char *path, mode_t mode)
                                       chmod(path, mode | (info.st_mode & S_ISGID)) == 0);
 }
 
+/* A default ACL takes the place of the umask. Only a new file shows its effect. */
+static bool find_allowed_modes(struct state_dir *state)
+{
+    char path[PATH_MAX];
+    struct stat info;
+    path_join(path, sizeof path, state->temporary, "probe");
+    if (mknod(path, S_IFREG | ACCESSPERMS, 0) != 0 || lstat(path, &info) != 0)
+        return false;
+    state->allowed = (info.st_mode & ACCESSPERMS) | S_IRWXU;
+    return unlink(path) == 0;
+}
+
 enum err state_dir_locate(struct state_dir *state, const char *target, struct failure *failure)
 {
     char for_parent[PATH_MAX], for_name[PATH_MAX], own[NAME_MAX + 1];
@@ -83,10 +96,11 @@ enum err state_dir_open(struct state_dir *state, struct failure *failure)
     state_dir_close(state);
     TRY(create(state, failure));
     TRY(lock(state, failure));
-    if (!set_mode(state->path, state->mode))
-        return failure_set_errno(failure, "set the mode of", state->path);
-    if (!file_remove_tree(state->temporary) || mkdir(state->temporary, 0700) != 0)
+    if (!tree_walk_remove(state->temporary) || mkdir(state->temporary, 0700) != 0 ||
+        !find_allowed_modes(state))
         return failure_set_errno(failure, "create", state->temporary);
+    if (!set_mode(state->path, state->mode & state->allowed))
+        return failure_set_errno(failure, "set the mode of", state->path);
     return ERR_NONE;
 }
 

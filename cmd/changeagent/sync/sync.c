@@ -1,4 +1,5 @@
 /* sync.c - the command sync: checks its arguments, locks the target, and starts the loop. */
+#include "client/private.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
 #include "cmd/changeagent/sync/sync_loop.h"
@@ -6,14 +7,21 @@
 #include "common/text.h"
 #include "common/time_parse.h"
 
+#include <stdio.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
-enum { MODE_DEFAULT = 0644, TIMEOUT_DEFAULT_S = 60, HOLD_MAX_S = 2592000 };
+enum {
+    MODE_DEFAULT = 0644,
+    TIMEOUT_DEFAULT_S = 60,
+    KEEP_DEFAULT_S = 60,
+    EXPIRE_MIN_S = 3,
+    HOLD_MAX_S = 2592000
+};
 
 struct settings {
     struct file_modes modes;
-    uint64_t command_timeout_s, hold_s;
+    uint64_t command_timeout_s, hold_s, interval_s, keep_s, expire_s;
 };
 
 /* Executables and directories get the execute bit wherever files have the read bit. */
@@ -28,6 +36,11 @@ static bool parse_modes(const char *text, struct file_modes *modes)
     return (mode | MODE_DEFAULT) == MODE_DEFAULT && (mode & S_IRUSR) != 0;
 }
 
+static bool parse_time(const char *text, uint64_t *seconds)
+{
+    return text == NULL || (duration_parse(text, seconds) && *seconds <= HOLD_MAX_S);
+}
+
 static int read_settings(const struct args *args, struct settings *settings)
 {
     const struct sync_args *flags = &args->sync;
@@ -36,6 +49,15 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (flags->sqlite != NULL &&
         (flags->check != NULL || flags->reload != NULL || flags->command_timeout != NULL))
         return args_usage(args, "--check, --reload and --command-timeout need a directory");
+    if (flags->sqlite != NULL &&
+        (flags->render != NULL || flags->min_interval != NULL || flags->keep_old != NULL))
+        return args_usage(args, "--render, --min-interval and --keep-old need a directory");
+    if (flags->check_at_dir && flags->check == NULL)
+        return args_usage(args, "--check-at-dir needs --check");
+    if (!parse_time(flags->min_interval, &settings->interval_s) ||
+        !parse_time(flags->keep_old, &settings->keep_s))
+        return args_usage(
+            args, "--min-interval and --keep-old need a duration of at most 30d, such as 10s");
     if (!parse_modes(flags->mode, &settings->modes))
         return args_usage(args, "--mode must be 0644 or tighter, such as 0640 or 0600");
     if (flags->sqlite != NULL && (settings->modes.plain & S_IWUSR) == 0)
@@ -45,9 +67,13 @@ static int read_settings(const struct args *args, struct settings *settings)
         return args_usage(args, "--command-timeout needs a duration such as 90s or 5m");
     if (flags->for_time != NULL && flags->consumer == NULL)
         return args_usage(args, "--for needs --consumer");
-    if (flags->for_time != NULL &&
-        (!duration_parse(flags->for_time, &settings->hold_s) || settings->hold_s > HOLD_MAX_S))
+    if (!parse_time(flags->for_time, &settings->hold_s))
         return args_usage(args, "--for needs a duration of at most 30d, such as 12h");
+    if (flags->expire != NULL && flags->consumer == NULL)
+        return args_usage(args, "--expire needs --consumer");
+    if (flags->expire != NULL &&
+        (!parse_time(flags->expire, &settings->expire_s) || settings->expire_s < EXPIRE_MIN_S))
+        return args_usage(args, "--expire needs a duration from 3s to 30d, such as 1m");
     return EXIT_OK;
 }
 
@@ -70,19 +96,37 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     return version_set_read_live(state, &directory->live, failure);
 }
 
+/* A certificate owns only the names that begin with its own. If it is named after the host in
+ * SERVICE.HOST or SERVICE.HOST.DOMAIN, the two parts change places. */
+static const char *consumer_name(const char *given, const char *certificate, char name[NAME_MAX])
+{
+    if (given == NULL || certificate == NULL)
+        return given;
+    struct span rest = SPAN_TEXT(given), service = span_take_until(&rest, '.');
+    if (span_is(service, certificate) || !span_is(span_take_until(&rest, '.'), certificate))
+        return given;
+    snprintf(name, NAME_MAX, "%s.%.*s", certificate, (int)service.size, given);
+    print_stderr("sync: reporting as %s, because the certificate %s does not permit the name %s",
+                 name, certificate, given);
+    return name;
+}
+
 static int run(const struct args *args, const struct settings *settings, struct ca *ca)
 {
     const struct sync_args *flags = &args->sync;
     SCOPED(state_dir) state = {0};
     struct failure failure;
-    char private_copy[PATH_MAX];
+    char private_copy[PATH_MAX], name[NAME_MAX];
     mode_t user_umask = umask(0);
     struct directory directory = {
         .state = &state,
         .modes = settings->modes,
+        .render = {"render", flags->render, settings->command_timeout_s, user_umask, ca},
         .check = {"check", flags->check, settings->command_timeout_s, user_umask, ca},
         .reload = {"reload", flags->reload, settings->command_timeout_s, user_umask, ca},
-        .allow_empty = flags->allow_empty};
+        .allow_empty = flags->allow_empty,
+        .check_at_dir = flags->check_at_dir,
+        .keep_s = settings->keep_s};
     enum err err = open_target(args, &state, &directory, &failure);
     if (err != ERR_NONE) {
         print_stderr("sync: %s", failure.text);
@@ -94,7 +138,9 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .ca = ca,
         .state = &state,
         .watch = {.prefix = args->words[0],
-                  .consumer = flags->consumer,
+                  .consumer = consumer_name(flags->consumer, credentials_name(ca), name),
+                  .expire_s = (uint32_t)settings->expire_s,
+                  .announce = true,
                   .hold_s = (uint32_t)settings->hold_s},
         .copy = {.path = is_directory ? private_copy : state.target,
                  .prefix = args->words[0],
@@ -102,6 +148,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
                  .mode = is_directory ? S_IRUSR | S_IWUSR : settings->modes.plain,
                  .is_private = is_directory},
         .directory = is_directory ? &directory : NULL,
+        .interval_ms = 1000 * settings->interval_s,
         .once = flags->once,
         .timeout_ms = args->timeout_ms};
     return sync_loop_run(&options);
@@ -110,7 +157,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
 int verb_sync(const struct args *args)
 {
     const struct sync_args *flags = &args->sync;
-    struct settings settings = {.command_timeout_s = TIMEOUT_DEFAULT_S};
+    struct settings settings = {.command_timeout_s = TIMEOUT_DEFAULT_S, .keep_s = KEEP_DEFAULT_S};
     struct ca *ca;
     int exit = read_settings(args, &settings);
     if (exit != EXIT_OK)

@@ -7,6 +7,7 @@
 #include "common/clock.h"
 
 #include <inttypes.h>
+#include <stdio.h>
 #include <unistd.h>
 
 enum {
@@ -14,8 +15,11 @@ enum {
     RETRY_MAX_MS = 30000,
     CURSOR_SAVE_MS = 60000, /* while no key changes */
     CATCH_UP_MAX_MS = 200,
-    STALE_QUIET_MS = 10000, /* a stale node that stands still for this long is not catching up */
-    HOLD_MAX_MS = 60000,    /* nor is one that stays stale for this long */
+    STALE_QUIET_MS = 10000,   /* a stale node that stands still for this long is not catching up */
+    HOLD_MAX_MS = 60000,      /* nor is one that stays stale for this long */
+    OFFLINE_RENDER_MS = 3000, /* without a state by then, a start renders the stored one */
+    ANNOUNCE_WAIT_MS = 1000,
+    EXPIRY_WARNING_MS = 86400000,
     REPORT_WAIT_MS = 5000,
     STOP_REPORT_WAIT_MS = 1500,
     WAIT_MAX_MS = 1000,
@@ -27,6 +31,7 @@ struct task {
     uint64_t due_ms; /* 0: it is not scheduled */
     uint64_t pause_ms;
     bool is_retry;          /* it has already been attempted for this state */
+    bool is_rejected;       /* it has failed because of the state or a command, not of the system */
     struct failure failure; /* of the last attempt */
 };
 
@@ -37,14 +42,16 @@ struct sync_loop {
     struct failure failure; /* written by the step that is running */
     /* After an error of the local copy, `restart` opens it and the watch again. */
     struct task restart, update, reload;
-    uint64_t prune_ms, save_ms, give_up_ms;
-    uint64_t id;      /* of the last synced event that was not held back */
-    uint64_t held_id; /* of the last one that was */
-    uint64_t held_ms; /* since when the node has been at held_id; 0: nothing is held back */
+    uint64_t prune_ms, save_ms, warn_ms, give_up_ms;
+    uint64_t rest_end_ms; /* until then, the directory is neither updated nor reloaded */
+    uint64_t id;          /* of the last synced event that was not held back */
+    uint64_t held_id;     /* of the last one that was */
+    uint64_t held_ms;     /* since when the node has been at held_id; 0: nothing is held back */
     uint64_t hold_began_ms;
-    bool is_synced;   /* this watch has had a synced event */
-    bool is_current;  /* and it was not stale */
-    uint64_t busy_ms; /* spent on updates and reloads since the watch last ran out of events */
+    bool is_synced;     /* this watch has had a synced event */
+    bool is_current;    /* and it was not stale */
+    bool has_announced; /* since the watch was opened or reset */
+    uint64_t busy_ms;   /* spent on updates and reloads since the watch last ran out of events */
     int exit;
 };
 
@@ -55,9 +62,16 @@ static bool has_failed(const struct task *task)
     return task->failure.text[0] != '\0';
 }
 
-static bool is_due(const struct task *task)
+static uint64_t start_ms(const struct sync_loop *loop, const struct task *task)
 {
-    return task->due_ms != 0 && task->due_ms <= clock_now_ms();
+    if (task->due_ms == 0)
+        return UINT64_MAX;
+    return task == &loop->restart ? task->due_ms : max_u64(task->due_ms, loop->rest_end_ms);
+}
+
+static bool is_due(const struct sync_loop *loop, const struct task *task)
+{
+    return start_ms(loop, task) <= clock_now_ms();
 }
 
 static void retry_later(struct sync_loop *loop, struct task *task)
@@ -66,10 +80,13 @@ static void retry_later(struct sync_loop *loop, struct task *task)
     task->is_retry = true;
     task->pause_ms = min_u64(max_u64(2 * task->pause_ms, RETRY_MIN_MS), RETRY_MAX_MS);
     task->due_ms = clock_now_ms() + task->pause_ms;
+    char change[64] = "";
+    if (task->is_rejected)
+        snprintf(change, sizeof change, "change %" PRIu64 " was not applied: ", loop->id);
     if (loop->options->once)
-        print_stderr("sync: %s", task->failure.text);
+        print_stderr("sync: %s%s", change, task->failure.text);
     else
-        print_stderr("sync: %s; retrying in %" PRIu64 " s", task->failure.text,
+        print_stderr("sync: %s%s; retrying in %" PRIu64 " s", change, task->failure.text,
                      task->pause_ms / 1000);
 }
 
@@ -116,6 +133,19 @@ static enum err open_copy(struct sync_loop *loop)
     return err;
 }
 
+/* The other inputs of the render command may have changed, even if the cluster is unreachable. */
+static void schedule_offline_render(struct sync_loop *loop)
+{
+    const struct directory *directory = loop->options->directory;
+    struct cursor cursor;
+    if (directory == NULL || directory->render.command == NULL ||
+        cursor_parse(SPAN_TEXT(loop->copy.cursor), &cursor) != ERR_NONE)
+        return;
+    loop->id = cursor.id;
+    loop->update.due_ms = clock_now_ms() + OFFLINE_RENDER_MS;
+    loop->update.is_retry = true;
+}
+
 static void restart(struct sync_loop *loop)
 {
     struct ca_watch_options watch = loop->options->watch;
@@ -124,11 +154,14 @@ static void restart(struct sync_loop *loop)
     if (loop->exit != RUNNING || (err != ERR_NONE && loop->watch != NULL))
         return;
     ca_watch_close(loop->watch);
-    loop->is_synced = loop->is_current = false;
+    loop->is_synced = loop->is_current = loop->has_announced = false;
     loop->held_ms = 0;
+    schedule_offline_render(loop);
     watch.cursor = loop->copy.cursor[0] != '\0' ? loop->copy.cursor : NULL;
     if (ca_watch_open(loop->options->ca, &watch, &loop->watch) != CA_OK)
         loop->exit = args_fail(ca_last_error(loop->options->ca));
+    if (loop->options->directory != NULL)
+        loop->options->directory->watch = loop->watch;
 }
 
 static bool has_timed_out(const struct sync_loop *loop)
@@ -148,6 +181,7 @@ static enum err commit(struct sync_loop *loop, const char *cursor)
                          loop->options->copy.path);
         stop_signal_wait(-1, RETRY_MIN_MS);
         ca_poll(loop->options->ca, 0);
+        (void)ca_watch_flush(loop->watch, 0); /* or the name may expire */
     }
 }
 
@@ -158,6 +192,7 @@ static void schedule_update(struct sync_loop *loop)
     if (loop->update.due_ms == 0 || loop->update.is_retry)
         loop->update.due_ms = clock_now_ms() + min_u64(loop->busy_ms / 10, CATCH_UP_MAX_MS);
     loop->update.is_retry = false;
+    loop->update.pause_ms = 0;
 }
 
 static enum err store_state(struct sync_loop *loop, const struct ca_watch_event *event)
@@ -191,8 +226,11 @@ static void update_directory(struct sync_loop *loop)
     struct directory *directory = loop->options->directory;
     const struct version before = directory->live;
     enum err err = directory_update(directory, &loop->copy, loop->id, &loop->failure);
-    if (strcmp(directory->live.path, before.path) != 0)
+    if (strcmp(directory->live.path, before.path) != 0) {
         schedule_reload(loop);
+        if (directory->reload.command == NULL)
+            loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
+    }
     if (loop->copy.database.has_failed) {
         drop_copy(loop, err);
         return;
@@ -200,10 +238,11 @@ static void update_directory(struct sync_loop *loop)
     loop->restart = (struct task){0};
     if (err == ERR_NONE) {
         loop->update = (struct task){0};
-    } else if (err == ERR_REJECTED) {
-        loop->update = (struct task){.failure = loop->failure};
+    } else if (err == ERR_CONFIG) {
+        loop->update = (struct task){.failure = loop->failure, .is_rejected = true};
         print_stderr("sync: change %" PRIu64 " was not applied: %s", loop->id, loop->failure.text);
     } else if (err != ERR_ABORTED) {
+        loop->update.is_rejected = err == ERR_REJECTED;
         retry_later(loop, &loop->update);
     }
 }
@@ -211,6 +250,7 @@ static void update_directory(struct sync_loop *loop)
 static void reload(struct sync_loop *loop)
 {
     enum err err = directory_reload(loop->options->directory, &loop->failure);
+    loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
     if (err == ERR_NONE)
         loop->reload = (struct task){0};
     else if (err != ERR_ABORTED)
@@ -219,7 +259,8 @@ static void reload(struct sync_loop *loop)
 
 static void prune(struct sync_loop *loop)
 {
-    uint64_t wait_ms = version_set_prune(loop->options->directory->state);
+    const struct directory *directory = loop->options->directory;
+    uint64_t wait_ms = version_set_prune(directory->state, directory->keep_s);
     loop->prune_ms = clock_now_ms() + wait_ms;
 }
 
@@ -242,18 +283,34 @@ static bool is_pending(const struct sync_loop *loop)
            (loop->reload.due_ms != 0 && !loop->reload.is_retry);
 }
 
+/* Returns the id of the files that are live but not reloaded, or 0. */
+static uint64_t unloaded_id(const struct sync_loop *loop)
+{
+    const struct directory *directory = loop->options->directory;
+    return directory != NULL && directory_needs_reload(directory) ? directory->live.id : 0;
+}
+
+/* A rollout must know of this machine before its first version takes a long time. */
+static void finish_announcement(struct sync_loop *loop)
+{
+    if (loop->has_announced || !loop->is_synced)
+        return;
+    loop->has_announced = true;
+    (void)ca_watch_flush(loop->watch, ANNOUNCE_WAIT_MS);
+}
+
 static void report(struct sync_loop *loop)
 {
     const struct task *failed = failed_task(loop);
     if (is_pending(loop))
         return;
     if (failed != NULL)
-        ca_watch_fail(loop->watch, failed->failure.text);
+        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
     else
         ca_watch_ack(loop->watch);
     if (!loop->options->once || !loop->is_current || !has_copy(loop))
         return;
-    bool is_system_error = failed == &loop->update && failed->is_retry;
+    bool is_system_error = failed == &loop->update && !failed->is_rejected;
     loop->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
@@ -285,6 +342,8 @@ static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_synced = event->kind == CA_WATCH_SYNCED;
     enum err err = ERR_NONE;
+    if (event->kind == CA_WATCH_RESET)
+        loop->has_announced = false;
     if (is_synced && holds_back(loop, event))
         return;
     if (has_copy(loop))
@@ -315,9 +374,9 @@ static void wait_for_work(struct sync_loop *loop)
     uint64_t now_ms = clock_now_ms();
     uint64_t end_ms = now_ms + min_u64(ca_wait_ms(loop->options->ca), WAIT_MAX_MS);
     for (size_t i = 0; i < COUNT_OF(tasks); i++)
-        if (tasks[i]->due_ms != 0)
-            end_ms = min_u64(end_ms, max_u64(tasks[i]->due_ms, now_ms));
+        end_ms = min_u64(end_ms, max_u64(start_ms(loop, tasks[i]), now_ms));
     loop->busy_ms = 0;
+    hook_reap();
     stop_signal_wait(ca_fd(loop->options->ca), (int)(end_ms - now_ms));
 }
 
@@ -338,15 +397,27 @@ static void read_watch(struct sync_loop *loop)
     }
 }
 
+static void warn_of_expiry(struct sync_loop *loop)
+{
+    char text[CREDENTIALS_WARNING_MAX];
+    if (credentials_expiry_warning(loop->options->ca, clock_wall_ns(NULL) / 1000000000, text))
+        print_stderr("sync: warning: %s", text);
+    loop->warn_ms = clock_now_ms() + EXPIRY_WARNING_MS;
+}
+
 static void take_step(struct sync_loop *loop)
 {
-    if (is_due(&loop->restart)) {
+    if (clock_now_ms() >= loop->warn_ms) {
+        warn_of_expiry(loop);
+    } else if (is_due(loop, &loop->restart)) {
         restart(loop);
-    } else if (is_due(&loop->update) || is_due(&loop->reload)) {
+    } else if (is_due(loop, &loop->update) || is_due(loop, &loop->reload)) {
+        finish_announcement(loop);
         uint64_t begin_ms = clock_now_ms();
-        if (is_due(&loop->update))
+        if (is_due(loop, &loop->update))
             update_directory(loop);
-        else
+        /* A retry that has failed again must not delay the reload of the live version. */
+        if (is_due(loop, &loop->reload) && !stop_signal_received())
             reload(loop);
         loop->busy_ms += clock_now_ms() - begin_ms;
         report(loop);
@@ -360,8 +431,11 @@ static void take_step(struct sync_loop *loop)
 static void flush_report(const struct sync_loop *loop)
 {
     uint32_t wait_ms = stop_signal_received() ? STOP_REPORT_WAIT_MS : REPORT_WAIT_MS;
-    if (loop->is_synced && loop->watch != NULL && loop->options->watch.consumer != NULL &&
-        ca_watch_flush(loop->watch, wait_ms) != CA_OK)
+    bool signs_off = loop->options->watch.expire_s > 0 && stop_signal_received();
+    if (loop->watch == NULL || loop->options->watch.consumer == NULL ||
+        !(loop->is_synced || signs_off))
+        return;
+    if ((signs_off ? ca_watch_sign_off : ca_watch_flush)(loop->watch, wait_ms) != CA_OK)
         print_stderr("sync: warning: the last report was not stored: %s",
                      ca_last_error(loop->options->ca)->detail);
 }

@@ -11,6 +11,7 @@ struct sync_options {
     struct ca_watch_options watch; /* without a cursor */
     struct local_copy_options copy;
     struct directory *directory; /* NULL with --sqlite */
+    uint64_t interval_ms;        /* the shortest time between two reloads */
     bool once;
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
 };

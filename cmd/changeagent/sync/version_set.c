@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
+#include "cmd/changeagent/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"
@@ -15,10 +16,12 @@
 #include <unistd.h>
 
 enum {
-    KEEP_MS = 61000, /* a version gets its time shortly before it is replaced */
+    KEEP_EXTRA_MS = 1000, /* a version gets its time shortly before it is replaced */
     PRUNE_MIN_MS = 1000,
     MARKER_PATH_MAX = PATH_MAX + 8,
 };
+
+static const char placeholder_name[] = "versions/0-0-0000000000000000";
 
 static const char *marker_path(const char *version, char path[MARKER_PATH_MAX])
 {
@@ -57,19 +60,19 @@ static void remove_version(const char *path)
 {
     char marker[MARKER_PATH_MAX];
     (void)unlink(marker_path(path, marker));
-    if (!file_remove_tree(path))
+    if (!tree_walk_remove(path))
         print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
 }
 
 /* A time in the future counts as well, so that a clock that was set back does not keep versions. */
-static uint64_t remaining_ms(const char *path)
+static uint64_t remaining_ms(const char *path, int64_t keep_ms)
 {
     struct stat info;
     if (lstat(path, &info) != 0)
         return 0;
     int64_t replaced_ms = (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
     int64_t age_ms = (int64_t)(clock_wall_ns(NULL) / 1000000) - replaced_ms;
-    return llabs(age_ms) < KEEP_MS ? (uint64_t)(KEEP_MS - age_ms) : 0;
+    return llabs(age_ms) < keep_ms ? (uint64_t)(keep_ms - age_ms) : 0;
 }
 
 enum err version_set_read_live(const struct state_dir *state, struct version *live,
@@ -103,6 +106,15 @@ enum err version_set_begin(const struct state_dir *state, struct version *candid
     return ERR_NONE;
 }
 
+enum err version_set_link_placeholder(const struct state_dir *state, struct version *placeholder,
+                                      struct failure *failure)
+{
+    char text[PATH_MAX];
+    if (symlink(path_join(text, sizeof text, state->name, placeholder_name), state->target) != 0)
+        return failure_set_errno(failure, "create", state->target);
+    return version_set_read_live(state, placeholder, failure);
+}
+
 enum err version_set_switch(const struct state_dir *state, struct failure *failure)
 {
     char next[PATH_MAX];
@@ -128,6 +140,9 @@ void version_set_discard(const struct state_dir *state)
         strcmp(candidate.path, live.path) != 0)
         remove_version(candidate.path);
     (void)unlink(next);
+    if (read_link(state, state->target, &live) &&
+        span_ends_with(SPAN_TEXT(live.path), SPAN_TEXT(placeholder_name)))
+        (void)unlink(state->target);
 }
 
 bool version_set_needs_reload(const struct version *version)
@@ -143,12 +158,12 @@ void version_set_mark_reloaded(const struct version *version)
     (void)unlink(marker_path(version->path, marker));
 }
 
-uint64_t version_set_prune(const struct state_dir *state)
+uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s)
 {
     char versions[PATH_MAX], path[PATH_MAX];
     struct version live;
     struct failure unused;
-    uint64_t next_ms = KEEP_MS;
+    uint64_t keep_ms = 1000 * keep_s + KEEP_EXTRA_MS, next_ms = keep_ms;
     if (version_set_read_live(state, &live, &unused) != ERR_NONE)
         return next_ms;
     DIR *listing = opendir(path_join(versions, sizeof versions, state->path, "versions"));
@@ -159,7 +174,7 @@ uint64_t version_set_prune(const struct state_dir *state)
         if (entry->d_name[0] == '.' ||
             (live.path[0] != '\0' && string_starts_with(path, live.path)))
             continue;
-        uint64_t wait_ms = remaining_ms(path);
+        uint64_t wait_ms = remaining_ms(path, (int64_t)keep_ms);
         if (wait_ms == 0)
             remove_version(path);
         else

@@ -30,6 +30,12 @@ MUST_USE enum err version_set_read_live(const struct state_dir *state, struct ve
 MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
                                     bool needs_reload, struct failure *failure);
 
+/* Lets the missing DIR point to a version that never exists, so that a private view can fill it.
+ * version_set_discard removes the link again. Returns ERR_IO. */
+MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
+                                               struct version *placeholder,
+                                               struct failure *failure);
+
 /* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO; the switch may have happened. */
 MUST_USE enum err version_set_switch(const struct state_dir *state, struct failure *failure);
 
@@ -39,8 +45,8 @@ void version_set_discard(const struct state_dir *state);
 bool version_set_needs_reload(const struct version *version);
 void version_set_mark_reloaded(const struct version *version);
 
-/* Removes the versions that were replaced more than 60 s ago. Returns the milliseconds until it
+/* Removes the versions that were replaced more than `keep_s` ago. Returns the milliseconds until it
  * should be called again. */
-uint64_t version_set_prune(const struct state_dir *state);
+uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s);
 
 #endif

@@ -5,7 +5,6 @@
 #include "cmd/changeagent/sync/flush_list.h"
 #include "common/file.h"
 #include "common/text.h"
-#include "operations/row_header.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -15,15 +14,18 @@
 /* The time of a file comes from a clock that lags by up to one tick of the kernel. */
 enum { FILE_TIME_LAG_NS = 20000000 };
 
+/* Stores such as Consul mark a folder with an empty key that ends in a slash. It has no file. */
+#define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
+
 /* Each query returns keys in byte order, and whether they have changed. */
-static const char all_keys_sql[] = "SELECT key, 1 FROM changes ORDER BY key";
-static const char marked_keys_sql[] = "SELECT key, key IN changed FROM changes ORDER BY key";
+static const char all_keys_sql[] = "SELECT key, 1 FROM changes WHERE " IS_FILE " ORDER BY key";
+static const char marked_keys_sql[] =
+    "SELECT key, key IN changed FROM changes WHERE " IS_FILE " ORDER BY key";
 static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
 
 static const char content_sql[] =
-    "SELECT data, CASE typeof(headers) WHEN 'text' THEN json_extract(headers, '$." MODE_HEADER
-    "') END,"
-    " headers FROM changes WHERE key = ?";
+    "SELECT data, " DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "', " DATABASE_IS_PRIVATE
+                                                 " FROM changes WHERE key = ? AND " IS_FILE;
 
 /* A pass over the keys. Zeroed is closed. */
 struct pass {
@@ -90,16 +92,6 @@ static enum err next_key(struct pass *pass, bool *has_key)
     return ERR_NONE;
 }
 
-/* Headers that JSON cannot represent are stored as msgpack. */
-static bool is_executable(sqlite3_stmt *content)
-{
-    if (sqlite3_column_type(content, 2) != SQLITE_BLOB)
-        return span_is(database_column(content, 1), MODE_EXECUTABLE);
-    struct span packed = database_column(content, 2);
-    const struct ca_row row = {.headers = {packed.data, packed.size}};
-    return span_is(row_header(&row, MODE_HEADER), MODE_EXECUTABLE);
-}
-
 static enum err read_content(struct pass *pass, struct content *content)
 {
     sqlite3_reset(pass->content);
@@ -107,7 +99,10 @@ static enum err read_content(struct pass *pass, struct content *content)
     TRY(database_next(pass->database, pass->content, &content->exists));
     if (content->exists) {
         content->data = database_column(pass->content, 0);
-        content->mode = is_executable(pass->content) ? pass->modes->executable : pass->modes->plain;
+        bool is_executable = sqlite3_column_int(pass->content, 1) != 0;
+        content->mode = is_executable ? pass->modes->executable : pass->modes->plain;
+        if (sqlite3_column_int(pass->content, 2) != 0)
+            content->mode &= S_IRWXU;
     }
     return ERR_NONE;
 }
@@ -149,7 +144,7 @@ static enum err reject_key(const struct pass *pass, const char *problem, struct 
     SCOPED(bytes) shown = {0};
     for (size_t i = 0; i < key.size; i++)
         bytes_append_span(&shown, key.data[i] == '\0' ? SPAN_TEXT("\\0") : SPAN(key.data + i, 1));
-    return failure_set(pass->failure, ERR_REJECTED, "a key %s: %.*s", problem, (int)shown.size,
+    return failure_set(pass->failure, ERR_CONFIG, "a key %s: %.*s", problem, (int)shown.size,
                        shown.size > 0 ? (const char *)shown.data : "");
 }
 
@@ -235,7 +230,25 @@ static enum err add_file(struct pass *pass)
     return write_file(pass, &content);
 }
 
+static enum err add_files(struct pass *pass, const char *path)
+{
+    if (mkdir(path, pass->modes->directory) == 0)
+        pass->new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (pass->new_fd <= 0)
+        return failure_set_errno(pass->failure, "create", path);
+    for (bool has_key = true; has_key;) {
+        TRY(next_key(pass, &has_key));
+        TRY(has_key ? add_file(pass) : ERR_NONE);
+    }
+    return ERR_NONE;
+}
+
 /* ---- the public functions -------------------------------------------------------------------- */
+
+enum err version_tree_count(struct local_copy *copy, uint64_t *files)
+{
+    return database_number(&copy->database, "SELECT count(*) FROM changes WHERE " IS_FILE, files);
+}
 
 enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
                               const char *live, bool *differs)
@@ -255,19 +268,20 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
     return ERR_NONE;
 }
 
+enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
+                            const char *path)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, modes, NULL, all_keys_sql));
+    return add_files(&pass, path);
+}
+
 enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
                             const char *live, uint64_t verified_ns, const char *path)
 {
     SCOPED(pass) pass = {.verified_ns = verified_ns};
     TRY(pass_open(&pass, copy, modes, live, marked_keys_sql));
-    if (mkdir(path, modes->directory) == 0)
-        pass.new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-    if (pass.new_fd <= 0)
-        return failure_set_errno(pass.failure, "create", path);
-    for (bool has_key = true; has_key;) {
-        TRY(next_key(&pass, &has_key));
-        TRY(has_key ? add_file(&pass) : ERR_NONE);
-    }
+    TRY(add_files(&pass, path));
     flush_list_add(&pass.written, ".");
     flush_list_add(&pass.written, "..");
     if (!flush_list_sync(&pass.written, pass.new_fd))

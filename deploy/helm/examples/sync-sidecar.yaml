@@ -1,6 +1,6 @@
 # A web server whose files are the keys under site/. It needs Kubernetes 1.29 or later, and this Secret:
 #
-#   changeagent authority sign ca client web --read-keys site/
+#   changeagent authority sign ca client web --read-keys site/ --limit consumers=2000
 #   kubectl create secret generic web --from-file=ca/web.cred
 apiVersion: apps/v1
 kind: Deployment
@@ -40,11 +40,11 @@ spec:
           volumeMounts: &mounts
             - {name: files, mountPath: /srv}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
-        # Keeps them current, and reports its version to `changeagent rollout`.
+        # Keeps them current, and reports its version to `changeagent rollout` for as long as the pod exists.
         - name: sync
           image: changeagent
           restartPolicy: Always
-          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME)]
+          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=1m]
           env: *environment
           securityContext: *restricted
           volumeMounts: *mounts

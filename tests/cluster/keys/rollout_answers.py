@@ -67,8 +67,8 @@ def test_a_name_that_is_not_permitted_blocks_only_rollouts_of_its_prefix(sandbox
 
     check(fleet.send(host, "edge.1", position=0, move=True, sender="edge").get("error") == "E_DENIED", "forged")
     fleet.rollout(0, name="edge")
-    fleet.run("host", "sync", "app/", sandbox.dir + "/live", "--once", "--consumer", "edge.host")
-    check("cause at edge.host@host: its certificate does not permit" in fleet.rollout(4, name="edge"), "no cause")
+    fleet.run("host", "sync", "app/", sandbox.dir + "/live", "--once", "--consumer", "edge.3")
+    check("cause at edge.3@host: its certificate does not permit" in fleet.rollout(4, name="edge"), "no cause")
     check("@host" not in fleet.run("other", "consumer", "list").stdout, "another tenant sees the rejection")
     fleet.rollout(0, "--ignore-client", "host", name="edge")
     fleet.node.run("operator", "consumer", "remove", "*@host")

@@ -1,0 +1,146 @@
+"""The commands of `changeagent sync`: rendering, retries, the view of the check, and what is reported."""
+import os
+import shutil
+import subprocess
+import time
+
+from kit.commands import CHANGEAGENT, execute
+from kit.files import text_of, write_file
+from kit.harness import Skipped, check, wait_for
+from kit.keys import expect, node_and_model
+from kit.machine import isolate
+from kit.nodes import wait_level
+from kit.sync import Target, put_files
+
+
+def consumers(node):
+    return {row["name"]: row for row in expect(node, "consumer_page")["consumers"]}
+
+
+def lines(sandbox, name):
+    return text_of(os.path.join(sandbox.dir, name)).splitlines()
+
+
+def test_sync_renders_each_state_and_reloads_only_for_new_output(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "live")
+    flags = ("--render", 'set -e; echo $CHANGEAGENT_DIR >> renders; cd "$CHANGEAGENT_DIR"; test -z "$(ls -A)";'
+             'test $(stat -c %a ..) = 700;'
+             'mkdir d; tr a-z A-Z < "$CHANGEAGENT_SOURCE/a" > d/A; chmod "$(cat "$CHANGEAGENT_SOURCE/mode")" d/A;'
+             'ln -s d/A link; chmod 555 d', "--check", 'test -s "$CHANGEAGENT_DIR/link"', "--reload", "echo >> reloads")
+
+    def step(files, renders, reloads, code=0):
+        if files:
+            put_files(model, node, files)
+        said = target.once(*flags, code=code)
+        counts = len(set(lines(sandbox, "renders"))), len(lines(sandbox, "reloads"))
+        check(counts[0] >= renders and counts[1] == reloads, "%r after %r" % (counts, files))
+        check(os.listdir(os.path.join(target.state, "tmp")) == [], "temporary files are left")
+        return said
+    step({"a": b"one", "mode": b"604"}, 1, 1)
+    check(target.files() == {"d/A": b"ONE", "link": b"ONE"}, "%r" % target.files())
+    step({}, 2, 1)
+    step({"a": b"One", "unused": b""}, 3, 1)
+    step({"mode": b"460"}, 4, 2)
+    check(os.stat(os.path.join(target.path, "d/A")).st_mode & 0o777 == 0o460, "the mode is lost")
+    write_file(os.path.join(target.path, "added"), "")
+    step({}, 5, 3)
+    check("was not applied: render: " in step({"a": None}, 6, 3, code=1), "the failure is not named")
+    check("was not applied: check: " in step({"a": b""}, 7, 3, code=1), "the output is not checked")
+    check("no files" in target.once("--render", "true", code=1), "empty output is live")
+    check(target.files() == {"d/A": b"ONE", "link": b"ONE"}, "%r" % target.files())
+    target.start(*flags)
+    for word in b"two", b"six":
+        put_files(model, node, {"a": word})
+        target.wait_files({"d/A": word.upper(), "link": word.upper()})
+    target.stop()
+    target.once()
+    check(target.files() == {"a": b"six", "mode": b"460", "unused": b""}, "without --render: %r" % target.files())
+
+
+def test_sync_reports_the_error_of_a_check_and_repeats_it(sandbox):
+    _, node, model = node_and_model(sandbox)
+    wait_level(node)
+    last = put_files(model, node, {"a": b"1"})
+    target = Target(sandbox, node, "live").start("--consumer", "edge.1", "--check", """test -e dns && exit
+        for i in 1 2 3 4 5 6; do echo "Checking rules/$i.yml"; echo "  SUCCESS: 12 rules found"; done
+        echo "  FAILED: no such host"; exit 1""")
+    failure = wait_for("the failure", 60, lambda: consumers(node).get("edge.1", {}).get("failure"))
+    check(failure == "check: FAILED: no such host", failure)
+    write_file(os.path.join(sandbox.dir, "dns"), "")
+    target.wait_files({"a": b"1"})
+    wait_for("the report", 60, lambda: consumers(node)["edge.1"]["position"] == last)
+
+
+def check_at_dir(sandbox, user):
+    isolate()
+    execute("mount", "--make-rshared", "/", code=0)  # as under systemd
+    _, node, model = node_and_model(sandbox)
+    target, more = Target(sandbox, node, "live"), {"user": user, "group": user}
+    os.chmod(sandbox.dir, 0o755)
+    os.chown(target.parent, user, user)
+    more["executable"] = shutil.copy(CHANGEAGENT, sandbox.dir)
+    if subprocess.run(["unshare", "-Um", "true"], check=False, user=user).returncode != 0:
+        raise Skipped("user namespaces are not allowed")
+    flags = "--check", "test $(id -u) = %d && . %s/a" % (user, target.path)
+    for data, code, live in (b"false", 1, None), (b"true", 0, b"true"), (b"nonsense", 1, b"true"), (b":", 0, b":"):
+        put_files(model, node, {"a": data})
+        target.once(*flags, "--check-at-dir", code=code, **more)
+        check(target.files() == (live and {"a": live}), "after %r: %r" % (data, target.files()))
+    check(target.parent not in text_of("/proc/self/mountinfo"), "a mount has left the namespace")
+    put_files(model, node, {"a": b"nonsense"})
+    target.once(*flags, **more)
+    put_files(model, node, {"a": b"true"})
+    check("add --check-at-dir" in target.once(*flags, code=1, **more), "a check of the live files is not explained")
+
+
+def test_sync_shows_the_check_the_new_version_at_its_path(sandbox):
+    check_at_dir(sandbox, 0)
+
+
+def test_sync_shows_the_check_the_new_version_without_root(sandbox):
+    check_at_dir(sandbox, 65534)
+
+
+def test_sync_keeps_the_shortest_time_between_reloads(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "live").start("--min-interval", "1s", "--reload", "date +%s.%N >> reloads")
+    target.wait_files({})
+    for turn in range(20):
+        put_files(model, node, {"a": b"%d" % turn})
+        time.sleep(0.05)
+    target.wait_files({"a": b"19"})
+    wait_for("a second reload", 60, lambda: len(lines(sandbox, "reloads")) > 1)
+    times = [float(line) for line in lines(sandbox, "reloads")]
+    check(all(later - earlier > 0.99 for earlier, later in zip(times, times[1:])), "%r" % times)
+
+
+def test_sync_reports_which_files_are_live_after_a_failed_reload(sandbox):
+    _, node, model = node_and_model(sandbox)
+    wait_level(node, 7)
+    good = put_files(model, node, {"a": b"good"})
+    target = Target(sandbox, node, "live")
+    flags = "--consumer", "edge.1", "--reload", "grep good $CHANGEAGENT_DIR/a", "--check", "test -s $CHANGEAGENT_DIR/a"
+    target.once(*flags)
+    live = put_files(model, node, {"a": b"bad"})
+    for failed in "reload", "check":
+        target.once(*flags, code=1)
+        row = consumers(node)["edge.1"]
+        check(row["position"] <= good and row.get("live") == live and row["failure"].startswith(failed), "%r" % row)
+        put_files(model, node, {"a": b""})
+
+
+def test_sync_signs_off_and_its_name_expires(sandbox):
+    _, node, model = node_and_model(sandbox)
+    wait_level(node, 7)
+    put_files(model, node, {"a": b"1"})
+    stopped = Target(sandbox, node, "stopped").start("--consumer", "stopped", "--expire", "1h")
+    killed = Target(sandbox, node, "killed").start("--consumer", "killed", "--expire", "3s")
+    Target(sandbox, node, "busy").start("--consumer", "busy", "--expire", "3s", "--check", "exec sleep 100")
+    Target(sandbox, node, "plain").once("--consumer", "plain")
+    seen = set()
+    wait_for("all names", 60, lambda: seen.update(consumers(node)) or len(seen) == 4)
+    stopped.stop()
+    killed.kill()
+    wait_for("the end of two names", 60, lambda: set(consumers(node)) == {"busy", "plain"})
+    stopped.once("--expire", "1h", code=2)

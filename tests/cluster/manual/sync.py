@@ -1,0 +1,120 @@
+"""The recipes of docs/sync.md, as printed, on a machine with its own /etc and its own network."""
+import os
+import re
+import urllib.request
+
+from kit.commands import execute, make_certificate, output_of
+from kit.credentials import Node
+from kit.files import files_in, read_bytes, read_text, text_of, write_file
+from kit.harness import ROOT, check, tool, wait_for
+from kit.keys import expect, node_and_model
+from kit.machine import isolate, need_program
+from kit.manual import blocks
+from kit.nodes import wait_level
+
+
+def recipe(title):
+    text = read_text(ROOT, "docs/sync.md").split("\n### %s\n" % title)[1].split("\n##")[0]
+    return [block for block in blocks("docs/sync.md", "sh") if block in text]
+
+
+def enter_machine(sandbox, *programs):
+    """Returns its node."""
+    for program in programs:
+        need_program(program)
+    isolate()
+    os.chdir(sandbox.dir)
+    output_of("cp", "-a", "/etc", "etc")
+    output_of("mount", "--bind", "etc", "/etc")
+    os.makedirs("/etc/app", exist_ok=True)
+    _, node, _ = node_and_model(sandbox)
+    os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"] + ":/usr/sbin", no_proxy="*",
+                      CHANGEAGENT_ENDPOINTS=node.places()["api"])
+    return wait_level(node)
+
+
+def run(script, code=0):
+    done = execute("sh", "-ec", script, code=code)
+    return done.stdout + done.stderr
+
+
+def start(sandbox, script):
+    script = re.sub(r"^changeagent sync", "exec changeagent sync", script, flags=re.M)
+    return sandbox.run(["sh", "-ec", script], stderr="sync.log")
+
+
+def fetch(url):
+    try:
+        with urllib.request.urlopen(url, timeout=30) as reply:
+            return reply.read()
+    except OSError:
+        return None
+
+
+def test_the_recipe_for_debians_nginx_directory(sandbox):
+    node = enter_machine(sandbox, "nginx")
+    for path in "/run", "/var/log/nginx", "/var/lib/nginx":
+        output_of("mount", "-t", "tmpfs", "tmpfs", path)
+    publish, sync, mistake, correction = recipe("nginx")
+    nginx = sandbox.run(["nginx", "-g", "daemon off;"], stderr="nginx.log")
+    try:
+        wait_for("nginx", 60, lambda: text_of("/run/nginx.pid"))
+        run(publish)
+        start(sandbox, sync)
+        wait_for("the report", 60, lambda: any(row["position"] for row in expect(node, "consumer_page")["consumers"]))
+        said = run(mistake, code=1)
+        check('unknown directive "lisen"' in said, said)
+        check(not os.path.exists("/etc/nginx/conf.d/hello.conf"), "the mistake is live")
+        run(correction)
+        wait_for("the new server", 60, lambda: fetch("http://127.0.0.1:8080/") == b"hello")
+    finally:
+        nginx.terminate()
+        nginx.wait(60)
+
+
+def test_the_recipe_for_values_of_each_host(sandbox):
+    node = enter_machine(sandbox, "envsubst")
+    publish, sync = recipe("Values for each host")
+    run(publish)
+    for address in "10.0.0.7", "10.0.0.8":
+        write_file("/etc/app/host.env", "ADDRESS=%s\n" % address)
+        process, wanted = start(sandbox, sync), "listen = %s:8080\n" % address
+        wait_for(wanted, 60, lambda wanted=wanted: text_of("/etc/app/live/app.conf") == wanted)
+        process.terminate()
+        process.wait(60)
+        node.kill()  # the second start is offline
+
+
+def test_the_recipe_for_an_encrypted_key(sandbox):
+    node = enter_machine(sandbox, "age")
+    identity, publish, sync = recipe("An encrypted TLS key")
+    write_file("recipients.txt", execute("sh", "-ec", identity, code=0).stdout)
+    make_certificate("site.crt", "site.key", "site")
+    run(publish)
+    start(sandbox, sync)
+    wait_for("the key", 60, lambda: text_of("/etc/app/tls/site.key") == read_text("site.key"))
+    check(os.stat("/etc/app/tls/site.key").st_mode & 0o777 == 0o600, "others can read the key")
+    node.stop()
+    stored = b"".join(read_bytes(path) for path in files_in(node.data) if os.path.isfile(path))
+    check(read_bytes("site.crt").splitlines()[2] in stored, "the search does not find what is stored as it is")
+    check(not any(line in stored for line in read_bytes("site.key").splitlines()[1:-1]), "a node has the key")
+
+
+def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(sandbox):
+    node, unit = Node(sandbox), read_text(ROOT, "debian/changeagent-sync@.service")
+    port = re.search(r"CHANGEAGENT_ENDPOINTS=[^,]*:(\d+)", read_text(ROOT, "docs/sync.md")).group(1)
+    check(port == "7603", "the sample pairs credentials with port " + port)
+    check("\nRestart=always\n" in unit, "the service stays down after SIGHUP")
+    name = re.search(r"^Environment=SYNC_CONSUMER=(.*)", unit, re.M).group(1).replace("%i", "edge")
+    command = re.search(r"^ExecStart=/usr/bin(.*)", unit, re.M).group(1)
+    node.run("operator", "put", "x", "--key", "app/a")
+    for role, certificate, host in ("client", "edge", "web1"), ("client", "web2", "web2"), (
+            "client", "web3", "web3.example.com"), ("operator", "web4", "web4"):
+        rights = ["--read-keys", "app/", "--for", "29d" if certificate == "edge" else "32d"] * (role == "client")
+        output_of(tool.BIN + "/changeagent", "authority", "sign", node.authority.dir, role, certificate, *rights)
+        done = execute("sh", "-c", tool.BIN + command, code=0, cwd=sandbox.dir, env=dict(
+            os.environ, CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file(certificate),
+            SYNC_CONSUMER=name.replace("%H", host), SYNC_ARGUMENTS="app/ %s --once" % host))
+        check(("expires" in done.stderr) == (certificate == "edge"), "%s: %s" % (certificate, done.stderr))
+    found = {row["name"]: row["position"] for row in node.operator.ask("consumer_page")["consumers"]}
+    check(found == dict.fromkeys(["edge.web1", "web2.edge", "web3.edge", "edge.web4"], 1), "%r" % found)
