@@ -48,7 +48,8 @@ class Play:
         found = self.differences(replies)
         for path, left, right in [one for one in found if one[0] == "code"] or found:  # the rest follows from the code
             self.report("%s: %s differs" % (where, path), "%.300r and %.300r for %.600r" % (left, right, request))
-        for name in set(re.findall(names.SECRET + r"[\w-]*", repr(replies))):
+        text = re.sub(r"[\w.-]+@south\b", "", repr(replies))  # A's own rejected reports have the names that A chose
+        for name in set(re.findall(names.SECRET + r"[\w-]*", text)):
             if name not in repr(request):  # also finds what B happens to have in both clusters
                 self.report("%s: shows a name of B" % where, "%s for %.600r" % (name, request))
 

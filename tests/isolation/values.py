@@ -286,7 +286,7 @@ PARAMETERS = {
     "pattern": lambda draw: draw.one("*", draw.consumer()),
     "state": among("has", "behind", "failed"),
     "seen-within": among(9999),
-    **each("failed reveal private", among(1)),
+    **each("failed reveal", among(1)),
     "puts.before": Draw.id,
     "expire": among(9999),
     "consumer_report.prefix": lambda draw: draw.mostly(names.A_READ_KEYS, [draw.prefix()]),

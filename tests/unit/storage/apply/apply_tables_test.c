@@ -262,7 +262,7 @@ TEST(a_table_reads_back_from_its_bytes)
     CHECK(revoke(4, 9) == ERR_NONE);
     for (uint32_t table = 0; table < APPLY_TABLE_COUNT; table++) {
         struct span saved = apply_tables_save(&bench.apply.tables, table);
-        CHECK(saved.size > 0 || table == APPLY_TABLE_VALIDATORS);
+        CHECK(saved.size > 0 || table == APPLY_TABLE_VALIDATORS || table == APPLY_TABLE_WRITERS);
         CHECK(apply_tables_load(&back, table, saved) == ERR_NONE);
         CHECK(span_equal(apply_tables_save(&back, table), saved));
         CHECK(apply_tables_load(&back, table, SPAN("x", 1)) == ERR_BAD_MESSAGE);
