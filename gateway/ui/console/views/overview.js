@@ -40,8 +40,9 @@ const MEMBER_COLUMNS = [
 ];
 
 function progressOf(put) {
-  return [link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`), " ",
-    badge(...RESULTS[put.result]), meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
+  const counted = link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`);
+  return [h("div.bar", counted, badge(...RESULTS[put.result])),
+    meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
 }
 
 function actionsOf({ prefix, previousId, lastId }) {
