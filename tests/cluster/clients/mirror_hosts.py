@@ -4,13 +4,17 @@ import os
 import signal
 import socket
 import subprocess
+import threading
 import urllib.request
+from concurrent.futures import ThreadPoolExecutor
 from typing import Callable, Iterator
 
+from kit.consumers import consumer_rows
 from kit.files import text_of, write_file
 from kit.harness import Sandbox, check, wait_for
 from kit.machine import need_program
 from kit.node_library import run_short_program
+from kit.nodes import wait_level
 from kit.python_library import LIBRARY, Server, changeagent, run_program
 
 CRON = """
@@ -149,3 +153,25 @@ def test_python_mirror_in_a_child_works_or_says_why_not(sandbox: Sandbox) -> Non
             os._exit("fork hooks" not in str(mirror.error))
         assert os.wait()[1] == 0, "a fork without the hooks"
         """, Server(sandbox).api, seconds=60)
+
+
+def test_named_mirrors_hold_up_a_rollout_until_their_first_callback_returns(sandbox: Sandbox) -> None:
+    server, gate = Server(sandbox), threading.Event()
+    wait_level(server.node, 7)
+
+    def states() -> list[str]:
+        return [row["state"] for row in consumer_rows(server.node, change=1)]
+
+    front = server.proxy({"on": "watch_page", "do": "drop"})  # until the callback is registered
+    with changeagent.Client(server.api) as client, changeagent.Client(front.api) as other, ThreadPoolExecutor() as pool:
+        client.put("1", key="f/a")
+        in_node = pool.submit(run_short_program, "slowListener", server.api, os.path.join(sandbox.dir, "gate"))
+        try:
+            other.mirror("f/", consumer="python").on_change(lambda keys: gate.wait(60), initial=True)
+            front.faults.rules = []
+            wait_for("two mirrors that are starting", 30, lambda: states() == ["behind", "behind"])
+        finally:
+            gate.set()
+            write_file(os.path.join(sandbox.dir, "gate"), "")
+        in_node.result()
+        wait_for("their reports", 30, lambda: states() == ["has", "has"])
