@@ -4,6 +4,7 @@ import os
 import re
 import shutil
 import subprocess
+from concurrent.futures import ThreadPoolExecutor
 from typing import Any
 
 from kit.clocks import DAY, SHIM
@@ -78,3 +79,24 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
         start(sandbox, host, follow.split("\n", 1)[1])
     run(renew.replace("'*.certs'", "'*.certs' --expect %d" % len(hosts)))
     wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")
+
+
+def test_both_ways_to_sign_serve_a_fleet(sandbox: Any) -> None:
+    """Each machine reports under the name that the packaged unit gives it."""
+    os.chdir(sandbox.dir)
+    node, hosts = Node(sandbox), ["web%d" % number for number in range(sandbox.times(70, 500))]
+    os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], CHANGEAGENT_ENDPOINTS=node.api,
+                      CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
+    manual = read_text(ROOT, "docs/install.md")
+    run(re.findall(r"^changeagent authority sign ca client edge (?:.*\\\n)*.*", manual, re.M)[0])
+    write_file("hosts", "".join("%s %s" % (host, run("changeagent key new %s.key" % host)) for host in hosts))
+    run("changeagent authority sign ca client --file hosts --read-keys nginx/")
+    write_file("nginx.conf", "events {}")
+    run("mkdir source; mv nginx.conf source; changeagent publish source nginx/")
+    for flags, pattern in (("shared-{0} --credentials ca/edge.cred", "edge.*"),
+                           ("own-{0} --credentials ca/public/{0}.cred --key-file {0}.key", "*.edge")):
+        command = "changeagent sync --once --consumer edge.{0} nginx/ " + flags
+        with ThreadPoolExecutor(16) as pool:
+            list(pool.map(run, map(command.format, hosts)))
+        said = run("changeagent publish source nginx/ --wait-for '%s' --expect %d --wait 10s" % (pattern, len(hosts)))
+        check("%d of %d" % (len(hosts), len(hosts)) in said, said[-500:])
