@@ -6,9 +6,11 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/file.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { STEP_MS = 1000 };
@@ -39,7 +41,7 @@ enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *opti
 /* ---- files ----------------------------------------------------------------------------------- */
 
 /* The file gets its name when it is complete. Until then it is PATH.part, which the next call
- * continues. */
+ * continues. Only its owner can read it until it is known to contain no private value. */
 struct target {
     const char *path;
     char *part;
@@ -60,16 +62,36 @@ static enum ca_code target_open(struct target *target, struct ca *ca, const char
     if (target->part == NULL)
         return client_no_memory(ca);
     snprintf(target->part, size, "%s.part", path);
-    target->fd = open(target->part, O_RDWR | O_CREAT | O_CLOEXEC, 0666);
+    target->fd = open(target->part, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
     if (target->fd < 0)
         return fail_about(ca, target->part, ERR_IO, strerror(errno));
     if (flock(target->fd, LOCK_EX | LOCK_NB) != 0)
         return client_fail(ca, CA_REFUSED, ERR_LOCKED, "another process is loading this file");
+    (void)fchmod(target->fd, 0600); /* it may have existed; some file systems have no modes */
     return CA_OK;
+}
+
+/* Only a new file shows the effect of a default ACL, and a library must not touch the umask. */
+static void target_widen_mode(const struct target *target)
+{
+    char probe[PATH_MAX];
+    struct stat info;
+    if (snprintf(probe, sizeof probe, "%s~", target->part) >= PATH_MAX)
+        return;
+    (void)unlink(probe);
+    int fd = open(probe, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (fd < 0)
+        return;
+    if (fstat(fd, &info) == 0)
+        (void)fchmod(target->fd, info.st_mode & 0666);
+    close(fd);
+    (void)unlink(probe);
 }
 
 static enum ca_code target_finish(struct target *target, struct ca *ca)
 {
+    if (!checkpoint_file_may_be_private(target->part))
+        target_widen_mode(target);
     bool is_synced = fsync(target->fd) == 0;
     if (is_synced && rename(target->part, target->path) == 0)
         return CA_OK;

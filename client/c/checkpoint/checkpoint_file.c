@@ -2,6 +2,7 @@
 
 #include "client/c/checkpoint/shared_library.h"
 #include "protocol/log/filter.h"
+#include "protocol/log/private_mark.h"
 #include "common/json_scan.h"
 #include "protocol/wire.h"
 
@@ -270,6 +271,20 @@ enum err checkpoint_file_open(struct checkpoint_file **gives, const char *path,
                    "SELECT id, tags, key, ts, type, ctype, writer, data, headers"
                    " FROM changes ORDER BY id",
                    &file->rows);
+}
+
+/* The name of a header has the same bytes in JSON and in msgpack. */
+bool checkpoint_file_may_be_private(const char *path)
+{
+    static const char sql[] = "SELECT EXISTS (SELECT 1 FROM changes WHERE instr("
+                              "CAST(headers AS BLOB), CAST('" PRIVATE_HEADER "' AS BLOB)))";
+    struct checkpoint_file *file;
+    int64_t has_mark = 0;
+    enum err err = checkpoint_file_open(&file, path, NULL);
+    if (err == ERR_NONE)
+        err = read_number(file, sql, &has_mark);
+    checkpoint_file_close(file);
+    return err != ERR_NONE || has_mark != 0;
 }
 
 void checkpoint_file_close(struct checkpoint_file *file)

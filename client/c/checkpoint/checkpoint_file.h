@@ -33,6 +33,9 @@ MUST_USE enum err checkpoint_file_next(struct checkpoint_file *file, const struc
 /* What was found: the last change that checkpoint_file_next gives; 0: there is none. */
 uint64_t checkpoint_file_last_id(const struct checkpoint_file *file);
 
+/* Reads the whole file. Returns false only if it is certain that no change has the private mark. */
+bool checkpoint_file_may_be_private(const char *path);
+
 void checkpoint_file_close(struct checkpoint_file *file); /* NULL is fine */
 
 #endif

@@ -147,14 +147,35 @@ static bool check_unmarked(struct publish *publish, const struct source_file *fi
     return true;
 }
 
+static bool key_matches(const struct publish *publish, const struct args_list *patterns,
+                        struct span key)
+{
+    char name[CHANGE_KEY_MAX + 1];
+    span_to_string(name, sizeof name, key);
+    return path_pattern_any_matches(patterns, name + strlen(publish->prefix));
+}
+
+/* Unless a flag decides, a file keeps the mark of its key, and a link gets that of its target. */
+static enum ca_code find_mark(struct publish *publish, const struct source_file *file,
+                              const struct ca_row *current, bool *is_private)
+{
+    *is_private = file->is_private || (!file->is_public && row_is_private(current));
+    if (*is_private || file->is_public)
+        return CA_OK;
+    enum ca_code code =
+        current == NULL ? past_marks_find(&publish->past_marks, file->key, is_private) : CA_OK;
+    if (code != CA_OK || *is_private || file->target_key == NULL ||
+        key_matches(publish, &publish->flags->public_files, SPAN_TEXT(file->target_key)))
+        return code;
+    return past_mark_of_key(publish->plan.ca, SPAN_TEXT(file->target_key), is_private);
+}
+
 static enum ca_code plan_file(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current)
 {
     SCOPED(file_row) row = {0};
-    bool is_private = file->is_private || (!file->is_public && row_is_private(current));
-    enum ca_code code = current == NULL && !file->is_private && !file->is_public
-                            ? past_marks_find(&publish->past_marks, file->key, &is_private)
-                            : CA_OK;
+    bool is_private;
+    enum ca_code code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
     if (!file_row_open(&row, file, is_private, current, publish->flags,
@@ -170,22 +191,16 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     return CA_OK;
 }
 
-static bool is_excluded(const struct publish *publish, struct span key)
-{
-    char name[CHANGE_KEY_MAX + 1];
-    span_to_string(name, sizeof name, key);
-    return path_pattern_any_matches(&publish->flags->excluded, name + strlen(publish->prefix));
-}
-
 static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
     size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
-    bool has_ttl = row_has_ttl(row), is_spared = has_ttl || is_excluded(publish, key);
+    bool has_ttl = row_has_ttl(row);
+    bool is_spared = has_ttl || key_matches(publish, &publish->flags->excluded, key);
     if (publish->flags->deletes_missing && !is_spared) {
-        add_difference(publish,
-                       &(struct difference){.key = key, .from = row, .parts = DIFFERENCE_DATA},
-                       false);
+        struct difference deletion = {.key = key, .from = row, .parts = DIFFERENCE_DATA};
+        deletion.keeps_mark = key_matches(publish, &publish->flags->private_files, key);
+        add_difference(publish, &deletion, false);
     } else if (conflict_size > 0) {
         if (++publish->bad_count <= KEYS_SHOWN)
             print_stderr("publish: %.*s would be both a file and a directory, which sync rejects; "

@@ -105,6 +105,16 @@ static bool match_private(struct walk *walk, const char *path)
     return is_private;
 }
 
+static char *copy_target_key(const struct walk *walk, const char *path)
+{
+    char key[CHANGE_KEY_MAX + 1];
+    const char *inside = path_below(walk->root, path);
+    if (inside == NULL || strcmp(inside, walk->key + walk->prefix_size) == 0)
+        return NULL;
+    int size = snprintf(key, sizeof key, "%.*s%s", (int)walk->prefix_size, walk->key, inside);
+    return size <= CHANGE_KEY_MAX && utf8_is_valid(SPAN_TEXT(key)) ? string_copy(key) : NULL;
+}
+
 static void add_file(struct walk *walk, const char *path, const struct stat *status)
 {
     struct source_tree *tree = walk->tree;
@@ -115,6 +125,7 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
     tree->files[tree->count++] =
         (struct source_file){.key = string_copy(walk->key),
                              .path = string_copy(path),
+                             .target_key = copy_target_key(walk, path),
                              .is_executable = (status->st_mode & S_IXUSR) != 0,
                              .is_private = match_private(walk, path),
                              .is_public = path_pattern_any_matches(&walk->flags->public_files,
@@ -166,8 +177,7 @@ static bool is_skipped(const char *name)
 }
 
 /* A mounted ConfigMap or Secret has its files in a directory such as ..2026_01_01, to which the
- * link
- * ..data leads. The visible names are links into that. */
+ * link ..data leads. The visible names are links into that. */
 static bool is_kubernetes_volume(DIR *directory)
 {
     struct stat status;
@@ -268,6 +278,7 @@ void source_tree_close(struct source_tree *tree)
     for (size_t i = 0; i < tree->count; i++) {
         bytes_free(tree->files[i].key);
         bytes_free(tree->files[i].path);
+        bytes_free(tree->files[i].target_key);
     }
     bytes_free(tree->files);
     *tree = (struct source_tree){0};

@@ -12,7 +12,8 @@
 
 struct source_file {
     char *key;
-    char *path; /* absolute, without symbolic links */
+    char *path;       /* absolute, without symbolic links */
+    char *target_key; /* of the file in the directory to which this one links, or NULL */
     bool is_executable;
     bool is_private, is_public; /* it matches --private, --public */
     struct stat status;         /* when it was listed */

@@ -4,6 +4,7 @@ import subprocess
 from pathlib import Path
 from typing import Any
 
+from kit.checkpoints import Maker, wait_listed
 from kit.commands import cli
 from kit.credentials import Node
 from kit.files import write_files
@@ -42,6 +43,22 @@ def test_private_values_are_in_no_diff(sandbox: Any) -> None:
     check_hidden(shell, "diff", "t/", "--from", last, "--to", unmarked)
     check_hidden(shell, "rollback", "t/", "--to", unmarked, "--dry-run")
     check_hidden(shell, "rollback", "t/", "--to", 0, "--dry-run")
+
+
+def test_new_links_and_deletions_of_private_files_are_in_no_diff(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"m": "hunter1\n", "old.env": "hunter2\n"})
+    publish(shell, source, "t/", "--private", "m")
+    (source / "old.env").unlink()
+    check_hidden(shell, "publish", source, "t/", "--delete", "--private", "*.env", "--dry-run")
+    for name in ("a", "z"):
+        (source / name).symlink_to("m")
+    check_hidden(shell, "publish", source, "t/", "--dry-run")
+    publish(shell, source, "t/")
+    same(private_keys(shell), ["t/a", "t/m", "t/z"])
+    publish(shell, source, "t/", "--public", "*")
+    publish(shell, source, "t/")
+    same(private_keys(shell), [])
 
 
 def test_private_mark_stays_until_it_is_removed(sandbox: Any) -> None:
@@ -123,3 +140,23 @@ def test_dumps_with_private_values_are_readable_only_by_their_owner(sandbox: Any
     shell.run("node", "backup", top / "backup")
     same((top / "backup").stat().st_mode & 0o777, 0o700)
     same(redirected("from-backup", "salvage", top / "backup"), 0o600)
+
+
+def test_a_downloaded_checkpoint_with_a_private_value_is_readable_only_by_its_owner(sandbox: Any) -> None:
+    shell, file = Shell(sandbox), Path(sandbox.dir, "state.sqlite")
+    os.mkdir(sandbox.dir + "/store")
+    maker = Maker(sandbox, [shell.node], "maker", sandbox.dir + "/store")
+    os.umask(0o027)
+    maker.start()
+
+    def mode_after(change: int) -> int:
+        wait_listed(shell.node, above=change - 1)
+        shell.run("checkpoint", "get", "--file", file)
+        same([path.name for path in file.parent.glob("state.*")], [file.name])
+        return file.stat().st_mode & 0o777
+
+    same(mode_after(shell.put("t/plain", "text")), 0o640)
+    Path(str(file) + ".part").touch()
+    same(mode_after(shell.put("t/secret", "hunter", "--header", MARK + "=true")), 0o600)
+    same(mode_after(shell.put("t/secret", "public")), 0o640)
+    check(b"hunter" not in file.read_bytes(), "the replaced value is still in the file")
