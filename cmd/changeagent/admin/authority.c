@@ -23,6 +23,7 @@ enum { SAME_END_S = 60, NAMES_BYTES_MAX = 64 << 20 };
 struct batch {
     struct credentials **at;
     size_t count, moved_count; /* moved: the file with the secret key has left the folder */
+    size_t shortened_count;    /* without a secret, and expiring before the former certificate */
 };
 
 /* What is signed, and with what. */
@@ -254,6 +255,11 @@ static int write_batch(const struct signing *signing)
                      "so their new files have no secret key. Do not overwrite a client's old file; "
                      "pass it as --key-file. For a file with a new key, sign with --new-key",
                      batch->moved_count);
+    if (batch->shortened_count > 0)
+        print_stderr("warning: %zu of these certificates expire before those that they replace, "
+                     "so clients will not accept them as renewals. Give a longer --for, or install "
+                     "each file as KEYFILE.cred and restart its client",
+                     batch->shortened_count);
     return EXIT_OK;
 }
 
@@ -308,12 +314,17 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     certificate.name = name;
     uint64_t lifetime_s = lifetime_of(signing, role, former, certificate.until);
     bool revoked = former != NULL && former->revoked;
+    uint64_t former_until = certificate.until;
     set_end(signing, lifetime_s, &certificate);
     if (role == CERTIFICATE_CLIENT && !set_rights(signing->args, revoked, &certificate))
         return EXIT_USAGE;
     if (key != NULL ? !set_given_key(signing, name, *key, credentials)
                     : !set_keys(signing, name, former, credentials))
         return EXIT_USAGE;
+    signing->batch->shortened_count +=
+        role != CERTIFICATE_SERVER && !credentials->has_secret &&
+        certificate.until < former_until &&
+        memcmp(certificate.key, credentials->public_key, KEY_SIZE) == 0;
     memcpy(certificate.key, credentials->public_key, KEY_SIZE);
     if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
         return refuse_name(signing->args, reason, name);
@@ -360,6 +371,43 @@ static struct span take_word(struct span *rest)
     return word;
 }
 
+/* Returns another name that has this key, or an empty span. */
+static struct span find_other_holder(const struct signing *signing, struct span name,
+                                     struct span text)
+{
+    const struct issued *line = authority_find_key(signing->authority, text, false);
+    uint8_t key[KEY_SIZE];
+    if (line != NULL)
+        return line->revoked || span_equal(line->name, name) ? SPAN("", 0) : line->name;
+    if (keys_parse(text, key) != ERR_NONE)
+        return SPAN("", 0);
+    for (size_t i = 0; i < signing->batch->count; i++)
+        if (memcmp(signing->batch->at[i]->public_key, key, KEY_SIZE) == 0)
+            return SPAN_TEXT(signing->batch->at[i]->name);
+    return SPAN("", 0);
+}
+
+/* Machines choose their own lines. One that is named like an existing client would get its
+ * permissions, and the clones of an image could be revoked only together. */
+static bool check_line(const struct signing *signing, enum certificate_role role, struct span name,
+                       struct span key)
+{
+    struct issued former;
+    struct span other = find_other_holder(signing, name, key);
+    if (other.size > 0)
+        return ARGS_REJECT(
+            signing->args, "%.*s: this is the key of %.*s; run changeagent key new on each machine",
+            (int)name.size, (const char *)name.data, (int)other.size, (const char *)other.data);
+    if (signing->args->new_key || !authority_find(signing->authority, name, &former) ||
+        former.revoked || span_equal(former.key, key) ||
+        !span_is(former.role, certificate_role_name(role)))
+        return true;
+    return ARGS_REJECT(signing->args,
+                       "%.*s: this name already has another key; choose another name, revoke it "
+                       "first, or give --new-key to pass its permissions to the new key",
+                       (int)name.size, (const char *)name.data);
+}
+
 /* A name alone is an error: it is what a script leaves when it fails to fetch the key. */
 static int sign_line(const struct signing *signing, enum certificate_role role, struct span line)
 {
@@ -370,7 +418,7 @@ static int sign_line(const struct signing *signing, enum certificate_role role, 
         return refuse_name(signing->args, "each line of --file must be NAME PUBLICKEY", name);
     if (batch_has(signing->batch, name))
         return refuse_name(signing->args, "this name appears twice; remove one of them", name);
-    return sign_name(signing, role, name, &key);
+    return check_line(signing, role, name, key) ? sign_name(signing, role, name, &key) : EXIT_USAGE;
 }
 
 static int sign_lines(const struct signing *signing, enum certificate_role role, struct span lines)

@@ -79,7 +79,7 @@ def test_a_name_keeps_its_key_when_its_file_has_moved(sandbox: Any) -> None:
 
 def test_a_file_of_names_is_signed_completely_or_not_at_all(sandbox: Any) -> None:
     authority, path, key = Authority(sandbox, "n1"), os.path.join(sandbox.dir, "hosts"), new_key(sandbox, "k")[1]
-    good = "# hosts\n\n" + "".join("h%d\t%s\r\n" % (number, key) for number in range(70))
+    good = "# hosts\n\n" + "".join("h%d\t%05d%s\r\n" % (number, number, key[5:]) for number in range(70))
     for line, reason in (("x", "NAME PUBLICKEY"), ("x short", "40 characters"), ("h3 " + key, "twice"),
                          ("x.y " + key, "a name must"), ("n1 " + key, "another role")):
         write_file(path, good + line)
@@ -88,10 +88,30 @@ def test_a_file_of_names_is_signed_completely_or_not_at_all(sandbox: Any) -> Non
     write_file(path, good)
     sign(authority, "--file", path, "--for", "29d")
     rows = listed(authority)
-    check(len(rows) == 72 and rows["h69"]["key"] == key and rows["h69"]["state"] == "expiring", str(rows["h69"]))
+    check(len(rows) == 72 and (rows["h69"]["key"], rows["h69"]["state"]) == ("00069" + key[5:], "expiring"),
+          str(rows["h69"]))
     table = cli("authority", "list", authority.dir)
     check(re.search(r"^h7 +client +expiring +\S+Z +write-keys=a/$", table, re.M), table)
     check(len(os.listdir(os.path.join(authority.dir, "public"))) == 70, "public has other files")
+
+
+def test_a_file_of_names_shares_no_key_and_takes_over_no_name(sandbox: Any) -> None:
+    authority, path = Authority(sandbox, "n1"), os.path.join(sandbox.dir, "hosts")
+    one, two = (new_key(sandbox, name)[1] for name in ("one", "two"))
+
+    def sign_lines(lines: str, *words: str, code: int) -> str:
+        write_file(path, lines)
+        return str(execute(CHANGEAGENT, "authority", "sign", authority.dir, "client", "--read-keys", "a/",
+                           "--file", path, *words, code=code).stderr)
+    sign(authority, "ci")
+    check("--new-key" in sign_lines("ci %s\n" % one, code=2), "a machine got the permissions of ci")
+    check("key of web1" in sign_lines("web1 %s\nweb2 %s\n" % (one, one), code=2), "clones share a key")
+    sign_lines("web1 %s\n" % one, code=0)
+    check("key of web1" in sign_lines("web2 %s\n" % one, code=2), "a later clone shares a key")
+    check("expire" not in sign_lines("web1 %s\n" % one, code=0), "a warning about an ordinary renewal")
+    check("expire before" in sign_lines("web1 %s\n" % one, "--for", "30d", code=0), "no warning about a shorter one")
+    sign_lines("web1 %s\n" % two, "--new-key", code=0)
+    check(listed(authority)["web1"]["key"] == two, "the key was not replaced")
 
 
 def bad_renewals(sandbox: Any, authority: Authority, key: str, older: str) -> dict[str, str]:
