@@ -170,6 +170,18 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     return past_mark_of_key(publish->plan.ca, SPAN_TEXT(file->target_key), is_private);
 }
 
+/* Publishing `ca` instead of `ca/public` would let every machine sign certificates. */
+static bool is_authority_key(const struct publish *publish, const struct source_file *file)
+{
+    const struct span key = SPAN_TEXT(file->key), name = SPAN_TEXT("/authority.key");
+    SCOPED(bytes) sibling = {0};
+    if (!span_ends_with(key, name))
+        return false;
+    bytes_append(&sibling, key.data, key.size - name.size);
+    bytes_append_span(&sibling, SPAN_TEXT("/cluster.key"));
+    return source_tree_has_key(&publish->tree, bytes_span(&sibling));
+}
+
 static enum ca_code plan_file(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current)
 {
@@ -182,6 +194,12 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
                        &publish->plan.batch.limits)) {
         if (++publish->bad_count <= KEYS_SHOWN)
             print_stderr("publish: cannot publish %s: %s", file->path, row.wrong);
+    } else if (current == NULL && !is_private && !file->is_public &&
+               is_authority_key(publish, file)) {
+        publish->bad_count++;
+        print_stderr("publish: cannot publish %s: it is the key of an authority; publish the "
+                     "subdirectory public instead, or give --private",
+                     file->path);
     } else if (row.parts != 0) {
         const struct difference difference = {
             .key = SPAN_TEXT(file->key), .from = current, .to = &row.row, .parts = row.parts};

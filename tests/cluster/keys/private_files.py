@@ -160,3 +160,11 @@ def test_a_downloaded_checkpoint_with_a_private_value_is_readable_only_by_its_ow
     same(mode_after(shell.put("t/secret", "hunter", "--header", MARK + "=true")), 0o600)
     same(mode_after(shell.put("t/secret", "public")), 0o640)
     check(b"hunter" not in file.read_bytes(), "the replaced value is still in the file")
+
+
+def test_the_key_of_an_authority_is_not_published_by_mistake(sandbox: Any) -> None:
+    shell, authority = Shell(sandbox), sandbox.dir + "/ca"
+    cli("authority", "new", authority)
+    shell.fails(1, "key of an authority", "publish", authority, "t/")
+    same(shell.state(), {})
+    publish(shell, authority, "t/", "--private", "*")
