@@ -4,6 +4,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
 #include "cmd/changeagent/sync/output_summary.h"
+#include "cmd/changeagent/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"
@@ -149,10 +150,24 @@ static void finish_output(struct process *process)
 
 /* ---- the result ------------------------------------------------------------------------------ */
 
+/* The report is stored in the cluster, and `publish` prints it. */
+static const char *mask_output(struct process *process, struct secret_mask *mask)
+{
+    const struct hook_call *call = process->call;
+    const char *const roots[] = {call->directory, call->source, call->live,
+                                 call->view != NULL ? call->view->candidate : NULL};
+    secret_mask_begin(mask, output_summary_finish(&process->output));
+    for (size_t i = 0; i < COUNT_OF(roots); i++)
+        if (roots[i] != NULL && mask->text[0] != '\0')
+            tree_walk_mask(roots[i], mask);
+    return mask->text;
+}
+
 static enum err describe(struct process *process, bool is_in_time, int status,
                          struct failure *failure)
 {
-    const char *output = output_summary_finish(&process->output);
+    struct secret_mask mask;
+    const char *output = mask_output(process, &mask);
     const char *colon = output[0] != '\0' ? ": " : "";
     char name[80];
     snprintf(name, sizeof name, "%s%s", process->hook->name,
@@ -187,13 +202,15 @@ static enum err fail_to_start(const struct process *process, int error, struct f
 enum err hook_run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
 {
     SCOPED(process) process = {.hook = hook, .call = call, .parent = getpid()};
-    char hidden[PATH_MAX], watched[PATH_MAX];
+    char directory[PATH_MAX], source[PATH_MAX], watched[PATH_MAX];
     int status = -1;
     if (hook->command == NULL)
         return ERR_NONE;
     hook_reap();
-    process.output.hidden = SPAN_TEXT(path_join(
-        hidden, sizeof hidden, call->source != NULL ? call->source : call->directory, ""));
+    process.output.hidden[0] =
+        SPAN_TEXT(path_join(directory, sizeof directory, call->directory, ""));
+    if (call->source != NULL)
+        process.output.hidden[1] = SPAN_TEXT(path_join(source, sizeof source, call->source, ""));
     if (call->live != NULL)
         process.output.watched = SPAN_TEXT(path_join(watched, sizeof watched, call->live, ""));
     format_u64(call->id, process.id);

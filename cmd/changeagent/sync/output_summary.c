@@ -42,14 +42,23 @@ static bool looks_like_error(struct span line)
     return false;
 }
 
-/* Appends the line without the hidden directory, and with single spaces. */
+/* Returns the size of the hidden directory with which the text begins, or 0. */
+static size_t hidden_size(const struct output_summary *summary, struct span text)
+{
+    for (size_t i = 0; i < COUNT_OF(summary->hidden); i++)
+        if (summary->hidden[i].size > 0 && span_starts_with(text, summary->hidden[i]))
+            return summary->hidden[i].size;
+    return 0;
+}
+
+/* Appends the line without the hidden directories, and with single spaces. */
 static void keep_line(struct output_summary *summary)
 {
     size_t begin = summary->kept.size;
     bool has_gap = false;
     for (struct span rest = bytes_span(&summary->line); rest.size > 0;) {
-        bool is_hidden = summary->hidden.size > 0 && span_starts_with(rest, summary->hidden);
-        size_t size = is_hidden ? summary->hidden.size : 1;
+        bool is_hidden = hidden_size(summary, rest) > 0;
+        size_t size = is_hidden ? hidden_size(summary, rest) : 1;
         if (!is_hidden && rest.data[0] > ' ') {
             bytes_append(&summary->kept, " ", has_gap && summary->kept.size > begin);
             bytes_append(&summary->kept, rest.data, 1);

@@ -7,12 +7,12 @@
 
 /* Zeroed is closed. The caller sets the first two fields, which end with a slash or are empty. */
 struct output_summary {
-    struct span hidden;  /* a directory that is removed from paths */
-    struct span watched; /* another directory */
-    bool names_watched;  /* a line has contained it */
-    struct bytes line;   /* the line that has not ended yet */
-    struct bytes kept;   /* earlier lines, each with its newline */
-    size_t error_at;     /* the first line in `kept` that looks like an error */
+    struct span hidden[2]; /* directories that are removed from paths */
+    struct span watched;   /* another directory */
+    bool names_watched;    /* a line has contained it */
+    struct bytes line;     /* the line that has not ended yet */
+    struct bytes kept;     /* earlier lines, each with its newline */
+    size_t error_at;       /* the first line in `kept` that looks like an error */
     bool has_error;
 };
 

@@ -19,6 +19,7 @@ struct walk {
     struct bytes directories; /* their names, each with a NUL */
     struct tree_size size;
     struct flush_list flush;
+    struct secret_mask *mask;
 };
 
 static void walk_close(struct walk *walk)
@@ -163,6 +164,19 @@ static bool note_for_sync(struct walk *walk, const char *name, const struct stat
     return true;
 }
 
+static bool add_to_mask(struct walk *walk, const char *name, const struct stat *info)
+{
+    uint8_t buffer[KiB(16)];
+    bool is_secret = S_ISREG(info->st_mode) && (info->st_mode & (S_IRGRP | S_IROTH)) == 0;
+    int fd = is_secret ? open_at(walk->root_fd, name) : -1;
+    if (fd < 0)
+        return true;
+    for (ssize_t size; (size = read(fd, buffer, sizeof buffer)) > 0;)
+        secret_mask_add(walk->mask, SPAN(buffer, (size_t)size));
+    close(fd);
+    return true;
+}
+
 /* ---- the public functions -------------------------------------------------------------------- */
 
 bool tree_walk_count(const char *root, struct tree_size *size)
@@ -194,6 +208,14 @@ bool tree_walk_sync(const char *root)
     flush_list_add(&walk.flush, "..");
     return walk_run(&walk, root) && (flush_list_sync(&walk.flush, walk.root_fd) ||
                                      (errno == EACCES && syncfs(walk.root_fd) == 0));
+}
+
+void tree_walk_mask(const char *root, struct secret_mask *mask)
+{
+    SCOPED(walk) walk = {.visit = add_to_mask, .mask = mask};
+    char inside[PATH_MAX];
+    snprintf(inside, sizeof inside, "%s/.", root);
+    (void)walk_run(&walk, inside);
 }
 
 bool tree_walk_remove(const char *root)

@@ -3,6 +3,8 @@
 #ifndef CMD_CHANGEAGENT_SYNC_TREE_WALK_H
 #define CMD_CHANGEAGENT_SYNC_TREE_WALK_H
 
+#include "cmd/changeagent/sync/secret_mask.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -22,6 +24,9 @@ bool tree_walk_unlock(const char *root);
 
 /* Makes the tree and its name durable. */
 bool tree_walk_sync(const char *root);
+
+/* Adds the files that only their owner can read to the mask. `root` may be a symbolic link. */
+void tree_walk_mask(const char *root, struct secret_mask *mask);
 
 /* Also removes read-only directories. A path that does not exist is no error. */
 bool tree_walk_remove(const char *root);

@@ -144,3 +144,20 @@ def test_sync_signs_off_and_its_name_expires(sandbox):
     killed.kill()
     wait_for("the end of two names", 60, lambda: set(consumers(node)) == {"busy", "plain"})
     stopped.once("--expire", "1h", code=2)
+
+
+def test_sync_reports_no_text_of_private_files_and_no_temporary_path(sandbox):
+    _, node, _ = node_and_model(sandbox)
+    wait_level(node)
+    for key, data, *flags in ("app/env", "A=b hunter2", "--header", "changeagent-private=true"), ("app/a", "lisen80"):
+        execute(CHANGEAGENT, "put", data, "--key", key, *flags, "-e", node.places()["api"], code=0)
+    target, quote = Target(sandbox, node, "live"), "cd %s; echo $(cut -c5- env) $(cat a); exit 1"
+    decrypt = "cd $CHANGEAGENT_DIR; echo lisen80 > a; umask 077; echo A=b decoded > env"
+    for flags, expected in ((("--check", quote % "$CHANGEAGENT_DIR"), "check: ******* lisen80"),
+                            (("--render", quote % "$CHANGEAGENT_SOURCE"), "render: ******* lisen80"),
+                            (("--render", decrypt, "--check", quote % "$CHANGEAGENT_DIR"), "check: ******* lisen80"),
+                            (("--render", "echo $CHANGEAGENT_DIR/b; exit 1"), "render: b"),
+                            (("--reload", quote % "$CHANGEAGENT_DIR"), "reload: ******* lisen80")):
+        target.once("--consumer", "edge.1", *flags, code=1)
+        failure = consumers(node)["edge.1"]["failure"]
+        check(failure == expected, "%r: %s" % (flags, failure))

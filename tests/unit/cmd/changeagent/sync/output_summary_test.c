@@ -13,7 +13,8 @@ static void repeat(struct output_summary *summary, const char *text, int count)
 
 TEST(short_output_is_one_line_without_the_directory)
 {
-    SCOPED(output_summary) summary = {.hidden = SPAN_TEXT("/new/"), .watched = SPAN_TEXT("/live/")};
+    SCOPED(output_summary)
+    summary = {.hidden = {SPAN_TEXT("/new/")}, .watched = SPAN_TEXT("/live/")};
     repeat(&summary, " first\n\n\terror  in /ne", 1);
     repeat(&summary, "w/a", 1);
     CHECK(strcmp(output_summary_finish(&summary), "first error in a") == 0);
