@@ -11,6 +11,11 @@ static const char *lockout_at(const struct consumer_expiry *at, const struct con
     return has_ended ? "its certificate has expired" : NULL;
 }
 
+static uint64_t end_of(const struct consumer_row *row)
+{
+    return max_u64(row->acked, row->reprieved) + row->expire_s * TABLE_NS_PER_S;
+}
+
 const char *consumer_expiry_lockout(const struct consumer_expiry *at,
                                     const struct consumer_row *row)
 {
@@ -19,7 +24,7 @@ const char *consumer_expiry_lockout(const struct consumer_expiry *at,
 
 bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consumer_row *row)
 {
-    uint64_t end = row->acked + row->expire_s * TABLE_NS_PER_S;
+    uint64_t end = end_of(row);
     if (row->expire_s == 0 || at->ts < end)
         return false;
     return consumer_set_is_rejection(row) ||
@@ -32,4 +37,19 @@ void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set
     for (uint32_t slot = set->count; slot-- > 0;)
         if (consumer_expiry_is_due(at, set->at[slot]))
             consumer_set_drop(set, slot, updates);
+}
+
+void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
+                                struct consumer_set *set, struct bytes *updates)
+{
+    consumer_expiry_sweep(at, set, updates);
+    for (uint32_t slot = 0; slot < set->count; slot++) {
+        struct consumer_row row = *set->at[slot];
+        uint64_t end = end_of(&row);
+        if (row.expire_s == 0 || end <= at->ts || end >= ts + row.expire_s * TABLE_NS_PER_S / 2)
+            continue;
+        row.reprieved = ts;
+        consumer_set_store(set, &row);
+        consumer_set_encode_update(set, set->at[slot]->name, updates);
+    }
 }

@@ -1,8 +1,9 @@
 /* consumer_expiry.h - PURE: when the name of a watcher expires.
  *
  * A name expires only if the silence of its watcher means that the machine is gone. It therefore
- * stays if its certificate is no longer accepted, or if it has not reported since a restore. An
- * expired row is no longer listed, and is removed when the next row is added. */
+ * stays if its certificate is no longer accepted, or if it has not reported since a restore, and it
+ * gets more time after an outage of the cluster. An expired row is no longer listed, and is removed
+ * when a row is added, a key is revoked or a term begins. */
 #ifndef PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 #define PROTOCOL_TABLES_CONSUMER_EXPIRY_H
 
@@ -23,5 +24,10 @@ bool consumer_expiry_is_due(const struct consumer_expiry *at, const struct consu
 /* Removes the expired rows, and appends their updates. */
 void consumer_expiry_sweep(const struct consumer_expiry *at, struct consumer_set *set,
                            struct bytes *updates);
+
+/* Begins a term at log time `ts`; `at` describes the entry before it. Nobody may have been able to
+ * report in between, so a row that has used up more than half of its time gets all of it again. */
+void consumer_expiry_begin_term(const struct consumer_expiry *at, uint64_t ts,
+                                struct consumer_set *set, struct bytes *updates);
 
 #endif

@@ -73,8 +73,15 @@ bool consumer_rejections_remove(struct consumer_set *set, struct span name, stru
     char text[NAME_SIZE];
     const struct span stem = join(name, SPAN_TEXT(""), text);
     uint32_t slot = consumer_set_seek(set, stem), count = set->count;
-    while (slot < set->count && span_starts_with(set->at[slot]->name, stem))
-        consumer_set_drop(set, slot, updates);
+    const struct consumer_row *known = consumer_set_find(set, name);
+    while (slot < set->count && span_starts_with(set->at[slot]->name, stem)) {
+        const struct consumer_row *row = set->at[slot];
+        if (consumers_is_owned(name, consumer_rejections_client(row->name)) ||
+            (known != NULL && known->has_prefix && span_equal(known->prefix, row->prefix)))
+            consumer_set_drop(set, slot, updates);
+        else
+            slot++;
+    }
     return set->count < count;
 }
 

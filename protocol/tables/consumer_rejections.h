@@ -27,7 +27,9 @@ struct consumer_rejection {
 void consumer_rejections_add(struct consumer_set *set, const struct consumer_rejection *rejection,
                              struct bytes *updates);
 
-/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none. */
+/* Removes the rejections of a consumer, and appends their updates. Returns false if it had none.
+ * One of a client that does not own the name is removed only if it has the prefix of the consumer's
+ * row, because that client must not learn of other rows. */
 bool consumer_rejections_remove(struct consumer_set *set, struct span name, struct bytes *updates);
 
 /* Return the parts of a name before and after its `@`. Without one, the client is empty. */

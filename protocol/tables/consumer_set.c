@@ -13,12 +13,12 @@ enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2 };
 
 /* The members of feature level 7. It is left out if all are zero. */
 struct saved_extension {
-    uint64_t kind, live, expire_s, report_history, until_s;
+    uint64_t kind, live, expire_s, reprieved, report_history, until_s;
     uint8_t writer[16];
 };
 
 _Static_assert(sizeof(struct saved_row) == 56, "saved rows have no padding");
-_Static_assert(sizeof(struct saved_extension) == 56, "saved rows have no padding");
+_Static_assert(sizeof(struct saved_extension) == 64, "saved rows have no padding");
 
 /* Returns the bytes to save, which are borrowed from `extension`. */
 static struct span extension_of(const struct consumer_row *row, struct saved_extension *extension)
@@ -27,6 +27,7 @@ static struct span extension_of(const struct consumer_row *row, struct saved_ext
     *extension = (struct saved_extension){.kind = row->kind,
                                           .live = row->live,
                                           .expire_s = row->expire_s,
+                                          .reprieved = row->reprieved,
                                           .report_history = row->report_history,
                                           .until_s = row->until_s};
     memcpy(extension->writer, row->writer, sizeof row->writer);
@@ -232,6 +233,7 @@ static enum err take_extension(struct span *rest, struct consumer_row *row)
     row->kind = (enum consumer_kind)extension.kind;
     row->live = extension.live;
     row->expire_s = extension.expire_s;
+    row->reprieved = extension.reprieved;
     row->report_history = extension.report_history;
     row->until_s = extension.until_s;
     memcpy(row->writer, extension.writer, sizeof row->writer);

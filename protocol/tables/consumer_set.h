@@ -34,6 +34,7 @@ struct consumer_row {
     enum consumer_kind kind;
     uint64_t live;           /* with a failure: the id of the state that is in place, or 0 */
     uint64_t expire_s;       /* consumer_expiry.h; 0: never */
+    uint64_t reprieved;      /* if later than `acked`, expire_s counts from this log time */
     uint64_t report_history; /* in which the last report was stored */
     uint64_t until_s;        /* the end of the certificate that sent it, or 0 */
     uint8_t writer[16];      /* as in its entry */

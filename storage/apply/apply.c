@@ -1,5 +1,6 @@
 #include "storage/apply/apply.h"
 
+#include "protocol/tables/consumer_expiry.h"
 #include "protocol/tables/revocation_floor.h"
 #include "storage/apply/apply_conditions.h"
 #include "storage/apply/apply_inheritance.h"
@@ -407,6 +408,14 @@ static enum err apply_bootstrap(struct apply *apply, const struct entry *entry)
     return ERR_NONE;
 }
 
+static void begin_term(struct apply *apply, const struct entry *entry)
+{
+    struct apply_tables *tables = &apply->tables;
+    const struct consumer_expiry before = {apply->at.ts, apply->at.history, &tables->revocations};
+    consumer_expiry_begin_term(&before, entry->ts, &tables->consumer_set,
+                               &tables->consumer_updates);
+}
+
 void apply_open(struct apply *apply, const uint8_t key[HASH_KEY_SIZE])
 {
     apply->at = apply_empty_mark();
@@ -466,6 +475,8 @@ enum err apply_entry(struct apply *apply, const struct entry *entry,
         TRY(apply_request(apply, entry, source, effects));
         break;
     case ENTRY_NOOP:
+        if (entry->term != apply->at.term)
+            begin_term(apply, entry);
         break;
     case ENTRY_BOOTSTRAP:
         TRY(apply_bootstrap(apply, entry));

@@ -1,5 +1,7 @@
 #include "storage/apply/apply_tables.h"
 
+#include "protocol/tables/consumer_expiry.h"
+
 #include <assert.h>
 
 #define MEMBER(NAME, name, flag) {&name##_table, offsetof(struct apply_tables, name)},
@@ -47,6 +49,10 @@ enum err apply_tables_change(struct apply_tables *tables, const struct entry *en
     if (table == APPLY_TABLE_CONSUMERS && context->feature_level >= SETTINGS_LEVEL_CONSUMER_SET)
         return consumer_reports_apply(&tables->consumer_set, entry->body, context, &origin,
                                       &tables->consumer_updates);
+    /* Otherwise a revocation would bring back the expired names of its key. */
+    const struct consumer_expiry expiry = {context->ts, context->history, &tables->revocations};
+    if (table == APPLY_TABLE_REVOCATIONS)
+        consumer_expiry_sweep(&expiry, &tables->consumer_set, &tables->consumer_updates);
     TRY(table_apply(members[table].def, (char *)tables + members[table].offset, entry->body,
                     context));
     tables->changed[table] = entry->index;

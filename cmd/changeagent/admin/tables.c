@@ -419,19 +419,24 @@ static int remove_matching(struct ca *ca, const struct args *args, const char *p
 {
     SCOPED(consumer_list) list = {0};
     uint32_t removed = 0;
+    struct ca_error denial = {0}; /* a client also sees watchers that it does not own */
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++) {
         code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
         removed += code == CA_OK;
-        code = code == CA_NOT_FOUND ? CA_OK : code;
+        bool is_denied =
+            code != CA_OK && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
+        if (is_denied)
+            denial = *ca_last_error(ca);
+        code = code == CA_NOT_FOUND || is_denied ? CA_OK : code;
     }
     if (removed > 0)
         print_stderr(
             "removed %u of %u; rollouts do not wait for one that is still running until it "
             "reports again",
             removed, list.all.count);
-    if (code != CA_OK)
-        return args_fail(ca_last_error(ca));
+    if (code != CA_OK || denial.code != CA_OK)
+        return args_fail(code != CA_OK ? ca_last_error(ca) : &denial);
     if (list.all.count > 0)
         return show_consumers(ca, args, pattern);
     print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);

@@ -4,6 +4,7 @@ import os
 import subprocess
 from typing import Any
 
+from kit.clocks import set_clock, start_with_clock
 from kit.consumers import NamedWatch, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_done, patient_node, sign
 from kit.files import write_files
@@ -84,6 +85,53 @@ def test_the_name_of_a_revoked_machine_does_not_expire(sandbox: Sandbox) -> None
     expect_done(fleet.send(gone, "gone.edge", position=0, expire_s=3))
     wait_for("gone.edge to expire", 60, lambda: "gone.edge" not in fleet.rollout(4), every=0.3)
     check("cause at revoked.edge: its key was revoked" in fleet.rollout(4), "the cause is missing")
+
+
+def test_an_expired_name_does_not_return_when_its_key_is_revoked(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    expect_done(fleet.send(fleet.sign("host"), "host.edge"))
+    expect_done(fleet.send(fleet.sign("edge"), "edge.gone", position=0, expire_s=3))
+    wait_for("the name to expire", 60, lambda: fleet.run("operator", "rollout", "1").returncode == 0, every=0.3)
+    fleet.node.run("operator", "authority", "revoke", fleet.node.authority.dir, "edge")
+    fleet.rollout(0)
+
+
+def test_names_do_not_expire_while_the_cluster_is_down(sandbox: Sandbox) -> None:
+    def restart(ahead_s: int) -> None:
+        node.stop()
+        start_with_clock(node, ahead_s)
+        wait_level(node, 7)
+
+    def names() -> list[str]:
+        return [row["name"] for row in consumer_rows(node)]
+    node, = sandbox.cluster(1, start=False).nodes
+    start_with_clock(node, 0)
+    wait_level(node, 7)
+    report(node, "edge.running", prefix="app/", expire_s=3600)
+    report(node, "edge.gone", prefix="app/", expire_s=600)
+    set_clock(node, 1000)
+    report(node, "edge.running", prefix="app/", expire_s=3600)
+    restart(10000)
+    check(names() == ["edge.running"], "after the outage: %r" % names())
+    report(node, "other", prefix="other/")
+    restart(10000)
+    check(names() == ["edge.running", "other"], "after another restart: %r" % names())
+    set_clock(node, 14000)
+    check(names() == ["other"], "the name does not expire any more")
+
+
+def test_a_tenant_neither_clears_nor_removes_the_rows_of_another(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    edge, host, other = fleet.sign("edge"), fleet.sign("host"), fleet.sign("other", prefix="other/")
+    check(fleet.send(other, "edge.1", prefix="other/").get("error") == "E_DENIED", "the name was permitted")
+    expect_done(fleet.send(edge, "edge.1"))
+    fleet.node.run("edge", "consumer", "remove", "edge.1")
+    check("edge.1@other" in fleet.run("other", "consumer", "list").stdout, "the rejection reveals edge.1")
+
+    expect_done(fleet.send(edge, "edge.1"))
+    expect_done(fleet.send(host, "host.edge"))
+    done = fleet.run("host", "consumer", "remove", "*edge*")
+    check(done.returncode == 1 and "removed 1 of 2" in done.stderr and "E_DENIED" in done.stderr, "%r" % done)
 
 
 def test_only_consumers_of_the_prefix_count_and_a_large_failure_is_short(sandbox: Sandbox) -> None:
