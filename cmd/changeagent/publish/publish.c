@@ -7,6 +7,7 @@
 #include "cmd/changeagent/publish/file_row.h"
 #include "cmd/changeagent/publish/path_pattern.h"
 #include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
 #include "common/progress.h"
@@ -182,6 +183,21 @@ static bool is_authority_key(const struct publish *publish, const struct source_
     return source_tree_has_key(&publish->tree, bytes_span(&sibling));
 }
 
+/* Returns why a file of an authority must not be published, or NULL. */
+static const char *find_hazard(const struct publish *publish, const struct source_file *file,
+                               const struct ca_row *current, const struct ca_row *row)
+{
+    if (current == NULL && !row_is_private(row) && !file->is_public &&
+        is_authority_key(publish, file))
+        return "it is the key of an authority; publish the subdirectory public instead, or give "
+               "--private";
+    if (renewal_check_locks_out(current, row, publish->prefix))
+        return "this certificate may not read the prefix, so it would lock its client out of later "
+               "renewals; "
+               "sign it with --read-keys for every prefix, or delete its key first";
+    return NULL;
+}
+
 static enum ca_code plan_file(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current)
 {
@@ -190,16 +206,13 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     enum ca_code code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
-    if (!file_row_open(&row, file, is_private, current, publish->flags,
-                       &publish->plan.batch.limits)) {
+    const char *fault =
+        file_row_open(&row, file, is_private, current, publish->flags, &publish->plan.batch.limits)
+            ? find_hazard(publish, file, current, &row.row)
+            : row.wrong;
+    if (fault != NULL) {
         if (++publish->bad_count <= KEYS_SHOWN)
-            print_stderr("publish: cannot publish %s: %s", file->path, row.wrong);
-    } else if (current == NULL && !is_private && !file->is_public &&
-               is_authority_key(publish, file)) {
-        publish->bad_count++;
-        print_stderr("publish: cannot publish %s: it is the key of an authority; publish the "
-                     "subdirectory public instead, or give --private",
-                     file->path);
+            print_stderr("publish: cannot publish %s: %s", file->path, fault);
     } else if (row.parts != 0) {
         const struct difference difference = {
             .key = SPAN_TEXT(file->key), .from = current, .to = &row.row, .parts = row.parts};

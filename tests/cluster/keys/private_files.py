@@ -168,3 +168,19 @@ def test_the_key_of_an_authority_is_not_published_by_mistake(sandbox: Any) -> No
     shell.fails(1, "key of an authority", "publish", authority, "t/")
     same(shell.state(), {})
     publish(shell, authority, "t/", "--private", "*")
+
+
+def test_a_renewal_that_would_lock_its_machine_out_is_not_published(sandbox: Any) -> None:
+    shell, authority = Shell(sandbox), sandbox.dir + "/ca"
+    cli("authority", "new", authority)
+    key = cli("key", "new", sandbox.dir + "/host.key").strip()
+
+    def renew(*flags: str, code: int) -> None:
+        cli("authority", "sign", authority, "client", "web1", "--public-key=" + key, *flags)
+        shell.run("publish", authority + "/public", "certs/", code=code)
+    renew("--read-keys", "certs/", code=0)
+    renew("--read-keys", "app/", code=1)
+    check("lock its client out" in shell.err, shell.err)
+    renew("--read", "*", code=0)
+    renew("--read", "", code=1)
+    renew("--read-keys", "app/", "--read-keys", "certs/", code=0)
