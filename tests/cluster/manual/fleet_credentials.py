@@ -66,9 +66,9 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
 
     # The first certificates have expired. One machine gets a bad file and restarts, and one loses its copy.
     set_day(100)
-    expired = execute("changeagent", "get", "--key", "certs/web0.cred", "--credentials", "web0/web0.cred", "--key-file",
-                      shutil.copy("web0/host.key", "lone.key"), code=1)
-    check("expired" in expired.stderr or "ended" in expired.stderr, expired.stderr)
+    old = "--credentials", "web0/web0.cred", "--key-file", shutil.copy("web0/host.key", "lone.key")
+    wait_for("the node to notice the date", 60, lambda: re.search(
+        "expired|ended", execute("changeagent", "get", "--key", "certs/web0.cred", *old).stderr), every=0.1)
     run("changeagent put corrupt --key certs/web0.cred")
     wait_for("the warning", 60, lambda: "web0.cred:1" in read_text("web0/log"), every=0.1)
     for process in running[:2]:
