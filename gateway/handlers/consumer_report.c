@@ -48,7 +48,8 @@ static enum ca_code count_names(struct ca *ca, struct span name, const char *suf
     SCOPED(consumer_list) list = {0};
     snprintf(pattern, sizeof pattern, "%.*s%s", (int)name.size, name.data, suffix);
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
-    *count += list.all.count;
+    for (uint32_t i = 0; i < list.all.count; i++)
+        *count += !list.all.at[i].is_rejected; /* other clients cause those */
     return code;
 }
 

@@ -46,16 +46,15 @@ void consumer_rejections_add(struct consumer_set *set, const struct consumer_rej
 {
     char text[NAME_SIZE];
     const struct census census = count_rows(set, rejection->client);
-    size_t fits = CONSUMER_LONG_NAME_MAX - 1 - rejection->client.size;
-    const struct span name = SPAN(rejection->name.data, min_u64(rejection->name.size, fits));
-    struct consumer_row row = {.name = join(name, rejection->client, text),
+    struct consumer_row row = {.name = join(rejection->name, rejection->client, text),
                                .prefix = rejection->prefix,
                                .has_prefix = true,
                                .failure = rejection->cause,
                                .acked = rejection->ts,
                                .expire_s = CONSUMER_REJECTION_S,
                                .kind = CONSUMER_REJECTED};
-    bool has_room = census.named < CONSUMER_REJECTIONS_NAMED_MAX;
+    bool has_room =
+        census.named < CONSUMER_REJECTIONS_NAMED_MAX && row.name.size <= CONSUMER_LONG_NAME_MAX;
     if (!has_room && consumer_set_find(set, row.name) == NULL) {
         row.name = shared_name(rejection, text);
         row.kind = CONSUMER_REJECTED_MANY;

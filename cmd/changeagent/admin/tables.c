@@ -415,13 +415,17 @@ static int set_consumer(struct ca *ca, const struct args *args)
     return show_consumers(ca, args, NULL);
 }
 
+/* A watcher reports again, but the position of a follower would be lost for good. */
 static int remove_matching(struct ca *ca, const struct args *args, const char *pattern)
 {
     SCOPED(consumer_list) list = {0};
-    uint32_t removed = 0;
+    uint32_t removed = 0, followers = 0;
     struct ca_error denial = {0}; /* a client also sees watchers that it does not own */
     enum ca_code code = consumer_list_read(&list, ca, pattern, 0);
     for (uint32_t i = 0; code == CA_OK && i < list.all.count; i++) {
+        followers += list.all.at[i].prefix == NULL;
+        if (list.all.at[i].prefix == NULL)
+            continue;
         code = ca_consumer_remove(ca, list.all.at[i].name, NULL);
         removed += code == CA_OK;
         bool is_denied =
@@ -435,6 +439,9 @@ static int remove_matching(struct ca *ca, const struct args *args, const char *p
             "removed %u of %u; rollouts do not wait for one that is still running until it "
             "reports again",
             removed, list.all.count);
+    if (followers > 0)
+        print_stderr("kept %u whose stored position would be lost; remove each by its name",
+                     followers);
     if (code != CA_OK || denial.code != CA_OK)
         return args_fail(code != CA_OK ? ca_last_error(ca) : &denial);
     if (list.all.count > 0)

@@ -181,14 +181,7 @@ int prefix_plan_wait(struct prefix_plan *plan)
     if (plan->rollout->consumers == NULL)
         return EXIT_OK;
     plan->wait.change = plan->id;
-    int exit = rollout_wait_run(&plan->wait, plan->ca, is_table ? stderr : stdout,
-                                is_table ? OUTPUT_TABLE : OUTPUT_NDJSON);
-    if (exit != EXIT_OK)
-        print_stderr("%s: the rollout is not confirmed, but change %" PRIu64
-                     " remains in the cluster; %s",
-                     command_of(plan), plan->id,
-                     exit == EXIT_REFUSED
-                         ? "if it is wrong, publish a correction, or use changeagent rollback"
-                         : "follow it with changeagent rollout");
-    return exit;
+    plan->wait.writer = command_of(plan);
+    return rollout_wait_run(&plan->wait, plan->ca, is_table ? stderr : stdout,
+                            is_table ? OUTPUT_TABLE : OUTPUT_NDJSON);
 }

@@ -92,6 +92,14 @@ static void print_next_step(const struct rollout_wait *wait, const struct fleet 
         print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
 }
 
+static void print_unconfirmed(const struct rollout_wait *wait)
+{
+    if (wait->writer != NULL)
+        print_stderr("%s: the rollout is not confirmed, but change %" PRIu64
+                     " remains in the cluster; follow it with changeagent rollout",
+                     wait->writer, wait->change);
+}
+
 static int report(const struct rollout_wait *wait, const struct fleet *fleet, struct ca *ca,
                   FILE *file, enum output output)
 {
@@ -100,6 +108,8 @@ static int report(const struct rollout_wait *wait, const struct fleet *fleet, st
         warn_of_other_prefixes(fleet, ca);
     if (result == ROLLOUT_COMPLETE && wait->expected == 0)
         warn_of_older_cluster(ca);
+    if (result != ROLLOUT_COMPLETE)
+        print_unconfirmed(wait);
     print_fleet(fleet, file, output);
     fflush(file);
     if (result != ROLLOUT_COMPLETE)
@@ -108,8 +118,9 @@ static int report(const struct rollout_wait *wait, const struct fleet *fleet, st
 }
 
 /* A change that does not exist must not look like a consumer that has failed. */
-static int report_error(const struct ca_error *error)
+static int report_error(const struct rollout_wait *wait, const struct ca_error *error)
 {
+    print_unconfirmed(wait);
     int exit = args_fail(error);
     return strcmp(error->name, err_name(ERR_AHEAD)) == 0 ? EXIT_USAGE : exit;
 }
@@ -150,7 +161,7 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
         if (code == CA_OK && (is_over || !rollout_is_pending(&fleet.rollout)))
             return report(wait, &fleet, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
-            return report_error(ca_last_error(ca));
+            return report_error(wait, ca_last_error(ca));
         pause_before_retry(ca, begin_ms, end_ms);
     }
 }

@@ -7,6 +7,7 @@
 #include <stdio.h>
 
 struct rollout_wait {
+    const char *writer; /* the command that has written the change; may be NULL */
     uint64_t change;
     const char *pattern; /* NULL: all consumers */
     const char *prefix;  /* only consumers that follow it count; NULL: all, with a warning */

@@ -5,6 +5,7 @@ import subprocess
 from typing import Any
 
 from kit.clocks import set_clock, start_with_clock
+from kit.commands import command
 from kit.consumers import NamedWatch, consumer_rows, report, report_many, try_report
 from kit.credentials import expect_done, patient_node, sign
 from kit.files import write_files
@@ -132,6 +133,24 @@ def test_a_tenant_neither_clears_nor_removes_the_rows_of_another(sandbox: Sandbo
     expect_done(fleet.send(host, "host.edge"))
     done = fleet.run("host", "consumer", "remove", "*edge*")
     check(done.returncode == 1 and "removed 1 of 2" in done.stderr and "E_DENIED" in done.stderr, "%r" % done)
+
+
+def test_a_rejected_name_of_any_length_makes_its_rollout_incomplete(sandbox: Sandbox) -> None:
+    fleet = Fleet(sandbox)
+    host = fleet.sign("host")
+    expect_done(fleet.send(host, "host.edge"))
+    check(fleet.send(host, "x" * 123 + ".edge").get("error") == "E_DENIED", "the name was permitted")
+    done = fleet.run("host", "rollout", "1", "--consumers", "*.edge")
+    check(done.returncode == 4 and "@host" in done.stdout, "%r" % done)
+
+
+def test_a_pattern_does_not_remove_the_position_of_a_follower(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    change = shell.put("app/a", "1")
+    report(shell.node, "edge.watcher", prefix="app/", position=change)
+    report(shell.node, "edge.follower", position=change)
+    listed = command(shell.node, "consumer", "remove", "edge.*")
+    check("edge.follower" in listed and "edge.watcher" not in listed, listed)
 
 
 def test_only_consumers_of_the_prefix_count_and_a_large_failure_is_short(sandbox: Sandbox) -> None:
