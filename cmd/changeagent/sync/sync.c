@@ -57,7 +57,7 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (!parse_time(flags->min_interval, &settings->interval_s) ||
         !parse_time(flags->keep_old, &settings->keep_s))
         return args_usage(
-            args, "--min-interval and --keep-old need a duration of at most 30d, such as 10s");
+            args, "--min-interval and --keep-old need a duration from 1s to 30d, such as 10s");
     if (!parse_modes(flags->mode, &settings->modes))
         return args_usage(args, "--mode must be 0644 or tighter, such as 0640 or 0600");
     if (flags->sqlite != NULL && (settings->modes.plain & S_IWUSR) == 0)
