@@ -11,8 +11,8 @@
 static uint32_t calls, unready_calls;
 
 /* Replaces the library function. It fails `unready_calls` times as not ready, then as full. */
-enum ca_code ca_backup(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
-                       struct ca_slice *slice)
+enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
+                         uint32_t bytes, struct ca_slice *slice)
 {
     ca->error.code = CA_TIMEOUT;
     snprintf(ca->error.name, sizeof ca->error.name, "%s",
