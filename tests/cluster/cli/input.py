@@ -7,7 +7,8 @@ import subprocess
 import sys
 import time
 
-from kit.commands import CHANGEAGENTD
+from kit.buffering_proxy import BufferingProxy
+from kit.commands import CHANGEAGENT, CHANGEAGENTD, command
 from kit.files import write_file
 from kit.harness import ROOT, check
 from kit.node_library import NODE_LIBRARY, need_library
@@ -83,15 +84,16 @@ def test_command_input_waits_for_a_named_node_that_is_starting(sandbox):
 def test_command_input_publish_shows_progress(sandbox):
     shell, source = Shell(sandbox), os.path.join(sandbox.dir, "source")
     os.mkdir(source)
-    for name, text in (("a", "small\n"), ("b", "more than a pipe holds\n" * 20000)):
-        write_file(os.path.join(source, name), text)
+    for name in "abcde":
+        write_file(os.path.join(source, name), name * 1000000)
+    command(shell.node, "publish", source, "p/", "--in-parts", "--stat")
+    proxy = BufferingProxy(shell.node.places()["api"], 700000)  # nothing is shown during the first second
     master, slave = pty.openpty()
-    process = sandbox.run(shell.argv + ["publish", source, "p/"], stdout=subprocess.PIPE, stderr=slave)
-    check(select.select([process.stdout], [], [], 60)[0], "no diff")
-    time.sleep(1.1)  # publish waits for the pipe, and shows nothing during its first second
-    process.communicate(timeout=60)
+    process = sandbox.run([CHANGEAGENT, "publish", source, "p/", "-e", proxy.endpoint], stdout=subprocess.PIPE,
+                          stderr=slave)
+    process.communicate(timeout=100)
     check(process.returncode == 0 and select.select([master], [], [], 60)[0], "nothing on the terminal")
-    check(b"2 of 2 files" in os.read(master, 10000), "no progress")
+    check(b" of 5 files" in os.read(master, 10000), "no progress")
     os.close(master)
     os.close(slave)
 

@@ -1,13 +1,11 @@
 """The C library and the node's end of a connection on slow links, through the command line."""
 import os
-import queue
-import socket
-import threading
 import time
 
 import msgpack
 import zmq
 
+from kit.buffering_proxy import BufferingProxy
 from kit.commands import CHANGEAGENT, cli, command, endpoints_of, execute
 from kit.files import text_of, write_file, write_files
 from kit.harness import Sandbox, check, long_only, tool, wait_for
@@ -16,46 +14,6 @@ from kit.slow_link import SlowLink
 from kit.sync import read_tree
 
 OVERHEAD = 1.3
-
-
-class BufferingProxy:
-    """Takes all bytes immediately, as a tunnel does, and passes them on at `rate` bytes per second."""
-
-    def __init__(self, endpoint: str, rate: int) -> None:
-        host, port = endpoint.removeprefix("tcp://").rsplit(":", 1)
-        self.target, self.rate, self.connections, self.passed = (host, int(port)), rate, 0, 0
-        self.listener = socket.create_server(("127.0.0.1", 0))
-        self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
-        threading.Thread(target=self.accept, daemon=True).start()
-
-    def accept(self) -> None:
-        while True:
-            client, node = self.listener.accept()[0], socket.create_connection(self.target)
-            self.connections += 1
-            for source, sink in ((client, node), (node, client)):
-                parts: queue.Queue[bytes] = queue.Queue()
-                threading.Thread(target=self.take, args=(source, parts), daemon=True).start()
-                threading.Thread(target=self.give, args=(sink, parts, client), daemon=True).start()
-
-    def take(self, source: socket.socket, parts: queue.Queue[bytes]) -> None:
-        try:
-            while part := source.recv(8192):
-                parts.put(part)
-        except OSError:
-            pass
-        with parts.mutex:
-            parts.queue.clear()
-        parts.put(b"")
-
-    def give(self, sink: socket.socket, parts: queue.Queue[bytes], client: socket.socket) -> None:
-        try:
-            while part := parts.get():
-                self.passed += len(part)
-                sink.sendall(part)
-                time.sleep(len(part) / self.rate)
-            client.shutdown(socket.SHUT_RDWR)
-        except OSError:
-            pass
 
 
 def near_nodes(link: SlowLink, count: int) -> list[tool.Node]:
