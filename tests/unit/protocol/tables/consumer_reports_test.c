@@ -210,7 +210,7 @@ TEST(the_rejections_of_a_client_are_bounded_and_still_match_its_names)
     uint32_t matches = 0;
     alike_max = 0;
     for (int i = 0; i < CONSUMER_REJECTIONS_NAMED_MAX + 100; i++) {
-        snprintf(name, sizeof name, "e.%03d%0123d", i, 0);
+        snprintf(name, sizeof name, "e.%03d%0121d", i, 0);
         CHECK(report_as("e", name, 0, 0) == ERR_LIMIT);
     }
     CHECK(set.count == CONSUMER_REJECTIONS_NAMED_MAX + 1);

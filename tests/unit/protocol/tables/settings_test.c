@@ -117,8 +117,8 @@ TEST(the_feature_level_is_found_and_bounded)
     struct settings settings = settings_default;
     wire_pack_map(&body, 2);
     wire_pack_counter(&body, "limits.tags", 3);
-    wire_pack_counter(&body, "cluster.feature_level", 7);
-    CHECK(settings_feature_level(bytes_span(&body)) == 7);
+    wire_pack_counter(&body, "cluster.feature_level", SETTINGS_FEATURE_LEVEL + 1);
+    CHECK(settings_feature_level(bytes_span(&body)) == SETTINGS_FEATURE_LEVEL + 1);
     CHECK(settings_feature_level(SPAN(body.data, body.size - 1)) == 0);
     CHECK(settings_feature_level(SPAN("\x93", 1)) == 0);
     CHECK(settings_merge(&settings, bytes_span(&body), NULL) == ERR_LIMIT);
