@@ -247,8 +247,11 @@ static void on_synced(struct watch_report *report, const struct ca_watch_event *
     struct cursor cursor;
     if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
         return;
-    if (report->has_synced && cursor.history != report->synced.history)
-        announce(report); /* the backup may be older than this consumer */
+    if (report->has_synced && cursor.history != report->synced.history) {
+        announce(report); /* the backup may be older than this consumer, or than its rejection */
+        report->not_before_ms = 0;
+        report->watch->tick_due_ms = due_ms(report);
+    }
     report->is_new_state |=
         report->has_changes || !report->has_synced || cursor.history != report->synced.history;
     report->is_reset_state |= report->was_reset;

@@ -51,6 +51,8 @@ class Reporter:
         if cursor is None:
             return
         self.is_starting = False
+        if self._history not in ("", cursor.history):  # the backup may be older than a rejection
+            self._send_ms, self._pause_ms = 0, SEND_MS
         if is_reset or cursor.history != self._history:
             self._history, self._position, has_changed = cursor.history, None, True
             self._resets += 1
