@@ -35,7 +35,7 @@ static void remove_finished(struct raft *raft)
     struct forwards *forwards = &raft->forwards;
     uint32_t kept = 0;
     for (uint32_t i = 0; i < forwards->count && forwards->epoch == raft->epoch; i++)
-        if (raft->now_ms < forwards->at[i].due_ms && raft->commit < forwards->at[i].index)
+        if (raft->now_ms < forwards->at[i].due_ms && raft->applied < forwards->at[i].index)
             forwards->at[kept++] = forwards->at[i];
     forwards->count = kept;
     forwards->epoch = raft->epoch;
