@@ -62,6 +62,7 @@ def replica_forwards(sandbox: Sandbox) -> None:
     stage = Stage(sandbox)
     replica = stage.start_replica(stage.link("lossy"))
     stage.wait_ready(replica)
+    stage.at(replica, "put", "first")  # the name of the writer is forwarded with its first put
     curl, meter = Curl(stage, "lossy", 2 * MIB), Meter(replica.link)
     before = stage.status(replica)["processes"]["consensus"]["forwarded"]
     stage.at(replica, "put", "--key", "large", "--file", stage.random_file(MIB), "--timeout", "120s")
