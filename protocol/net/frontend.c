@@ -403,11 +403,6 @@ bool frontend_takes_notices(const struct frontend *frontend, const struct fronte
     return conn != NULL && (conn->flags & TAKES_NOTICES) != 0 && is_direct(route);
 }
 
-size_t frontend_unsent(const struct frontend *frontend)
-{
-    return frontend->plain.waiting_bytes + frontend->keyed.waiting_bytes;
-}
-
 size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route)
 {
     const struct conn *conn = conn_of(frontend, route);

@@ -111,8 +111,7 @@ bool frontend_reply(struct frontend *frontend, const struct frontend_route *rout
 /* Returns true if the hello of this connection has allowed `working`. */
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route);
 
-/* Return the bytes of replies that wait in this process, for all connections or for one. */
-size_t frontend_unsent(const struct frontend *frontend);
+/* Returns the bytes of replies that wait in this process for this connection. */
 size_t frontend_unsent_to(const struct frontend *frontend, const struct frontend_route *route);
 
 /* Rights have changed. If a key may not follow any more, all who follow with a key are disconnected

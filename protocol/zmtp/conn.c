@@ -84,7 +84,6 @@ void conn_clear_ready(struct conn *conn)
 
 static void set_waiting(struct conn *conn, size_t waiting)
 {
-    conn->socket->waiting_bytes = conn->socket->waiting_bytes - conn->waiting + waiting;
     conn->waiting = waiting;
 }
 

@@ -138,7 +138,7 @@ struct zmtp_socket {
     uint32_t slot_count, accepted; /* accepted: connections that we did not open */
     uint32_t first_free;           /* a slot plus 1; 0: none is free */
     uint32_t timed_count;
-    size_t unsent, waiting_bytes, kept; /* the sums over its connections */
+    size_t unsent, kept; /* the sums over its connections */
     struct conn *ready, **ready_last, *to_flush;
     const struct conn *lending; /* whose message the caller has */
     uint64_t paused_until_ms;   /* no descriptor is free to accept with; 0: there is */

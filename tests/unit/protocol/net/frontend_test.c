@@ -360,8 +360,7 @@ TEST(a_large_reply_is_sent_in_parts_only_on_request)
     void *socket = greet(fixture, (struct message_hello){.parts = true});
     message_encode_map(&large, &expected);
     CHECK(frontend_reply(frontend, &fixture->route, &large));
-    CHECK(frontend_unsent(frontend) > sizeof data);
-    CHECK(frontend_unsent(frontend) == frontend_unsent_to(frontend, &fixture->route));
+    CHECK(frontend_unsent_to(frontend, &fixture->route) > sizeof data);
     while (joined.size < expected.size) {
         struct message part = receive_reply(fixture, socket);
         CHECK(part.request == 7 && part.reply_part.size == expected.size);
@@ -369,7 +368,7 @@ TEST(a_large_reply_is_sent_in_parts_only_on_request)
         bytes_append_span(&joined, part.reply_part.data);
     }
     CHECK(span_equal(bytes_span(&joined), bytes_span(&expected)));
-    CHECK(frontend_unsent(frontend) == 0);
+    CHECK(frontend_unsent_to(frontend, &fixture->route) == 0);
 
     send_hello(socket, (struct message_hello){0});
     CHECK(receive_reply(fixture, socket).type == MESSAGE_HELLO_IS);
