@@ -57,6 +57,8 @@ enum err pending_writes_add(struct pending_writes *writes, const struct entry *e
     write->scope = entry->scope;
     entry_encode(entry, &write->record);
     write->since_ms = now_ms;
+    write->is_name = entry->kind == ENTRY_WRITER;
+    writes->names += write->is_name;
     hash_table_add(&writes->table, &write->link, SPAN(write->txid, TXID_SIZE), write);
     writes->bytes += write->record.size;
     *added = write;
@@ -69,6 +71,7 @@ void pending_writes_remove(struct pending_writes *writes, struct pending_write *
     hash_table_remove(&writes->table, &write->link);
     writes->bytes -= write->record.size;
     writes->deadlines -= write->deadline_ms != 0;
+    writes->names -= write->is_name;
     usage_release(&write->slot_hold);
     usage_release(&write->bytes_hold);
     bytes_close(&write->record);

@@ -39,6 +39,7 @@ struct pending_write {
     uint64_t deadline_ms; /* 0: none */
     uint64_t body_hash;   /* of a put: as in each of its waiters */
     bool counted;         /* against a quota */
+    bool is_name;         /* records the name of a writer, which no client asked for */
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;
     uint32_t waiter_count, waiter_capacity;
@@ -54,6 +55,7 @@ struct pending_write {
 struct pending_writes {
     struct hash_table table; /* by txid */
     uint32_t deadlines;      /* how many writes have one */
+    uint32_t names;          /* how many record the name of a writer */
     size_t bytes;
 };
 

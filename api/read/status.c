@@ -38,7 +38,7 @@ static void pack_own_counters(const struct api *api, struct bytes *out)
         {"proposed_again", api->counters.proposed_again},
         {"reads", api->counters.reads},
         {"polls", api->counters.polls},
-        {"waiting_writes", api->pending_writes.table.count},
+        {"waiting_writes", api->pending_writes.table.count - api->pending_writes.names},
         {"waiting_reads", api->pending_reads.count},
         {"topics", api->feed.topics.count},
         {"asks_received", api->frontend.received},
