@@ -29,6 +29,7 @@ static const char temporary_sql[] =
     "PRAGMA temp.journal_mode = OFF;"
     "PRAGMA temp.secure_delete = OFF;"
     "CREATE TEMP TABLE staged (" CHECKPOINT_COLUMNS ", removes, UNIQUE (key));"
+    "CREATE TEMP TABLE overlay (key TEXT PRIMARY KEY, removes, headers, data);"
     "CREATE TEMP TABLE changed (key TEXT PRIMARY KEY) WITHOUT ROWID;";
 
 static const char about_sql[] =
@@ -70,6 +71,9 @@ static enum err prepare_statements(struct local_copy *copy)
         &copy->insert));
     TRY(database_prepare(database, "INSERT OR IGNORE INTO changed SELECT key FROM staged",
                          &copy->mark));
+    TRY(database_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",
+                         &copy->overlay));
+    TRY(database_prepare(database, "INSERT OR IGNORE INTO changed VALUES (?)", &copy->mark_key));
     return database_prepare(database, put_about_sql, &copy->put_about);
 }
 

@@ -28,6 +28,7 @@ struct local_copy {
     struct local_copy_options options;
     struct database database;
     sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
+    sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
     struct bytes tags, headers;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;

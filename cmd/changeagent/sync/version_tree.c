@@ -3,6 +3,7 @@
 #include "cmd/changeagent/stop_signal.h"
 #include "cmd/changeagent/sync/file_name.h"
 #include "cmd/changeagent/sync/flush_list.h"
+#include "cmd/changeagent/sync/overlay.h"
 #include "common/file.h"
 #include "common/text.h"
 
@@ -18,14 +19,15 @@ enum { FILE_TIME_LAG_NS = 20000000 };
 #define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
 
 /* Each query returns keys in byte order, and whether they have changed. */
-static const char all_keys_sql[] = "SELECT key, 1 FROM changes WHERE " IS_FILE " ORDER BY key";
+static const char all_keys_sql[] = OVERLAY_SELECT("key, 1", IS_FILE) " ORDER BY key";
 static const char marked_keys_sql[] =
-    "SELECT key, key IN changed FROM changes WHERE " IS_FILE " ORDER BY key";
+    OVERLAY_SELECT("key, key IN changed", IS_FILE) " ORDER BY key";
 static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
 
+#define IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
+
 static const char content_sql[] =
-    "SELECT data, " DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "', " DATABASE_IS_PRIVATE
-                                                 " FROM changes WHERE key = ? AND " IS_FILE;
+    OVERLAY_SELECT("data, " IS_EXECUTABLE ", " DATABASE_IS_PRIVATE, "key = ?1 AND " IS_FILE);
 
 /* A pass over the keys. Zeroed is closed. */
 struct pass {
@@ -247,7 +249,8 @@ static enum err add_files(struct pass *pass, const char *path)
 
 enum err version_tree_count(struct local_copy *copy, uint64_t *files)
 {
-    return database_number(&copy->database, "SELECT count(*) FROM changes WHERE " IS_FILE, files);
+    return database_number(&copy->database,
+                           "SELECT count(*) FROM (" OVERLAY_SELECT("1", IS_FILE) ")", files);
 }
 
 enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
