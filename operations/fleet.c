@@ -2,6 +2,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "operations/release_plan.h"
 
 /* Every consumer has the state before the first change. */
 enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consumer_info *info)
@@ -40,7 +41,8 @@ static void count(struct fleet *fleet)
     fleet->now_ns = max_u64(all->now, clock_wall_ns(NULL));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
-        if (fleet->includes != NULL && !fleet->includes(fleet->owner, info))
+        if (release_plan_is_watched(info->prefix) ||
+            (fleet->includes != NULL && !fleet->includes(fleet->owner, info)))
             continue;
         enum rollout_state state = fleet_state(fleet, info);
         if (fleet->prefix != NULL && !fleet_follows(info, fleet->prefix)) {

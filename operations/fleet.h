@@ -22,8 +22,8 @@ struct fleet {
     uint64_t rejected;      /* of those that are behind */
 };
 
-/* Reads all consumers whose names match `pattern`, which may be NULL. Returns an error of
- * ca_consumer_page. */
+/* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
+ * plans. Returns an error of ca_consumer_page. */
 enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern);
 
 /* The same for the newest change, to which it sets `change`. A consumer whose last report was a

@@ -60,6 +60,16 @@ void release_plan_change(const char *prefix, const struct release_plan *plan, st
 enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change,
                          const struct change *changes, uint32_t count, struct ca_result *result);
 
+/* Appends the body of that put, for a caller that sends it itself. */
+void release_encode_put(const char *prefix, uint64_t plan_change, const struct change *changes,
+                        uint32_t count, struct bytes *body);
+
+/* Like release_put, for the plan of an action and for a slice. Write slices in ascending order. */
+enum ca_code release_put_plan(struct ca *ca, const char *prefix,
+                              const struct release_action *action, struct ca_result *result);
+enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
+                               const struct release_slice *slice, struct ca_result *result);
+
 /* Deletes all slices, on the same condition. */
 enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
                                  struct ca_result *result);

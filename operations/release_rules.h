@@ -58,6 +58,7 @@ struct release_run {
     struct release_plan plan;      /* as it was last written or seen */
     uint64_t change;               /* of this publisher's last write of the plan; 0: none */
     bool has_joined;               /* it has written the plan, or tried to take it over */
+    bool no_promote;               /* what this publisher wants, whatever others write */
     bool owns_body;                /* it has begun the release, and has yet to write the body */
     uint64_t since_ms;             /* when it wrote the plan or the body */
     uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
