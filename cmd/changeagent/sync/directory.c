@@ -44,6 +44,33 @@ static enum err compare_keys(struct update *update)
     return version_tree_differs(update->copy, &update->modes, live->path, &update->differs);
 }
 
+/* Takes away both paths that the render command was given. A link that depends on one of them, by
+ * whatever route, then loses its target. */
+static enum err detach_output(struct update *update)
+{
+    SCOPED(bytes) links = {0};
+    char path[2 * PATH_MAX];
+    if (!tree_walk_list_links(update->output, &links))
+        return failure_set_errno(update->failure, "read", "the output of --render");
+    if (links.size == 0)
+        return ERR_NONE;
+    snprintf(path, sizeof path, "%s.done", update->output);
+    if (!tree_walk_remove(update->source) || rename(update->output, path) != 0)
+        return failure_set_errno(update->failure, "move", "the output of --render");
+    span_to_string(update->output, sizeof update->output, SPAN_TEXT(path));
+    for (size_t at = 0; at < links.size; at += strlen((const char *)links.data + at) + 1) {
+        const char *name = (const char *)links.data + at + strlen("./");
+        if (access(path_join(path, sizeof path, update->output, name), F_OK) != 0)
+            return failure_set(
+                update->failure, ERR_REJECTED,
+                "render: a link points into $CHANGEAGENT_SOURCE or $CHANGEAGENT_DIR, "
+                "which are temporary; copy the file, or link within the output by a relative path: "
+                "%s",
+                name);
+    }
+    return ERR_NONE;
+}
+
 static enum err render_and_compare(struct update *update)
 {
     const struct directory *directory = update->directory;
@@ -63,6 +90,7 @@ static enum err render_and_compare(struct update *update)
     TRY(hook_run(&directory->render, &call, update->failure));
     if (!tree_walk_unlock(update->output) || !tree_walk_count(update->output, &size))
         return failure_set_errno(update->failure, "read", "the output of --render");
+    TRY(detach_output(update));
     update->candidate.files = size.files;
     update->differs = !tree_walk_equal(update->output, directory->live.path);
     return ERR_NONE;

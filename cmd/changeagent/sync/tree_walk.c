@@ -20,6 +20,7 @@ struct walk {
     struct tree_size size;
     struct flush_list flush;
     struct secret_mask *mask;
+    struct bytes *links;
 };
 
 static void walk_close(struct walk *walk)
@@ -164,6 +165,13 @@ static bool note_for_sync(struct walk *walk, const char *name, const struct stat
     return true;
 }
 
+static bool note_link(struct walk *walk, const char *name, const struct stat *info)
+{
+    if (S_ISLNK(info->st_mode) && faccessat(walk->root_fd, name, F_OK, 0) == 0)
+        bytes_append(walk->links, name, strlen(name) + 1);
+    return true;
+}
+
 static bool add_to_mask(struct walk *walk, const char *name, const struct stat *info)
 {
     uint8_t buffer[KiB(16)];
@@ -200,6 +208,12 @@ bool tree_walk_unlock(const char *root)
     SCOPED(walk) walk = {.visit = unlock};
     struct stat info;
     return lstat(root, &info) == 0 && unlock_at(AT_FDCWD, root, &info) && walk_run(&walk, root);
+}
+
+bool tree_walk_list_links(const char *root, struct bytes *names)
+{
+    SCOPED(walk) walk = {.visit = note_link, .links = names};
+    return walk_run(&walk, root);
 }
 
 bool tree_walk_sync(const char *root)

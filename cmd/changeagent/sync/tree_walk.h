@@ -22,6 +22,9 @@ bool tree_walk_equal(const char *root, const char *other);
 /* Gives the owner all permissions for every directory, so that the tree can be moved or removed. */
 bool tree_walk_unlock(const char *root);
 
+/* Appends the names of the symbolic links whose target exists, each with a NUL. */
+bool tree_walk_list_links(const char *root, struct bytes *names);
+
 /* Makes the tree and its name durable. */
 bool tree_walk_sync(const char *root);
 

@@ -58,6 +58,19 @@ def test_sync_renders_each_state_and_reloads_only_for_new_output(sandbox):
     check(target.files() == {"a": b"six", "mode": b"460", "unused": b""}, "without --render: %r" % target.files())
 
 
+def test_sync_rejects_rendered_links_into_temporary_paths(sandbox):
+    _, node, model = node_and_model(sandbox)
+    put_files(model, node, {"a": b"1"})
+    target, render = Target(sandbox, node, "live"), "cd $CHANGEAGENT_DIR; cp $CHANGEAGENT_SOURCE/a .; ln -s %s link"
+    for link in "$CHANGEAGENT_SOURCE/a", "$CHANGEAGENT_SOURCE", "-r $CHANGEAGENT_SOURCE/a", "$CHANGEAGENT_DIR/a":
+        said = target.once("--render", render % link, code=1)
+        check("relative path: link" in said and target.read() is None, "%s: %s" % (link, said))
+        check(os.listdir(os.path.join(target.state, "tmp")) == [], "temporary files are left")
+    for link in "a", sandbox.dir, "/not/there/yet":
+        target.once("--render", render % link)
+        check(os.readlink(os.path.join(target.path, "link")) == link, "the link to %s is not live" % link)
+
+
 def test_sync_reports_the_error_of_a_check_and_repeats_it(sandbox):
     _, node, model = node_and_model(sandbox)
     wait_level(node)
