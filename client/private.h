@@ -67,6 +67,9 @@ void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64
  * reports to *cpu_us. A node may do neither. 0 asks for nothing. */
 void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 
+/* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
+void reads_set_linearizable(struct ca *ca, bool is_linearizable);
+
 /* Stores the report of a watcher that does not use this handle, and waits for the result. Returns
  * the errors of ca_consumer_set. */
 struct consumer_report;

@@ -19,6 +19,7 @@ struct update {
     uint64_t keys; /* those that become files */
     struct version candidate;
     bool differs;
+    uint64_t built_ns;
     /* For the render command. Both are in the temporary directory, which no other user can enter,
      * so a file is safe until the command has set its mode. */
     char source[PATH_MAX], output[PATH_MAX];
@@ -145,26 +146,26 @@ static enum err check(const struct update *update)
     return ERR_NONE;
 }
 
-static enum err try_candidate(struct update *update)
+static enum err build_and_check(struct update *update)
 {
     struct directory *directory = update->directory;
+    TRY(check_not_empty(update));
     TRY(version_set_begin(directory->state, &update->candidate, directory->reload.command != NULL,
                           update->failure));
     TRY(build(update));
-    uint64_t built_ns = clock_wall_ns(NULL);
-    TRY(check(update));
-    TRY(version_set_switch(directory->state, update->failure));
-    directory->verified_ns = built_ns;
-    return ERR_NONE;
+    update->built_ns = clock_wall_ns(NULL);
+    return check(update);
 }
 
 static enum err replace_live(struct update *update)
 {
     struct directory *directory = update->directory;
-    TRY(check_not_empty(update));
-    enum err err = try_candidate(update);
+    enum err err = build_and_check(update);
+    if (err == ERR_NONE)
+        err = version_set_switch(directory->state, update->failure);
     version_set_discard(directory->state);
     TRY(err);
+    directory->verified_ns = update->built_ns;
     directory->live = update->candidate;
     print_stderr("sync: switched %s to change %" PRIu64, directory->state->target,
                  directory->live.id);
@@ -174,21 +175,13 @@ static enum err replace_live(struct update *update)
     return ERR_NONE;
 }
 
-static void update_close(struct update *update)
-{
-    (void)tree_walk_remove(update->source);
-    (void)tree_walk_remove(update->output);
-}
-
-/* ---- the public functions -------------------------------------------------------------------- */
-
-enum err directory_update(struct directory *directory, struct local_copy *copy, uint64_t id,
-                          struct failure *failure)
+/* Finds out whether the copy differs from the live version. */
+static enum err update_open(struct update *update, struct directory *directory,
+                            struct local_copy *copy, uint64_t id, struct failure *failure)
 {
     const struct file_modes *modes = &directory->modes;
     mode_t allowed = directory->state->allowed;
-    SCOPED(update)
-    update = {
+    *update = (struct update){
         .directory = directory,
         .copy = copy,
         .failure = failure,
@@ -201,11 +194,71 @@ enum err directory_update(struct directory *directory, struct local_copy *copy, 
     if (copy->all_changed)
         directory->verified_ns = clock_wall_ns(NULL);
     directory->live = live;
-    TRY(version_tree_count(copy, &update.keys));
-    TRY(directory->render.command != NULL ? render_and_compare(&update) : compare_keys(&update));
+    TRY(version_tree_count(copy, &update->keys));
+    return directory->render.command != NULL ? render_and_compare(update) : compare_keys(update);
+}
+
+static void update_close(struct update *update)
+{
+    (void)tree_walk_remove(update->source);
+    (void)tree_walk_remove(update->output);
+}
+
+static struct hook_call live_call(const struct directory *directory)
+{
+    return (struct hook_call){
+        .watch = directory->watch, .directory = directory->state->target, .id = directory->live.id};
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+enum err directory_update(struct directory *directory, struct local_copy *copy, uint64_t id,
+                          struct failure *failure)
+{
+    SCOPED(update) update = {0};
+    TRY(update_open(&update, directory, copy, id, failure));
     if (update.differs)
         TRY(replace_live(&update));
     return local_copy_forget_changed(copy);
+}
+
+enum err directory_prepare(struct directory *directory, struct local_copy *copy, uint64_t id,
+                           struct failure *failure)
+{
+    SCOPED(update) update = {0};
+    TRY(update_open(&update, directory, copy, id, failure));
+    if (directory->live.path[0] == '\0')
+        return failure_set(failure, ERR_IO, "another program has removed %s",
+                           directory->state->target);
+    if (update.differs)
+        TRY(build_and_check(&update));
+    directory->prepared = update.candidate;
+    return ERR_NONE;
+}
+
+enum err directory_try(struct directory *directory, struct failure *failure)
+{
+    const struct state_dir *state = directory->state;
+    if (directory->prepared.path[0] == '\0')
+        return ERR_NONE;
+    enum err err =
+        version_set_mark_good(state, &directory->live, directory->reload.command != NULL, failure);
+    if (err == ERR_NONE)
+        err = version_set_switch(state, failure);
+    version_set_discard(state);
+    TRY(err);
+    directory->live = directory->prepared;
+    return ERR_NONE;
+}
+
+enum err directory_revert(struct directory *directory, struct failure *failure)
+{
+    struct failure unused;
+    TRY(version_set_revert(directory->state, failure));
+    /* The next update reports a directory that cannot be read. */
+    if (version_set_read_live(directory->state, &directory->live, &unused) != ERR_NONE)
+        directory->live = (struct version){0};
+    return ERR_NONE;
 }
 
 bool directory_is_intact(const struct directory *directory)
@@ -223,9 +276,15 @@ bool directory_needs_reload(const struct directory *directory)
 
 enum err directory_reload(struct directory *directory, struct failure *failure)
 {
-    const struct hook_call call = {
-        .watch = directory->watch, .directory = directory->state->target, .id = directory->live.id};
+    struct hook_call call = live_call(directory);
+    call.ignored_stops = directory->ignored_stops;
     TRY(hook_run(&directory->reload, &call, failure));
     version_set_mark_reloaded(&directory->live);
     return ERR_NONE;
+}
+
+enum err directory_check_health(struct directory *directory, struct failure *failure)
+{
+    const struct hook_call call = live_call(directory);
+    return hook_run(&directory->health, &call, failure);
 }

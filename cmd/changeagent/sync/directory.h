@@ -10,12 +10,14 @@
 struct directory {
     const struct state_dir *state;
     struct file_modes modes;
-    struct hook render, check, reload;
+    struct hook render, check, reload, health;
     bool allow_empty, check_at_dir;
-    uint64_t keep_s;        /* how long a replaced version stays */
-    struct ca_watch *watch; /* for struct hook_call */
-    struct version live;    /* as of the last call */
-    uint64_t verified_ns;   /* wall time at which all its files were known to equal their keys */
+    uint64_t keep_s;         /* how long a replaced version stays */
+    struct ca_watch *watch;  /* for struct hook_call */
+    int ignored_stops;       /* for the reload of a revert before the process exits */
+    struct version live;     /* as of the last call */
+    uint64_t verified_ns;    /* wall time at which all its files were known to equal their keys */
+    struct version prepared; /* for a trial; no path if the live version has the same files */
 };
 
 /* Switches to a new version if the copy, which is at change `id`, differs from the live one.
@@ -25,13 +27,26 @@ struct directory {
 MUST_USE enum err directory_update(struct directory *directory, struct local_copy *copy,
                                    uint64_t id, struct failure *failure);
 
+/* Like directory_update, but stops after the check. It must be followed by directory_try or by
+ * version_set_discard, also after an error. */
+MUST_USE enum err directory_prepare(struct directory *directory, struct local_copy *copy,
+                                    uint64_t id, struct failure *failure);
+
+/* Switches to the prepared version, and keeps the live one as the good one. It must be followed by
+ * directory_revert or version_set_drop_good, also after an error. */
+MUST_USE enum err directory_try(struct directory *directory, struct failure *failure);
+
+/* Switches back to the good version, if there is one. Returns ERR_IO. */
+MUST_USE enum err directory_revert(struct directory *directory, struct failure *failure);
+
 /* Returns false if another program has removed or replaced the link or the live version. */
 bool directory_is_intact(const struct directory *directory);
 
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);
 
-/* Returns the errors of hook_run. */
+/* Both return the errors of hook_run. */
 MUST_USE enum err directory_reload(struct directory *directory, struct failure *failure);
+MUST_USE enum err directory_check_health(struct directory *directory, struct failure *failure);
 
 #endif

@@ -112,6 +112,11 @@ static void copy_output(struct process *process)
     (void)file_write_all(STDERR_FILENO, SPAN(buffer, (size_t)size));
 }
 
+static bool is_interrupted(const struct process *process)
+{
+    return stop_signal_count() > process->call->ignored_stops;
+}
+
 /* Returns false if the process is still running at `end_ms`, or after a stop signal that counts. */
 static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_stop)
 {
@@ -123,7 +128,7 @@ static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_sto
             (void)ca_watch_flush(process->call->watch, 0);
             report_ms = clock_now_ms() + REPORT_MS;
         }
-        if (clock_now_ms() >= end_ms || (can_stop && stop_signal_received()))
+        if (clock_now_ms() >= end_ms || (can_stop && is_interrupted(process)))
             return false;
     }
     return true;
@@ -224,7 +229,7 @@ enum err hook_run(const struct hook *hook, const struct hook_call *call, struct 
     finish_output(&process);
     if (is_in_time && status == 0)
         return ERR_NONE;
-    return stop_signal_received() ? ERR_ABORTED : describe(&process, is_in_time, status, failure);
+    return is_interrupted(&process) ? ERR_ABORTED : describe(&process, is_in_time, status, failure);
 }
 
 void hook_reap(void)

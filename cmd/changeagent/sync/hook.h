@@ -1,4 +1,4 @@
-/* hook.h - runs the command of --render, --check or --reload.
+/* hook.h - runs the command of --render, --check, --reload or --health.
  *
  * The command runs through `sh -c` in its own process group, with /dev/null as its input. Its
  * output is copied to stderr. Nothing from the cluster becomes part of the command's text. */
@@ -25,11 +25,12 @@ struct hook_call {
     uint64_t id;                     /* CHANGEAGENT_ID */
     const struct private_view *view; /* the command runs in it, unless it is NULL */
     const char *live;                /* a directory that the command must not read, or NULL */
+    int ignored_stops;               /* this many stop signals do not interrupt the command */
 };
 
-/* Returns ERR_REJECTED if the command fails or
- * times out, with a summary of its output in `failure`; ERR_SYSTEM if it cannot be started; or
- * ERR_ABORTED if it was interrupted by a stop signal. */
+/* Returns ERR_REJECTED if the command fails or times out, with a summary of its output in
+ * `failure`; ERR_SYSTEM if it cannot be started; or ERR_ABORTED if it was interrupted by a stop
+ * signal. */
 MUST_USE enum err hook_run(const struct hook *hook, const struct hook_call *call,
                            struct failure *failure);
 

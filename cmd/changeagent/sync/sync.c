@@ -3,7 +3,9 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
 #include "cmd/changeagent/sync/sync_loop.h"
+#include "cmd/changeagent/sync/trial.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/quantity.h"
 #include "common/text.h"
 #include "common/time_parse.h"
 
@@ -15,13 +17,14 @@ enum {
     MODE_DEFAULT = 0644,
     TIMEOUT_DEFAULT_S = 60,
     KEEP_DEFAULT_S = 60,
+    HEALTH_INTERVAL_DEFAULT_MS = 5000,
     EXPIRE_MIN_S = 3,
     HOLD_MAX_S = 2592000
 };
 
 struct settings {
     struct file_modes modes;
-    uint64_t command_timeout_s, hold_s, interval_s, keep_s, expire_s;
+    uint64_t command_timeout_s, hold_s, interval_s, keep_s, expire_s, health_interval_ms;
 };
 
 /* Executables and directories get the execute bit wherever files have the read bit. */
@@ -39,6 +42,29 @@ static bool parse_modes(const char *text, struct file_modes *modes)
 static bool parse_time(const char *text, uint64_t *seconds)
 {
     return text == NULL || (duration_parse(text, seconds) && *seconds <= HOLD_MAX_S);
+}
+
+static int read_health_settings(const struct args *args, struct settings *settings)
+{
+    const struct sync_args *flags = &args->sync;
+    if (flags->health_interval != NULL && flags->health == NULL)
+        return args_usage(args, "--health-interval needs --health");
+    if (flags->health != NULL && (flags->sqlite != NULL || flags->consumer == NULL))
+        return args_usage(args, "--health needs a directory and --consumer");
+    if (flags->health != NULL && flags->once)
+        return args_usage(args, "--health needs a sync that keeps running; remove --once");
+    if (flags->health != NULL && strlen(flags->consumer) > TRIAL_CONSUMER_MAX)
+        return args_usage(args, "with --health, --consumer can have at most 120 characters");
+    struct span prefix = SPAN_TEXT(args->words[0]);
+    if (flags->health != NULL &&
+        (!span_ends_with(prefix, SPAN_TEXT("/")) || prefix.size > RELEASE_PREFIX_MAX))
+        return args_usage(args, "--health needs a prefix that ends in / and has at most 992 bytes");
+    uint64_t *interval_ms = &settings->health_interval_ms;
+    if (flags->health_interval != NULL &&
+        (!quantity_parse_suffixed(SPAN_TEXT(flags->health_interval), UNIT_MS, interval_ms) ||
+         *interval_ms == 0 || *interval_ms / 1000 > HOLD_MAX_S))
+        return args_usage(args, "--health-interval needs a duration from 1ms to 30d, such as 10s");
+    return EXIT_OK;
 }
 
 static int read_settings(const struct args *args, struct settings *settings)
@@ -74,7 +100,7 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (flags->expire != NULL &&
         (!parse_time(flags->expire, &settings->expire_s) || settings->expire_s < EXPIRE_MIN_S))
         return args_usage(args, "--expire needs a duration from 3s to 30d, such as 1m");
-    return EXIT_OK;
+    return read_health_settings(args, settings);
 }
 
 /* A directory of the user is rejected before anything is created next to it. */
@@ -124,6 +150,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .render = {"render", flags->render, settings->command_timeout_s, user_umask, ca},
         .check = {"check", flags->check, settings->command_timeout_s, user_umask, ca},
         .reload = {"reload", flags->reload, settings->command_timeout_s, user_umask, ca},
+        .health = {"health", flags->health, settings->command_timeout_s, user_umask, ca},
         .allow_empty = flags->allow_empty,
         .check_at_dir = flags->check_at_dir,
         .keep_s = settings->keep_s};
@@ -149,6 +176,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
                  .is_private = is_directory},
         .directory = is_directory ? &directory : NULL,
         .interval_ms = 1000 * settings->interval_s,
+        .health_interval_ms = settings->health_interval_ms,
         .once = flags->once,
         .timeout_ms = args->timeout_ms};
     return sync_loop_run(&options);
@@ -157,7 +185,9 @@ static int run(const struct args *args, const struct settings *settings, struct 
 int verb_sync(const struct args *args)
 {
     const struct sync_args *flags = &args->sync;
-    struct settings settings = {.command_timeout_s = TIMEOUT_DEFAULT_S, .keep_s = KEEP_DEFAULT_S};
+    struct settings settings = {.command_timeout_s = TIMEOUT_DEFAULT_S,
+                                .keep_s = KEEP_DEFAULT_S,
+                                .health_interval_ms = HEALTH_INTERVAL_DEFAULT_MS};
     struct ca *ca;
     int exit = read_settings(args, &settings);
     if (exit != EXIT_OK)

@@ -4,6 +4,7 @@
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
+#include "cmd/changeagent/sync/trial.h"
 #include "common/clock.h"
 
 #include <inttypes.h>
@@ -39,7 +40,9 @@ struct sync_loop {
     const struct sync_options *options;
     struct ca_watch *watch;
     struct local_copy copy;
-    struct failure failure; /* written by the step that is running */
+    struct trial trial;
+    struct trial_facts facts; /* its state is kept current; the rest is set for each step */
+    struct failure failure;   /* written by the step that is running */
     /* After an error of the local copy, `restart` opens it and the watch again. */
     struct task restart, update, reload;
     uint64_t prune_ms, save_ms, warn_ms, give_up_ms;
@@ -66,7 +69,11 @@ static uint64_t start_ms(const struct sync_loop *loop, const struct task *task)
 {
     if (task->due_ms == 0)
         return UINT64_MAX;
-    return task == &loop->restart ? task->due_ms : max_u64(task->due_ms, loop->rest_end_ms);
+    if (task == &loop->restart)
+        return task->due_ms;
+    if (!trial_rules_allows_update(&loop->trial.rules, &loop->facts))
+        return UINT64_MAX;
+    return max_u64(task->due_ms, loop->rest_end_ms);
 }
 
 static bool is_due(const struct sync_loop *loop, const struct task *task)
@@ -195,6 +202,20 @@ static void schedule_update(struct sync_loop *loop)
     loop->update.pause_ms = 0;
 }
 
+static enum err note_state(struct sync_loop *loop, const struct ca_watch_event *event)
+{
+    struct cursor cursor;
+    uint64_t highest_id;
+    if (loop->options->directory == NULL || loop->options->directory->health.command == NULL ||
+        cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
+        return ERR_NONE;
+    TRY(database_number(&loop->copy.database, "SELECT max(id) FROM changes", &highest_id));
+    loop->facts.history = cursor.history;
+    loop->facts.id = event->id;
+    loop->facts.fingerprint = (struct trial_fingerprint){loop->copy.rows, highest_id};
+    return ERR_NONE;
+}
+
 static enum err store_state(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_new = loop->copy.has_staged || !loop->is_synced;
@@ -209,7 +230,7 @@ static enum err store_state(struct sync_loop *loop, const struct ca_watch_event 
     else if (is_new ||
              (!has_failed(&loop->update) && !directory_is_intact(loop->options->directory)))
         schedule_update(loop);
-    return ERR_NONE;
+    return note_state(loop, event);
 }
 
 /* ---- the directory --------------------------------------------------------------------------- */
@@ -314,6 +335,56 @@ static void report(struct sync_loop *loop)
     loop->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
+/* ---- staged releases ------------------------------------------------------------------------- */
+
+/* The service must not keep running a candidate, so neither --min-interval nor the first stop
+ * signal delays this reload. */
+static void reload_after_trial(struct sync_loop *loop)
+{
+    struct directory *directory = loop->options->directory;
+    schedule_reload(loop);
+    directory->ignored_stops = stop_signal_received() ? stop_signal_count() : 1;
+    if (loop->reload.due_ms != 0)
+        reload(loop);
+    directory->ignored_stops = 0;
+}
+
+/* Returns false if no step was due. */
+static bool advance_trial(struct sync_loop *loop)
+{
+    struct trial_facts *facts = &loop->facts;
+    bool has_followed = loop->trial.rules.phase == TRIAL_FOLLOWED;
+    facts->now_ms = clock_now_ms();
+    facts->is_live =
+        has_copy(loop) && !loop->copy.has_staged && !is_pending(loop) && failed_task(loop) == NULL;
+    facts->rest_end_ms = loop->rest_end_ms;
+    facts->is_stopping = loop->exit != RUNNING || stop_signal_received();
+    enum trial_step step = trial_advance(&loop->trial, facts);
+    if (step == TRIAL_WAIT)
+        return false;
+    if (loop->copy.database.has_failed)
+        drop_copy(loop, ERR_IO);
+    if (step == TRIAL_SWITCH)
+        loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
+    if (step == TRIAL_FOLLOW && loop->trial.rules.phase == TRIAL_FOLLOWED)
+        loop->update = (struct task){0};
+    if ((step != TRIAL_KEEP && step != TRIAL_REVERT) || loop->trial.rules.phase == TRIAL_TRYING)
+        return true;
+    reload_after_trial(loop);
+    if (has_copy(loop) && loop->is_synced && !has_followed) {
+        loop->copy.all_changed = true;
+        schedule_update(loop);
+    }
+    report(loop);
+    return true;
+}
+
+static void finish_trial(struct sync_loop *loop)
+{
+    while (advance_trial(loop))
+        continue;
+}
+
 /* ---- the loop -------------------------------------------------------------------------------- */
 
 static bool has_state_in_use(const struct sync_loop *loop)
@@ -375,8 +446,12 @@ static void wait_for_work(struct sync_loop *loop)
     uint64_t end_ms = now_ms + min_u64(ca_wait_ms(loop->options->ca), WAIT_MAX_MS);
     for (size_t i = 0; i < COUNT_OF(tasks); i++)
         end_ms = min_u64(end_ms, max_u64(start_ms(loop, tasks[i]), now_ms));
+    end_ms = min_u64(end_ms, max_u64(loop->trial.rules.due_ms, now_ms));
     loop->busy_ms = 0;
     hook_reap();
+    /* Reading one watch may have received an event of the other. */
+    if (loop->trial.watch != NULL && ca_poll(loop->options->ca, 0) > 0)
+        return;
     stop_signal_wait(ca_fd(loop->options->ca), (int)(end_ms - now_ms));
 }
 
@@ -386,6 +461,8 @@ static void read_watch(struct sync_loop *loop)
     enum ca_code code = ca_watch_next(loop->watch, 0, &event);
     if (code == CA_OK) {
         on_event(loop, event);
+        if (event->kind == CA_WATCH_SYNCED)
+            trial_read(&loop->trial);
     } else if (code != CA_AGAIN) {
         loop->exit = watch_failed(loop);
     } else if (has_timed_out(loop)) {
@@ -393,7 +470,9 @@ static void read_watch(struct sync_loop *loop)
                      "`changeagent status`, or raise --timeout");
         loop->exit = EXIT_TIMEOUT;
     } else {
-        wait_for_work(loop);
+        trial_read(&loop->trial);
+        if (!advance_trial(loop))
+            wait_for_work(loop);
     }
 }
 
@@ -428,10 +507,11 @@ static void take_step(struct sync_loop *loop)
     }
 }
 
-static void flush_report(const struct sync_loop *loop)
+static void flush_report(struct sync_loop *loop)
 {
     uint32_t wait_ms = stop_signal_received() ? STOP_REPORT_WAIT_MS : REPORT_WAIT_MS;
     bool signs_off = loop->options->watch.expire_s > 0 && stop_signal_received();
+    trial_flush(&loop->trial, signs_off, wait_ms);
     if (loop->watch == NULL || loop->options->watch.consumer == NULL ||
         !(loop->is_synced || signs_off))
         return;
@@ -446,13 +526,21 @@ int sync_loop_run(const struct sync_options *options)
     struct sync_loop loop = {.options = options, .restart.due_ms = now_ms, .exit = RUNNING};
     if (options->once && options->timeout_ms > 0)
         loop.give_up_ms = now_ms + min_u64(options->timeout_ms, UINT32_MAX);
+    trial_open(&loop.trial, &(struct trial_options){.ca = options->ca,
+                                                    .watch = &options->watch,
+                                                    .copy = &loop.copy,
+                                                    .directory = options->directory,
+                                                    .interval_ms = options->health_interval_ms});
     if (options->directory != NULL) {
         prune(&loop); /* first, because everything else needs free space */
         schedule_reload(&loop);
+        finish_trial(&loop);
     }
     while (loop.exit == RUNNING && !stop_signal_received())
         take_step(&loop);
+    finish_trial(&loop);
     flush_report(&loop);
+    trial_close(&loop.trial);
     ca_watch_close(loop.watch);
     local_copy_close(&loop.copy);
     if (loop.exit != RUNNING)

@@ -12,6 +12,7 @@ struct sync_options {
     struct local_copy_options copy;
     struct directory *directory; /* NULL with --sqlite */
     uint64_t interval_ms;        /* the shortest time between two reloads */
+    uint64_t health_interval_ms;
     bool once;
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
 };

@@ -43,7 +43,7 @@ static bool has_candidate(const struct trial_rules *rules)
 static bool is_overtaken(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
-    return plan->state != TRIAL_PLAN_NONE && plan->history == rules->joined.history &&
+    return plan->history == rules->joined.history && !is_joined(rules, plan) &&
            !are_equal(plan->fingerprint, rules->joined.fingerprint);
 }
 

@@ -56,6 +56,18 @@ static bool read_link(const struct state_dir *state, const char *link, struct ve
     return true;
 }
 
+static bool read_own_link(const struct state_dir *state, const char *name, struct version *version)
+{
+    char link[PATH_MAX];
+    return read_link(state, path_join(link, sizeof link, state->path, name), version);
+}
+
+/* Returns true if `path` is the version or its marker. */
+static bool belongs_to(const char *path, const struct version *version)
+{
+    return version->path[0] != '\0' && string_starts_with(path, version->path);
+}
+
 static void remove_version(const char *path)
 {
     char marker[MARKER_PATH_MAX];
@@ -145,6 +157,53 @@ void version_set_discard(const struct state_dir *state)
         (void)unlink(state->target);
 }
 
+enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
+                               bool needs_reload, struct failure *failure)
+{
+    char path[MARKER_PATH_MAX], text[PATH_MAX];
+    if (needs_reload && mknod(marker_path(live->path, path), S_IFREG | 0600, 0) != 0 &&
+        errno != EEXIST)
+        return failure_set_errno(failure, "create", path);
+    if (!file_sync(path_join(path, sizeof path, state->path, "versions")))
+        return failure_set_errno(failure, "sync", path);
+    path_join(text, sizeof text, state->name, live->path + strlen(state->path) + 1);
+    if (symlink(text, path_join(path, sizeof path, state->path, "good")) != 0 ||
+        !file_sync(state->path))
+        return failure_set_errno(failure, "create", path);
+    return ERR_NONE;
+}
+
+bool version_set_has_good(const struct state_dir *state)
+{
+    struct version good;
+    return read_own_link(state, "good", &good);
+}
+
+enum err version_set_drop_good(const struct state_dir *state, struct failure *failure)
+{
+    char link[PATH_MAX];
+    path_join(link, sizeof link, state->path, "good");
+    if (unlink(link) == 0 ? !file_sync(state->path) : errno != ENOENT)
+        return failure_set_errno(failure, "remove", link);
+    return ERR_NONE;
+}
+
+/* A program that does not know `good` may have removed its version. */
+enum err version_set_revert(const struct state_dir *state, struct failure *failure)
+{
+    char link[PATH_MAX];
+    struct version good, live;
+    if (!read_own_link(state, "good", &good) || (access(good.path, F_OK) != 0 && errno == ENOENT) ||
+        version_set_read_live(state, &live, failure) == ERR_DENIED)
+        return version_set_drop_good(state, failure);
+    (void)utimensat(AT_FDCWD, live.path, NULL, 0);
+    if (rename(path_join(link, sizeof link, state->path, "good"), state->target) != 0)
+        return failure_set_errno(failure, "replace", state->target);
+    if (!file_sync(state->parent) || !file_sync(state->path))
+        return failure_set_errno(failure, "sync", state->parent);
+    return ERR_NONE;
+}
+
 bool version_set_needs_reload(const struct version *version)
 {
     char marker[MARKER_PATH_MAX];
@@ -161,18 +220,20 @@ void version_set_mark_reloaded(const struct version *version)
 uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s)
 {
     char versions[PATH_MAX], path[PATH_MAX];
-    struct version live;
+    struct version live, good, candidate;
     struct failure unused;
     uint64_t keep_ms = 1000 * keep_s + KEEP_EXTRA_MS, next_ms = keep_ms;
     if (version_set_read_live(state, &live, &unused) != ERR_NONE)
         return next_ms;
+    (void)read_own_link(state, "good", &good);
+    (void)read_own_link(state, "next", &candidate);
     DIR *listing = opendir(path_join(versions, sizeof versions, state->path, "versions"));
     if (listing == NULL)
         return next_ms;
     for (struct dirent *entry; !stop_signal_received() && (entry = readdir(listing)) != NULL;) {
         path_join(path, sizeof path, versions, entry->d_name);
-        if (entry->d_name[0] == '.' ||
-            (live.path[0] != '\0' && string_starts_with(path, live.path)))
+        if (entry->d_name[0] == '.' || belongs_to(path, &live) || belongs_to(path, &good) ||
+            belongs_to(path, &candidate))
             continue;
         uint64_t wait_ms = remaining_ms(path, (int64_t)keep_ms);
         if (wait_ms == 0)

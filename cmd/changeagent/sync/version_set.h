@@ -4,6 +4,7 @@
  *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
  *   STATE/versions/V.reload   exists until the reload command has succeeded for V
  *   STATE/next                link to the candidate; renaming it to DIR is the switch
+ *   STATE/good                during a trial: link to the version to go back to
  *
  * All of this is created before the switch, so there is nothing to record after it, and a crash at
  * any point leaves enough to continue. The modification time of a replaced version is the time at
@@ -42,11 +43,21 @@ MUST_USE enum err version_set_switch(const struct state_dir *state, struct failu
 /* Removes the candidate if there is one, also that of a process that has crashed. */
 void version_set_discard(const struct state_dir *state);
 
+/* Points `good` at the live version, durably. Everything that a revert needs is created here, so
+ * that it works on a full disk. Returns ERR_IO. */
+MUST_USE enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
+                                        bool needs_reload, struct failure *failure);
+bool version_set_has_good(const struct state_dir *state);
+
+/* Both remove `good` durably, if it exists; a revert makes its version live. They return ERR_IO. */
+MUST_USE enum err version_set_drop_good(const struct state_dir *state, struct failure *failure);
+MUST_USE enum err version_set_revert(const struct state_dir *state, struct failure *failure);
+
 bool version_set_needs_reload(const struct version *version);
 void version_set_mark_reloaded(const struct version *version);
 
-/* Removes the versions that were replaced more than `keep_s` ago. Returns the milliseconds until it
- * should be called again. */
+/* Removes the versions that were replaced more than `keep_s` ago, except the good one.
+ * Returns the milliseconds until it should be called again. */
 uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s);
 
 #endif
