@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "operations/row_header.h"
+#include "operations/split_file.h"
 #include "protocol/log/change.h"
 
 #include <stdlib.h>
@@ -16,7 +17,8 @@ static void add_deletions(struct past_marks *marks, const struct ca_page *page)
         const struct ca_row *row = ca_page_row(page, i);
         char key[CHANGE_KEY_MAX + 1];
         span_to_string(key, sizeof key, SPAN_OF(row->key));
-        if (row->removes)
+        struct span name;
+        if (row->removes || split_file_parse_key(SPAN_OF(row->key), &name, NULL) == SPLIT_KEY_INDEX)
             marks->keys[marks->count++] = string_copy(key);
     }
 }
@@ -73,7 +75,7 @@ enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
     return CA_OK;
 }
 
-enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private)
+static enum ca_code find_key(struct past_marks *marks, const char *key, bool *is_private)
 {
     enum ca_code code =
         marks->question_count++ == SINGLE_QUESTIONS_MAX ? list_deletions(marks) : CA_OK;
@@ -82,6 +84,16 @@ enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is
                                                          sizeof key, compare_keys) == NULL))
         return code;
     return past_mark_of_key(marks->ca, SPAN_TEXT(key), is_private);
+}
+
+enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private)
+{
+    SCOPED(bytes) index = {0};
+    enum ca_code code = find_key(marks, key, is_private);
+    split_file_index_key(SPAN_TEXT(key), &index);
+    if (code != CA_OK || *is_private || index.size > CHANGE_KEY_MAX)
+        return code;
+    return find_key(marks, (const char *)index.data, is_private);
 }
 
 void past_marks_close(struct past_marks *marks)

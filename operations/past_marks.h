@@ -15,11 +15,12 @@ struct past_marks {
     struct ca *ca;
     const char *prefix;
     uint64_t question_count;
-    char **keys; /* the deleted ones, sorted; listed only after many questions */
+    char **keys; /* the deleted ones and the indexes, sorted; listed only after many questions */
     size_t count;
 };
 
-/* The same as past_mark_of_key, for a key under the prefix. */
+/* The same as past_mark_of_key, for a key under the prefix. The index of a large file of that name
+ * counts too. */
 enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private);
 void past_marks_close(struct past_marks *marks);
 

@@ -5,22 +5,38 @@
 #include "protocol/tables/settings.h"
 
 /* Rehearsals count against failed_writes_s, and use half of its default. */
-enum { ATTEMPTS_MAX = 30, REHEARSAL_BYTES_PER_MS = 5 << 10 };
-
-static void send_body(struct ca *ca, const struct bytes *body, struct ca_result *result)
-{
-    if (ca_put_body(ca, NULL, (struct ca_bytes){body->data, body->size}, NULL, NULL) != CA_OK) {
-        *result = (struct ca_result){.error = *ca_last_error(ca)};
-        return;
-    }
-    while (ca_next(ca, result) != CA_OK)
-        ca_poll(ca, 1000);
-}
+enum { REHEARSAL_BYTES_PER_MS = 5 << 10 };
 
 static void pause_until(struct ca *ca, uint64_t until_ms)
 {
     for (uint64_t now_ms = clock_now_ms(); now_ms < until_ms; now_ms = clock_now_ms())
         ca_poll(ca, (uint32_t)(until_ms - now_ms));
+}
+
+static bool add_to_part(struct prefix_batch *batch, const struct change *change)
+{
+    uint32_t count = batch->part_count;
+    if (count == 0 || (batch->in_parts && !prefix_put_has_room(&batch->parts[count - 1], change))) {
+        batch->parts = bytes_resize(batch->parts, ++batch->part_count, sizeof *batch->parts);
+        batch->parts[count] =
+            (struct prefix_put){.prefix = batch->prefix, .limits = &batch->limits};
+    }
+    struct prefix_put *part = &batch->parts[batch->part_count - 1];
+    prefix_put_add_change(part, change);
+    return prefix_put_fits(part);
+}
+
+static const char *check_alone(const struct prefix_batch *batch, const struct change *change)
+{
+    SCOPED(bytes) body = {0};
+    const char *detail;
+    uint32_t count;
+    change_body_begin(&body, 1);
+    change_body_add(&body, change);
+    return change_body_check(bytes_span(&body), CHANGE_PUT, &batch->limits, &count, &detail) ==
+                   ERR_NONE
+               ? NULL
+               : detail;
 }
 
 enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limits)
@@ -47,18 +63,16 @@ enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limit
 
 bool prefix_batch_add(struct prefix_batch *batch, const struct change *change)
 {
-    uint32_t count = batch->part_count, key_size = (uint32_t)change->key.size;
-    if (count == 0 || (batch->in_parts && !prefix_put_has_room(&batch->parts[count - 1], change))) {
-        batch->parts = bytes_resize(batch->parts, ++batch->part_count, sizeof *batch->parts);
-        batch->parts[count] =
-            (struct prefix_put){.prefix = batch->prefix, .limits = &batch->limits};
-    }
-    struct prefix_put *part = &batch->parts[batch->part_count - 1];
-    prefix_put_add_change(part, change);
+    uint32_t key_size = (uint32_t)change->key.size;
     bytes_append(&batch->keys, &key_size, sizeof key_size);
     bytes_append_span(&batch->keys, change->key);
     batch->count++;
-    return prefix_put_fits(part);
+    if (batch->is_large && batch->violation == NULL)
+        batch->violation = check_alone(batch, change);
+    bool fits = batch->is_large || add_to_part(batch, change);
+    if (fits && !batch->in_parts)
+        prefix_changes_add(&batch->changes, change);
+    return fits;
 }
 
 bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key)
@@ -85,7 +99,7 @@ const char *prefix_batch_check(const struct prefix_batch *batch)
             ERR_NONE)
             return detail;
     }
-    return NULL;
+    return batch->violation;
 }
 
 void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result)
@@ -94,10 +108,8 @@ void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *r
     for (uint32_t i = 0; i < batch->part_count; i++) {
         SCOPED(bytes) body = {0};
         prefix_put_encode_rehearsal(&batch->parts[i], &body);
-        pause_until(batch->ca, next_ms);
-        next_ms = clock_now_ms() + body.size / REHEARSAL_BYTES_PER_MS;
-        send_body(batch->ca, &body, result);
-        if (result->error.code != CA_CONFLICT)
+        prefix_batch_rehearse_body(batch->ca, &body, &next_ms, result);
+        if (result->error.code != CA_OK)
             return;
     }
     *result = (struct ca_result){0};
@@ -108,10 +120,10 @@ enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_
                                        struct ca_result *result)
 {
     enum prefix_verdict verdict = PREFIX_UNCHANGED;
-    for (uint32_t i = 0; verdict == PREFIX_UNCHANGED && i < ATTEMPTS_MAX; i++) {
+    for (uint32_t i = 0; verdict == PREFIX_UNCHANGED && i < PREFIX_ATTEMPTS_MAX; i++) {
         SCOPED(bytes) body = {0};
         prefix_put_encode(&batch->parts[part], base, &body);
-        send_body(batch->ca, &body, result);
+        prefix_batch_send_body(batch->ca, &body, result);
         if (result->error.code != CA_CONFLICT)
             break;
         verdict =
@@ -125,6 +137,27 @@ void prefix_batch_close(struct prefix_batch *batch)
     for (uint32_t i = 0; i < batch->part_count; i++)
         prefix_put_close(&batch->parts[i]);
     bytes_free(batch->parts);
+    prefix_changes_close(&batch->changes);
     bytes_close(&batch->keys);
     *batch = (struct prefix_batch){0};
+}
+
+void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result)
+{
+    if (ca_put_body(ca, NULL, (struct ca_bytes){body->data, body->size}, NULL, NULL) != CA_OK) {
+        *result = (struct ca_result){.error = *ca_last_error(ca)};
+        return;
+    }
+    while (ca_next(ca, result) != CA_OK)
+        ca_poll(ca, 1000);
+}
+
+void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
+                                struct ca_result *result)
+{
+    pause_until(ca, *next_ms);
+    *next_ms = clock_now_ms() + body->size / REHEARSAL_BYTES_PER_MS;
+    prefix_batch_send_body(ca, body, result);
+    if (result->error.code == CA_CONFLICT)
+        *result = (struct ca_result){0};
 }

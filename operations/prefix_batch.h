@@ -3,15 +3,22 @@
 #ifndef OPERATIONS_PREFIX_BATCH_H
 #define OPERATIONS_PREFIX_BATCH_H
 
+#include "operations/prefix_changes.h"
 #include "operations/prefix_check.h"
 #include "operations/prefix_put.h"
 
-/* Set the first four members, and zero the rest. It must not be moved afterwards. */
+enum { PREFIX_ATTEMPTS_MAX = 30 }; /* of a put that only keys with a TTL keep from succeeding */
+
+/* Set the first five members, and zero the rest. It must not be moved afterwards. */
 struct prefix_batch {
     struct ca *ca;
     const char *prefix;
     bool in_parts; /* begin another put when one is full */
+    bool is_large; /* there are no `parts`; `changes` is written with prefix_write.h */
     struct change_limits limits;
+    struct prefix_changes
+        changes;           /* empty with `in_parts`, and incomplete if the put does not fit */
+    const char *violation; /* the first one, with `is_large` */
     struct prefix_put *parts;
     uint32_t part_count;
     uint64_t count;    /* of changes */
@@ -40,5 +47,13 @@ enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_
                                        uint64_t base, const struct prefix_needs *needs,
                                        struct ca_result *result);
 void prefix_batch_close(struct prefix_batch *batch);
+
+/* Sends the body of a put, and waits for its result. */
+void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result);
+
+/* The same for a body whose condition cannot hold; that failure becomes CA_OK. It first waits until
+ * `*next_ms`, which starts as 0, and then advances it. */
+void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
+                                struct ca_result *result);
 
 #endif

@@ -21,11 +21,13 @@ static bool was_absent_or_expiring(struct ca *ca, struct span key, uint64_t id)
 
 /* Returns the first change of the page that counts, or NULL. */
 static const struct ca_row *find_change(struct ca *ca, const struct ca_page *page, uint64_t base,
-                                        const struct prefix_needs *needs)
+                                        const struct prefix_needs *needs, struct span ignored)
 {
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         struct span key = SPAN_OF(row->key);
+        if (span_equal(key, ignored))
+            continue;
         if (needs == NULL || needs->needs(needs->owner, key) ||
             !(row->removes ? was_absent_or_expiring(ca, key, base) : row_has_ttl(row)))
             return row;
@@ -57,6 +59,13 @@ enum ca_code prefix_check_run(struct ca *ca, const char *prefix, const struct cu
                               const struct cursor *head, const struct prefix_needs *needs,
                               struct prefix_check *check)
 {
+    return prefix_check_run_except(ca, prefix, base, head, needs, SPAN("", 0), check);
+}
+
+enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const struct cursor *base,
+                                     const struct cursor *head, const struct prefix_needs *needs,
+                                     struct span ignored, struct prefix_check *check)
+{
     struct watch_step step = {.prefix = prefix, .limit = needs != NULL ? 0 : 1};
     *check = (struct prefix_check){0};
     cursor_print(base, step.cursor);
@@ -66,8 +75,8 @@ enum ca_code prefix_check_run(struct ca *ca, const char *prefix, const struct cu
         enum ca_code code = watch_step(ca, &step, &page);
         if (code != CA_OK)
             return code;
-        examine(&step, step.reset ? NULL : find_change(ca, page, base->id, needs), base, head,
-                check);
+        examine(&step, step.reset ? NULL : find_change(ca, page, base->id, needs, ignored), base,
+                head, check);
         ca_page_close(page);
         step.block_ms = LAG_WAIT_MS;
     }

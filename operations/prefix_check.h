@@ -40,6 +40,11 @@ enum ca_code prefix_check_run(struct ca *ca, const char *prefix, const struct cu
                               const struct cursor *head, const struct prefix_needs *needs,
                               struct prefix_check *check);
 
+/* The same, but changes of the key `ignored` do not count. */
+enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const struct cursor *base,
+                                     const struct cursor *head, const struct prefix_needs *needs,
+                                     struct span ignored, struct prefix_check *check);
+
 /* Examines a condition on `prefix` and `id` that has failed with this `current`. After
  * PREFIX_UNCHANGED, a condition with `current` as its id is equivalent. */
 enum prefix_verdict prefix_check_conflict(struct ca *ca, const char *prefix, uint64_t id,

@@ -1,6 +1,7 @@
 #include "operations/rollback.h"
 
 #include "operations/past_marks.h"
+#include "operations/prefix_marker.h"
 #include "operations/prefix_put.h"
 #include "operations/row_header.h"
 #include "protocol/wire.h"
@@ -58,6 +59,23 @@ static bool encode_headers(const struct difference *difference, const char *poin
     return count <= HEADERS_MAX && headers->size <= CHANGE_HEADERS_MAX;
 }
 
+enum ca_code rollback_resolve_point(struct differences *differences)
+{
+    SCOPED(bytes) key = {0};
+    struct ca_page *page = NULL;
+    const char *name = prefix_marker_key(SPAN_TEXT(differences->prefix), &key);
+    if (differences->is_key || !prefix_marker_is_key(bytes_span(&key)) || key.size > CHANGE_KEY_MAX)
+        return CA_OK;
+    enum ca_code code = ca_get_key_at(differences->ca, name, &differences->to.point, &page);
+    if (code != CA_OK)
+        return code == CA_NOT_FOUND ? CA_OK : code;
+    struct prefix_marker marker = prefix_marker_decode(SPAN_OF(ca_page_row(page, 0)->data));
+    if (marker.has_base)
+        differences->to.point.id = marker.base;
+    ca_page_close(page);
+    return CA_OK;
+}
+
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action)
 {
@@ -66,7 +84,7 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
         code = keep_mark(differences->ca, difference);
     if (code != CA_OK)
         return code;
-    if (difference->parts == 0)
+    if (difference->parts == 0 || prefix_marker_is_key(difference->key))
         *action = ROLLBACK_KEEP;
     else if (row_has_ttl(difference->from) || row_has_ttl(difference->to))
         *action = ROLLBACK_SKIP;

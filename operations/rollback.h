@@ -13,9 +13,13 @@ enum rollback_action {
     ROLLBACK_RESTORE, /* it gets the state `difference->to` */
 };
 
+/* If the earlier point is behind the marker of the prefix, moves it to the last complete state
+ * before it. Returns an error of ca_get_key_at. */
+enum ca_code rollback_resolve_point(struct differences *differences);
+
 /* `differences` leads from the current state to the earlier one. Returns the next key as
  * differences_next_key does, and what to do with it. A private key stays private, also if it has
- * been deleted. */
+ * been deleted. Markers are kept; the caller decides what they mean. */
 enum ca_code rollback_next(struct differences *differences, struct difference *difference,
                            enum rollback_action *action);
 

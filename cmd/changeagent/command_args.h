@@ -34,7 +34,7 @@ struct rollout_args {
 /* What publish and rollback have in common; see publish/prefix_plan.h. */
 struct plan_args {
     const char *message;
-    bool in_parts, validates;
+    bool in_parts, is_large, validates;
     struct diff_args diff;
 };
 

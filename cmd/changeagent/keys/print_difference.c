@@ -5,6 +5,7 @@
 #include "common/err.h"
 #include "common/json_out.h"
 #include "common/text.h"
+#include "operations/split_file.h"
 
 #include <inttypes.h>
 
@@ -20,6 +21,27 @@ static void print_side(FILE *file, const char *mark, struct span key, const stru
         fprintf(file, "\tabsent\n");
 }
 
+/* Returns the size of the data, or of the file if the data is its index. */
+static uint64_t size_of(struct span key, const struct ca_row *row)
+{
+    SCOPED(split_index) index = {0};
+    struct span name;
+    return split_file_parse_key(key, &name, NULL) == SPLIT_KEY_INDEX &&
+                   split_index_decode(difference_data(row), &index)
+               ? index.size
+               : difference_data(row).size;
+}
+
+/* An index or a part of a large file has no lines that would mean anything to a reader. */
+static bool is_of_large_file(const struct difference *difference)
+{
+    struct span name;
+    uint64_t size = max_u64(size_of(difference->key, difference->from),
+                            size_of(difference->key, difference->to));
+    return (difference->parts & DIFFERENCE_DATA) != 0 && size >= SPLIT_PART_BYTES_MIN &&
+           split_file_parse_key(difference->key, &name, NULL) != SPLIT_KEY_NONE;
+}
+
 static void print_table(FILE *file, const struct difference *difference, const struct bytes *hunks,
                         bool is_hidden)
 {
@@ -31,8 +53,10 @@ static void print_table(FILE *file, const struct difference *difference, const s
                   : "Data differs and looks secret; --show-secrets shows it\n",
               file);
     else if (!is_hidden && hunks == NULL)
-        fprintf(file, "Binary data differs: %zu bytes -> %zu bytes\n",
-                difference_data(difference->from).size, difference_data(difference->to).size);
+        fprintf(file, "%s differs: %" PRIu64 " bytes -> %" PRIu64 " bytes\n",
+                is_of_large_file(difference) ? "Large file" : "Binary data",
+                size_of(difference->key, difference->from),
+                size_of(difference->key, difference->to));
     for (struct span rest = hunks != NULL ? bytes_span(hunks) : SPAN("", 0); rest.size > 0;) {
         print_escaped(file, span_take_line(&rest));
         fputc('\n', file);
@@ -96,7 +120,8 @@ void print_difference(struct difference_printer *printer, const struct differenc
     bool is_hidden = printer->flags.shows_secrets
                          ? difference_is_private(difference)
                          : looks_secret || difference_is_secret(difference);
-    bool has_hunks = !is_hidden && !printer->flags.stat && difference_hunks(difference, &hunks);
+    bool has_hunks = !is_hidden && !printer->flags.stat && !is_of_large_file(difference) &&
+                     difference_hunks(difference, &hunks);
     if (printer->output != OUTPUT_TABLE)
         print_json(printer->file, difference, has_hunks ? &hunks : NULL, is_hidden);
     else if (printer->flags.stat)

@@ -14,10 +14,10 @@ static bool read_data(struct file_row *row, const struct source_file *file, uint
     enum err err = file_read(file->path, size_max, FILE_NO_WAIT, &row->data, &reason);
     if (err == ERR_LIMIT)
         snprintf(row->wrong, sizeof row->wrong,
-                 "it is larger than %u bytes, the cluster's limits.change_bytes", size_max);
+                 "it is larger than %u bytes, the cluster's limits.change_bytes; --large splits it",
+                 size_max);
     else if (err != ERR_NONE)
         snprintf(row->wrong, sizeof row->wrong, "%s", reason);
-    row->row.data = (struct ca_bytes){row->data.data, row->data.size};
     return err == ERR_NONE;
 }
 
@@ -88,16 +88,23 @@ bool file_row_open(struct file_row *row, const struct source_file *file, bool is
                    const struct ca_row *current, const struct publish_args *flags,
                    const struct change_limits *limits)
 {
-    if (!read_data(row, file, limits->change_bytes_max))
-        return false;
+    return read_data(row, file, limits->change_bytes_max) &&
+           file_row_describe(row, file->is_executable, is_private, current, flags, limits);
+}
+
+bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
+                       const struct ca_row *current, const struct publish_args *flags,
+                       const struct change_limits *limits)
+{
+    row->row.data = (struct ca_bytes){row->data.data, row->data.size};
     if (current != NULL) {
         row->row.type = current->type;
         row->row.ctype = current->ctype;
     }
     set_tags(row, current, &flags->tags);
-    file_row_encode_headers(&row->headers, file->is_executable, is_private, flags->plan.message);
+    file_row_encode_headers(&row->headers, is_executable, is_private, flags->plan.message);
     row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
-    row->parts = compare(current, &row->row, file->is_executable);
+    row->parts = compare(current, &row->row, is_executable);
     if (row->parts == 0 || row->row.tag_count <= limits->tags_max)
         return true;
     snprintf(row->wrong, sizeof row->wrong,

@@ -26,6 +26,10 @@ void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_
 bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
                    const struct ca_row *current, const struct publish_args *flags,
                    const struct change_limits *limits);
+/* The same for a row whose `data` the caller has filled. */
+bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
+                       const struct ca_row *current, const struct publish_args *flags,
+                       const struct change_limits *limits);
 void file_row_close(struct file_row *row);
 
 #endif

@@ -4,8 +4,10 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verb_table.h"
 #include "cmd/changeagent/write_name.h"
+#include "common/progress.h"
 #include "common/text.h"
 #include "common/utf8.h"
+#include "operations/split_file.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -34,9 +36,10 @@ static bool check_limits(const struct prefix_plan *plan)
                      "%" PRIu64 " bytes, and one put has at most %u changes and %u bytes; %s",
                      command_of(plan), part->count, prefix_put_size(part),
                      batch->limits.changes_max, batch->limits.body_bytes_max,
-                     part->count == 1 ? "raise the setting limits.put_bytes"
-                                      : "--in-parts writes several puts, but consumers may then "
-                                        "see the states in between");
+                     part->count == 1
+                         ? "raise the setting limits.put_bytes"
+                         : "--large writes several puts, and sync still switches once; --in-parts "
+                           "writes several puts, but consumers may then see the states in between");
         return false;
     }
     const char *violation = prefix_batch_check(batch);
@@ -49,8 +52,8 @@ static bool check_limits(const struct prefix_plan *plan)
 
 static int report_no_diff(const struct prefix_plan *plan)
 {
-    print_stderr("%s: cannot hold the diff in memory: %s; try --stat", command_of(plan),
-                 strerror(errno));
+    print_stderr("%s: cannot hold the diff in %s: %s; try --stat", command_of(plan),
+                 plan->flags->is_large ? "TMPDIR" : "memory", strerror(errno));
     return EXIT_SYSTEM;
 }
 
@@ -70,6 +73,107 @@ static void report_conflict(const struct prefix_plan *plan, enum prefix_verdict 
                      command_of(plan), plan->prefix);
 }
 
+static int report_failure(const struct prefix_plan *plan, enum prefix_verdict verdict,
+                          const struct ca_result *result)
+{
+    int exit = args_fail(&result->error);
+    if (exit == EXIT_CONFLICT)
+        report_conflict(plan, verdict);
+    if (result->error.code == CA_OPEN) {
+        char name[WRITE_NAME_MAX];
+        write_name_print(&result->write, name);
+        print_stderr("%s: to learn whether it was written: changeagent write outcome %s",
+                     command_of(plan), name);
+    }
+    return exit;
+}
+
+/* A claim covers no changes. Deleting it stops its writer, if that still runs. */
+static void delete_claims(struct prefix_plan *plan)
+{
+    for (uint32_t i = 0; i < plan->markers.keys.count; i++)
+        if (plan->markers.entries[i].id != 0)
+            prefix_batch_add(&plan->batch,
+                             &(struct change){.has_key = true,
+                                              .key = string_table_text(&plan->markers.keys, i),
+                                              .removes = true});
+}
+
+static bool check_markers(struct prefix_plan *plan)
+{
+    bool is_large = plan->flags->is_large;
+    uint32_t foreign = prefix_markers_find_foreign(&plan->markers, is_large ? plan->tree : NULL);
+    if (foreign != STRING_TABLE_NONE && !(is_large && plan->takes_over)) {
+        struct span key = string_table_text(&plan->markers.keys, foreign);
+        print_stderr("%s: nothing was written, because %.*s marks a large publish that has not "
+                     "finished; wait for it, repeat its command, or replace it with rollback "
+                     "--large or publish --large --delete",
+                     command_of(plan), (int)key.size, (const char *)key.data);
+        return false;
+    }
+    if (!is_large)
+        delete_claims(plan);
+    return true;
+}
+
+static FILE *open_diff(struct prefix_plan *plan)
+{
+    if (!plan->flags->is_large)
+        return open_memstream(&plan->diff, &plan->diff_size);
+    SCOPED(temporary_file) file = {.fd = -1};
+    FILE *stream = temporary_file_open(&file) == ERR_NONE ? fdopen(file.fd, "w+") : NULL;
+    if (stream != NULL)
+        file.fd = -1;
+    return stream;
+}
+
+static bool copy_diff(const struct prefix_plan *plan, FILE *file)
+{
+    FILE *diff = plan->printer.file;
+    char buffer[BUFSIZ];
+    if (fflush(diff) != 0 || ferror(diff))
+        return false;
+    if (!plan->flags->is_large) {
+        fwrite(plan->diff, 1, plan->diff_size, file);
+        return true;
+    }
+    if (fseek(diff, 0, SEEK_SET) != 0)
+        return false;
+    while (!feof(diff) && !ferror(diff))
+        fwrite(buffer, 1, fread(buffer, 1, sizeof buffer, diff), file);
+    return !ferror(diff);
+}
+
+static void show_progress(void *progress, uint64_t done, uint64_t total)
+{
+    progress_show(progress, done, total, "changes");
+}
+
+static void rehearse(struct prefix_plan *plan, struct ca_result *result)
+{
+    struct progress progress = {0};
+    struct prefix_write write = prefix_plan_writer(plan, NULL);
+    write.on_progress = show_progress;
+    write.owner = &progress;
+    if (plan->flags->is_large)
+        prefix_write_rehearse(&write, result);
+    else
+        prefix_batch_rehearse(&plan->batch, result);
+    progress_wipe(&progress);
+}
+
+static int rehearse_large(struct prefix_plan *plan)
+{
+    struct ca_result result;
+    rehearse(plan, &result);
+    if (result.error.code == CA_OK)
+        return EXIT_OK;
+    int exit = args_fail(&result.error);
+    print_stderr("%s: the rehearsal of the change failed, and no key was written",
+                 command_of(plan));
+    return exit;
+}
+
 int prefix_plan_read_flags(struct prefix_plan *plan)
 {
     const struct rollout_args *rollout = plan->rollout;
@@ -77,6 +181,10 @@ int prefix_plan_read_flags(struct prefix_plan *plan)
     if (message.size > MESSAGE_BYTES_MAX || !utf8_is_valid(message))
         return args_usage(plan->args, "--message must be UTF-8 of at most %d bytes",
                           MESSAGE_BYTES_MAX);
+    if (plan->flags->is_large && plan->flags->in_parts)
+        return args_usage(plan->args, "give either --large or --in-parts");
+    if (plan->flags->is_large && !span_ends_with(SPAN_TEXT(plan->prefix), SPAN_TEXT("/")))
+        return args_usage(plan->args, "with --large, the prefix must end in /");
     if (rollout->consumers == NULL &&
         (rollout->wait != NULL || rollout->expect > 0 || rollout->seen_within != NULL))
         return args_usage(plan->args, "--wait, --expect and --seen-within need --wait-for");
@@ -90,16 +198,17 @@ int prefix_plan_open(struct prefix_plan *plan)
     struct ca_head head;
     if (args_open(plan->args, &options, &plan->ca) != CA_OK)
         return EXIT_USAGE;
-    plan->batch = (struct prefix_batch){
-        .ca = plan->ca, .prefix = plan->prefix, .in_parts = plan->flags->in_parts};
+    plan->batch = (struct prefix_batch){.ca = plan->ca,
+                                        .prefix = plan->prefix,
+                                        .in_parts = plan->flags->in_parts,
+                                        .is_large = plan->flags->is_large};
+    prefix_markers_open(&plan->markers, plan->prefix);
     if (ca_head(plan->ca, &head) != CA_OK ||
         prefix_batch_read_limits(plan->ca, &plan->batch.limits) != CA_OK)
         return args_fail(ca_last_error(plan->ca));
     move_to(plan, head.id, head.cursor);
-    plan->printer =
-        (struct difference_printer){.file = open_memstream(&plan->diff, &plan->diff_size),
-                                    .output = plan->args->output,
-                                    .flags = plan->flags->diff};
+    plan->printer = (struct difference_printer){
+        .file = open_diff(plan), .output = plan->args->output, .flags = plan->flags->diff};
     return plan->printer.file != NULL ? EXIT_OK : report_no_diff(plan);
 }
 
@@ -108,6 +217,7 @@ void prefix_plan_close(struct prefix_plan *plan)
     if (plan->printer.file != NULL)
         fclose(plan->printer.file);
     bytes_free(plan->diff);
+    prefix_markers_close(&plan->markers);
     prefix_batch_close(&plan->batch);
     ca_close(plan->ca);
     *plan = (struct prefix_plan){0};
@@ -116,18 +226,22 @@ void prefix_plan_close(struct prefix_plan *plan)
 void prefix_plan_add(struct prefix_plan *plan, const struct difference *difference,
                      const struct change *change, bool looks_secret)
 {
-    if (prefix_batch_add(&plan->batch, change))
+    struct span name;
+    bool is_part = plan->flags->is_large &&
+                   split_file_parse_key(difference->key, &name, NULL) == SPLIT_KEY_PART;
+    if (prefix_batch_add(&plan->batch, change) && !is_part)
         print_difference(&plan->printer, difference, looks_secret);
 }
 
 int prefix_plan_show(struct prefix_plan *plan, FILE *file)
 {
+    if (!check_markers(plan))
+        return EXIT_CONFLICT;
     if (!check_limits(plan))
         return EXIT_REFUSED;
     print_difference_totals(&plan->printer);
-    if (fflush(plan->printer.file) != 0 || ferror(plan->printer.file))
+    if (!copy_diff(plan, file))
         return report_no_diff(plan);
-    fwrite(plan->diff, 1, plan->diff_size, file);
     if (!print_flush())
         return EXIT_SYSTEM;
     if (plan->batch.part_count > 1)
@@ -136,12 +250,12 @@ int prefix_plan_show(struct prefix_plan *plan, FILE *file)
     return EXIT_OK;
 }
 
-int prefix_plan_validate(const struct prefix_plan *plan)
+int prefix_plan_validate(struct prefix_plan *plan)
 {
     struct ca_result result;
-    if (!plan->flags->validates || plan->batch.count == 0)
+    if (!plan->flags->validates || !prefix_plan_has_work(plan))
         return EXIT_OK;
-    prefix_batch_rehearse(&plan->batch, &result);
+    rehearse(plan, &result);
     if (result.error.code == CA_OK) {
         print_stderr("%s: the cluster would accept this change", command_of(plan));
         return EXIT_OK;
@@ -157,18 +271,61 @@ int prefix_plan_write(struct prefix_plan *plan, uint32_t part, const struct pref
 {
     enum prefix_verdict verdict = prefix_batch_write(&plan->batch, part, plan->id, needs, result);
     if (result->error.code == CA_OK) {
+        plan->put_count++;
         move_to(plan, result->last_id, result->cursor);
         return EXIT_OK;
     }
-    int exit = args_fail(&result->error);
-    if (exit == EXIT_CONFLICT)
-        report_conflict(plan, verdict);
-    if (result->error.code == CA_OPEN) {
-        char name[WRITE_NAME_MAX];
-        write_name_print(&result->write, name);
-        print_stderr("%s: to learn whether it was written: changeagent write outcome %s",
-                     command_of(plan), name);
+    return report_failure(plan, verdict, result);
+}
+
+bool prefix_plan_has_work(const struct prefix_plan *plan)
+{
+    return plan->batch.count > 0 || plan->markers.found_count > 0;
+}
+
+struct prefix_write prefix_plan_writer(struct prefix_plan *plan, const struct prefix_needs *needs)
+{
+    struct cursor base;
+    bool has_cursor = cursor_parse(SPAN_TEXT(plan->cursor), &base) == ERR_NONE;
+    return (struct prefix_write){.ca = plan->ca,
+                                 .prefix = plan->prefix,
+                                 .limits = &plan->batch.limits,
+                                 .changes = &plan->batch.changes,
+                                 .base = plan->id,
+                                 .history = has_cursor ? base.history : 0,
+                                 .needs = needs,
+                                 .is_large = plan->flags->is_large,
+                                 .tree = plan->tree,
+                                 .markers = &plan->markers};
+}
+
+int prefix_plan_write_large(struct prefix_plan *plan, const struct prefix_needs *needs,
+                            struct ca_result *result)
+{
+    struct prefix_write write = prefix_plan_writer(plan, needs);
+    struct progress progress = {0};
+    struct prefix_outcome outcome;
+    if (!prefix_plan_has_work(plan))
+        return EXIT_OK;
+    int exit = prefix_write_needs_marker(&write) && !plan->flags->validates ? rehearse_large(plan)
+                                                                            : EXIT_OK;
+    if (exit != EXIT_OK)
+        return exit;
+    write.on_progress = show_progress;
+    write.owner = &progress;
+    prefix_write_run(&write, &outcome);
+    progress_wipe(&progress);
+    *result = outcome.result;
+    plan->put_count = outcome.put_count;
+    if (result->error.code == CA_OK) {
+        move_to(plan, result->last_id, result->cursor);
+        return EXIT_OK;
     }
+    exit = report_failure(plan, outcome.verdict, result);
+    if (outcome.has_begun)
+        print_stderr("%s: %s is incomplete, and its consumers wait; to finish it, run the command "
+                     "again without --base",
+                     command_of(plan), plan->prefix);
     return exit;
 }
 

@@ -5,6 +5,7 @@
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/file_row.h"
+#include "cmd/changeagent/publish/large_files.h"
 #include "cmd/changeagent/publish/path_pattern.h"
 #include "cmd/changeagent/publish/prefix_plan.h"
 #include "cmd/changeagent/publish/renewal_check.h"
@@ -33,6 +34,7 @@ struct publish {
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
     struct past_marks past_marks;
+    struct large_files large;
     struct bytes deletion_headers;
     uint64_t key_count;  /* that have a file, or exist without one */
     uint64_t kept_count; /* keys without a file that are not deleted */
@@ -203,6 +205,8 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
 {
     SCOPED(file_row) row = {0};
     bool is_private;
+    if (large_files_take_file(&publish->large, file, current))
+        return CA_OK;
     enum ca_code code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
@@ -222,9 +226,42 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     return CA_OK;
 }
 
+static enum ca_code plan_large_file(struct publish *publish, const struct large_file *file)
+{
+    SCOPED(file_row) index = {0};
+    struct ca_page *page = NULL;
+    bool is_private;
+    enum ca_code code = large_files_read_current(&publish->large, file, &page);
+    const struct ca_row *current = page != NULL ? ca_page_row(page, 0) : NULL;
+    if (code == CA_OK)
+        code = find_mark(publish, file->source, current, &is_private);
+    if (code == CA_OK && !large_files_plan(&publish->large, file, current, is_private, &index)) {
+        if (++publish->bad_count <= KEYS_SHOWN)
+            print_stderr("publish: cannot publish %s: %s", file->source->path, index.wrong);
+    } else if (index.parts != 0) {
+        check_unmarked(publish, file->source, &index.row);
+    }
+    ca_page_close(page);
+    return code;
+}
+
+static int plan_large_files(struct publish *publish)
+{
+    struct prefix_plan *plan = &publish->plan;
+    for (size_t i = 0; i < publish->large.count; i++)
+        if (plan_large_file(publish, &publish->large.files[i]) != CA_OK)
+            return args_fail(ca_last_error(plan->ca));
+    plan->takes_over = publish->flags->deletes_missing;
+    return source_tree_digest(&publish->tree, plan->takes_over, plan->tree) ? EXIT_OK
+                                                                            : EXIT_REFUSED;
+}
+
 static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
+    if (prefix_markers_note(&publish->plan.markers, key, row->id, SPAN_OF(row->data)) ||
+        large_files_take_key(&publish->large, row))
+        return;
     size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
     bool has_ttl = row_has_ttl(row);
     bool is_spared = has_ttl || key_matches(publish, &publish->flags->excluded, key);
@@ -315,10 +352,14 @@ static int prepare(struct publish *publish)
     publish->keys = (struct differences){
         .ca = publish->plan.ca, .prefix = publish->prefix, .from.point.id = publish->plan.id};
     publish->past_marks = (struct past_marks){.ca = publish->plan.ca, .prefix = publish->prefix};
+    publish->large = (struct large_files){
+        .plan = &publish->plan, .tree = &publish->tree, .flags = publish->flags};
     file_row_encode_headers(&publish->deletion_headers, false, false, publish->flags->plan.message);
     int exit = publish->flags->base != NULL ? check_base(publish) : EXIT_OK;
     if (exit == EXIT_OK)
         exit = plan_keys(publish);
+    if (exit == EXIT_OK && publish->flags->plan.is_large)
+        exit = plan_large_files(publish);
     progress_wipe(&publish->progress);
     if (exit != EXIT_OK)
         return exit;
@@ -348,8 +389,10 @@ static void report_failed_part(const struct publish *publish, uint32_t written)
 static int write_parts(struct publish *publish)
 {
     const struct prefix_needs needs = {is_needed, publish};
+    struct ca_result result;
+    if (publish->flags->plan.is_large)
+        return prefix_plan_write_large(&publish->plan, &needs, &result);
     for (uint32_t i = 0; i < publish->plan.batch.part_count; i++) {
-        struct ca_result result;
         progress_show(&publish->progress, i, publish->plan.batch.part_count, "puts");
         int exit = prefix_plan_write(&publish->plan, i, &needs, &result);
         if (exit != EXIT_OK) {
@@ -370,7 +413,7 @@ static void print_result(const struct publish *publish)
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "last_id", publish->plan.id);
     json_out_number(&json, "changes", publish->plan.batch.count);
-    json_out_number(&json, "puts", publish->plan.batch.part_count);
+    json_out_number(&json, "puts", publish->plan.put_count);
     json_out_string(&json, "cursor", publish->plan.cursor);
     json_out_end(&json, '}');
     json_out_print(&json);
@@ -385,7 +428,7 @@ static int run(struct publish *publish)
         exit = prefix_plan_validate(&publish->plan);
     if (exit != EXIT_OK)
         return exit;
-    if (publish->plan.batch.count == 0)
+    if (!prefix_plan_has_work(&publish->plan))
         print_stderr("publish: there is nothing to write");
     if (publish->flags->dry_run)
         return EXIT_OK;
@@ -427,6 +470,7 @@ static bool read_tree(struct publish *publish)
 static void publish_close(struct publish *publish)
 {
     bytes_close(&publish->deletion_headers);
+    large_files_close(&publish->large);
     past_marks_close(&publish->past_marks);
     differences_close(&publish->keys);
     source_tree_close(&publish->tree);

@@ -17,6 +17,8 @@ struct rollback {
     struct differences differences; /* from the current state to the earlier one */
     struct prefix_plan plan;
     uint64_t skipped_count;
+    struct prefix_marker
+        unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
     bool leaves_a_key; /* that has no TTL */
 };
 
@@ -40,20 +42,46 @@ static void plan_key(struct rollback *rollback, const struct difference *differe
     prefix_plan_add(&rollback->plan, difference, &change, false);
 }
 
+static void note_marker(struct rollback *rollback, const struct difference *difference)
+{
+    struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
+    if (difference->from != NULL)
+        prefix_markers_note(&rollback->plan.markers, difference->key, difference->from->id,
+                            SPAN_OF(difference->from->data));
+    if (earlier.has_base &&
+        (!rollback->unfinished.has_base || earlier.base < rollback->unfinished.base))
+        rollback->unfinished = earlier;
+}
+
+static int check_point(struct rollback *rollback)
+{
+    snprintf(rollback->plan.tree, sizeof rollback->plan.tree, "rollback-%" PRIu64,
+             rollback->differences.to.point.id);
+    if (!rollback->unfinished.has_base)
+        return EXIT_OK;
+    print_stderr("rollback: nothing was written, because a large publish of a subdirectory was "
+                 "incomplete at that point; the last point before it is --to %" PRIu64,
+                 rollback->unfinished.base);
+    return EXIT_REFUSED;
+}
+
 static int plan_keys(struct rollback *rollback)
 {
     struct differences *differences = &rollback->differences;
     struct difference difference;
     enum rollback_action action;
-    enum ca_code code;
     differences->ca = rollback->plan.ca;
     differences->from.point.id = rollback->plan.id;
-    while ((code = rollback_next(differences, &difference, &action)) == CA_OK)
-        plan_key(rollback, &difference, action);
+    enum ca_code code = rollback_resolve_point(differences);
+    while (code == CA_OK && (code = rollback_next(differences, &difference, &action)) == CA_OK)
+        if (prefix_marker_is_key(difference.key))
+            note_marker(rollback, &difference);
+        else
+            plan_key(rollback, &difference, action);
     if (rollback->skipped_count > SKIPPED_KEYS_SHOWN)
         print_stderr("rollback: skipping %" PRIu64 " more keys with a TTL",
                      rollback->skipped_count - SKIPPED_KEYS_SHOWN);
-    return code == CA_AGAIN ? EXIT_OK : args_fail(ca_last_error(differences->ca));
+    return code == CA_AGAIN ? check_point(rollback) : args_fail(ca_last_error(differences->ca));
 }
 
 static bool ask(const struct rollback *rollback)
@@ -76,6 +104,21 @@ static bool is_planned(const void *batch, struct span key)
     return prefix_batch_has_key(batch, key);
 }
 
+static void print_written(const struct rollback *rollback, const struct ca_result *result)
+{
+    print_put(result, rollback->args->output == OUTPUT_TABLE ? OUTPUT_TABLE : OUTPUT_NDJSON);
+}
+
+static int write_large(struct rollback *rollback)
+{
+    const struct prefix_needs needs = {is_planned, &rollback->plan.batch};
+    struct ca_result result;
+    int exit = prefix_plan_write_large(&rollback->plan, &needs, &result);
+    if (exit == EXIT_OK && rollback->plan.put_count > 0)
+        print_written(rollback, &result);
+    return exit;
+}
+
 static int write_parts(struct rollback *rollback)
 {
     struct prefix_plan *plan = &rollback->plan;
@@ -89,7 +132,7 @@ static int write_parts(struct rollback *rollback)
                          i, plan->batch.part_count, rollback->differences.to.point.id);
         if (exit != EXIT_OK)
             return exit;
-        print_put(&result, rollback->args->output == OUTPUT_TABLE ? OUTPUT_TABLE : OUTPUT_NDJSON);
+        print_written(rollback, &result);
     }
     return EXIT_OK;
 }
@@ -107,13 +150,13 @@ static int roll_back(struct rollback *rollback)
         exit = prefix_plan_validate(plan);
     if (exit != EXIT_OK)
         return exit;
-    if (plan->batch.count == 0)
+    if (!prefix_plan_has_work(plan))
         print_stderr("rollback: there is nothing to restore");
     else if (!ask(rollback))
         return EXIT_REFUSED;
     if (flags->dry_run)
         return EXIT_OK;
-    exit = write_parts(rollback);
+    exit = plan->flags->is_large ? write_large(rollback) : write_parts(rollback);
     return exit == EXIT_OK ? prefix_plan_wait(plan) : exit;
 }
 
@@ -140,7 +183,8 @@ int verb_rollback(const struct args *args)
                 .plan = {.args = args,
                          .flags = &args->rollback.plan,
                          .rollout = &args->rollback.rollout,
-                         .prefix = args->words[0]}};
+                         .prefix = args->words[0],
+                         .takes_over = true}};
     if (check_arguments(args) != EXIT_OK || prefix_plan_read_flags(&rollback.plan) != EXIT_OK ||
         !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point))
         return EXIT_USAGE;

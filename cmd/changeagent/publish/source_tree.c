@@ -2,8 +2,10 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/path_pattern.h"
+#include "common/digest.h"
 #include "common/text.h"
 #include "common/utf8.h"
+#include "operations/split_file.h"
 #include "protocol/log/change.h"
 
 #include <dirent.h>
@@ -12,6 +14,7 @@
 #include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 enum { CAUSES_MAX = 16, SHOWN_PER_CAUSE = 3 };
 
@@ -148,8 +151,12 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
         list_directory(walk, &(struct level){level, path});
     } else if (!S_ISREG(status.st_mode))
         reject(walk, "it is a device, a pipe or a socket; only regular files can be published");
-    else if ((uint64_t)status.st_size > change_limits_default.change_bytes_max)
-        reject(walk, "it is larger than 1 MiB, the limit for the value of a key");
+    else if (status.st_size > SPLIT_FILE_BYTES_MAX)
+        reject(walk, "it is larger than 256 MiB, the limit for a file with --large");
+    else if (!walk->flags->plan.is_large &&
+             (uint64_t)status.st_size > change_limits_default.change_bytes_max)
+        reject(walk,
+               "it is larger than 1 MiB, the limit for the value of a key; --large splits it");
     else
         add_file(walk, path, &status);
 }
@@ -241,6 +248,33 @@ static bool is_modified(const struct source_file *file)
            now.st_mtim.tv_nsec != listed->st_mtim.tv_nsec;
 }
 
+/* Returns false with errno set. */
+static bool digest_file(const char *path, struct digest *digest)
+{
+    uint8_t buffer[KiB(64)];
+    struct digest_state state;
+    ssize_t size;
+    int fd = open(path, O_RDONLY | O_NONBLOCK | O_CLOEXEC);
+    if (fd < 0)
+        return false;
+    digest_begin(&state, DIGEST_SIZE);
+    while ((size = read(fd, buffer, sizeof buffer)) > 0)
+        digest_add(&state, SPAN(buffer, (size_t)size));
+    digest_end(&state, digest);
+    close(fd);
+    return size == 0;
+}
+
+static bool check_count(const struct walk *walk)
+{
+    if (!walk->flags->plan.is_large || walk->tree->count <= SOURCE_TREE_LARGE_FILES_MAX)
+        return true;
+    print_stderr("publish: nothing was written, because %s has %zu files, and the limit with "
+                 "--large is %d; publish subdirectories separately",
+                 walk->directory, walk->tree->count, SOURCE_TREE_LARGE_FILES_MAX);
+    return false;
+}
+
 static void report_result(const struct walk *walk)
 {
     const struct args_list *patterns = &walk->flags->private_files;
@@ -270,7 +304,7 @@ bool source_tree_open(struct source_tree *tree, const char *directory, const cha
     if (tree->count > 0)
         qsort(tree->files, tree->count, sizeof *tree->files, compare_files);
     report_result(&walk);
-    return walk.rejected_count == 0;
+    return walk.rejected_count == 0 && check_count(&walk);
 }
 
 void source_tree_close(struct source_tree *tree)
@@ -289,6 +323,29 @@ bool source_tree_has_key(const struct source_tree *tree, struct span key)
     return span_equal(seek(tree, key), key);
 }
 
+bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65])
+{
+    struct hash_state state;
+    uint8_t hash[HASH_SIZE];
+    hash_begin(&state);
+    hash_add_u64(&state, deletes_missing);
+    for (size_t i = 0; i < tree->count; i++) {
+        const struct source_file *file = &tree->files[i];
+        const uint8_t flags[] = {file->is_executable, file->is_private, file->is_public};
+        struct digest digest;
+        if (!digest_file(file->path, &digest)) {
+            print_stderr("publish: cannot publish %s: %s", file->path, strerror(errno));
+            return false;
+        }
+        hash_add_sized(&state, SPAN_TEXT(file->key));
+        hash_add(&state, SPAN(flags, sizeof flags));
+        hash_add(&state, digest_span(&digest));
+    }
+    hash_end(&state, hash);
+    hex_encode(hash, sizeof hash, hex);
+    return true;
+}
+
 const struct source_file *source_tree_find_modified(const struct source_tree *tree)
 {
     for (size_t i = 0; i < tree->count; i++)
@@ -300,6 +357,10 @@ const struct source_file *source_tree_find_modified(const struct source_tree *tr
 size_t source_tree_find_conflict(const struct source_tree *tree, struct span key)
 {
     SCOPED(bytes) directory = {0};
+    struct span name;
+    if (split_file_parse_key(key, &name, NULL) != SPLIT_KEY_NONE &&
+        !source_tree_has_key(tree, name))
+        key = name;
     for (size_t size = 1; size < key.size; size++)
         if (key.data[size] == '/' &&
             span_equal(seek(tree, SPAN(key.data, size)), SPAN(key.data, size)))

@@ -10,6 +10,8 @@
 
 #include <sys/stat.h>
 
+enum { SOURCE_TREE_LARGE_FILES_MAX = 50000 }; /* with --large */
+
 struct source_file {
     char *key;
     char *path;       /* absolute, without symbolic links */
@@ -31,6 +33,10 @@ bool source_tree_open(struct source_tree *tree, const char *directory, const cha
 void source_tree_close(struct source_tree *tree);
 
 bool source_tree_has_key(const struct source_tree *tree, struct span key);
+
+/* Reads all files, and writes a digest of their keys, contents and flags as 64 hex digits. Returns
+ * false, after a message on stderr, if a file cannot be read. */
+bool source_tree_digest(const struct source_tree *tree, bool deletes_missing, char hex[65]);
 
 /* Returns a file that was modified, replaced or removed since it was listed, or NULL. */
 const struct source_file *source_tree_find_modified(const struct source_tree *tree);

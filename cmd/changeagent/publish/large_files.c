@@ -1,0 +1,275 @@
+#include "cmd/changeagent/publish/large_files.h"
+
+#include "common/digest.h"
+#include "operations/row_header.h"
+#include "operations/split_file.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdlib.h>
+#include <unistd.h>
+
+enum { UNNUMBERED = UINT32_MAX };
+
+/* The value of a key. */
+struct large_part {
+    uint32_t number;
+    struct digest digest;
+    bool is_private, has_ttl;
+};
+
+/* A range of the file. */
+struct piece {
+    uint64_t offset;
+    uint32_t size, number;
+    struct digest digest;
+    bool is_written;
+};
+
+struct cutting {
+    struct large_files *large;
+    const struct large_file *file;
+    const struct ca_row *current;
+    bool is_private;
+    int fd;
+    struct piece *pieces;
+    struct split_index index; /* has a part for each piece */
+    struct bytes key;
+};
+
+static void cutting_close(struct cutting *cutting)
+{
+    if (cutting->fd >= 0)
+        close(cutting->fd);
+    bytes_free(cutting->pieces);
+    split_index_close(&cutting->index);
+    bytes_close(&cutting->key);
+}
+
+static void add_difference(struct large_files *large, const struct difference *difference)
+{
+    SCOPED(bytes) headers = {0};
+    struct change change;
+    file_row_encode_headers(&headers, false, false, large->flags->plan.message);
+    prefix_put_change(&(struct prefix_put){.deletion_headers = bytes_span(&headers)}, difference,
+                      &change);
+    prefix_plan_add(large->plan, difference, &change, difference->to == NULL);
+}
+
+static void add_deletion(struct large_files *large, const struct ca_row *row)
+{
+    add_difference(large, &(struct difference){
+                              .key = SPAN_OF(row->key), .from = row, .parts = DIFFERENCE_DATA});
+}
+
+static int compare_name(const void *name, const void *file)
+{
+    return span_compare(*(const struct span *)name,
+                        SPAN_TEXT(((const struct large_file *)file)->source->key));
+}
+
+/* ---- cutting and numbering ------------------------------------------------------------------- */
+
+static bool read_at(const struct cutting *cutting, uint64_t offset, size_t size, struct bytes *data)
+{
+    bytes_clear(data);
+    errno = 0;
+    if (pread(cutting->fd, bytes_reserve(data, size), size, (off_t)offset) != (ssize_t)size)
+        return false;
+    data->size = size;
+    return true;
+}
+
+static bool cut_pieces(struct cutting *cutting)
+{
+    SCOPED(bytes) data = {0};
+    struct split_index *index = &cutting->index;
+    size_t size_max =
+        min_u64(SPLIT_PART_BYTES_MAX, cutting->large->plan->batch.limits.change_bytes_max);
+    struct sha256_state whole;
+    sha256_begin(&whole);
+    for (uint64_t offset = 0; offset < index->size;) {
+        if (!read_at(cutting, offset, min_u64(size_max, index->size - offset), &data))
+            return false;
+        struct span part = SPAN(data.data, split_file_cut(bytes_span(&data), size_max));
+        sha256_add(&whole, part);
+        cutting->pieces =
+            bytes_resize(cutting->pieces, index->part_count + 1, sizeof(struct piece));
+        cutting->pieces[index->part_count++] =
+            (struct piece){.offset = offset,
+                           .size = (uint32_t)part.size,
+                           .number = UNNUMBERED,
+                           .digest = digest_of(part, DIGEST_SIZE)};
+        offset += part.size;
+    }
+    sha256_end(&whole, index->sha256);
+    return true;
+}
+
+/* Equal pieces share a part, which only the first one writes. */
+static void give_number(struct cutting *cutting, uint32_t first, uint32_t number, bool is_written)
+{
+    struct piece *pieces = cutting->pieces;
+    pieces[first].is_written = is_written;
+    for (uint32_t i = first; i < cutting->index.part_count; i++)
+        if (digest_equal(&pieces[i].digest, &pieces[first].digest))
+            cutting->index.parts[i] = pieces[i].number = number;
+}
+
+static bool is_used(const struct cutting *cutting, uint32_t number)
+{
+    for (uint32_t i = 0; i < cutting->index.part_count; i++)
+        if (cutting->pieces[i].number == number)
+            return true;
+    return false;
+}
+
+static void keep_number(struct cutting *cutting, const struct large_part *part)
+{
+    for (uint32_t i = 0; i < cutting->index.part_count; i++)
+        if (cutting->pieces[i].number == UNNUMBERED &&
+            digest_equal(&cutting->pieces[i].digest, &part->digest))
+            give_number(cutting, i, part->number,
+                        part->has_ttl || part->is_private != cutting->is_private);
+}
+
+static void number_pieces(struct cutting *cutting)
+{
+    cutting->index.parts = bytes_zeroed(cutting->index.part_count, sizeof *cutting->index.parts);
+    for (uint32_t i = 0; i < cutting->file->part_count; i++)
+        keep_number(cutting, &cutting->file->parts[i]);
+    for (uint32_t i = 0, lowest = 0; i < cutting->index.part_count; i++) {
+        if (cutting->pieces[i].number != UNNUMBERED)
+            continue;
+        while (is_used(cutting, lowest))
+            lowest++;
+        give_number(cutting, i, lowest, true);
+    }
+}
+
+/* ---- the changes ----------------------------------------------------------------------------- */
+
+static struct span part_key(struct cutting *cutting, uint32_t number)
+{
+    split_file_part_key(SPAN_TEXT(cutting->file->source->key), number, &cutting->key);
+    return bytes_span(&cutting->key);
+}
+
+/* A part has the tags of the index, so a violation of their limit is reported for the index. */
+static bool plan_piece(struct cutting *cutting, const struct piece *piece)
+{
+    struct large_files *large = cutting->large;
+    SCOPED(file_row) row = {0};
+    if (!read_at(cutting, piece->offset, piece->size, &row.data))
+        return false;
+    if (file_row_describe(&row, false, cutting->is_private, cutting->current, large->flags,
+                          &large->plan->batch.limits))
+        add_difference(large, &(struct difference){.key = part_key(cutting, piece->number),
+                                                   .to = &row.row,
+                                                   .parts = DIFFERENCE_DATA});
+    return true;
+}
+
+static bool plan_parts(struct cutting *cutting)
+{
+    if (cutting->fd < 0 || !cut_pieces(cutting))
+        return false;
+    number_pieces(cutting);
+    for (uint32_t i = 0; i < cutting->index.part_count; i++)
+        if (cutting->pieces[i].is_written && !plan_piece(cutting, &cutting->pieces[i]))
+            return false;
+    for (uint32_t i = 0; i < cutting->file->part_count; i++) {
+        struct span key = part_key(cutting, cutting->file->parts[i].number);
+        if (!is_used(cutting, cutting->file->parts[i].number))
+            add_deletion(cutting->large, &(struct ca_row){.key = {key.data, key.size}});
+    }
+    return true;
+}
+
+bool large_files_take_file(struct large_files *large, const struct source_file *file,
+                           const struct ca_row *current)
+{
+    if (!large->flags->plan.is_large ||
+        (uint64_t)file->status.st_size <= large->plan->batch.limits.change_bytes_max)
+        return false;
+    large->files = bytes_resize(large->files, large->count + 1, sizeof *large->files);
+    large->files[large->count++] = (struct large_file){.source = file, .has_key = current != NULL};
+    if (current != NULL)
+        add_deletion(large, current);
+    return true;
+}
+
+bool large_files_take_key(struct large_files *large, const struct ca_row *row)
+{
+    struct span name;
+    uint32_t number;
+    enum split_key kind = split_file_parse_key(SPAN_OF(row->key), &name, &number);
+    if (!large->flags->plan.is_large || kind == SPLIT_KEY_NONE ||
+        !source_tree_has_key(large->tree, name))
+        return false;
+    struct large_file *file =
+        large->count > 0 ? bsearch(&name, large->files, large->count, sizeof *file, compare_name)
+                         : NULL;
+    if (file == NULL || (kind == SPLIT_KEY_PART && number == UNNUMBERED)) {
+        add_deletion(large, row);
+    } else if (kind == SPLIT_KEY_INDEX) {
+        file->has_index = true;
+    } else {
+        file->parts = bytes_resize(file->parts, file->part_count + 1, sizeof *file->parts);
+        file->parts[file->part_count++] =
+            (struct large_part){number, digest_of(SPAN_OF(row->data), DIGEST_SIZE),
+                                row_is_private(row), row_has_ttl(row)};
+    }
+    return true;
+}
+
+enum ca_code large_files_read_current(const struct large_files *large,
+                                      const struct large_file *file, struct ca_page **page)
+{
+    SCOPED(bytes) index = {0};
+    const char *key = file->source->key;
+    if (file->has_index)
+        key = split_file_index_key(SPAN_TEXT(key), &index);
+    else if (!file->has_key)
+        return CA_OK;
+    return ca_get_key_at(large->plan->ca, key, &(struct ca_point){.id = large->plan->id}, page);
+}
+
+bool large_files_plan(struct large_files *large, const struct large_file *file,
+                      const struct ca_row *current, bool is_private, struct file_row *index)
+{
+    const struct source_file *source = file->source;
+    SCOPED(cutting)
+    cutting = {.large = large,
+               .file = file,
+               .current = current,
+               .is_private = is_private,
+               .fd = open(source->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC),
+               .index.size = (uint64_t)source->status.st_size};
+    if (!plan_parts(&cutting)) {
+        snprintf(index->wrong, sizeof index->wrong, "%s",
+                 errno != 0 ? strerror(errno) : "it changed while it was read");
+        return false;
+    }
+    split_index_encode(&cutting.index, &index->data);
+    if (!file_row_describe(index, source->is_executable, is_private, current, large->flags,
+                           &large->plan->batch.limits))
+        return false;
+    if (!file->has_index)
+        index->parts = DIFFERENCE_DATA;
+    split_file_index_key(SPAN_TEXT(source->key), &cutting.key);
+    if (index->parts != 0)
+        add_difference(large, &(struct difference){.key = bytes_span(&cutting.key),
+                                                   .from = file->has_index ? current : NULL,
+                                                   .to = &index->row,
+                                                   .parts = index->parts});
+    return true;
+}
+
+void large_files_close(struct large_files *large)
+{
+    for (size_t i = 0; i < large->count; i++)
+        bytes_free(large->files[i].parts);
+    bytes_free(large->files);
+    *large = (struct large_files){0};
+}
