@@ -1,0 +1,145 @@
+"""publish --large and rollback --large: parts, markers, limits, and one switch on a machine."""
+import base64
+import hashlib
+import json
+import os
+import random
+import subprocess
+from typing import Any
+
+from kit.files import write_files
+from kit.harness import Sandbox, check
+from kit.shell import Shell, head, publish, same
+from kit.sync import read_tree
+
+MARKER = "app//incomplete"
+
+
+def noise(size: int, seed: int = 0) -> bytes:
+    return random.Random(seed).randbytes(size)
+
+
+def many_files(data: str, count: int = 1100) -> dict[str, str]:
+    return {"%d/%d" % (number % 2, number): data for number in range(count)}
+
+
+def changes_after(shell: Shell, point: int) -> list[dict[str, Any]]:
+    rows: list[dict[str, Any]] = shell.rows("list", "--all", "--since", point, "--prefix", "app/")
+    return rows
+
+
+def data_of(row: dict[str, Any]) -> bytes:
+    return base64.b64decode(row["data_base64"]) if "data_base64" in row else str(row.get("data", "")).encode()
+
+
+def check_parts(shell: Shell, name: str, data: bytes) -> dict[str, Any]:
+    """Joins the file as the manual describes it, and returns the rows of its keys."""
+    rows: dict[str, Any] = shell.state("--prefix", name)
+    index = json.loads(data_of(rows[name + "//index"]))
+    same(set(rows), {"%s//%s" % (name, part) for part in ["index", *index["parts"]]})
+    check(b"".join(data_of(rows["%s//%d" % (name, part)]) for part in index["parts"]) == data, "the parts differ")
+    same((index["size"], index["sha256"]), (len(data), hashlib.sha256(data).hexdigest()))
+    return rows
+
+
+def test_large_file_is_split_and_only_new_parts_are_written(sandbox: Sandbox) -> None:
+    shell, data = Shell(sandbox), noise(3 << 20) + bytes(2 << 20)
+    source = write_files(sandbox.dir + "/source", {"db": "small"})
+    publish(shell, source, "app/", "--private", "db", "--tag", "geo")
+    write_files(source, {"db": data})
+    shell.fails(1, "--large splits it", "publish", source, "app/")
+    first = publish(shell, source, "app/", "--large")
+    rows = check_parts(shell, "app/db", data)
+    check(all(row["tags"] == ["geo"] and "changeagent-private" in row["headers"] for row in rows.values()), rows.keys())
+    shell.run("get", "--key", "app/db", code=3)
+    publish(shell, source, "app/", "--large", "--delete")
+    same(changes_after(shell, first), [])
+
+    data = data[:1 << 20] + b"a line\n" + data[1 << 20:]
+    write_files(source, {"db": data})
+    second = publish(shell, source, "app/", "--large")
+    same(set(check_parts(shell, "app/db", data)), set(rows))
+    same(len(changes_after(shell, first)), 2)
+
+    write_files(source, {"db": data[:2 << 20]})
+    (source / "db").chmod(0o755)
+    shown = shell.run("publish", source, "app/", "--large", "--public", "db")
+    check(shown.count("+++") == 1, shown)
+    rows = check_parts(shell, "app/db", data[:2 << 20])
+    same({key: row["headers"] for key, row in rows.items() if "headers" in row}, {"app/db//index": {"mode": "0755"}})
+    shell.run("rollback", "app/", "--to", second, "--large", "--yes")
+    check_parts(shell, "app/db", data)
+
+    write_files(source, {"db": "small again"})
+    publish(shell, source, "app/", "--large")
+    rows = shell.state("--prefix", "app/")
+    check(list(rows) == ["app/db"] and "changeagent-private" in rows["app/db"]["headers"], rows)
+
+
+def test_large_change_is_written_behind_markers(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"still/a": "1"})
+    base = publish(shell, source, "app/", "--large")
+    same([row["key"] for row in changes_after(shell, 0)], ["app/still/a"])
+    write_files(source, many_files("1"))
+    result = shell.rows("publish", source, "app/", "--large")[-1]
+    rows, present = changes_after(shell, base), {}
+    same((data_of(rows[0]), rows[-1]["key"], rows[-1]["id"], result["changes"]), (b"{}", MARKER, result["last_id"], 1100))
+    for row in rows:
+        if row["key"].endswith("//incomplete"):
+            present[row["key"]] = None if row.get("delete") else json.loads(data_of(row)).get("base")
+        else:
+            same(present, {MARKER: base, "app/0//incomplete": base, "app/1//incomplete": base})
+    same(set(shell.state()), {"app/" + name for name in read_tree(source)})
+    shell.run("rollback", "app/", "--to", rows[len(rows) // 2]["id"], "--large", "--yes")
+    same(list(shell.state()), ["app/still/a"])
+
+
+def test_large_publish_that_has_stopped_is_finished_or_replaced(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", many_files("1"))
+    other = write_files(sandbox.dir + "/other", {"a": "1"})
+    complete = publish(shell, source, "app/", "--large")
+    marker = next(data_of(row).decode() for row in changes_after(shell, 0) if b"tree" in data_of(row))
+    for words in (["publish", source, "app/", "--large"], ["rollback", "app/", "--to", complete, "--large", "--yes"],
+                  ["publish", other, "app/", "--large", "--delete"]):
+        stopped = shell.write({"key": MARKER, "data": marker}, {"key": "app/0//incomplete", "data": marker},
+                              {"key": "app/0/0", "data": "partial"})
+        for rejected in (["publish", other, "app/", "--large"], ["publish", source, "app/", "--delete"],
+                         ["publish", other, "app/0/"], ["rollback", "app/", "--to", complete, "--yes"]):
+            shell.fails(10, "has not finished", *rejected)
+        same(head(shell), stopped)
+        shell.run(*words)
+        same({key: data_of(row) for key, row in shell.state().items()},
+             {"app/" + name: data for name, data in read_tree(other if other in words else source).items()})
+        same({json.loads(data_of(row))["base"] for row in changes_after(shell, stopped)
+              if row["key"] == MARKER and not row.get("delete")}, {0})
+    for flags in ([], ["--large"]):
+        shell.put(MARKER, "{}")
+        publish(shell, other, "app/", *flags)
+        same(list(shell.state()), ["app/a"])
+
+
+def test_large_publish_keeps_an_edit_that_follows_its_diff(sandbox: Sandbox) -> None:
+    """The diff is larger than a pipe, so publish cannot write until the test has read it."""
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", many_files("a line of text\n" * 20))
+    process = sandbox.run([*shell.argv, "publish", source, "app/", "--large"], stdout=subprocess.PIPE,
+                          stderr=subprocess.PIPE)
+    process.stdout.read(1)
+    shell.put("app/z", "meanwhile")
+    _, err = process.communicate(timeout=60)
+    check(process.returncode == 10 and b"run the command again" in err, err)
+    same(list(shell.state("--prefix", "app/")), ["app/z"])
+
+
+def test_large_limits_are_checked_before_anything_is_written(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"huge": ""})
+    os.truncate(source / "huge", (256 << 20) + 1)
+    shell.fails(1, "larger than 256 MiB", "publish", source, "app/", "--large")
+    shell.fails(2, "either --large or --in-parts", "publish", source, "app/", "--large", "--in-parts")
+    shell.fails(2, "must end in /", "rollback", "app", "--to", 0, "--large", "--yes")
+    write_files(source, {"huge": noise(5 << 20), **{"0/%d" % number: "" for number in range(500)}})
+    shell.run("publish", source, "app/", "--large", code=8, env=dict(os.environ, TMPDIR=sandbox.dir + "/none"))
+    check("TMPDIR" in shell.err, shell.err)
+    for number in range(1, 100):
+        (source / str(number)).symlink_to("0")
+    shell.fails(1, "has 50001 files", "publish", source, "app/", "--large")
+    same(head(shell), 0)
