@@ -4,6 +4,7 @@
 #include "cmd/changeagent/sync/copy_mode.h"
 #include "common/file.h"
 #include "common/text.h"
+#include "operations/prefix_marker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -30,6 +31,8 @@ static const char temporary_sql[] =
     "PRAGMA temp.secure_delete = OFF;"
     "CREATE TEMP TABLE staged (" CHECKPOINT_COLUMNS ", removes, UNIQUE (key));"
     "CREATE TEMP TABLE overlay (key TEXT PRIMARY KEY, removes, headers, data);"
+    "CREATE TEMP TABLE markers (key TEXT PRIMARY KEY, data);"
+    "INSERT INTO markers SELECT key, data FROM changes WHERE key GLOB '*" PREFIX_MARKER_NAME "';"
     "CREATE TEMP TABLE changed (key TEXT PRIMARY KEY) WITHOUT ROWID;";
 
 static const char about_sql[] =
@@ -74,6 +77,9 @@ static enum err prepare_statements(struct local_copy *copy)
     TRY(database_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",
                          &copy->overlay));
     TRY(database_prepare(database, "INSERT OR IGNORE INTO changed VALUES (?)", &copy->mark_key));
+    TRY(database_prepare(database, "SELECT key, data FROM markers", &copy->each_marker));
+    TRY(database_prepare(database, "REPLACE INTO markers VALUES (?, ?)", &copy->put_marker));
+    TRY(database_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
     return database_prepare(database, put_about_sql, &copy->put_about);
 }
 
@@ -155,6 +161,16 @@ static enum err open_existing(struct local_copy *copy, struct failure *failure)
 }
 
 /* ---- committing ------------------------------------------------------------------------------ */
+
+static enum err note_marker(struct local_copy *copy, const struct ca_row *row)
+{
+    sqlite3_stmt *statement = row->removes ? copy->drop_marker : copy->put_marker;
+    int result = checkpoint_tables_bind_text(statement, 1, SPAN_OF(row->key));
+    if (!row->removes)
+        result |= checkpoint_tables_bind_text(statement, 2, SPAN_OF(row->data));
+    TRY(database_check(&copy->database, result));
+    return database_execute(&copy->database, statement);
+}
 
 static enum err apply_staged_row(struct local_copy *copy)
 {
@@ -304,8 +320,10 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
     copy->has_staged = true;
     if (event->kind == CA_WATCH_RESET) {
         copy->has_reset = true;
-        return database_run(database, "DELETE FROM staged");
+        return database_run(database, "DELETE FROM staged; DELETE FROM markers");
     }
+    if (prefix_marker_is_key(SPAN_OF(event->row->key)))
+        TRY(note_marker(copy, event->row));
     copy->has_private = copy->has_private || row_is_private(event->row);
     int result = checkpoint_tables_bind_row(copy->stage, event->row, &copy->tags, &copy->headers);
     result |= sqlite3_bind_int(copy->stage, 10, event->row->removes);

@@ -29,6 +29,9 @@ struct local_copy {
     struct database database;
     sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
     sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
+    /* `each_marker` returns the key and the value of the markers that would exist after a commit,
+     * and possibly other keys. */
+    sqlite3_stmt *each_marker, *put_marker, *drop_marker;
     struct bytes tags, headers;
     char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
     uint64_t rows;

@@ -4,7 +4,37 @@
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
+/* The last synced event is not in use, so it is never acknowledged. */
+static void report_behind_marker(struct sync_loop *loop, const struct task *failed)
+{
+    if (loop->marker.overdue.text[0] != '\0') {
+        ca_watch_fail_live(loop->watch, loop->marker.overdue.text, unloaded_id(loop));
+        loop->exit = loop->options->once ? EXIT_REFUSED : loop->exit;
+    } else if (loop->marker.began_empty && (failed != NULL || has_state_in_use(loop))) {
+        finish_once(loop, failed);
+    }
+}
+
+static void report(struct sync_loop *loop)
+{
+    const struct task *failed = failed_task(loop);
+    if (is_pending(loop))
+        return;
+    if (loop->marker.since_ms != 0) {
+        report_behind_marker(loop, failed);
+        return;
+    }
+    if (failed != NULL)
+        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
+    else
+        ca_watch_ack(loop->watch);
+    finish_once(loop, failed);
+}
+
 #include "cmd/changeagent/sync/trial.h"
+=======
+#include "cmd/changeagent/sync/marker_hold.h"
+>>>>>>> 60c36c77 (sync: join large files, and hold states back behind a marker)
 #include "common/clock.h"
 
 #include <inttypes.h>
@@ -51,6 +81,7 @@ struct sync_loop {
     uint64_t held_id;     /* of the last one that was */
     uint64_t held_ms;     /* since when the node has been at held_id; 0: nothing is held back */
     uint64_t hold_began_ms;
+    struct marker_hold marker;
     bool is_synced;     /* this watch has had a synced event */
     bool is_current;    /* and it was not stale */
     bool has_announced; /* since the watch was opened or reset */
@@ -111,6 +142,7 @@ static void drop_copy(struct sync_loop *loop, enum err err)
     bool is_invalid = err == ERR_CORRUPT || err == ERR_DENIED || err == ERR_VERSION;
     local_copy_close(&loop->copy);
     loop->update.due_ms = 0;
+    loop->marker = (struct marker_hold){0};
     if (is_invalid && options->is_private)
         local_copy_remove(options->path);
     if (is_invalid && !options->is_private) {
@@ -320,21 +352,21 @@ static void finish_announcement(struct sync_loop *loop)
     (void)ca_watch_flush(loop->watch, ANNOUNCE_WAIT_MS);
 }
 
-static void report(struct sync_loop *loop)
+static bool has_state_in_use(const struct sync_loop *loop)
 {
-    const struct task *failed = failed_task(loop);
-    if (is_pending(loop))
-        return;
-    if (failed != NULL)
-        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
-    else
-        ca_watch_ack(loop->watch);
+    const struct directory *directory = loop->options->directory;
+    return directory != NULL ? access(directory->state->target, F_OK) == 0 : !loop->copy.is_draft;
+}
+
+static void finish_once(struct sync_loop *loop, const struct task *failed)
+{
     if (!loop->options->once || !loop->is_current || !has_copy(loop))
         return;
     bool is_system_error = failed == &loop->update && !failed->is_rejected;
     loop->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
+<<<<<<< HEAD
 /* ---- staged releases ------------------------------------------------------------------------- */
 
 /* The service must not keep running a candidate, so neither --min-interval nor the first stop
@@ -387,12 +419,6 @@ static void finish_trial(struct sync_loop *loop)
 
 /* ---- the loop -------------------------------------------------------------------------------- */
 
-static bool has_state_in_use(const struct sync_loop *loop)
-{
-    const struct directory *directory = loop->options->directory;
-    return directory != NULL ? access(directory->state->target, F_OK) == 0 : !loop->copy.is_draft;
-}
-
 /* A node that is catching up passes through states that the cluster has already replaced, such as
  * a bad value before its rollback. Their changes stay staged, and become part of a later state. */
 static bool holds_back(struct sync_loop *loop, const struct ca_watch_event *event)
@@ -409,13 +435,48 @@ static bool holds_back(struct sync_loop *loop, const struct ca_watch_event *even
     return loop->held_ms != 0;
 }
 
+/* The stored state is complete, so it can replace a directory that is missing. */
+static void use_stored_state(struct sync_loop *loop)
+{
+    const struct directory *directory = loop->options->directory;
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(loop->copy.cursor), &cursor) != ERR_NONE)
+        return;
+    loop->id = cursor.id;
+    if (directory == NULL)
+        loop->restart = (struct task){0};
+    else if (!has_failed(&loop->update) && !directory_is_intact(directory))
+        schedule_update(loop);
+}
+
+static bool is_behind_marker(struct sync_loop *loop, const struct ca_watch_event *event)
+{
+    bool has_rewound = false;
+    enum err err = marker_hold_check(&loop->marker, &loop->copy, loop->options->ca, event,
+                                     has_state_in_use(loop), &has_rewound);
+    if (has_rewound || err == ERR_ABORTED) {
+        local_copy_close(&loop->copy);
+        loop->restart.due_ms = clock_now_ms();
+        return true;
+    }
+    if (err != ERR_NONE)
+        drop_copy(loop, err);
+    if (loop->marker.since_ms == 0)
+        return false;
+    use_stored_state(loop);
+    loop->is_synced = true;
+    loop->is_current = !event->stale;
+    report(loop);
+    return true;
+}
+
 static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_synced = event->kind == CA_WATCH_SYNCED;
     enum err err = ERR_NONE;
     if (event->kind == CA_WATCH_RESET)
         loop->has_announced = false;
-    if (is_synced && holds_back(loop, event))
+    if (is_synced && (holds_back(loop, event) || (has_copy(loop) && is_behind_marker(loop, event))))
         return;
     if (has_copy(loop))
         err = is_synced ? store_state(loop, event) : local_copy_stage(&loop->copy, event);

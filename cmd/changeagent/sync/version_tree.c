@@ -3,9 +3,11 @@
 #include "cmd/changeagent/stop_signal.h"
 #include "cmd/changeagent/sync/file_name.h"
 #include "cmd/changeagent/sync/flush_list.h"
+#include "cmd/changeagent/sync/joined_file.h"
 #include "cmd/changeagent/sync/overlay.h"
 #include "common/file.h"
 #include "common/text.h"
+#include "operations/prefix_marker.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -41,6 +43,7 @@ struct pass {
     struct flush_list written;
     /* The current key. `name` is its file, and is valid only if there is no `problem`. */
     struct span key;
+    bool is_index; /* of a large file */
     const char *problem;
     char name[PATH_MAX];
     struct bytes directory; /* of the previous file, with its last slash */
@@ -50,6 +53,8 @@ struct content {
     bool exists;
     struct span data; /* borrowed until the next content is read */
     mode_t mode;
+    struct split_index index; /* instead of `data`, for a large file */
+    bool has_index;           /* it is valid */
 };
 
 /* ---- keys ------------------------------------------------------------------------------------ */
@@ -78,7 +83,12 @@ static void pass_close(struct pass *pass)
     bytes_close(&pass->directory);
 }
 
-static enum err next_key(struct pass *pass, bool *has_key)
+static void content_close(struct content *content)
+{
+    split_index_close(&content->index);
+}
+
+static enum err next_row(struct pass *pass, bool *has_key)
 {
     if (stop_signal_received())
         return ERR_ABORTED;
@@ -88,23 +98,58 @@ static enum err next_key(struct pass *pass, bool *has_key)
     pass->key = database_column(pass->keys, 0);
     if (pass->key.size < pass->prefix_size || pass->key.size >= sizeof pass->name)
         return database_check(pass->database, SQLITE_CORRUPT);
-    struct span name = SPAN(pass->key.data + pass->prefix_size, pass->key.size - pass->prefix_size);
-    pass->problem = file_name_problem(name);
-    span_to_string(pass->name, sizeof pass->name, name);
     return ERR_NONE;
+}
+
+static enum err find_value(struct pass *pass, bool *exists)
+{
+    sqlite3_reset(pass->content);
+    TRY(database_check(pass->database, checkpoint_tables_bind_text(pass->content, 1, pass->key)));
+    return database_next(pass->database, pass->content, exists);
 }
 
 static enum err read_content(struct pass *pass, struct content *content)
 {
-    sqlite3_reset(pass->content);
-    TRY(database_check(pass->database, checkpoint_tables_bind_text(pass->content, 1, pass->key)));
-    TRY(database_next(pass->database, pass->content, &content->exists));
+    TRY(find_value(pass, &content->exists));
     if (content->exists) {
         content->data = database_column(pass->content, 0);
         bool is_executable = sqlite3_column_int(pass->content, 1) != 0;
         content->mode = is_executable ? pass->modes->executable : pass->modes->plain;
         if (sqlite3_column_int(pass->content, 2) != 0)
             content->mode &= S_IRWXU;
+        content->has_index = pass->is_index && split_index_decode(content->data, &content->index);
+    }
+    return ERR_NONE;
+}
+
+/* A state with a claim is still complete. */
+static enum err is_claim(struct pass *pass, bool *result)
+{
+    bool exists = false;
+    if (prefix_marker_is_key(pass->key))
+        TRY(find_value(pass, &exists));
+    *result = exists && !prefix_marker_decode(database_column(pass->content, 0)).has_base;
+    return ERR_NONE;
+}
+
+/* Skips claims and the parts of large files. */
+static enum err next_key(struct pass *pass, bool *has_key)
+{
+    for (bool is_skipped = true; is_skipped;) {
+        TRY(next_row(pass, has_key));
+        if (!*has_key)
+            break;
+        struct span rest = SPAN(pass->key.data + pass->prefix_size,
+                                pass->key.size - pass->prefix_size),
+                    name;
+        enum split_key kind = split_file_parse_key(rest, &name, NULL);
+        pass->is_index = kind == SPLIT_KEY_INDEX;
+        name = pass->is_index ? name : rest;
+        pass->problem = prefix_marker_is_key(pass->key) ? "marks a large publish as incomplete"
+                                                        : file_name_problem(name);
+        span_to_string(pass->name, sizeof pass->name, name);
+        TRY(is_claim(pass, &is_skipped));
+        is_skipped = is_skipped || kind == SPLIT_KEY_PART;
     }
     return ERR_NONE;
 }
@@ -123,6 +168,15 @@ static bool has_bytes(int fd, struct span data)
     return true;
 }
 
+static bool has_content(const struct pass *pass, int fd, uint64_t size,
+                        const struct content *content)
+{
+    if (!pass->is_index)
+        return size == content->data.size && has_bytes(fd, content->data);
+    return content->has_index && size == content->index.size &&
+           joined_file_equals(&content->index, fd);
+}
+
 /* A file that cannot be read counts as different, so that it is replaced. */
 static bool equals_live_file(const struct pass *pass, const struct content *content)
 {
@@ -134,7 +188,7 @@ static bool equals_live_file(const struct pass *pass, const struct content *cont
     if (fd < 0)
         return false;
     bool is_equal = fstat(fd, &info) == 0 && info.st_mode == (S_IFREG | content->mode) &&
-                    (size_t)info.st_size == content->data.size && has_bytes(fd, content->data);
+                    has_content(pass, fd, (uint64_t)info.st_size, content);
     close(fd);
     return is_equal;
 }
@@ -161,7 +215,10 @@ static enum err fail_to_create(const struct pass *pass, const char *name)
     bytes_append(&keys, pass->key.data, pass->prefix_size + strlen(name));
     bytes_append_span(&keys, SPAN_TEXT(" and "));
     bytes_append_span(&keys, pass->key);
-    return reject_key(pass, "is both a file and a directory", bytes_span(&keys));
+    bool is_twice = pass->is_index && pass->key.data[pass->prefix_size + strlen(name) + 1] == '/';
+    return reject_key(pass,
+                      is_twice ? "conflicts with a large file" : "is both a file and a directory",
+                      bytes_span(&keys));
 }
 
 /* In byte order, the keys of a directory are adjacent, and come after a file of the same name. */
@@ -184,15 +241,28 @@ static enum err create_directories(struct pass *pass)
     return ERR_NONE;
 }
 
+static enum err write_content(struct pass *pass, const struct content *content, int fd)
+{
+    if (!pass->is_index)
+        return file_write_all(fd, content->data)
+                   ? ERR_NONE
+                   : failure_set_errno(pass->failure, "write", pass->name);
+    if (!content->has_index)
+        return reject_key(pass, "is not a valid index of a large file", pass->key);
+    struct span name = SPAN(pass->key.data, pass->prefix_size + strlen(pass->name));
+    return joined_file_write(pass->database, name, &content->index, fd);
+}
+
 static enum err write_file(struct pass *pass, const struct content *content)
 {
     int fd =
         openat(pass->new_fd, pass->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, content->mode);
     if (fd < 0)
         return fail_to_create(pass, pass->name);
-    bool is_written = file_write_all(fd, content->data);
-    if (close(fd) != 0 || !is_written)
+    enum err err = write_content(pass, content, fd);
+    if (close(fd) != 0 && err == ERR_NONE)
         return failure_set_errno(pass->failure, "write", pass->name);
+    TRY(err);
     flush_list_add(&pass->written, pass->name);
     return ERR_NONE;
 }
@@ -217,7 +287,7 @@ static bool is_live_file_untouched(const struct pass *pass)
 /* If a link fails, for example because the live file was removed, the file is written again. */
 static enum err add_file(struct pass *pass)
 {
-    struct content content = {0};
+    SCOPED(content) content = {0};
     if (pass->problem != NULL)
         return reject_key(pass, pass->problem, pass->key);
     TRY(create_directories(pass));
@@ -249,8 +319,14 @@ static enum err add_files(struct pass *pass, const char *path)
 
 enum err version_tree_count(struct local_copy *copy, uint64_t *files)
 {
-    return database_number(&copy->database,
-                           "SELECT count(*) FROM (" OVERLAY_SELECT("1", IS_FILE) ")", files);
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, NULL, NULL, all_keys_sql));
+    for (*files = 0;; ++*files) {
+        bool has_key;
+        TRY(next_key(&pass, &has_key));
+        if (!has_key)
+            return ERR_NONE;
+    }
 }
 
 enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
@@ -260,7 +336,7 @@ enum err version_tree_differs(struct local_copy *copy, const struct file_modes *
     TRY(pass_open(&pass, copy, modes, live, changed_keys_sql));
     *differs = pass.live_fd < 0;
     while (!*differs) {
-        struct content content = {0};
+        SCOPED(content) content = {0};
         bool has_key;
         TRY(next_key(&pass, &has_key));
         if (!has_key)
