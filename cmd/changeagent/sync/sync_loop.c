@@ -4,37 +4,8 @@
 #include "cmd/changeagent/args.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/stop_signal.h"
-/* The last synced event is not in use, so it is never acknowledged. */
-static void report_behind_marker(struct sync_loop *loop, const struct task *failed)
-{
-    if (loop->marker.overdue.text[0] != '\0') {
-        ca_watch_fail_live(loop->watch, loop->marker.overdue.text, unloaded_id(loop));
-        loop->exit = loop->options->once ? EXIT_REFUSED : loop->exit;
-    } else if (loop->marker.began_empty && (failed != NULL || has_state_in_use(loop))) {
-        finish_once(loop, failed);
-    }
-}
-
-static void report(struct sync_loop *loop)
-{
-    const struct task *failed = failed_task(loop);
-    if (is_pending(loop))
-        return;
-    if (loop->marker.since_ms != 0) {
-        report_behind_marker(loop, failed);
-        return;
-    }
-    if (failed != NULL)
-        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
-    else
-        ca_watch_ack(loop->watch);
-    finish_once(loop, failed);
-}
-
-#include "cmd/changeagent/sync/trial.h"
-=======
 #include "cmd/changeagent/sync/marker_hold.h"
->>>>>>> 60c36c77 (sync: join large files, and hold states back behind a marker)
+#include "cmd/changeagent/sync/trial.h"
 #include "common/clock.h"
 
 #include <inttypes.h>
@@ -366,7 +337,33 @@ static void finish_once(struct sync_loop *loop, const struct task *failed)
     loop->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
-<<<<<<< HEAD
+/* The last synced event is not in use, so it is never acknowledged. */
+static void report_behind_marker(struct sync_loop *loop, const struct task *failed)
+{
+    if (loop->marker.overdue.text[0] != '\0') {
+        ca_watch_fail_live(loop->watch, loop->marker.overdue.text, unloaded_id(loop));
+        loop->exit = loop->options->once ? EXIT_REFUSED : loop->exit;
+    } else if (loop->marker.began_empty && (failed != NULL || has_state_in_use(loop))) {
+        finish_once(loop, failed);
+    }
+}
+
+static void report(struct sync_loop *loop)
+{
+    const struct task *failed = failed_task(loop);
+    if (is_pending(loop))
+        return;
+    if (loop->marker.since_ms != 0) {
+        report_behind_marker(loop, failed);
+        return;
+    }
+    if (failed != NULL)
+        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
+    else
+        ca_watch_ack(loop->watch);
+    finish_once(loop, failed);
+}
+
 /* ---- staged releases ------------------------------------------------------------------------- */
 
 /* The service must not keep running a candidate, so neither --min-interval nor the first stop
