@@ -18,6 +18,13 @@ These rows use no credentials:
   memory    peak resident memory of `sync` for a million keys and one later change, beside one key. The directory needs
             about 4 GB of disk.
 
+So do the rows for `publish --large`:
+
+  large-file  the bytes sent to a machine for one inserted line in a file of 100 MB, and the peak memory of `publish`
+              and `sync`
+  large-tree  `publish --wait-for` of 20,000 files of 1 KB against 2000
+  zoneinfo    the switches of a machine while zoneinfo and a file of 100 MB are published, changed and rolled back
+
 The exit code is 1 if a figure misses its "must". CHANGEAGENT_BIN=DIR/build/bin measures the servers and the command
 line of another build. Run as `make bench-fleet FLEET="..."`, as root.
 """
@@ -31,6 +38,7 @@ from pathlib import Path
 
 import fleet_consumers
 import fleet_delivery
+import fleet_large
 from fleet_meters import enter_namespace
 from fleet_run import Run
 from rivals import systems
@@ -39,7 +47,8 @@ from table import ROOT
 SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.catch_up, "idle": fleet_delivery.idle,
                "growth": fleet_delivery.growth}
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
-              "memory": fleet_consumers.memory}
+              "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
+              "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo}
 CONTROLS = ["nginx", "etcd"]
 
 

@@ -207,9 +207,7 @@ bool large_files_take_key(struct large_files *large, const struct ca_row *row)
     if (!large->flags->plan.is_large || kind == SPLIT_KEY_NONE ||
         !source_tree_has_key(large->tree, name))
         return false;
-    struct large_file *file =
-        large->count > 0 ? bsearch(&name, large->files, large->count, sizeof *file, compare_name)
-                         : NULL;
+    struct large_file *file = large_files_find(large, name);
     if (file == NULL || (kind == SPLIT_KEY_PART && number == UNNUMBERED)) {
         add_deletion(large, row);
     } else if (kind == SPLIT_KEY_INDEX) {
@@ -221,6 +219,13 @@ bool large_files_take_key(struct large_files *large, const struct ca_row *row)
                                 row_is_private(row), row_has_ttl(row)};
     }
     return true;
+}
+
+struct large_file *large_files_find(const struct large_files *large, struct span key)
+{
+    return large->count > 0
+               ? bsearch(&key, large->files, large->count, sizeof *large->files, compare_name)
+               : NULL;
 }
 
 enum ca_code large_files_read_current(const struct large_files *large,

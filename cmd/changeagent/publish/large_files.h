@@ -33,6 +33,9 @@ bool large_files_take_file(struct large_files *large, const struct source_file *
  * small, it plans the deletion. */
 bool large_files_take_key(struct large_files *large, const struct ca_row *row);
 
+/* Returns the file with this key if it was put off, or NULL. */
+struct large_file *large_files_find(const struct large_files *large, struct span key);
+
 /* Reads the row that has the file's tags and mark. `*page` stays NULL if there is none. Returns an
  * error of ca_get_key_at. */
 enum ca_code large_files_read_current(const struct large_files *large,

@@ -8,6 +8,7 @@
 #include "common/text.h"
 #include "common/utf8.h"
 #include "operations/split_file.h"
+#include "protocol/tables/settings.h"
 
 #include <errno.h>
 #include <inttypes.h>
@@ -114,6 +115,19 @@ static bool check_markers(struct prefix_plan *plan)
     if (!is_large)
         delete_claims(plan);
     return true;
+}
+
+/* Below this level, the condition on the prefix could reach its limit halfway through the puts. */
+static bool check_level(struct prefix_plan *plan)
+{
+    const struct prefix_write write = prefix_plan_writer(plan, NULL);
+    if (plan->batch.limits.feature_level >= SETTINGS_LEVEL_LARGE_PREFIXES ||
+        !prefix_write_needs_marker(&write))
+        return true;
+    print_stderr("%s: nothing was written, because --large needs feature level %d for several "
+                 "puts; upgrade all servers",
+                 command_of(plan), SETTINGS_LEVEL_LARGE_PREFIXES);
+    return false;
 }
 
 static FILE *open_diff(struct prefix_plan *plan)
@@ -237,7 +251,7 @@ int prefix_plan_show(struct prefix_plan *plan, FILE *file)
 {
     if (!check_markers(plan))
         return EXIT_CONFLICT;
-    if (!check_limits(plan))
+    if (!check_level(plan) || !check_limits(plan))
         return EXIT_REFUSED;
     print_difference_totals(&plan->printer);
     if (!copy_diff(plan, file))

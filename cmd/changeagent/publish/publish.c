@@ -16,6 +16,7 @@
 #include "common/utf8.h"
 #include "operations/past_marks.h"
 #include "operations/row_header.h"
+#include "operations/split_file.h"
 #include "protocol/log/conditions.h"
 #include "protocol/tables/settings.h"
 
@@ -256,9 +257,32 @@ static int plan_large_files(struct publish *publish)
                                                                             : EXIT_REFUSED;
 }
 
+/* A file that is no longer large was planned before its index was read. It has found the mark of
+ * the index in the log, unless that part of the log is trimmed. */
+static void check_lost_mark(struct publish *publish, const struct ca_row *index)
+{
+    char key[CHANGE_KEY_MAX + 1];
+    struct span name;
+    bool is_private = false;
+    if (!row_is_private(index) ||
+        split_file_parse_key(SPAN_OF(index->key), &name, NULL) != SPLIT_KEY_INDEX ||
+        !source_tree_has_key(&publish->tree, name) ||
+        large_files_find(&publish->large, name) != NULL ||
+        key_matches(publish, &publish->flags->private_files, name) ||
+        key_matches(publish, &publish->flags->public_files, name))
+        return;
+    span_to_string(key, sizeof key, name);
+    if ((past_marks_find(&publish->past_marks, key, &is_private) != CA_OK || !is_private) &&
+        ++publish->bad_count <= KEYS_SHOWN)
+        print_stderr("publish: cannot publish %s: it replaces a private large file; choose "
+                     "--private or --public for it",
+                     key);
+}
+
 static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
+    check_lost_mark(publish, row);
     if (prefix_markers_note(&publish->plan.markers, key, row->id, SPAN_OF(row->data)) ||
         large_files_take_key(&publish->large, row))
         return;

@@ -4,13 +4,16 @@ import hashlib
 import json
 import os
 import random
+import shutil
 import subprocess
+from pathlib import Path
 from typing import Any
 
 from kit.files import write_files
 from kit.harness import Sandbox, check
+from kit.keys import trim
 from kit.shell import Shell, head, publish, same
-from kit.sync import read_tree
+from kit.sync import Target, read_tree
 
 MARKER = "app//incomplete"
 
@@ -76,6 +79,17 @@ def test_large_file_is_split_and_only_new_parts_are_written(sandbox: Sandbox) ->
     check(list(rows) == ["app/db"] and "changeagent-private" in rows["app/db"]["headers"], rows)
 
 
+def test_large_file_that_shrinks_stays_private_after_a_trim(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"db": bytes(2 << 20)})
+    publish(shell, source, "app/", "--large", "--private", "db")
+    shell.put("other", "")
+    trim(shell.node)
+    write_files(source, {"db": "secret", **many_files("1", 20)})
+    shell.fails(1, "replaces a private large file", "publish", source, "app/", "--large")
+    publish(shell, source, "app/", "--large", "--private", "db")
+    check("changeagent-private" in shell.state()["app/db"]["headers"], "the mark is lost")
+
+
 def test_large_change_is_written_behind_markers(sandbox: Sandbox) -> None:
     shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"still/a": "1"})
     base = publish(shell, source, "app/", "--large")
@@ -83,7 +97,8 @@ def test_large_change_is_written_behind_markers(sandbox: Sandbox) -> None:
     write_files(source, many_files("1"))
     result = shell.rows("publish", source, "app/", "--large")[-1]
     rows, present = changes_after(shell, base), {}
-    same((data_of(rows[0]), rows[-1]["key"], rows[-1]["id"], result["changes"]), (b"{}", MARKER, result["last_id"], 1100))
+    same((data_of(rows[0]), rows[-1]["key"]), (b"{}", MARKER))
+    same((result["last_id"], result["changes"]), (rows[-1]["id"], 1100))
     for row in rows:
         if row["key"].endswith("//incomplete"):
             present[row["key"]] = None if row.get("delete") else json.loads(data_of(row)).get("base")
@@ -143,3 +158,22 @@ def test_large_limits_are_checked_before_anything_is_written(sandbox: Sandbox) -
         (source / str(number)).symlink_to("0")
     shell.fails(1, "has 50001 files", "publish", source, "app/", "--large")
     same(head(shell), 0)
+
+
+def test_large_tree_is_published_changed_and_rolled_back_with_one_switch_each(sandbox: Sandbox) -> None:
+    """`make bench-fleet FLEET=zoneinfo` does the same with a file of 100 MB."""
+    shell, source, reloads = Shell(sandbox), Path(sandbox.dir, "source"), Path(sandbox.dir, "reloads")
+    first = {**read_tree(shutil.copytree("/usr/share/zoneinfo", source, ignore=shutil.ignore_patterns("localtime"))),
+             "geo.db": noise(6 << 20)}
+    second = {name: b"new\n" + data for name, data in first.items()}
+    shell.put("app/UTC", "")
+    target = Target(sandbox, shell.node, "live").start("--reload", "echo >> reloads", "--consumer", "edge")
+    target.wait_files({"UTC": b""})
+    flags = ["--large", "--stat", "--wait-for", "edge", "--expect", 1]
+    points = []
+    for files in (first, second):
+        points.append(publish(shell, write_files(source, files), "app/", *flags))
+        check(target.files() == files, "the machine has other files")
+    shell.run("rollback", "app/", "--to", points[0], "--yes", *flags)
+    check(target.files() == first, "the machine has other files after the rollback")
+    same(reloads.read_text(), "\n" * 4)
