@@ -1,0 +1,446 @@
+/* release_machine_kit.h - a `sync --health` of release_model_test.c: the process around
+ * trial_rules.h, with two late watches and a disk that survives a kill. Each step is checked
+ * against what has really happened to the machine, never against the fields of the core. */
+#ifndef TESTS_KIT_RELEASE_MACHINE_KIT_H
+#define TESTS_KIT_RELEASE_MACHINE_KIT_H
+
+#include "cmd/changeagent/sync/trial_rules.h"
+#include "tests/kit/release_cluster_kit.h"
+
+enum { HEALTH_INTERVAL_MS = 1000, STALE_MS = 10000, SILENCE_MS = 30000 };
+enum { WATCH_PREFIX, WATCH_PLAN, WATCHES };
+
+/* What the checks know about a trial of the running process. */
+struct trial_record {
+    unsigned release; /* 0: there is no trial */
+    uint64_t history, reloaded_ms, passed_ms;
+    uint64_t synced_ms, open_ms; /* the last current event, and the last that showed it open */
+    bool is_unhealthy, was_overwritten, has_followed, has_seen_promotion;
+};
+
+struct process {
+    bool is_running, is_stopping, is_live;
+    struct trial_rules rules;
+    struct trial_outcome step; /* in progress until its end_ms */
+    const struct state *event; /* of the watch on the plan */
+    struct files built;
+    struct report report; /* to be sent */
+
+    /* Only the checks read these. */
+    struct trial_record trial;
+    unsigned healthy_release, called_release, built_release, confirmed_release;
+    uint64_t arrived_ms;
+    const struct state *promotion; /* that has ended a trial */
+};
+
+struct machine {
+    unsigned number, reloads;
+    uint64_t paused_ms, cut_ms, late_ms[WATCHES]; /* until when */
+    const struct state *copy;
+    struct files live, good;
+    bool has_good;
+    uint64_t tried; /* a bit for each release */
+    struct process process;
+};
+
+static inline bool is_connected(const struct machine *machine)
+{
+    return world.now_ms >= machine->cut_ms;
+}
+
+static inline void go_live(struct machine *machine, const struct files *files)
+{
+    machine->reloads += !files_equal(&machine->live, files);
+    machine->live = *files;
+}
+
+static inline struct trial_plan plan_for(const struct machine *machine, const struct state *state)
+{
+    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
+                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
+                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
+                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
+    const struct release_plan *plan = state->plan;
+    if (plan == NULL)
+        return (struct trial_plan){0};
+    struct trial_plan result = {
+        .state = states[plan->state],
+        .change = state->plan_change,
+        .history = plan->history,
+        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
+        .bake_ms = release_plan_bake_s(plan) * 1000,
+        .is_member = release_plan_is_member(plan, machine_names[machine->number])};
+    memcpy(result.release, plan->id, sizeof plan->id);
+    return result;
+}
+
+static inline struct trial_facts facts_of(const struct machine *machine)
+{
+    struct release_fingerprint fingerprint = fingerprint_of(machine->copy);
+    return (struct trial_facts){.now_ms = world.now_ms,
+                                .history = machine->copy->history,
+                                .id = machine->copy->id,
+                                .fingerprint = {fingerprint.keys, fingerprint.highest_id},
+                                .is_live = machine->process.is_live,
+                                .is_stopping = machine->process.is_stopping};
+}
+
+static inline bool is_listed(const struct release_plan *plan, unsigned machine)
+{
+    uint32_t stage = release_plan_stage_of(plan, machine_names[machine]);
+    return stage != 0 && stage <= plan->stage;
+}
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+static inline void check_acknowledgement(const struct machine *machine)
+{
+    const struct process *process = &machine->process;
+    const struct state *event = process->event;
+    const struct trial_record *trial = &process->trial;
+    if (!has_open_plan(event))
+        return;
+    if (event->plan->state == RELEASE_CALLING) {
+        require(process->healthy_release == event->release, "2: ready without a health command");
+        require(process->called_release == event->release, "3: ready without a confirmed call");
+    } else if (is_listed(event->plan, machine->number)) {
+        uint64_t bake_ms = event->plan->is_hurried ? 0 : event->plan->bake_s * 1000;
+        require(trial->release == event->release, "2: a pass without a trial");
+        require(!trial->is_unhealthy, "2: a pass after a failure");
+        require(trial->passed_ms >= trial->reloaded_ms + bake_ms, "2: no bake after the reload");
+        require(trial->passed_ms >= process->arrived_ms + bake_ms, "2: no bake after the plan");
+    }
+}
+
+static inline void answer(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    enum trial_answer answer = trial_rules_answer(&process->rules);
+    if (answer == TRIAL_SILENT)
+        return;
+    require(process->event != NULL, "2: a report before the first event");
+    process->report.exists = true;
+    process->report.has_failure = answer != TRIAL_ACKNOWLEDGE;
+    if (answer == TRIAL_ACKNOWLEDGE) {
+        check_acknowledgement(machine);
+        process->report.history = process->event->history;
+        process->report.position = process->event->id;
+        process->report.plan_change = process->event->plan_change;
+    } else {
+        process->report.failure_history = process->event->history;
+        process->report.failed_at = process->event->id;
+    }
+}
+
+/* ---- watches --------------------------------------------------------------------------------- */
+
+/* A watch may repeat a state or skip some, but it never goes back. */
+static inline const struct state *next_event(const struct state *last)
+{
+    return fault(150) ? last + below((uint64_t)(head() - last) + 1) : head();
+}
+
+static inline void watch_prefix(struct machine *machine)
+{
+    const struct state *state = next_event(machine->copy);
+    if (state->marker_ids[0] != 0)
+        return;
+    if (!files_equal(&state->files, &machine->copy->files))
+        machine->process.is_live = false;
+    machine->copy = state;
+}
+
+/* The first event can come from a node that does not know yet that it is behind. */
+static inline void watch_plan(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    const struct state *last = process->event, *state = head();
+    if (last != NULL)
+        state = next_event(last);
+    else if (fault(300))
+        state -= below(min_u64(world.state_count, 5));
+    bool is_stale = state != head() && world.now_ms >= state[1].time_ms + STALE_MS;
+    struct trial_plan plan = plan_for(machine, state);
+    if (last == NULL || last->plan_change != state->plan_change)
+        process->arrived_ms = world.now_ms;
+    process->event = state;
+    if (!is_stale)
+        process->trial.synced_ms = world.now_ms;
+    if (process->trial.release != 0 && state->release == process->trial.release &&
+        state->history == process->trial.history) {
+        if (!is_stale && has_open_plan(state))
+            process->trial.open_ms = world.now_ms;
+        process->trial.has_seen_promotion |= state->plan->state == RELEASE_PROMOTED;
+    }
+    trial_rules_see(&process->rules, &plan, state->history, is_stale, world.now_ms);
+    answer(machine);
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static inline bool run_health(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    struct trial_record *trial = &process->trial;
+    bool is_ok = !fault(5) && !(world.releases[trial->release].is_bad && !fault(200));
+    if (trial->release != 0 && is_ok)
+        trial->passed_ms = process->step.begin_ms;
+    else if (trial->release != 0)
+        trial->is_unhealthy = true;
+    else if (is_ok && files_equal(&machine->live, &world.releases[process->event->release].base))
+        process->healthy_release = process->event->release;
+    return is_ok;
+}
+
+static inline bool confirm(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    if (!is_connected(machine))
+        return false;
+    process->step.plan = plan_for(machine, head());
+    if (head()->plan != NULL && head()->plan->state == RELEASE_CALLING)
+        process->called_release = head()->release;
+    if (head()->plan != NULL && head()->plan->state <= RELEASE_RUNNING)
+        process->confirmed_release = head()->release;
+    return true;
+}
+
+static inline bool build(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    const struct state *event = process->event;
+    const struct release *release = &world.releases[event->release];
+    require(has_open_plan(event), "3: a trial of a plan that is not open");
+    require(is_listed(event->plan, machine->number), "3: a trial outside the stage");
+    require(files_equal(&machine->copy->files, &release->base), "3: a trial on another base");
+    process->built = release->result;
+    process->built_release = event->release;
+    process->confirmed_release = 0;
+    return is_connected(machine) && head()->body_release == event->release && !fault(20);
+}
+
+static inline bool switch_to_candidate(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    unsigned release = process->built_release;
+    require(release != 0 && process->confirmed_release == release,
+            "3: a trial without a read after the check that shows the release open");
+    require((machine->tried >> release & 1) == 0, "3: a second trial of one release");
+    require(!machine->has_good, "4: a trial within a trial");
+    machine->tried |= UINT64_C(1) << release;
+    machine->good = machine->live;
+    machine->has_good = true;
+    go_live(machine, &process->built);
+    uint64_t end_ms = process->step.end_ms;
+    process->trial = (struct trial_record){.release = release,
+                                           .history = process->event->history,
+                                           .reloaded_ms = end_ms,
+                                           .synced_ms = end_ms,
+                                           .open_ms = end_ms,
+                                           .is_unhealthy = fault(10)};
+    sights.trial++;
+    return !process->trial.is_unhealthy;
+}
+
+static inline bool follow(struct machine *machine)
+{
+    bool is_ok = !fault(50);
+    machine->process.trial.was_overwritten = true;
+    machine->process.trial.has_followed = is_ok;
+    if (is_ok)
+        go_live(machine, &machine->copy->files);
+    return is_ok;
+}
+
+static inline void end_trial(struct machine *machine)
+{
+    machine->has_good = machine->process.is_live = false;
+    machine->process.trial = (struct trial_record){0};
+}
+
+static inline void keep(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    size_t promoted = world.releases[process->trial.release].promoted_state;
+    bool has_followed = process->trial.has_followed;
+    require(promoted != 0 || has_followed, "4: a trial ended in neither promotion nor revert");
+    process->promotion = promoted != 0 && !has_followed ? &world.states[promoted] : NULL;
+    sights.plan_before_prefix += promoted != 0 && !has_followed;
+    sights.prefix_before_plan += promoted != 0 && has_followed;
+    end_trial(machine);
+}
+
+/* A watch that skips the promotion needs a later plan with another base to learn of it. */
+static inline bool may_have_missed_promotion(const struct machine *machine)
+{
+    const struct state *event = machine->process.event;
+    return event->plan == NULL || files_equal(&world.releases[event->release].base, &machine->good);
+}
+
+static inline void revert(struct machine *machine)
+{
+    const struct process *process = &machine->process;
+    const struct trial_record *trial = &process->trial;
+    bool is_cut_off = world.now_ms >= trial->open_ms + SILENCE_MS;
+    bool is_restored = head()->history != trial->history;
+    require(machine->has_good, "4: a revert without a good version");
+    require(!trial->has_seen_promotion, "4: a revert of a promoted version");
+    if (trial->release == 0)
+        sights.revert_at_start++;
+    else if (trial->is_unhealthy)
+        sights.revert_on_health++;
+    else if (is_cut_off)
+        sights.revert_on_silence++;
+    else if (is_restored)
+        sights.revert_on_restore++;
+    else if (!process->is_stopping && !trial->was_overwritten)
+        require(world.releases[trial->release].promoted_state == 0 ||
+                    may_have_missed_promotion(machine),
+                "4: the promotion causes a second reload");
+    go_live(machine, &machine->good);
+    end_trial(machine);
+}
+
+static inline bool perform(struct machine *machine, enum trial_step step)
+{
+    switch (step) {
+    case TRIAL_HEALTH:
+        return run_health(machine);
+    case TRIAL_CONFIRM:
+        return confirm(machine);
+    case TRIAL_BUILD:
+        return build(machine);
+    case TRIAL_SWITCH:
+        return switch_to_candidate(machine);
+    case TRIAL_FOLLOW:
+        return follow(machine);
+    case TRIAL_KEEP:
+        keep(machine);
+        break;
+    case TRIAL_REVERT:
+        revert(machine);
+        break;
+    case TRIAL_DISCARD:
+        machine->process.built_release = 0;
+        sights.discard++;
+        break;
+    case TRIAL_WAIT:
+        break;
+    }
+    return true;
+}
+
+/* The machine has decided to stay on a candidate. */
+static inline void check_trial_continues(const struct machine *machine)
+{
+    const struct process *process = &machine->process;
+    const struct trial_record *trial = &process->trial;
+    const struct state *event = process->event;
+    require(trial->release != 0, "4: a trial continues after a restart");
+    require(!process->is_stopping, "4: a trial continues after a stop");
+    require(!trial->is_unhealthy, "4: a trial continues after a failure");
+    require(!trial->has_seen_promotion, "4: a trial continues after the promotion");
+    require(world.now_ms < trial->synced_ms + SILENCE_MS, "4: a trial continues without a cluster");
+    require(event->history == trial->history && machine->copy->history == trial->history,
+            "4: a trial continues after a restore");
+    require(event->plan != NULL && (event->release != trial->release || has_open_plan(event)),
+            "4: a trial continues after the release");
+    require(files_equal(&machine->copy->files, &machine->good),
+            "4: a trial continues after a write of the prefix");
+}
+
+static inline void update(struct machine *machine, const struct trial_facts *facts)
+{
+    struct process *process = &machine->process;
+    if (process->is_live || !trial_rules_allows_update(&process->rules, facts) || fault(50))
+        return;
+    require(!machine->has_good, "4: an update during a trial");
+    require(process->promotion == NULL || machine->copy >= process->promotion ||
+                machine->copy->history != process->promotion->history,
+            "4: a state from before the promotion causes a second reload");
+    go_live(machine, &machine->copy->files);
+    process->is_live = true;
+}
+
+/* A step takes effect when it begins, and the core learns of it when it ends. Returns false if
+ * there is none. */
+static inline bool begin_step(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    struct trial_facts facts = facts_of(machine);
+    enum trial_step step = trial_rules_next(&process->rules, &facts);
+    if (machine->has_good && (step == TRIAL_WAIT || step == TRIAL_HEALTH))
+        check_trial_continues(machine);
+    if (step == TRIAL_WAIT) {
+        require(!machine->has_good ||
+                    process->rules.due_ms <= process->trial.synced_ms + SILENCE_MS,
+                "4: a trial sleeps without a deadline");
+        answer(machine);
+        update(machine, &facts);
+        process->is_running = !process->is_stopping;
+        return false;
+    }
+    uint64_t duration_ms = fault(100) ? below(4000) : 0;
+    process->step = (struct trial_outcome){
+        .step = step, .begin_ms = world.now_ms, .end_ms = world.now_ms + duration_ms};
+    TRACE("%s: step %d, with the copy at state %td", machine_names[machine->number], step,
+          machine->copy - world.states);
+    process->step.is_ok = perform(machine, step);
+    return true;
+}
+
+/* ---- the process ----------------------------------------------------------------------------- */
+
+static inline void machine_start(struct machine *machine)
+{
+    TRACE("%s: starts", machine_names[machine->number]);
+    machine->process = (struct process){.is_running = true};
+    trial_rules_open(&machine->process.rules, HEALTH_INTERVAL_MS, machine->has_good);
+}
+
+static inline void machine_turn(struct machine *machine)
+{
+    struct process *process = &machine->process;
+    if (world.now_ms < machine->paused_ms)
+        return;
+    if (!process->is_running)
+        machine_start(machine);
+    for (unsigned i = 0; i < 8 && world.now_ms >= process->step.end_ms; i++) {
+        if (process->step.step != TRIAL_WAIT) {
+            trial_rules_finish(&process->rules, &process->step);
+            process->step.step = TRIAL_WAIT;
+            answer(machine);
+        }
+        bool receives = is_connected(machine) && (i == 0 || chance(50));
+        if (receives && world.now_ms >= machine->late_ms[WATCH_PREFIX])
+            watch_prefix(machine);
+        if (receives && world.now_ms >= machine->late_ms[WATCH_PLAN])
+            watch_plan(machine);
+        if (!begin_step(machine))
+            break;
+    }
+    if (process->report.exists && is_connected(machine) && !fault(100))
+        world.reports[machine->number] = process->report;
+}
+
+/* Faults are more likely during a trial, which is short. */
+static inline void machine_disturb(struct machine *machine)
+{
+    if (!fault(machine->has_good ? 40 : 10))
+        return;
+    uint64_t end_ms = world.now_ms + below(chance(70) ? 8000 : 45000);
+    unsigned kind = below(8);
+    TRACE("%s: fault %u until %" PRIu64, machine_names[machine->number], kind, end_ms);
+    if (kind < 2)
+        machine->process.is_running = false;
+    else if (kind == 2)
+        machine->process.is_stopping = true;
+    else if (kind == 3)
+        machine->paused_ms = end_ms;
+    else if (kind == 4)
+        machine->cut_ms = end_ms;
+    else
+        machine->late_ms[kind % WATCHES] = end_ms;
+}
+
+#endif

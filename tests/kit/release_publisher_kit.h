@@ -1,0 +1,346 @@
+/* release_publisher_kit.h - a `publish --stages` or a `release` command of release_model_test.c:
+ * the process around release_rules.h. Anything can happen between two of its requests. */
+#ifndef TESTS_KIT_RELEASE_PUBLISHER_KIT_H
+#define TESTS_KIT_RELEASE_PUBLISHER_KIT_H
+
+#include "operations/release_rules.h"
+#include "tests/kit/release_writer_kit.h"
+
+enum { SLICES = 2 };
+
+struct publisher {
+    bool is_running;
+    uint64_t paused_ms;
+    enum { READS_REPORTS, READS_FACTS, ACTS, WRITES_LARGE } phase;
+    struct release_run run;
+    struct release_action action;
+    struct release_report reports[MACHINES];
+    struct release_facts facts;
+    unsigned slices; /* that it has written */
+    struct writer writer;
+
+    /* Only the checks read these. */
+    uint64_t acknowledged[MACHINES]; /* the plan that each machine had accepted in `reports` */
+    uint64_t written_change, written_ms;
+};
+
+static inline void publisher_close(struct publisher *publisher)
+{
+    release_plan_close(&publisher->run.plan);
+    release_plan_close(&publisher->action.plan);
+    writer_close(&publisher->writer);
+    publisher->is_running = false;
+}
+
+static inline void publisher_open(struct publisher *publisher, enum release_intent intent)
+{
+    *publisher = (struct publisher){.is_running = true, .run.intent = intent};
+}
+
+/* Returns the plan, whose flags the caller may change. */
+static inline struct release_plan *publisher_start(struct publisher *publisher,
+                                                   const struct tree *tree, bool is_bad)
+{
+    CHECK(++world.release_count < RELEASES_MAX);
+    world.releases[world.release_count] =
+        (struct release){*tree, head()->files, apply_tree(tree, head()->files), is_bad, 0};
+    publisher_open(publisher, RELEASE_INTENT_START);
+    struct release_plan *plan = &publisher->run.plan;
+    *plan = (struct release_plan){.stages = "edge.canary*,50%,100%",
+                                  .bake_s = 2,
+                                  .wait_s = 10,
+                                  .expire_s = 40,
+                                  .expect = 1,
+                                  .history = head()->history,
+                                  .base = head()->id,
+                                  .fingerprint = fingerprint_of(head()),
+                                  .slices = SLICES};
+    snprintf(plan->id, sizeof plan->id, "%016x", world.release_count);
+    save_u32(plan->tree, tree->number);
+    return plan;
+}
+
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* As a node decides it. */
+static inline enum rollout_state state_of(const struct report *report, uint64_t change)
+{
+    uint64_t history = head()->history;
+    bool has_failed = report->has_failure && report->failure_history == history;
+    bool has_lost = has_failed && state_at(report->failed_at)->plan_change <= report->position;
+    if (report->history == history && report->position >= change && !has_lost)
+        return ROLLOUT_HAS;
+    return has_failed && report->failed_at >= change ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
+}
+
+static inline void read_reports(struct publisher *publisher)
+{
+    struct release_facts *facts = &publisher->facts;
+    *facts = (struct release_facts){.reports = publisher->reports,
+                                    .reports_change = publisher->run.change};
+    for (unsigned i = 0; i < MACHINES; i++) {
+        const struct report *row = &world.reports[i];
+        enum rollout_state state = state_of(row, facts->reports_change);
+        publisher->acknowledged[i] = state == ROLLOUT_HAS ? row->plan_change : 0;
+        if (!row->exists)
+            continue;
+        struct release_report *report = &publisher->reports[facts->report_count++];
+        strcpy(report->name, machine_names[i]);
+        report->state = state;
+        report->failure = row->has_failure ? "failed" : NULL;
+    }
+}
+
+static inline void read_facts(struct publisher *publisher)
+{
+    const struct state *state = head();
+    const struct release_plan *subject =
+        release_rules_subject(&publisher->run, state->plan, state->history);
+    struct release_facts *facts = &publisher->facts;
+    facts->now_ms = world.now_ms;
+    facts->history = state->history;
+    facts->plan = state->plan;
+    facts->plan_change = state->plan_change;
+    facts->has_prefix_changed = subject != NULL && state->prefix_change > subject->base;
+    facts->is_body_complete = subject != NULL && state->body_release == release_of(subject) &&
+                              state->body_slices == SLICES;
+}
+
+/* ---- checks ---------------------------------------------------------------------------------- */
+
+static inline uint32_t count_stages(const struct release_plan *plan)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    return release_plan_parse_stages(plan->stages, stages);
+}
+
+static inline void check_stage_has_passed(const struct publisher *publisher)
+{
+    const struct release_plan *plan = head()->plan;
+    uint64_t members = 0, passed = 0;
+    for (unsigned i = 0; i < MACHINES; i++) {
+        uint32_t stage = release_plan_stage_of(plan, machine_names[i]);
+        bool is_member = stage != 0 && stage <= plan->stage;
+        members += is_member;
+        passed += is_member && publisher->acknowledged[i] == head()->plan_change;
+    }
+    require(publisher->written_change == head()->plan_change,
+            "2: a stage passes on answers to an earlier publisher");
+    require(members > 0 && passed >= members - members * plan->tolerate_percent / 100,
+            "2: a stage passes without enough answers to its latest plan");
+}
+
+static inline void check_call_has_ended(const struct publisher *publisher)
+{
+    const struct release_plan *plan = &publisher->action.plan;
+    uint64_t ready = 0;
+    for (unsigned i = 0; i < MACHINES; i++) {
+        bool is_ready = publisher->acknowledged[i] == head()->plan_change;
+        require(is_ready || release_plan_stage_of(plan, machine_names[i]) == 0,
+                "2: a member was not ready");
+        ready += is_ready;
+    }
+    require(ready >= plan->expect, "2: fewer machines are ready than expected");
+    /* A put that was on its way during a restore can still rewrite the void plan. */
+    require(plan->history != head()->history ||
+                (head()->body_release == head()->release && head()->body_slices == SLICES),
+            "1: a stage begins with an incomplete body");
+}
+
+static inline void count_abort(const struct release_plan *plan)
+{
+    sights.abort_on_failure += plan->cause == RELEASE_CAUSE_FAILED;
+    sights.abort_on_silence += plan->cause == RELEASE_CAUSE_SILENT;
+    sights.abort_on_change += plan->cause == RELEASE_CAUSE_CHANGED;
+    sights.abort_on_body += plan->cause == RELEASE_CAUSE_INCOMPLETE;
+}
+
+/* The plan of the action is about to replace the stored one. */
+static inline void check_plan(const struct publisher *publisher)
+{
+    const struct release_plan *old = head()->plan, *new = &publisher->action.plan;
+    if (head()->release != release_of(new)) {
+        require(!has_open_plan(head()), "1: a release replaces an open one");
+        require(new->state == RELEASE_CALLING && publisher->written_change == 0,
+                "1: a release that has ended is written again");
+        return;
+    }
+    require(old->state <= RELEASE_RUNNING, "1: a release that has ended is written again");
+    if (new->state == RELEASE_ABORTED) {
+        count_abort(new);
+    } else if (new->state == RELEASE_PROMOTED || (new->has_passed && !old->has_passed)) {
+        require(old->is_hurried || old->stage == count_stages(old), "2: a stage is skipped");
+        check_stage_has_passed(publisher);
+    } else if (new->stage == old->stage) {
+        sights.repeated_stage += new->stage > 0;
+    } else {
+        require(new->stage == old->stage + 1, "2: a stage is skipped");
+        (old->stage == 0 ? check_call_has_ended : check_stage_has_passed)(publisher);
+        sights.later_stage += old->stage > 0;
+    }
+}
+
+static inline void check_wait(const struct publisher *publisher)
+{
+    const struct release_facts *facts = &publisher->facts;
+    const struct release_plan *plan = facts->plan;
+    if (!has_open_plan(head()) || facts->plan_change != publisher->written_change)
+        return;
+    uint64_t members = 0, failed = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        members += plan->members[i].stage <= plan->stage;
+    for (size_t i = 0; i < facts->report_count; i++)
+        failed += facts->reports[i].state == ROLLOUT_FAILED &&
+                  release_plan_is_member(plan, facts->reports[i].name);
+    require(!facts->has_prefix_changed, "4: a release continues after a write of the prefix");
+    require(failed <= members * plan->tolerate_percent / 100,
+            "4: a release continues after too many failures");
+    require(world.now_ms <= publisher->written_ms + (plan->bake_s + plan->wait_s) * 1000,
+            "4: a publisher waits for silent machines without a limit");
+}
+
+static inline void check_decision(const struct publisher *publisher)
+{
+    const struct release_action *action = &publisher->action;
+    if (action->step == RELEASE_WAIT) {
+        check_wait(publisher);
+    } else if (action->step == RELEASE_STOP) {
+        unsigned release = release_of(&publisher->run.plan);
+        bool is_promoted = (head()->promoted >> release & 1) != 0;
+        require(action->outcome != RELEASE_IS_PROMOTED ||
+                    world.releases[release].promoted_state != 0,
+                "1: a false success");
+        require(action->outcome != RELEASE_IS_ABORTED || !is_promoted, "1: a false abort");
+    } else if (action->step != RELEASE_WRITE_BODY) {
+        require(action->plan.history == head()->history || action->plan.state == RELEASE_ABORTED,
+                "1: a plan survives a restore");
+        require(action->plan.cause != RELEASE_CAUSE_FAILED || !publisher->facts.has_prefix_changed,
+                "4: machines are blamed for a write of the prefix");
+    }
+}
+
+/* ---- writes ---------------------------------------------------------------------------------- */
+
+static inline void finish_action(struct publisher *publisher)
+{
+    release_rules_done(&publisher->run, &publisher->action, head()->plan_change, world.now_ms);
+    publisher->written_change = head()->plan_change;
+    publisher->written_ms = world.now_ms;
+}
+
+/* Returns true after the last slice. */
+static inline bool write_slice(struct publisher *publisher)
+{
+    unsigned release = release_of(&publisher->run.plan);
+    require(head()->release == release, "1: a body is written for the plan of another release");
+    struct state *state = put_begin();
+    state->body_release = release;
+    state->body_slices = ++publisher->slices;
+    put_commit(state);
+    return publisher->slices == SLICES;
+}
+
+static inline void write_plan(const struct publisher *publisher)
+{
+    const struct release_plan *plan = &publisher->action.plan;
+    const struct release *release = &world.releases[release_of(plan)];
+    check_plan(publisher);
+    struct state *state = put_begin();
+    put_plan(state, plan);
+    if (publisher->action.step == RELEASE_PROMOTE) {
+        require(files_equal(&state->files, &release->base), "1: a promotion on another base");
+        for (unsigned key = 0; key < KEYS; key++)
+            if (release->result.values[key] != release->base.values[key])
+                put_key(state, key, release->result.values[key], state->release);
+        sights.promotion++;
+    }
+    put_commit(state);
+}
+
+static inline void begin_large_promotion(struct publisher *publisher)
+{
+    const struct release_plan *plan = &publisher->action.plan;
+    writer_open(&publisher->writer, &world.releases[release_of(plan)].tree, state_at(plan->base));
+    publisher->writer.history = plan->history;
+    publisher->writer.plan = plan;
+    publisher->writer.plan_change = publisher->action.plan_change;
+    publisher->phase = WRITES_LARGE;
+}
+
+static inline void continue_large_promotion(struct publisher *publisher)
+{
+    struct writer *writer = &publisher->writer;
+    struct prefix_step step = prefix_steps_next(&writer->steps);
+    if (step.kind == PREFIX_STEP_BEGIN && conditions_hold(writer, &step))
+        check_plan(publisher);
+    if (writer->is_running)
+        writer_step(writer);
+    if (writer->is_running)
+        return;
+    publisher->phase = READS_REPORTS;
+    sights.large_promotion += writer->steps.kind == PREFIX_STEP_DONE;
+    if (writer->steps.kind != PREFIX_STEP_FAILED)
+        publisher_close(publisher);
+}
+
+static inline void act(struct publisher *publisher)
+{
+    const struct release_action *action = &publisher->action;
+    publisher->phase = READS_REPORTS;
+    if (action->step == RELEASE_PROMOTE && action->plan.is_large) {
+        begin_large_promotion(publisher);
+    } else if (head()->plan_change != action->plan_change ||
+               (action->checks_prefix && head()->prefix_change > action->plan.base)) {
+        publisher->slices = 0;
+        sights.lost_race++;
+    } else if (action->step != RELEASE_WRITE_BODY) {
+        write_plan(publisher);
+        finish_action(publisher);
+    } else if (write_slice(publisher)) {
+        finish_action(publisher);
+    } else {
+        publisher->phase = ACTS;
+    }
+}
+
+/* ---- the process ----------------------------------------------------------------------------- */
+
+/* Sends one request. Returns false if the publisher waits or has exited. */
+static inline bool publisher_step(struct publisher *publisher)
+{
+    if (publisher->phase == READS_REPORTS) {
+        read_reports(publisher);
+        publisher->phase = READS_FACTS;
+    } else if (publisher->phase == ACTS) {
+        act(publisher);
+    } else if (publisher->phase == WRITES_LARGE) {
+        continue_large_promotion(publisher);
+    } else {
+        read_facts(publisher);
+        release_rules_next(&publisher->run, &publisher->facts, &publisher->action);
+        check_decision(publisher);
+        publisher->phase = publisher->action.step == RELEASE_WAIT ? READS_REPORTS : ACTS;
+        if (publisher->action.step == RELEASE_STOP)
+            publisher_close(publisher);
+        return publisher->is_running && publisher->phase == ACTS;
+    }
+    return publisher->is_running;
+}
+
+static inline void publisher_turn(struct publisher *publisher)
+{
+    if (!publisher->is_running || world.now_ms < publisher->paused_ms)
+        return;
+    while (publisher_step(publisher)) {
+        if (fault(5)) {
+            publisher_close(publisher);
+            return;
+        }
+        if (fault(10))
+            publisher->paused_ms = world.now_ms + below(chance(80) ? 8000 : 50000);
+        if (world.now_ms < publisher->paused_ms || fault(80))
+            return;
+    }
+}
+
+#endif
