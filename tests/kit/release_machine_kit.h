@@ -30,12 +30,12 @@ struct process {
     struct trial_record trial;
     unsigned healthy_release, called_release, built_release, confirmed_release;
     uint64_t arrived_ms;
-    const struct state *promotion; /* that has ended a trial */
+    const struct state *promotion; /* the last event that showed a tried release as promoted */
 };
 
 struct machine {
     unsigned number, reloads;
-    uint64_t paused_ms, cut_ms, late_ms[WATCHES]; /* until when */
+    uint64_t paused_ms, cut_ms, stale_ms, late_ms[WATCHES]; /* until when */
     const struct state *copy;
     struct files live, good;
     bool has_good;
@@ -155,11 +155,12 @@ static inline void watch_plan(struct machine *machine)
 {
     struct process *process = &machine->process;
     const struct state *last = process->event, *state = head();
+    bool is_stuck = last != NULL && world.now_ms < machine->stale_ms;
     if (last != NULL)
-        state = next_event(last);
+        state = is_stuck ? last : next_event(last);
     else if (fault(300))
         state -= below(min_u64(world.state_count, 5));
-    bool is_stale = state != head() && world.now_ms >= state[1].time_ms + STALE_MS;
+    bool is_stale = is_stuck || (state != head() && world.now_ms >= state[1].time_ms + STALE_MS);
     struct trial_plan plan = plan_for(machine, state);
     if (last == NULL || last->plan_change != state->plan_change)
         process->arrived_ms = world.now_ms;
@@ -170,7 +171,10 @@ static inline void watch_plan(struct machine *machine)
         state->history == process->trial.history) {
         if (!is_stale && has_open_plan(state))
             process->trial.open_ms = world.now_ms;
-        process->trial.has_seen_promotion |= state->plan->state == RELEASE_PROMOTED;
+        if (state->plan->state == RELEASE_PROMOTED) {
+            process->trial.has_seen_promotion = true;
+            process->promotion = state;
+        }
     }
     trial_rules_see(&process->rules, &plan, state->history, is_stale, world.now_ms);
     answer(machine);
@@ -264,7 +268,7 @@ static inline void keep(struct machine *machine)
     size_t promoted = world.releases[process->trial.release].promoted_state;
     bool has_followed = process->trial.has_followed;
     require(promoted != 0 || has_followed, "4: a trial ended in neither promotion nor revert");
-    process->promotion = promoted != 0 && !has_followed ? &world.states[promoted] : NULL;
+
     sights.plan_before_prefix += promoted != 0 && !has_followed;
     sights.prefix_before_plan += promoted != 0 && has_followed;
     end_trial(machine);
@@ -352,12 +356,15 @@ static inline void check_trial_continues(const struct machine *machine)
 static inline void update(struct machine *machine, const struct trial_facts *facts)
 {
     struct process *process = &machine->process;
-    if (process->is_live || !trial_rules_allows_update(&process->rules, facts) || fault(50))
+    const struct state *promotion = process->promotion;
+    bool is_allowed = trial_rules_allows_update(&process->rules, facts);
+    bool is_outdated = promotion != NULL && facts->history == promotion->history &&
+                       facts->id < promotion->plan_change;
+    require(is_allowed || machine->has_good || is_outdated, "4: a state is held back");
+    if (process->is_live || !is_allowed || fault(50))
         return;
     require(!machine->has_good, "4: an update during a trial");
-    require(process->promotion == NULL || machine->copy >= process->promotion ||
-                machine->copy->history != process->promotion->history,
-            "4: a state from before the promotion causes a second reload");
+    require(!is_outdated, "4: a state from before the promotion causes a second reload");
     go_live(machine, &machine->copy->files);
     process->is_live = true;
 }
@@ -429,7 +436,7 @@ static inline void machine_disturb(struct machine *machine)
     if (!fault(machine->has_good ? 40 : 10))
         return;
     uint64_t end_ms = world.now_ms + below(chance(70) ? 8000 : 45000);
-    unsigned kind = below(8);
+    unsigned kind = below(9);
     TRACE("%s: fault %u until %" PRIu64, machine_names[machine->number], kind, end_ms);
     if (kind < 2)
         machine->process.is_running = false;
@@ -439,6 +446,8 @@ static inline void machine_disturb(struct machine *machine)
         machine->paused_ms = end_ms;
     else if (kind == 4)
         machine->cut_ms = end_ms;
+    else if (kind == 8)
+        machine->stale_ms = end_ms;
     else
         machine->late_ms[kind % WATCHES] = end_ms;
 }

@@ -180,21 +180,26 @@ static inline void check_plan(const struct publisher *publisher)
     }
 }
 
+static inline bool has_too_many_failures(const struct release_facts *facts)
+{
+    const struct release_plan *plan = facts->plan;
+    uint64_t members = 0, count = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        members += plan->members[i].stage <= plan->stage;
+    for (size_t i = 0; i < facts->report_count && facts->reports_change == facts->plan_change; i++)
+        count += facts->reports[i].state == ROLLOUT_FAILED &&
+                 release_plan_is_member(plan, facts->reports[i].name);
+    return count > members * plan->tolerate_percent / 100;
+}
+
 static inline void check_wait(const struct publisher *publisher)
 {
     const struct release_facts *facts = &publisher->facts;
     const struct release_plan *plan = facts->plan;
     if (!has_open_plan(head()) || facts->plan_change != publisher->written_change)
         return;
-    uint64_t members = 0, failed = 0;
-    for (size_t i = 0; i < plan->member_count; i++)
-        members += plan->members[i].stage <= plan->stage;
-    for (size_t i = 0; i < facts->report_count; i++)
-        failed += facts->reports[i].state == ROLLOUT_FAILED &&
-                  release_plan_is_member(plan, facts->reports[i].name);
     require(!facts->has_prefix_changed, "4: a release continues after a write of the prefix");
-    require(failed <= members * plan->tolerate_percent / 100,
-            "4: a release continues after too many failures");
+    require(!has_too_many_failures(facts), "4: a release continues after too many failures");
     require(world.now_ms <= publisher->written_ms + (plan->bake_s + plan->wait_s) * 1000,
             "4: a publisher waits for silent machines without a limit");
 }
@@ -216,6 +221,11 @@ static inline void check_decision(const struct publisher *publisher)
                 "1: a plan survives a restore");
         require(action->plan.cause != RELEASE_CAUSE_FAILED || !publisher->facts.has_prefix_changed,
                 "4: machines are blamed for a write of the prefix");
+        require(action->plan.cause != RELEASE_CAUSE_FAILED ||
+                    has_too_many_failures(&publisher->facts),
+                "2: a stage fails although its members have not");
+        require(action->step != RELEASE_PROMOTE || !head()->plan->no_promote,
+                "2: a promotion in spite of --no-promote");
     }
 }
 
@@ -309,7 +319,8 @@ static inline void act(struct publisher *publisher)
 static inline bool publisher_step(struct publisher *publisher)
 {
     if (publisher->phase == READS_REPORTS) {
-        read_reports(publisher);
+        if (!fault(30)) /* or it continues with the previous ones */
+            read_reports(publisher);
         publisher->phase = READS_FACTS;
     } else if (publisher->phase == ACTS) {
         act(publisher);

@@ -123,13 +123,14 @@ static void run_rounds(unsigned count, uint64_t duration_ms)
         run_round(duration_ms);
 }
 
-static void check_that_trials_end(bool has_cluster)
+static void check_that_trials_end(void)
 {
     kill_commands();
     world.fault_rate = 0;
     for (unsigned i = 0; i < MACHINES; i++) {
         machines[i].paused_ms = machines[i].late_ms[0] = machines[i].late_ms[1] = 0;
-        machines[i].cut_ms = has_cluster ? 0 : UINT64_MAX;
+        machines[i].cut_ms = chance(30) ? UINT64_MAX : 0;
+        machines[i].stale_ms = chance(30) ? UINT64_MAX : 0;
     }
     run_rounds(7, 11000);
     for (unsigned i = 0; i < MACHINES; i++)
@@ -142,7 +143,7 @@ static void check_that_a_fix_arrives(void)
     struct tree tree = new_tree();
     tree.deletes = true;
     for (unsigned i = 0; i < MACHINES; i++)
-        machines[i].cut_ms = 0;
+        machines[i].cut_ms = machines[i].stale_ms = 0;
     writer_open(&writers[0], &tree, head());
     run_rounds(2, 1000);
     for (unsigned i = 0; i < DIRECTORIES; i++)
@@ -167,7 +168,7 @@ static void run_seed(uint64_t seed)
             cluster_restore();
         run_round(200 + below(1600));
     }
-    check_that_trials_end(chance(50));
+    check_that_trials_end();
     check_that_a_fix_arrives();
 }
 
