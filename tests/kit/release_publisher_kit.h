@@ -85,7 +85,7 @@ static inline void read_reports(struct publisher *publisher)
         if (!row->exists)
             continue;
         struct release_report *report = &publisher->reports[facts->report_count++];
-        strcpy(report->name, machine_names[i]);
+        snprintf(report->name, sizeof report->name, "%s", machine_names[i]);
         report->state = state;
         report->failure = row->has_failure ? "failed" : NULL;
     }

@@ -87,7 +87,7 @@ static void start_release(struct publisher *publisher)
     if (head()->marker_ids[0] != 0 || files_equal(&result, &head()->files))
         return;
     struct release_plan *plan = publisher_start(publisher, tree, chance(15));
-    strcpy(plan->stages, stages[below(COUNT_OF(stages))]);
+    snprintf(plan->stages, sizeof plan->stages, "%s", stages[below(COUNT_OF(stages))]);
     plan->bake_s = below(4);
     plan->expect = 1 + below(3);
     plan->tolerate_percent = chance(40) ? 50 : 0;
