@@ -62,6 +62,9 @@ enum ca_code release_read_reports(struct release *release, struct ca *ca, const 
         struct release_report *report = &release->reports[release->report_count++];
         span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));
         report->state = change != 0 ? fleet_state(&fleet, info) : ROLLOUT_BEHIND;
+        /* A machine that fails after it has acknowledged the plan still has that change. */
+        if (report->state == ROLLOUT_HAS && info->failure != NULL && info->failed_at >= change)
+            report->state = ROLLOUT_FAILED;
         report->failure =
             report->state == ROLLOUT_FAILED || info->is_rejected ? info->failure : NULL;
     }
@@ -312,6 +315,8 @@ static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_
     const struct release_facts facts = {.history = release.history,
                                         .plan = release.has_plan ? &release.plan : NULL,
                                         .plan_change = release.change};
+    memcpy(request->found_id, release.plan.id, RELEASE_ID_SIZE);
+    request->found_change = release.change;
     release_rules_next(run, &facts, &action);
     request->outcome = action.step == RELEASE_STOP ? action.outcome : RELEASE_IS_ABORTED;
     if (action.step != RELEASE_STOP && release_put_plan(ca, prefix, &action, &result) == CA_OK) {

@@ -80,6 +80,8 @@ struct release_abort {
     /* The results. The outcome is RELEASE_IS_ABORTED also if it had been aborted earlier. */
     enum release_outcome outcome;
     char aborted_id[RELEASE_ID_SIZE]; /* empty unless this call has aborted it */
+    char found_id[RELEASE_ID_SIZE];   /* of the plan that was stored, if any */
+    uint64_t found_change;            /* that has written that plan */
     struct ca_error error;
 };
 

@@ -45,8 +45,20 @@ struct rollback_args {
     struct rollout_args rollout; /* --wait-for and the flags that depend on it */
 };
 
+/* --stages and the flags that depend on it. */
+struct stages_args {
+    const char *list, *bake, *tolerate, *expire;
+    bool no_promote;
+};
+
+struct release_args {
+    const char *id;
+    struct rollout_args rollout; /* --wait-for and the flags that depend on it */
+};
+
 struct publish_args {
     const char *base;
+    struct stages_args stages;
     struct args_list tags, excluded, private_files, public_files;
     bool dry_run, deletes_missing, allow_empty, follows_links;
     struct plan_args plan;

@@ -8,6 +8,7 @@
 #include "cmd/changeagent/publish/large_files.h"
 #include "cmd/changeagent/publish/path_pattern.h"
 #include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/publish/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
@@ -29,9 +30,11 @@ struct publish {
     const struct publish_args *flags;
     const char *prefix;
     struct prefix_plan plan;
-    struct cursor base;     /* of --base; the history is 0 if that is only an id */
-    bool is_base_forgotten; /* the cluster no longer knows all deletions after it */
-    uint64_t new_count;     /* files without a key */
+    struct rollout_args rollout; /* without the flags that only --stages uses */
+    struct release_plan release; /* the flags of --stages, and the fingerprint */
+    struct cursor base;          /* of --base; the history is 0 if that is only an id */
+    bool is_base_forgotten;      /* the cluster no longer knows all deletions after it */
+    uint64_t new_count;          /* files without a key */
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
     struct past_marks past_marks;
@@ -323,6 +326,8 @@ static int plan_keys(struct publish *publish)
         if (order <= 0 && publish->flags->base != NULL && row->id > publish->base.id &&
             (order == 0 || !row_has_ttl(row)))
             return report_newer_change(publish, row->id, false, SPAN_OF(row->key));
+        if (order <= 0)
+            release_fingerprint_add(&publish->release.fingerprint, row->id);
         if (order < 0)
             plan_key_without_file(publish, row);
         else if (plan_file(publish, &tree->files[next++], order == 0 ? row : NULL) != CA_OK)
@@ -445,7 +450,10 @@ static void print_result(const struct publish *publish)
 
 static int run(struct publish *publish)
 {
+    bool has_stages = publish->flags->stages.list != NULL, is_needless = false;
     int exit = prefix_plan_open(&publish->plan);
+    if (exit == EXIT_OK && has_stages && !publish->flags->dry_run)
+        exit = release_start_remove_claim(&publish->plan);
     if (exit == EXIT_OK)
         exit = prepare(publish);
     if (exit == EXIT_OK)
@@ -456,6 +464,11 @@ static int run(struct publish *publish)
         print_stderr("publish: there is nothing to write");
     if (publish->flags->dry_run)
         return EXIT_OK;
+    exit = has_stages
+               ? release_start_run(&publish->plan, &publish->tree, &publish->release, &is_needless)
+               : release_start_supersede(&publish->plan);
+    if (exit != EXIT_OK || (has_stages && !is_needless))
+        return exit;
     exit = write_parts(publish);
     progress_wipe(&publish->progress);
     if (exit != EXIT_OK)
@@ -509,9 +522,10 @@ int verb_publish(const struct args *args)
                .prefix = args->words[1],
                .plan = {.args = args,
                         .flags = &args->publish.plan,
-                        .rollout = &args->publish.rollout,
+                        .rollout = &publish.rollout,
                         .prefix = args->words[1]}};
     if (check_arguments(args) != EXIT_OK || !read_base(&publish) ||
+        release_start_read_flags(args, &publish.release, &publish.rollout) != EXIT_OK ||
         prefix_plan_read_flags(&publish.plan) != EXIT_OK)
         return EXIT_USAGE;
     if (!read_tree(&publish))

@@ -5,6 +5,7 @@
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/verbs.h"
 #include "operations/row_header.h"
 
@@ -156,6 +157,9 @@ static int roll_back(struct rollback *rollback)
         return EXIT_REFUSED;
     if (flags->dry_run)
         return EXIT_OK;
+    exit = release_start_supersede(plan);
+    if (exit != EXIT_OK)
+        return exit;
     exit = plan->flags->is_large ? write_large(rollback) : write_parts(rollback);
     return exit == EXIT_OK ? prefix_plan_wait(plan) : exit;
 }

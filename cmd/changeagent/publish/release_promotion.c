@@ -1,0 +1,235 @@
+#include "cmd/changeagent/publish/release_promotion.h"
+
+#include "common/clock.h"
+#include "common/progress.h"
+#include "common/text.h"
+
+enum { MARKER_PAUSE_MS = 200 };
+
+static void move_to(struct prefix_plan *target, uint64_t id, const char *cursor)
+{
+    target->id = id;
+    span_to_string(target->cursor, sizeof target->cursor, SPAN_TEXT(cursor));
+}
+
+static void fail(struct prefix_outcome *outcome, struct ca *ca)
+{
+    outcome->result.error = *ca_last_error(ca);
+}
+
+/* ---- checking -------------------------------------------------------------------------------- */
+
+enum ca_code release_promotion_read_marker(const struct prefix_plan *target, uint64_t *id,
+                                           struct prefix_marker *marker)
+{
+    SCOPED(bytes) key = {0};
+    struct ca_page *page = NULL;
+    enum ca_code code =
+        ca_get_key(target->ca, prefix_marker_key(SPAN_TEXT(target->prefix), &key), &page);
+    const struct ca_row *row = code == CA_OK ? ca_page_row(page, 0) : NULL;
+    *id = row != NULL ? row->id : 0;
+    *marker = row != NULL ? prefix_marker_decode(SPAN_OF(row->data)) : (struct prefix_marker){0};
+    ca_page_close(page);
+    return code == CA_NOT_FOUND ? CA_OK : code;
+}
+
+/* This decides when the cluster has forgotten deletions: each write raises the highest id, and
+ * deletions alone lower the number of keys. */
+static enum ca_code compare_fingerprint(const struct prefix_plan *target,
+                                        const struct release_plan *plan, struct span ignored,
+                                        struct prefix_check *check)
+{
+    SCOPED(differences)
+    keys = {.ca = target->ca, .prefix = target->prefix, .from.point.id = check->id};
+    struct release_fingerprint found = {0};
+    for (;; keys.from.next++) {
+        const struct ca_row *row;
+        enum ca_code code = differences_peek(&keys, &keys.from, &row);
+        if (row == NULL) {
+            check->verdict = release_fingerprint_equal(found, plan->fingerprint) ? PREFIX_UNCHANGED
+                                                                                 : PREFIX_CHANGED;
+            return code;
+        }
+        if (!span_equal(SPAN_OF(row->key), ignored))
+            release_fingerprint_add(&found, row->id);
+    }
+}
+
+static enum ca_code examine_log(const struct release_promotion *promotion,
+                                const struct release_plan *plan, uint64_t head,
+                                struct prefix_check *check)
+{
+    const struct prefix_plan *target = promotion->target;
+    SCOPED(bytes) ignored = {0};
+    struct cursor base;
+    if (cursor_parse(SPAN_TEXT(target->cursor), &base) != ERR_NONE)
+        return CA_OK;
+    if (plan->is_large)
+        prefix_marker_key(SPAN_TEXT(target->prefix), &ignored);
+    memset(base.hash, 0, sizeof base.hash);
+    base.history = plan->history;
+    base.id = promotion->unchanged_to;
+    struct cursor until = base;
+    until.id = head;
+    enum ca_code code = prefix_check_run_except(target->ca, target->prefix, &base, &until, NULL,
+                                                bytes_span(&ignored), check);
+    if (code != CA_OK || check->verdict != PREFIX_FORGOTTEN)
+        return code;
+    check->id = head;
+    return compare_fingerprint(target, plan, bytes_span(&ignored), check);
+}
+
+/* Without a verdict, the condition of the promotion still covers what was not examined. */
+enum ca_code release_promotion_check(struct release_promotion *promotion,
+                                     const struct release_plan *plan, uint64_t head,
+                                     bool *has_changed)
+{
+    struct prefix_check check = {0};
+    struct prefix_marker marker = {0};
+    uint64_t marker_id;
+    if (strcmp(promotion->id, plan->id) != 0) {
+        memcpy(promotion->id, plan->id, sizeof promotion->id);
+        promotion->unchanged_to = plan->base;
+    }
+    enum ca_code code =
+        head > promotion->unchanged_to ? examine_log(promotion, plan, head, &check) : CA_OK;
+    if (code == CA_OK && plan->is_large)
+        code = release_promotion_read_marker(promotion->target, &marker_id, &marker);
+    if (code == CA_OK && check.verdict == PREFIX_UNCHANGED)
+        promotion->unchanged_to = check.id;
+    *has_changed = check.verdict == PREFIX_CHANGED || marker.has_base;
+    return code;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void show_progress(void *progress, uint64_t done, uint64_t total)
+{
+    progress_show(progress, done, total, "changes");
+}
+
+void release_promotion_rehearse(const struct release_promotion *promotion,
+                                const struct release_plan *plan, struct ca_result *result)
+{
+    SCOPED(bytes) storage = {0};
+    struct progress progress = {0};
+    struct change extra;
+    struct release_plan promoted = *plan;
+    struct prefix_write write = prefix_plan_writer(promotion->target, NULL);
+    promoted.state = RELEASE_PROMOTED;
+    release_plan_change(write.prefix, &promoted, &storage, &extra);
+    write.extra = &extra;
+    write.on_progress = show_progress;
+    write.owner = &progress;
+    prefix_write_rehearse(&write, result);
+    progress_wipe(&progress);
+}
+
+static void collect(void *changes, const struct change *change)
+{
+    prefix_changes_add(changes, change);
+}
+
+static bool read_changes(struct release_promotion *promotion, const struct release_plan *plan,
+                         struct prefix_changes *changes, struct prefix_outcome *outcome)
+{
+    const struct prefix_plan *target = promotion->target;
+    bool is_complete;
+    if (release_read_body(target->ca, target->prefix, plan, collect, changes, &is_complete) !=
+        CA_OK) {
+        fail(outcome, target->ca);
+        return false;
+    }
+    promotion->is_body_lost = !is_complete;
+    return is_complete;
+}
+
+/* `terms` has the base, and the extra change with its condition. */
+static void write_body(struct release_promotion *promotion, const struct release_plan *plan,
+                       const struct prefix_write *terms, struct prefix_outcome *outcome)
+{
+    struct prefix_plan *target = promotion->target;
+    SCOPED(prefix_changes) changes = {0};
+    SCOPED(prefix_markers) markers = {0};
+    struct progress progress = {0};
+    char tree[PREFIX_MARKER_TREE_SIZE];
+    struct prefix_write write = *terms;
+    *outcome = (struct prefix_outcome){0};
+    hex_encode(plan->tree, HASH_SIZE, tree);
+    prefix_markers_open(&markers, target->prefix);
+    if (!read_changes(promotion, plan, &changes, outcome))
+        return;
+    if (plan->is_large &&
+        prefix_write_read_markers(target->ca, target->prefix, write.base, &markers) != CA_OK) {
+        fail(outcome, target->ca);
+        return;
+    }
+    /* Someone else has finished or replaced the interrupted promotion in the meantime. */
+    if (prefix_markers_find_foreign(&markers, tree) != STRING_TABLE_NONE ||
+        (write.extra == NULL && !markers.entries[0].found.has_base)) {
+        outcome->result.error.code = CA_CONFLICT;
+        return;
+    }
+    write.ca = target->ca;
+    write.prefix = target->prefix;
+    write.limits = &target->batch.limits;
+    write.changes = &changes;
+    write.is_large = plan->is_large;
+    write.tree = tree;
+    write.markers = &markers;
+    write.on_progress = show_progress;
+    write.owner = &progress;
+    prefix_write_run(&write, outcome);
+    progress_wipe(&progress);
+    if (outcome->result.error.code == CA_OK)
+        move_to(target, outcome->result.last_id, outcome->result.cursor);
+}
+
+void release_promotion_write(struct release_promotion *promotion,
+                             const struct release_action *action, struct prefix_outcome *outcome)
+{
+    SCOPED(bytes) storage = {0};
+    struct change extra;
+    release_plan_change(promotion->target->prefix, &action->plan, &storage, &extra);
+    const struct condition on_plan = {.name = extra.key, .id = action->plan_change};
+    const struct prefix_write terms = {.base = promotion->unchanged_to,
+                                       .history = action->plan.history,
+                                       .extra = &extra,
+                                       .extra_condition = &on_plan};
+    write_body(promotion, &action->plan, &terms, outcome);
+}
+
+static bool is_marker_of(const struct prefix_marker *marker, const struct release_plan *plan)
+{
+    char tree[PREFIX_MARKER_TREE_SIZE];
+    hex_encode(plan->tree, HASH_SIZE, tree);
+    return marker->has_base && strcmp(marker->tree, tree) == 0;
+}
+
+void release_promotion_finish(struct release_promotion *promotion, const struct release_plan *plan,
+                              uint64_t patience_ms, struct prefix_outcome *outcome)
+{
+    struct prefix_plan *target = promotion->target;
+    for (uint64_t seen_id = 0, seen_ms = 0;; ca_poll(target->ca, MARKER_PAUSE_MS)) {
+        struct prefix_marker marker;
+        struct ca_head head;
+        uint64_t id;
+        *outcome = (struct prefix_outcome){0};
+        if (release_promotion_read_marker(target, &id, &marker) != CA_OK ||
+            ca_head(target->ca, &head) != CA_OK) {
+            fail(outcome, target->ca);
+            return;
+        }
+        move_to(target, head.id, head.cursor);
+        if (!is_marker_of(&marker, plan))
+            return;
+        seen_ms = id == seen_id ? seen_ms : clock_now_ms();
+        seen_id = id;
+        if (clock_now_ms() < seen_ms + patience_ms)
+            continue;
+        write_body(promotion, plan, &(struct prefix_write){.base = head.id}, outcome);
+        if (outcome->result.error.code != CA_CONFLICT)
+            return;
+        patience_ms = RELEASE_PROMOTION_PATIENCE_MS;
+    }
+}

@@ -1,0 +1,30 @@
+/* release_start.h - what publish and rollback do about staged releases: begin one, or abort the one
+ * that is open.
+ *
+ * Functions that return int return EXIT_OK, or the exit code of what they have reported. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
+#define CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
+
+#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/source_tree.h"
+#include "operations/release_plan.h"
+
+/* Checks --stages and the flags that depend on it, and stores them in a zeroed plan. `rollout` gets
+ * the flags that apply to --wait-for. */
+int release_start_read_flags(const struct args *args, struct release_plan *plan,
+                             struct rollout_args *rollout);
+
+/* Deletes a claim that no open release needs, because it would keep machines from becoming ready.
+ * Call it before the prefix is read: it moves the id of `target`. */
+int release_start_remove_claim(struct prefix_plan *target);
+
+/* Releases the changes of `target` in stages, or resumes the release of the same tree, and prints
+ * the result. `draft` has the flags, and the fingerprint of the prefix at the id of `target`. If
+ * there is nothing to write and no release is open, it only sets `*is_needless`. */
+int release_start_run(struct prefix_plan *target, const struct source_tree *tree,
+                      const struct release_plan *draft, bool *is_needless);
+
+/* Aborts an open release of the prefix, unless the client lacks the permission. */
+int release_start_supersede(const struct prefix_plan *target);
+
+#endif
