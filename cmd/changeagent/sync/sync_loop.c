@@ -384,8 +384,8 @@ static bool advance_trial(struct sync_loop *loop)
     struct trial_facts *facts = &loop->facts;
     bool has_followed = loop->trial.rules.phase == TRIAL_FOLLOWED;
     facts->now_ms = clock_now_ms();
-    facts->is_live =
-        has_copy(loop) && !loop->copy.has_staged && !is_pending(loop) && failed_task(loop) == NULL;
+    facts->is_live = has_copy(loop) && !loop->copy.has_staged && loop->marker.since_ms == 0 &&
+                     !is_pending(loop) && failed_task(loop) == NULL;
     facts->rest_end_ms = loop->rest_end_ms;
     facts->is_stopping = loop->exit != RUNNING || stop_signal_received();
     enum trial_step step = trial_advance(&loop->trial, facts);
