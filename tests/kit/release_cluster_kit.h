@@ -15,18 +15,20 @@ enum { KEYS = 5, DIRECTORIES = 3, MACHINES = 4, RELEASES_MAX = 64, STATES_MAX = 
 
 static const char *const key_names[KEYS] = {"web/a", "web/b", "web/x/c", "web/x/d", "web/y/e"};
 static const unsigned key_directories[KEYS] = {0, 0, 1, 1, 2};
+static const char *const directory_names[DIRECTORIES] = {"web/", "web/x/", "web/y/"};
 static const char *const marker_names[DIRECTORIES] = {"web//incomplete", "web/x//incomplete",
                                                       "web/y//incomplete"};
 static const char *const machine_names[MACHINES] = {"edge.a", "edge.b", "edge.c", "edge.canary"};
 
 /* What the seeds must have reached, or the checks prove nothing. */
-#define SIGHTS(X)                                                                                  \
-    X(promotion)                                                                                   \
-    X(large_promotion)                                                                             \
-    X(later_stage) X(repeated_stage) X(abort_on_failure) X(abort_on_silence) X(abort_on_change)    \
-        X(abort_on_body) X(lost_race) X(expiry) X(restore) X(trial) X(discard) X(revert_on_health) \
-            X(revert_on_silence) X(revert_at_start) X(revert_on_restore) X(plan_before_prefix)     \
-                X(prefix_before_plan) X(large_publish) X(takeover) X(withdrawal)                   \
+#define SIGHTS(X)                                                                                 \
+    X(promotion)                                                                                  \
+    X(large_promotion)                                                                            \
+    X(later_stage)                                                                                \
+    X(repeated_stage) X(abort_on_failure) X(abort_on_silence) X(abort_on_change) X(abort_on_body) \
+        X(lost_race) X(expiry) X(restore) X(trial) X(discard) X(revert_on_health)                 \
+            X(revert_on_silence) X(revert_at_start) X(revert_on_restore) X(plan_before_prefix)    \
+                X(prefix_before_plan) X(large_publish) X(takeover) X(withdrawal)                  \
                     X(stop_behind_marker)
 #define SIGHT_MEMBER(name) uint64_t name;
 static struct {
@@ -56,7 +58,8 @@ struct state {
     struct files files;
     uint64_t key_ids[KEYS], marker_ids[DIRECTORIES];
     struct prefix_marker markers[DIRECTORIES];
-    uint64_t prefix_change, key_change; /* the last ones; `key_change` leaves out the top marker */
+    /* The last change in each directory, with and without those of its own marker. */
+    uint64_t last_changes[DIRECTORIES], key_changes[DIRECTORIES];
     const struct release_plan *plan;
     uint64_t plan_change, expiry_ms;
     unsigned release, body_release, body_slices; /* releases are numbered from 1 */
@@ -78,7 +81,7 @@ struct report {
 static struct {
     uint64_t seed, random, now_ms;
     unsigned fault_rate; /* 0: nothing fails */
-    bool is_traced;
+    bool is_traced, has_inner_writer;
     struct state states[STATES_MAX];
     struct release_plan plans[STATES_MAX];
     struct release releases[RELEASES_MAX];
@@ -125,6 +128,11 @@ static inline bool is_in(unsigned key, unsigned directory)
 static inline bool files_equal(const struct files *one, const struct files *other)
 {
     return memcmp(one, other, sizeof *one) == 0;
+}
+
+static inline bool has_marker(const struct state *state)
+{
+    return !span_is_zero(SPAN(state->marker_ids, sizeof state->marker_ids));
 }
 
 static inline bool has_open_plan(const struct state *state)
@@ -175,9 +183,21 @@ static inline const struct state *state_at(uint64_t id)
     return state;
 }
 
+/* A reader of the top directory uses the oldest base below it. */
+static inline const struct prefix_marker *marker_for(const struct state *state, unsigned directory)
+{
+    const struct prefix_marker *oldest = &state->markers[directory];
+    for (unsigned i = 1; directory == 0 && i < DIRECTORIES; i++)
+        if (state->markers[i].has_base &&
+            (!oldest->has_base || state->markers[i].base < oldest->base))
+            oldest = &state->markers[i];
+    return oldest;
+}
+
+/* The base of a publish of a subdirectory can precede writes outside that subdirectory. */
 static inline void check_directory(struct state *state, unsigned directory)
 {
-    const struct prefix_marker *marker = &state->markers[directory];
+    const struct prefix_marker *marker = marker_for(state, directory);
     const struct state *base = marker->has_base ? state_at(marker->base) : state;
     if (!marker->has_base)
         state->complete[directory] = state->files;
@@ -187,7 +207,8 @@ static inline void check_directory(struct state *state, unsigned directory)
         require(!base->is_partial[key], marker->has_base
                                             ? "5: the base is not a complete state"
                                             : "5: a directory without a marker is incomplete");
-        require(base->files.values[key] == state->complete[directory].values[key],
+        require((directory == 0 && world.has_inner_writer) ||
+                    base->files.values[key] == state->complete[directory].values[key],
                 "5: the base is not the last complete state");
     }
 }
@@ -216,14 +237,16 @@ static inline void put_commit(struct state *state)
     TRACE("state %zu: history %" PRIu64 " id %" PRIu64 " release %u %s stage %u marker %d",
           world.state_count - 1, state->history, state->id, state->release,
           state->plan != NULL ? release_state_name(state->plan->state) : "-",
-          state->plan != NULL ? state->plan->stage : 0, state->marker_ids[0] != 0);
+          state->plan != NULL ? state->plan->stage : 0, has_marker(state));
 }
 
 static inline void put_key(struct state *state, unsigned key, uint32_t value, unsigned release)
 {
     state->files.values[key] = value;
     state->origins[key] = release;
-    state->key_ids[key] = state->prefix_change = state->key_change = state->id;
+    state->key_ids[key] = state->last_changes[0] = state->key_changes[0] = state->id;
+    state->last_changes[key_directories[key]] = state->key_changes[key_directories[key]] =
+        state->id;
 }
 
 /* NULL deletes it. */
@@ -232,9 +255,9 @@ static inline void put_marker(struct state *state, unsigned directory,
 {
     state->markers[directory] = marker != NULL ? *marker : (struct prefix_marker){0};
     state->marker_ids[directory] = marker != NULL ? state->id : 0;
-    state->prefix_change = state->id;
+    state->last_changes[0] = state->last_changes[directory] = state->id;
     if (directory != 0)
-        state->key_change = state->id;
+        state->key_changes[0] = state->id;
 }
 
 static inline unsigned release_of(const struct release_plan *plan)
@@ -298,6 +321,7 @@ static inline void cluster_open(uint64_t seed)
     world.seed = seed;
     world.random = hash_short(SPAN(&seed, sizeof seed));
     world.now_ms = 1000;
+    world.has_inner_writer = false;
     world.history_begin = world.release_count = world.tree_count = world.fault_rate = 0;
     world.states[0] = (struct state){.history = 1};
     world.state_count = 1;

@@ -143,7 +143,7 @@ static inline const struct state *next_event(const struct state *last)
 static inline void watch_prefix(struct machine *machine)
 {
     const struct state *state = next_event(machine->copy);
-    if (state->marker_ids[0] != 0)
+    if (has_marker(state))
         return;
     if (!files_equal(&state->files, &machine->copy->files))
         machine->process.is_live = false;

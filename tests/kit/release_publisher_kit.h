@@ -101,7 +101,7 @@ static inline void read_facts(struct publisher *publisher)
     facts->history = state->history;
     facts->plan = state->plan;
     facts->plan_change = state->plan_change;
-    facts->has_prefix_changed = subject != NULL && state->prefix_change > subject->base;
+    facts->has_prefix_changed = subject != NULL && state->last_changes[0] > subject->base;
     facts->is_body_complete = subject != NULL && state->body_release == release_of(subject) &&
                               state->body_slices == SLICES;
 }
@@ -270,7 +270,8 @@ static inline void write_plan(const struct publisher *publisher)
 static inline void begin_large_promotion(struct publisher *publisher)
 {
     const struct release_plan *plan = &publisher->action.plan;
-    writer_open(&publisher->writer, &world.releases[release_of(plan)].tree, state_at(plan->base));
+    writer_open(&publisher->writer, &world.releases[release_of(plan)].tree, 0,
+                state_at(plan->base));
     publisher->writer.history = plan->history;
     publisher->writer.plan = plan;
     publisher->writer.plan_change = publisher->action.plan_change;
@@ -300,7 +301,7 @@ static inline void act(struct publisher *publisher)
     if (action->step == RELEASE_PROMOTE && action->plan.is_large) {
         begin_large_promotion(publisher);
     } else if (head()->plan_change != action->plan_change ||
-               (action->checks_prefix && head()->prefix_change > action->plan.base)) {
+               (action->checks_prefix && head()->last_changes[0] > action->plan.base)) {
         publisher->slices = 0;
         sights.lost_race++;
     } else if (action->step != RELEASE_WRITE_BODY) {

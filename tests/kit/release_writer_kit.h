@@ -9,6 +9,7 @@
 struct writer {
     bool is_running;
     uint64_t paused_ms, history;
+    unsigned directory; /* that it publishes */
     struct tree tree;
     char tree_name[PREFIX_MARKER_TREE_SIZE];
     struct files result;
@@ -26,18 +27,22 @@ static inline void writer_close(struct writer *writer)
 }
 
 /* Computes the difference to `state`. The writer does not run if a marker forbids it. */
-static inline void writer_open(struct writer *writer, const struct tree *tree,
+static inline void writer_open(struct writer *writer, const struct tree *tree, unsigned directory,
                                const struct state *state)
 {
     SCOPED(bytes) json = {0};
-    *writer = (struct writer){
-        .history = state->history, .tree = *tree, .result = apply_tree(tree, state->files)};
-    snprintf(writer->tree_name, sizeof writer->tree_name, "%" PRIu32, tree->number);
+    *writer = (struct writer){.history = state->history,
+                              .directory = directory,
+                              .tree = *tree,
+                              .result = apply_tree(tree, state->files)};
+    snprintf(writer->tree_name, sizeof writer->tree_name, "%" PRIu32 "-%u", tree->number,
+             directory);
+    world.has_inner_writer |= directory != 0;
     writer->steps = (struct prefix_steps){
         .markers = &writer->markers, .tree = writer->tree_name, .diff_id = state->id};
-    prefix_markers_open(&writer->markers, "web/");
+    prefix_markers_open(&writer->markers, directory_names[directory]);
     for (unsigned i = 0; i < DIRECTORIES; i++) {
-        if (state->marker_ids[i] == 0)
+        if (state->marker_ids[i] == 0 || (directory != 0 && i != directory))
             continue;
         bytes_clear(&json);
         prefix_marker_encode(&state->markers[i], &json);
@@ -45,7 +50,7 @@ static inline void writer_open(struct writer *writer, const struct tree *tree,
                                   state->marker_ids[i], bytes_span(&json)));
     }
     for (unsigned key = 0; key < KEYS; key++) {
-        if (writer->result.values[key] == state->files.values[key])
+        if (!is_in(key, directory) || writer->result.values[key] == state->files.values[key])
             continue;
         writer->changed_keys[writer->steps.change_count++] = key;
         prefix_markers_cover(&writer->markers, SPAN_TEXT(key_names[key]));
@@ -60,12 +65,13 @@ static inline bool conditions_hold(const struct writer *writer, const struct pre
 {
     const struct state *state = head();
     if (step->kind == PREFIX_STEP_CHECK)
-        return state->history == writer->history && state->key_change <= step->since;
+        return state->history == writer->history &&
+               state->key_changes[writer->directory] <= step->since;
     if (step->kind == PREFIX_STEP_BEGIN && writer->plan != NULL &&
         state->plan_change != writer->plan_change)
         return false;
-    return state->marker_ids[0] == step->marker_id &&
-           (!step->has_since || state->prefix_change <= step->since);
+    return state->marker_ids[writer->directory] == step->marker_id &&
+           (!step->has_since || state->last_changes[writer->directory] <= step->since);
 }
 
 static inline void put_item(const struct writer *writer, struct state *state,
@@ -88,10 +94,14 @@ static inline void put_item(const struct writer *writer, struct state *state,
 /* After its last change, the keys that a publish determines are complete. */
 static inline void complete_tree(const struct writer *writer, struct state *state)
 {
-    require(files_equal(&state->files, &writer->result), "5: a publish mixes with another write");
-    for (unsigned key = 0; key < KEYS; key++)
+    for (unsigned key = 0; key < KEYS; key++) {
+        if (!is_in(key, writer->directory))
+            continue;
+        require(state->files.values[key] == writer->result.values[key],
+                "5: a publish mixes with another write");
         if (writer->tree.deletes || writer->tree.files.values[key] != 0)
             state->is_partial[key] = false;
+    }
 }
 
 /* Returns the number of items in the put. */
@@ -106,8 +116,9 @@ static inline uint64_t put_step(const struct writer *writer, const struct prefix
     if ((step->kind == PREFIX_STEP_CHANGE && step->first + count == step->end) ||
         (step->kind == PREFIX_STEP_BEGIN && writer->steps.change_count == 0))
         complete_tree(writer, state);
-    sights.takeover += step->kind == PREFIX_STEP_BEGIN && state->markers[0].has_base;
-    put_marker(state, 0, step->removes_marker ? NULL : &step->marker);
+    sights.takeover +=
+        step->kind == PREFIX_STEP_BEGIN && state->markers[writer->directory].has_base;
+    put_marker(state, writer->directory, step->removes_marker ? NULL : &step->marker);
     put_commit(state);
     return count;
 }

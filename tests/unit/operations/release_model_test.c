@@ -84,7 +84,7 @@ static void start_release(struct publisher *publisher)
     static const char *const stages[] = {"edge.canary*,50%,100%", "1,100%", "2", "100%"};
     const struct tree *tree = choose_tree();
     struct files result = apply_tree(tree, head()->files);
-    if (head()->marker_ids[0] != 0 || files_equal(&result, &head()->files))
+    if (has_marker(head()) || files_equal(&result, &head()->files))
         return;
     struct release_plan *plan = publisher_start(publisher, tree, chance(15));
     snprintf(plan->stages, sizeof plan->stages, "%s", stages[below(COUNT_OF(stages))]);
@@ -108,11 +108,14 @@ static void start_command(void)
         publisher_open(publisher, intents[below(COUNT_OF(intents))]);
 }
 
-static void start_writer(unsigned percent)
+/* The rehearsal lies between the diff and the claim, and can take long. */
+static void start_writer(unsigned percent, unsigned inner_percent)
 {
     struct writer *writer = &writers[below(WRITERS)];
-    if (!writer->is_running && chance(head()->marker_ids[0] != 0 ? 30 : percent))
-        writer_open(writer, choose_tree(), head());
+    if (writer->is_running || !chance(has_marker(head()) ? 30 : percent))
+        return;
+    writer_open(writer, choose_tree(), chance(inner_percent) ? 1 : 0, head());
+    writer->paused_ms = world.now_ms + (chance(40) ? below(12000) : 0);
 }
 
 /* ---- the end of a run ------------------------------------------------------------------------ */
@@ -144,10 +147,9 @@ static void check_that_a_fix_arrives(void)
     tree.deletes = true;
     for (unsigned i = 0; i < MACHINES; i++)
         machines[i].cut_ms = machines[i].stale_ms = 0;
-    writer_open(&writers[0], &tree, head());
+    writer_open(&writers[0], &tree, 0, head());
     run_rounds(2, 1000);
-    for (unsigned i = 0; i < DIRECTORIES; i++)
-        require(head()->marker_ids[i] == 0, "5: a marker cannot be removed");
+    require(!has_marker(head()), "5: a marker cannot be removed");
     for (unsigned i = 0; i < MACHINES; i++)
         require(files_equal(&machines[i].live, &tree.files), "4: a fix does not arrive");
 }
@@ -157,9 +159,10 @@ static void run_seed(uint64_t seed)
     open_world(seed);
     world.fault_rate = 1 + below(3);
     unsigned writer_percent = chance(20) ? 25 : 1, write_rate = writer_percent + 5;
+    unsigned inner_percent = chance(30) ? 40 : 0;
     for (unsigned round = 0; round < ROUNDS; round++) {
         start_command();
-        start_writer(writer_percent);
+        start_writer(writer_percent, inner_percent);
         for (unsigned i = 0; i < MACHINES; i++)
             machine_disturb(&machines[i]);
         if (fault(write_rate))
