@@ -112,7 +112,7 @@ static void start_command(void)
 static void start_writer(unsigned percent, unsigned inner_percent)
 {
     struct writer *writer = &writers[below(WRITERS)];
-    if (writer->is_running || !chance(has_marker(head()) ? 30 : percent))
+    if (writer->is_running || !chance(has_marker(head()) ? 50 : percent))
         return;
     writer_open(writer, choose_tree(), chance(inner_percent) ? 1 : 0, head());
     writer->paused_ms = world.now_ms + (chance(40) ? below(12000) : 0);
@@ -158,14 +158,14 @@ static void run_seed(uint64_t seed)
 {
     open_world(seed);
     world.fault_rate = 1 + below(3);
-    unsigned writer_percent = chance(20) ? 25 : 1, write_rate = writer_percent + 5;
-    unsigned inner_percent = chance(30) ? 40 : 0;
+    unsigned writer_percent = chance(25) ? 60 : 1;
+    unsigned inner_percent = chance(50) ? 40 : 0;
     for (unsigned round = 0; round < ROUNDS; round++) {
         start_command();
         start_writer(writer_percent, inner_percent);
         for (unsigned i = 0; i < MACHINES; i++)
             machine_disturb(&machines[i]);
-        if (fault(write_rate))
+        if (fault(writer_percent / 3 + 5))
             cluster_write_key();
         if (fault(4))
             cluster_restore();
