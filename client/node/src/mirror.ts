@@ -5,8 +5,9 @@ import { setImmediate, setTimeout as sleep } from "node:timers/promises";
 import { inspect } from "node:util";
 import { checkMs, type MirrorStart, type WaitOptions } from "./calls.js";
 import type { Client } from "./client.js";
-import { checkNames, checkNumber, historyOf, positionOf } from "./codec.js";
+import { checkNames, checkNumber, historyOf, parseCursor, positionOf, printCursor } from "./codec.js";
 import { ChangeagentError, NoLeader, Refused, TimedOut, UsageError } from "./errors.js";
+import { MarkerHold } from "./marker.js";
 import { MirrorFile, type SavedState } from "./mirror_file.js";
 import { Reporter } from "./reporter.js";
 import { Snapshot, toEntry, type Entry, type Updates } from "./snapshot.js";
@@ -24,6 +25,8 @@ const REFRESH_MS = 250;
 const FALLBACK_MS = 800, LINGER_MS = 4000, LINGER_POLL_MS = 20;
 const TIMER_MAX_MS = 2 ** 31 - 1;
 const STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes";
+
+type Synced = WatchEvent & { type: "synced" };
 
 export interface MirrorEvents {
   /** A new state is published. `keys` were written or deleted; for the first state, these are all keys. */
@@ -45,6 +48,9 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   /** Each checks whether its wait has ended. */
   readonly #waiting = new Set<() => void>();
   readonly #hold = new StaleHold();
+  readonly #marker: MarkerHold;
+  /** The error of the marker that has been reported. */
+  #overdue: ChangeagentError | undefined;
   #snapshot: Snapshot | undefined;
   #cursor = "";
   /** The last confirmation, by the wall clock and by the monotonic one. */
@@ -70,6 +76,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     super();
     const { prefix, file, consumer, holdS } = start;
     this.prefix = prefix;
+    this.#marker = new MarkerHold(prefix);
     this.#client = client;
     this.#ask = ask;
     this.#signal = signal;
@@ -259,7 +266,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#answered();
   }
 
-  /** Returns when the watcher is closed. Events after the last "synced" are then dropped, and the next watch repeats them. */
+  /** Returns when the watcher is closed, or the state before a marker was published. Events after the last published state
+   * are then dropped, and the next watch repeats them. */
   async #watch(): Promise<void> {
     const { engine } = this.#client, start = { prefix: this.prefix, ...(this.#cursor && { cursor: this.#cursor }) };
     const watcher = new Watcher(this.#client, this.#ask, start, this.#closing.signal);
@@ -272,6 +280,11 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
         if (this.#hold.holds(event.id, event.stale, this.ready && (isReset || updates.size > 0), nowMs())) {
           this.#error = new NoLeader("E_NO_LEADER", STALE);
           this.#answered();
+          continue;
+        }
+        if (this.#marker.holds(this.#snapshot, updates, isReset, nowMs())) {
+          if (!this.ready && await this.#publishBase(event, this.#marker.base!)) return;
+          this.#reportMarker(event);
           continue;
         }
         await this.#publish(event, updates, isReset);
@@ -288,7 +301,36 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     }
   }
 
-  async #publish({ id, cursor, stale }: WatchEvent & { type: "synced" }, updates: Updates, isReset: boolean): Promise<void> {
+  /** Returns false if that state cannot be read. */
+  async #publishBase(synced: Synced, base: number): Promise<boolean> {
+    const { signal } = this.#closing, cursor = parseCursor(synced.cursor), updates: Updates = new Map();
+    if (!cursor) return false;
+    try {
+      for await (const change of this.#client.scan(this.prefix, { at: base, signal })) updates.set(change.key!, toEntry(change, true));
+    } catch (error) {
+      if (!signal.aborted) {
+        this.#client.engine.log(`the mirror of ${JSON.stringify(this.prefix)} waits for a large publish, because the state before it ` +
+          "cannot be read:", (error as Error).message);
+      }
+      return false;
+    }
+    // Nodes do not compare a hash of zeros.
+    await this.#publish({ ...synced, id: base, cursor: printCursor({ ...cursor, id: base, hash: Buffer.alloc(32) }) }, updates, true);
+    return true;
+  }
+
+  #reportMarker({ id, cursor }: Synced): void {
+    const error = (this.#error = this.#marker.error);
+    if (error && error !== this.#overdue) {
+      this.#overdue = error;
+      this.#client.engine.warn(`the mirror of ${JSON.stringify(this.prefix)} is not updated:`, error.detail);
+      this.#reported = ++this.#synced;
+      this.#reporter?.note(id, cursor, true, error.detail);
+    }
+    this.#answered();
+  }
+
+  async #publish({ id, cursor, stale }: Synced, updates: Updates, isReset: boolean): Promise<void> {
     const now = [Date.now(), performance.now()] as const, isFirst = !this.ready, old = this.#snapshot ?? new Snapshot(0, new Map());
     const [snapshot, keys] = await (isReset ? old.replaced(id, updates as Map<string, Entry>) : old.updated(id, updates));
     if (this.#closing.signal.aborted) return;

@@ -24,10 +24,14 @@ class Consumer(NamedTuple):
     hold_s: int
 
 
-def describe_failure(error: BaseException) -> str:
+def shorten(text: str) -> str:
     """Short enough for a report, and cut at a character boundary."""
+    return text.encode(errors="replace")[:FAILURE_BYTES_MAX].decode(errors="ignore")
+
+
+def describe_failure(error: BaseException) -> str:
     text = "on_change: %s: %s" % (type(error).__name__, " ".join(str(error).split()))
-    return text.rstrip(": ").encode(errors="replace")[:FAILURE_BYTES_MAX].decode(errors="ignore")
+    return shorten(text.rstrip(": "))
 
 
 class Reporter:

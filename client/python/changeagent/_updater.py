@@ -15,20 +15,23 @@ import weakref
 from typing import Callable, Dict, FrozenSet, List, NamedTuple, Optional, Sequence, Tuple
 
 from . import _uwsgi
+from ._codec import cursor_parse, cursor_print, decode_change
 from ._engine import NEVER, Engine
 from ._follow import BLOCK_MS
 from ._log import Log
 from ._loop import Waiter
+from ._marker import MarkerHold
 from ._nodes import ANSWERS, describe_unreachable
 from ._options import Access
-from ._report import Consumer, Reporter, describe_failure
+from ._report import Consumer, Reporter, describe_failure, shorten
+from ._request import Reply, Request
 from ._saver import Saver
 from ._session import Session
 from ._sockets import clock_ms
 from ._stale import StaleHold
 from ._state import State, Update
 from ._watch import Watcher
-from .errors import Error, NoLeader, Refused, TimedOut, UsageError
+from .errors import Error, NoLeader, Refused, TimedOut, Truncated, UsageError
 from .types import Change, Reset, Synced, WatchEvent
 
 Callback = Callable[[FrozenSet[str]], object]
@@ -41,6 +44,7 @@ LAST_REPORT_MS, JOIN_S = 2500, 10
 FALLBACK_MS = 800    # how long wait_ready() waits for the cluster if the file has a state
 REFRESH_MS = 4000    # after that, close() waits this long for a node that is connected, to update the file
 FORK_DELAY_S = 0.1   # a child that closes all descriptors, as before exec(), must not close ours
+BASE_PAGE_KEYS = 10000
 STALE = "the node has no leader or has fallen behind it, so the cluster may have newer changes"
 NO_HOOKS = "the process was forked without Python's fork hooks; create the mirror in each worker"
 
@@ -62,7 +66,7 @@ class Abandoned(Exception):
 class Updater:
     def __init__(self, origin: Origin, prefix: str, path: Optional[str], consumer: Optional[Consumer]) -> None:
         self.prefix, self.state, self._origin, self._consumer = prefix, State(), origin, consumer
-        self._log = Log(clock_ms)
+        self._log, self._marker = Log(clock_ms), MarkerHold(prefix)
         self._saver = None if path is None else Saver(path, prefix, self.state, self._log)
         self._callbacks: List[Callback] = []
         self._newcomers: List[Callback] = []             # callbacks that are first called with all keys
@@ -305,7 +309,49 @@ class Updater:
                 session.loop.wait(self._waiter, due_ms, session.work)
         return []
 
+    def _publish_base(self, session: Session, reporter: Optional[Reporter], base: int, synced: Synced) -> bool:
+        """Returns False if that state cannot be read."""
+        cursor, update = cursor_parse(synced.cursor), Update(True)
+        page: Reply = {}
+        if cursor is None:
+            return False
+        while not page.get("at_end"):
+            if self.is_stopped:
+                return False
+            try:
+                page = session.ask(Request("scan_at", {"verb": "scan_at", "prefix": self.prefix, "id": base,
+                                                       "after": page.get("next") or "", "limit": BASE_PAGE_KEYS}))
+            except (Truncated, Refused, TimedOut, NoLeader) as error:
+                self._log("mirror %r waits for a large publish, because the state before it cannot be read:"
+                          % self.prefix, str(error))
+                return False
+            if page.get("history") != cursor.history:
+                return False
+            for row in page.get("changes") or ():
+                update.add(decode_change(row, ""))
+        # Nodes do not compare a hash of zeros.
+        synced = Synced(base, cursor_print(cursor._replace(id=base, hash=bytes(32))), synced.stale)
+        self._publish_and_report(session, reporter, update, synced)
+        return True
+
+    def _publish_and_report(self, session: Session, reporter: Optional[Reporter], update: Update,
+                            synced: Synced) -> None:
+        if reporter is not None and reporter.is_starting and (self._callbacks or self._newcomers):
+            self._flush_report(session, reporter)  # a callback may block this thread for a long time
+        self._publish(update, synced)
+        if reporter is not None:
+            reporter.note(synced, not update.is_empty(), update.is_reset, self._failure)
+
+    def _report_marker(self, reporter: Optional[Reporter], synced: Synced) -> None:
+        error = self._marker.error
+        if error is not None and reporter is not None:
+            reporter.note(synced, error is not self.error, False, shorten(error.detail))
+        if error is not None and error is not self.error:
+            self._log("mirror %r is not updated:" % self.prefix, error.detail)
+        self._set_error(error)
+
     def _watch(self, session: Session, reporter: Optional[Reporter]) -> None:
+        """Returns when the mirror is stopped, or must continue from the last state before a marker."""
         watcher, update = Watcher(session.engine, self.prefix, self.state.cursor, 0), Update()
         watcher.wake = lambda: session.loop.notify(self._waiter)
         synced: Optional[Synced] = None
@@ -320,12 +366,15 @@ class Updater:
                         reporter.announce()
                 elif hold.holds(event.id, event.stale, bool(self.state.cursor) and not update.is_empty(), clock_ms()):
                     self._set_error(NoLeader("E_NO_LEADER", STALE))
+                elif self._marker.holds(self.state, update, clock_ms()):
+                    base = None if self.state.cursor else self._marker.base
+                    if base is not None and self._publish_base(session, reporter, base, event):
+                        with session.loop.lock:
+                            watcher.cancel()
+                        return
+                    self._report_marker(reporter, event)
                 else:
-                    if reporter is not None and reporter.is_starting and (self._callbacks or self._newcomers):
-                        self._flush_report(session, reporter)  # a callback may block this thread for a long time
-                    self._publish(update, event)
-                    if reporter is not None:
-                        reporter.note(event, not update.is_empty(), update.is_reset, self._failure)
+                    self._publish_and_report(session, reporter, update, event)
                     update, synced = Update(), event
             if self._has_newcomers():
                 self._run_callbacks()
@@ -350,7 +399,8 @@ class Updater:
         self._session, self._announces = session, False
         try:
             with contextlib.suppress(Abandoned):
-                self._watch(session, reporter)
+                while not self.is_stopped:
+                    self._watch(session, reporter)
             if reporter is not None:
                 self._flush_report(session, reporter)
         finally:

@@ -301,7 +301,37 @@ async function namesTheUpgrade() {
   await assert.rejects(client.follow({ consumer: "x".repeat(33) }).next(), { name: "Refused" });
 }
 
+async function beginLargePublish(prefix) {
+  const { lastId: base } = await client.putMany([{ key: prefix + "a", data: "1" }, { key: prefix + "b", data: "1" }]);
+  const running = client.mirror(prefix, { consumer: prefix[0] }), states = [];
+  running.on("change", (_, snapshot) => states.push(texts(snapshot)));
+  await running.waitReady();
+  await client.put("{}", { key: prefix + "/incomplete" });
+  await client.putMany([{ key: prefix + "/incomplete", data: JSON.stringify({ base }) }, { key: prefix + "a", data: "2" }]);
+  return { base, running, states };
+}
+
+async function holdsBackBehindAMarker() {
+  const { base, running, states } = await beginLargePublish("l/"), old = { "l/a": "1", "l/b": "1" }, complete = { "l/a": "2" };
+  const cold = client.mirror("l/"), shorter = client.mirror("l");
+  await Promise.all([cold.waitReady(), shorter.waitReady()]);
+  assert.deepEqual([texts(cold), cold.id, shorter.get("l/a").toString()], [old, base, "2"]);
+  await assert.rejects(running.waitFor((await client.putMany([{ key: "l/b", delete: true }])).id, { timeout: 500 }), TimedOut);
+  const { id } = await client.putMany([{ key: "l//incomplete", delete: true }]);
+  await Promise.all([running.waitFor(id), cold.waitFor(id)]);
+  assert.deepEqual([states, texts(cold)], [[old, complete], complete]);
+}
+
+async function reportsAMarkerThatStays() {
+  const { running } = await beginLargePublish("o/");
+  await waitWithin("the error", () => running.error?.code === "E_INCOMPLETE", 120000);
+  await waitForRow("o", (row) => row.failure?.includes("incomplete for 60 s"));
+  await running.waitFor((await client.putMany([{ key: "o//incomplete", delete: true }])).id);
+  assert.equal(running.error, undefined);
+  await waitForRow("o", (row) => !row.failure);
+}
+
 await main({ readsLikeAMap, saysWhyItHasNoState, publishesOnlyWholeStates, appendsToItsFile, ignoresUnusableFiles, worker, sharesAFile,
   followsASymlink, leavesSpecialFilesAlone, doesNotTrustATimeInTheFuture,
   catchesUpAfterTrims, savesAFile, keepsTheFileOfAnotherCluster, followsARestore,
-  reportsWhatItsListenersAccept, retriesItsReports, namesTheUpgrade }).finally(() => client.close());
+  reportsWhatItsListenersAccept, retriesItsReports, namesTheUpgrade, holdsBackBehindAMarker, reportsAMarkerThatStays }).finally(() => client.close());

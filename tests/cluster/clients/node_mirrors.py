@@ -3,7 +3,7 @@ import os
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import launch, wait_history
-from kit.harness import ROOT, load_module, tool, wait_for, wait_leader
+from kit.harness import ROOT, load_module, long_only, tool, wait_for, wait_leader
 from kit.members import make_node
 from kit.node_library import need_library, plain_node, run_functions
 from kit.nodes import wait_level
@@ -32,6 +32,15 @@ def test_node_mirror_reports_what_its_listeners_accept(sandbox):
         run(sandbox, "reportsWhatItsListenersAccept", "retriesItsReports", api=api, proxy=front.api)
     finally:
         front.close()
+
+
+def test_node_mirror_holds_back_behind_a_marker(sandbox):
+    run(sandbox, "holdsBackBehindAMarker", api=plain_node(sandbox).places()["api"])
+
+
+@long_only
+def test_node_mirror_reports_a_marker_that_stays_for_a_minute(sandbox):
+    run(sandbox, "reportsAMarkerThatStays", api=plain_node(sandbox).places()["api"], limit_ms=240000)
 
 
 def test_node_mirror_names_the_upgrade_of_older_servers(sandbox):

@@ -414,3 +414,45 @@ def test_python_mirror_ages_while_its_node_has_no_leader(sandbox):
         front.faults.rules = []
         mirror.wait_for(client.put("2", key="f/a").id, 60)
         wait_for("a confirmation", 60, lambda: mirror.age < 60 and mirror.error is None)
+
+
+def test_python_mirror_holds_back_behind_a_marker(sandbox):
+    server, states, old, new = Server(sandbox), [], {"f/a": b"1", "f/b": b"1"}, {"f/a": b"2"}
+    with changeagent.Client(server.api) as client:
+        base = client.put_many([Change(data, key) for key, data in old.items()]).last_id
+        running = client.mirror("f/")
+        running.on_change(lambda keys: states.append(dict(running)), initial=True)
+        wait_for("the first state", 60, lambda: states)
+        client.put("{}", key="f//incomplete")
+        at_claim = client.mirror("f/")
+        at_claim.wait_ready(60)
+        client.put_many([Change('{"base":%d}' % base, "f//incomplete"), Change("2", "f/a")])
+        cold, shorter = client.mirror("f/"), client.mirror("f")
+        cold.wait_ready(60)
+        shorter.wait_ready(60)
+        check((dict(cold), cold.id, shorter["f/a"]) == (old, base, b"2"), repr(dict(cold)))
+        partial = client.put_many([Change(key="f/b", delete=True)]).id
+        raised(changeagent.TimedOut, lambda: at_claim.wait_for(partial, 0.5))
+        last = client.put_many([Change(key="f//incomplete", delete=True)]).id
+        for mirror in (running, at_claim, cold):
+            mirror.wait_for(last, 60)
+            check(dict(mirror) == new, repr(dict(mirror)))
+        wait_for("the callback", 60, lambda: new in states)
+        check(states == [old, new], repr(states))
+
+
+@long_only
+def test_python_mirror_reports_a_marker_that_stays_for_a_minute(sandbox):
+    server = Server(sandbox)
+
+    def is_reported():
+        page = ask_until(server.api, "consumer_page", "consumer_page_is")
+        return any("incomplete for 60 s" in consumer.get("failure", "") for consumer in page["consumers"])
+    with changeagent.Client(server.api) as client:
+        mirror = client.mirror("f/", consumer="web.1")
+        mirror.wait_ready(60)
+        client.put("{}", key="f//incomplete")
+        wait_for("the report", 120, is_reported, every=0.5)
+        check(mirror.error.name == "E_INCOMPLETE", repr(mirror.error))
+        mirror.wait_for(client.put_many([Change(key="f//incomplete", delete=True)]).id, 60)
+        wait_for("the recovery", 60, lambda: mirror.error is None and not is_reported())

@@ -57,7 +57,7 @@ export async function main(functions) {
   setTimeout(() => {
     console.log("timed out");
     process.exit(1);
-  }, 45000).unref();
+  }, settings.limit_ms ?? 45000).unref();
   await functions[name](...words);
   return console.log("passed");
 }

@@ -1,0 +1,48 @@
+/** The marker behind which `changeagent publish --large` changes a prefix in several puts. Pure.
+ *
+ * Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have changed. */
+import { ChangeagentError } from "./errors.js";
+import type { Snapshot, Updates } from "./snapshot.js";
+
+const OVERDUE_MS = 60000;
+
+/** Returns undefined for a claim. Any value without a valid base counts as one. */
+function baseOf(marker: Buffer): number | undefined {
+  try {
+    const { base } = JSON.parse(marker.toString()) as { base?: unknown };
+    return typeof base === "number" && Number.isSafeInteger(base) && base >= 0 ? base : undefined;
+  } catch {
+    return undefined;
+  }
+}
+
+export class MarkerHold {
+  /** The last complete state, if the marker names one. */
+  base: number | undefined;
+  /** Is set once the marker has existed for too long. */
+  error: ChangeagentError | undefined;
+  #sinceMs: number | undefined;
+
+  constructor(private readonly prefix: string) {}
+
+  #find(state: Snapshot | undefined, updates: Updates, isReset: boolean): Buffer | undefined {
+    const key = `${this.prefix}/incomplete`;
+    if (!this.prefix.endsWith("/")) return undefined;
+    return isReset || updates.has(key) ? updates.get(key)?.data : state?.get(key);
+  }
+
+  /** Call it for every "synced" event. A mirror without a state does not wait for a claim. */
+  holds(state: Snapshot | undefined, updates: Updates, isReset: boolean, nowMs: number): boolean {
+    const marker = this.#find(state, updates, isReset);
+    this.base = marker && baseOf(marker);
+    if (!marker || (this.base === undefined && !state)) {
+      this.#sinceMs = this.error = undefined;
+      return false;
+    }
+    if (nowMs >= (this.#sinceMs ??= nowMs) + OVERDUE_MS) {
+      this.error ??= new ChangeagentError("E_INCOMPLETE", `a large publish has been incomplete for ${OVERDUE_MS / 1000} s; repeat it, ` +
+        `or run \`changeagent rollback --large\` for ${this.prefix}`);
+    }
+    return true;
+  }
+}

@@ -1,0 +1,51 @@
+"""The marker behind which `changeagent publish --large` changes a prefix in several puts. Pure.
+
+Its value is {} while the writer only claims the prefix, and names the last complete state once keys may have
+changed."""
+from __future__ import annotations
+
+import json
+from typing import Optional
+
+from ._state import State, Update
+from .errors import Error
+
+OVERDUE_MS = 60000
+
+
+def base_of(marker: bytes) -> Optional[int]:
+    """Returns None for a claim. Any value without a valid base counts as one."""
+    try:
+        base = json.loads(marker)["base"]
+    except (ValueError, TypeError, KeyError, RecursionError):
+        return None
+    return base if isinstance(base, int) and not isinstance(base, bool) and 0 <= base < 2 ** 64 else None
+
+
+class MarkerHold:
+    def __init__(self, prefix: str) -> None:
+        self._prefix = prefix
+        self._since_ms: Optional[int] = None
+        self.base: Optional[int] = None     # the last complete state, if the marker names one
+        self.error: Optional[Error] = None  # is set once the marker has existed for too long
+
+    def _find(self, state: State, update: Update) -> Optional[bytes]:
+        key = self._prefix + "/incomplete"
+        if not self._prefix.endswith("/"):
+            return None
+        is_replaced = update.is_reset or key in update.deleted or key in update.written.values
+        return (update.written if is_replaced else state.rows).values.get(key)
+
+    def holds(self, state: State, update: Update, now_ms: int) -> bool:
+        """Call it for every Synced event. A mirror without a state does not wait for a claim."""
+        marker = self._find(state, update)
+        self.base = None if marker is None else base_of(marker)
+        if marker is None or (self.base is None and not state.cursor):
+            self._since_ms = self.error = None
+            return False
+        if self._since_ms is None:
+            self._since_ms = now_ms
+        if self.error is None and now_ms >= self._since_ms + OVERDUE_MS:
+            self.error = Error("E_INCOMPLETE", "a large publish has been incomplete for %d s; repeat it, or run "
+                               "`changeagent rollback --large` for %s" % (OVERDUE_MS // 1000, self._prefix))
+        return True
