@@ -50,6 +50,18 @@ static void print_machines_not_passed(const struct release_plan *plan,
     }
 }
 
+static void print_members_gone(const struct release_plan *plan, const struct release *answers)
+{
+    for (size_t i = 0; i < plan->member_count; i++) {
+        const struct release_member *member = &plan->members[i];
+        bool is_gone = member->stage <= plan->stage;
+        for (size_t slot = 0; is_gone && slot < answers->report_count; slot++)
+            is_gone = strcmp(answers->reports[slot].name, member->name) != 0;
+        if (is_gone)
+            print_stderr("release: %s is silent: its consumer no longer exists", member->name);
+    }
+}
+
 static void print_stage(const struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
@@ -68,6 +80,8 @@ void print_release_step(const struct release_plan *previous, const struct releas
     if (previous != NULL && next->cause != RELEASE_CAUSE_CHANGED &&
         next->cause != RELEASE_CAUSE_REJECTED)
         print_machines_not_passed(previous, answers, next->cause != RELEASE_CAUSE_FAILED);
+    if (previous != NULL && next->cause == RELEASE_CAUSE_SILENT)
+        print_members_gone(previous, answers);
     if (next->state == RELEASE_CALLING)
         print_stderr("release: %s is calling the machines", next->id);
     else if (next->state == RELEASE_RUNNING && next->stage > 0 && !next->has_passed)
