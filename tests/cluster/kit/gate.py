@@ -1,0 +1,63 @@
+"""Holds back the requests of one client, so that a test can act between two of its steps."""
+import contextlib
+import socket
+import subprocess
+import threading
+from typing import Callable
+
+from kit.harness import wait_for
+
+
+class Gate:
+    """A relay to an endpoint. It asks `should_hold` before it passes on any bytes of the client, and holds once."""
+
+    def __init__(self, endpoint: str, should_hold: Callable[[], object]) -> None:
+        self.target, self.should_hold = ("127.0.0.1", int(endpoint.rpartition(":")[2])), should_hold
+        self.listener = socket.create_server(("127.0.0.1", 0))
+        self.endpoint = "tcp://127.0.0.1:%d" % self.listener.getsockname()[1]
+        self.has_held, self.is_open, self.is_closed = False, threading.Event(), False
+        threading.Thread(target=self.accept, daemon=True).start()
+
+    def accept(self) -> None:
+        with self.listener, contextlib.suppress(OSError):
+            while True:
+                client = self.listener.accept()[0]
+                threading.Thread(target=self.serve, args=(client,), daemon=True).start()
+
+    def serve(self, client: socket.socket) -> None:
+        with client, contextlib.suppress(OSError), socket.create_connection(self.target) as node:
+            for each in client, node:
+                each.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            threading.Thread(target=self.pass_replies, args=(node, client), daemon=True).start()
+            while (data := client.recv(1 << 20)) and self.admits():
+                node.sendall(data)
+            node.shutdown(socket.SHUT_RDWR)
+
+    @staticmethod
+    def pass_replies(node: socket.socket, client: socket.socket) -> None:
+        with contextlib.suppress(OSError):
+            while data := node.recv(1 << 20):
+                client.sendall(data)
+        with contextlib.suppress(OSError):
+            client.shutdown(socket.SHUT_RDWR)
+
+    def admits(self) -> bool:
+        if not self.is_open.is_set() and (self.has_held or self.should_hold()):
+            self.has_held = True
+            self.is_open.wait()
+        return not self.is_closed
+
+    def wait_held(self, client: subprocess.Popen[bytes]) -> bool:
+        """Returns False if the client has exited first."""
+        wait_for("the client to reach the gate", 100, lambda: self.has_held or client.poll() is not None, every=0.01)
+        return client.poll() is None
+
+    def open(self) -> None:
+        self.is_open.set()
+
+    def close(self) -> None:
+        """Drops what is held."""
+        self.is_closed = True
+        self.is_open.set()
+        with contextlib.suppress(OSError):
+            self.listener.shutdown(socket.SHUT_RDWR)
