@@ -79,10 +79,12 @@ def zoneinfo(bench: Bench) -> None:
     first = {**read_tree(source), "geo.db": lines(bench.scaled(FILE_BYTES, 2 << 20))}
     second = {name: b"new\n" + data for name, data in first.items()}
     sync = bench.start_sync("edge", "zones/", live, "--reload", "echo >> %s" % reloads)
+    bench.wait_rollout(bench.write("zones/", 1), "edge")
+    reloads.write_text("")
     flags = ["--large", "--stat", "--wait-for", "edge", "--expect", 1, "--wait", "20m"]
     times, points = [], []
     for files in (first, second, first):
-        words = (["publish", write_files(source, files), "zones/"] if len(points) < 2
+        words = (["publish", write_files(source, files), "zones/", "--delete"] if len(points) < 2
                  else ["rollback", "zones/", "--to", points[0], "--yes"])
         times.append(seconds_of(bench.command, *words, *flags))
         points.append(harness.ask_until(bench.endpoints[0], "head", "head_is", consistency="linearizable")["id"])

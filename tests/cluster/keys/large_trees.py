@@ -14,6 +14,7 @@ from kit.harness import Sandbox, check
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
 from kit.sync import Target, read_tree
+from kit.validators import Validator, set_validator
 
 MARKER = "app//incomplete"
 
@@ -143,6 +144,16 @@ def test_large_publish_keeps_an_edit_that_follows_its_diff(sandbox: Sandbox) -> 
     _, err = process.communicate(timeout=60)
     check(process.returncode == 10 and b"run the command again" in err, err)
     same(list(shell.state("--prefix", "app/")), ["app/z"])
+
+
+def test_large_change_is_rehearsed_before_the_claim(sandbox: Sandbox) -> None:
+    """Only the key in the last put has the tag that the validator rejects."""
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {**many_files("1"), "z": '{"eur": -1}'})
+    shell.put("app/z", "", "--tag", "prices")
+    set_validator(shell.node, url=Validator().url, tag="prices")
+    before = head(shell)
+    shell.fails(1, "the rehearsal of the change failed", "publish", source, "app/", "--large")
+    same(head(shell), before)
 
 
 def test_large_limits_are_checked_before_anything_is_written(sandbox: Sandbox) -> None:
