@@ -21,15 +21,14 @@ static const char *const marker_names[DIRECTORIES] = {"web//incomplete", "web/x/
 static const char *const machine_names[MACHINES] = {"edge.a", "edge.b", "edge.c", "edge.canary"};
 
 /* What the seeds must have reached, or the checks prove nothing. */
-#define SIGHTS(X)                                                                                 \
-    X(promotion)                                                                                  \
-    X(large_promotion)                                                                            \
-    X(later_stage)                                                                                \
-    X(repeated_stage) X(abort_on_failure) X(abort_on_silence) X(abort_on_change) X(abort_on_body) \
-        X(lost_race) X(expiry) X(restore) X(trial) X(discard) X(revert_on_health)                 \
-            X(revert_on_silence) X(revert_at_start) X(revert_on_restore) X(plan_before_prefix)    \
-                X(prefix_before_plan) X(large_publish) X(takeover) X(withdrawal)                  \
-                    X(stop_behind_marker)
+/* clang-format off */
+#define SIGHTS(X) \
+    X(promotion) X(large_promotion) X(later_stage) X(repeated_stage) X(abort_on_failure) \
+    X(abort_on_silence) X(abort_on_change) X(abort_on_body) X(lost_race) X(expiry) X(restore) \
+    X(trial) X(discard) X(revert_on_health) X(revert_on_silence) X(revert_at_start) \
+    X(revert_on_restore) X(plan_before_prefix) X(prefix_before_plan) X(large_publish) \
+    X(takeover) X(withdrawal) X(stop_behind_marker)
+/* clang-format on */
 #define SIGHT_MEMBER(name) uint64_t name;
 static struct {
     SIGHTS(SIGHT_MEMBER)
