@@ -24,6 +24,7 @@
 #include "gateway/handlers/overview.h"
 #include "gateway/handlers/page_files.h"
 #include "gateway/handlers/put_list.h"
+#include "gateway/handlers/release_view.h"
 #include "gateway/handlers/token_info.h"
 #include "gateway/handlers/validator_info.h"
 
@@ -53,6 +54,9 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_diff] = key_diff_start,
     [ROUTE_rollback_plan] = key_rollback_start,
     [ROUTE_rollback] = key_rollback_start,
+    [ROUTE_release] = release_view_start,
+    [ROUTE_release_diff] = release_view_diff_start,
+    [ROUTE_release_abort] = release_view_abort_start,
     [ROUTE_consumers] = consumer_info_start,
     [ROUTE_consumer_report] = consumer_report_start,
     [ROUTE_consumer_remove] = consumer_report_start,

@@ -69,6 +69,9 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
     if (!is_silent)
         facts->consumers = result(consumer_list_read(&tables->consumers, ca, NULL, 0),
                                   &tables->consumers.all, &is_silent);
+    if (!is_silent)
+        facts->unfinished = result(unfinished_read(&tables->unfinished, ca, &tables->consumers.all),
+                                   &tables->unfinished, &is_silent);
     return !is_silent;
 }
 

@@ -15,6 +15,7 @@ struct doctor_tables {
     struct ca_settings settings;
     struct ca_validators validators;
     struct ca_checkpoints checkpoints;
+    struct unfinished_list unfinished;
 };
 
 /* In the next three functions, the handle has this node as its only endpoint. Ask for the status

@@ -13,44 +13,6 @@
 #include <stdio.h>
 #include <string.h>
 
-/* ---- findings -------------------------------------------------------------------------------- */
-
-const char *doctor_level_name(enum doctor_level level)
-{
-    static const char *const names[] = {"ok", "warn", "bad"};
-    return names[level];
-}
-
-void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json)
-{
-    json_out_begin(json, NULL, '{');
-    json_out_string(json, "level", doctor_level_name(finding->level));
-    json_out_string(json, "subject", finding->subject);
-    json_out_string(json, "text", finding->text);
-    json_out_string(json, "remedy", finding->remedy);
-    json_out_end(json, '}');
-}
-
-/* Keeps the pointer to the remedy. */
-static __attribute__((format(printf, 5, 6))) void
-doctor_findings_add(struct doctor_findings *findings, enum doctor_level level, const char *subject,
-                    const char *remedy, const char *format, ...)
-{
-    va_list list;
-    if (level > findings->worst)
-        findings->worst = level;
-    if (findings->count == DOCTOR_FINDINGS_MAX)
-        return;
-    struct doctor_finding *finding = &findings->at[findings->count++];
-    finding->level = level;
-    finding->headline[0] = '\0';
-    finding->remedy = remedy;
-    snprintf(finding->subject, sizeof finding->subject, "%s", subject);
-    va_start(list, format);
-    vsnprintf(finding->text, sizeof finding->text, format, list);
-    va_end(list);
-}
-
 /* ---- members --------------------------------------------------------------------------------- */
 
 /* A node that does not reply is known by its endpoint alone. */
@@ -195,17 +157,21 @@ static void judge_failed_consumers(const struct doctor_facts *facts,
                                    struct doctor_findings *findings)
 {
     const struct ca_consumer_info *first = NULL;
-    uint32_t count = 0;
-    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++)
-        if (facts->consumers->at[i].failure != NULL && !facts->consumers->at[i].is_rejected &&
-            count++ == 0)
-            first = &facts->consumers->at[i];
+    uint32_t count = 0, total = 0;
+    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++) {
+        const struct ca_consumer_info *consumer = &facts->consumers->at[i];
+        if (release_plan_is_watched(consumer->prefix))
+            continue;
+        total++;
+        if (consumer->failure != NULL && !consumer->is_rejected && count++ == 0)
+            first = consumer;
+    }
     if (first != NULL)
         doctor_findings_add(findings, DOCTOR_WARN, "consumers",
                             "correct or roll back the change, or repair the consumer; `changeagent "
                             "consumer list` shows all failures",
-                            "%u of %u %s a failure; %s failed at change %llu", count,
-                            facts->consumers->count, count == 1 ? "reports" : "report", first->name,
+                            "%u of %u %s a failure; %s failed at change %llu", count, total,
+                            count == 1 ? "reports" : "report", first->name,
                             (unsigned long long)first->failed_at);
 }
 
@@ -271,6 +237,7 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_consumers(facts, findings);
     judge_failed_consumers(facts, findings);
     judge_rejected_consumers(facts, findings);
+    doctor_judge_publishers(facts->unfinished, findings);
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);

@@ -5,29 +5,11 @@
 #define OPERATIONS_DOCTOR_RULES_H
 
 #include "client/operate.h"
-#include "common/json_out.h"
+#include "operations/doctor_publishers.h"
 
 #include <stdint.h>
 
-enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
-
-struct doctor_finding {
-    enum doctor_level level;
-    char subject[160]; /* a node, or "cluster" */
-    char text[600];
-    char headline[160]; /* a shorter form for the verdict, or empty */
-    const char *remedy; /* empty with DOCTOR_OK */
-};
-
-enum { DOCTOR_FINDINGS_MAX = 128 };
 enum { DOCTOR_SILENT_MS = 5000 }; /* a member that the leader has not heard for so long is down */
-
-/* Zeroed at first. What does not fit is left out, but counts for the worst level. */
-struct doctor_findings {
-    struct doctor_finding at[DOCTOR_FINDINGS_MAX];
-    uint32_t count;
-    enum doctor_level worst;
-};
 
 /* One endpoint. */
 struct doctor_node {
@@ -51,17 +33,12 @@ struct doctor_facts {
     const struct ca_settings *settings;
     const struct ca_validators *validators;
     const struct ca_checkpoints *checkpoints;
+    const struct unfinished_list *unfinished;
     uint64_t
         silent_ms; /* a member is down if the leader has not heard from it for this long; 0: 5 s */
     bool
         finds_endpoints; /* the caller asks members itself, so none is missing from its endpoints */
 };
-
-/* Returns "ok", "warn" or "bad". */
-const char *doctor_level_name(enum doctor_level level);
-
-/* Writes a finding as an object. */
-void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
 /* Returns the value of a setting, or 0. `settings` may be NULL. */
 uint64_t doctor_setting(const struct ca_settings *settings, const char *name);

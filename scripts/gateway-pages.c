@@ -67,6 +67,12 @@ static void print_metrics(void)
     print_section("Checkpoints", "Label: `scope`. A scope appears with its first checkpoint.");
 #define SCOPE_METRIC PRINT
 #include "gateway/handlers/metrics.def"
+    print_section("Publishes",
+                  "Labels: `prefix`, and `kind`, which is `release` or `large`. A prefix appears "
+                  "while it has an open release or an\nunfinished large publish; see "
+                  "[lost publishers](monitoring.md#lost-publishers).");
+#define PUBLISH_METRIC PRINT
+#include "gateway/handlers/metrics.def"
     print_section("Gateway", "These have no labels.");
 #define GATEWAY_METRIC PRINT
 #include "gateway/handlers/metrics.def"

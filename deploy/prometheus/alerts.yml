@@ -333,6 +333,31 @@ groups:
             If they fail with E_TRUNCATED, restart them from a checkpoint, or give them the missing changes from an
             archive.
 
+  # Publishes that have stopped halfway. Route these by the label `prefix` to the team that publishes it.
+  - name: changeagent-publisher
+    rules:
+      - alert: ChangeagentReleaseAbandoned
+        expr: max by (job, prefix) (changeagent_publisher_lost{kind="release"}) > 0
+        for: 2m
+        labels: {severity: warning, component: publisher}
+        annotations:
+          summary: >-
+            The release of {{ $labels.prefix }} has lost its publisher, so some machines may stay on a version that
+            was not promoted.
+          description: >-
+            Continue it with `changeagent release resume`, or end it with `changeagent release abort`.
+
+      - alert: ChangeagentLargePublishAbandoned
+        expr: max by (job, prefix) (changeagent_publisher_lost{kind="large"}) > 0
+        for: 2m
+        labels: {severity: critical, component: publisher}
+        annotations:
+          summary: >-
+            A large publish of {{ $labels.prefix }} has stopped halfway, so machines receive no updates of this prefix.
+          description: >-
+            Run the same command again, or `changeagent release resume` if it had stages. To undo it, use
+            `changeagent rollback --large`.
+
   # Validators. Route these by the label `validator` to the team that runs them.
   - name: changeagent-validator
     rules:

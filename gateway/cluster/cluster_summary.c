@@ -52,6 +52,8 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
 {
     for (uint32_t i = 0; i < page->count; i++) {
         const struct ca_consumer_info *consumer = &page->at[i];
+        if (release_plan_is_watched(consumer->prefix))
+            continue;
         struct consumer_group *group = group_of(summary, consumer->name);
         uint64_t lag = distance(consumer->position, page->last_id);
         group->count++;
@@ -65,6 +67,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
     }
 }
 
+/* The consumers also tell where a large publish may be unfinished. */
 static enum ca_code read_consumers(struct cluster_summary *summary, struct ca *ca, uint64_t head)
 {
     struct consumer_list list = {0};
@@ -75,6 +78,8 @@ static enum ca_code read_consumers(struct cluster_summary *summary, struct ca *c
     }
     if (code == CA_OK)
         cluster_summary_add_consumers(summary, &list.all, ca_log_time(ca));
+    if (is_acceptable(ca, code))
+        code = unfinished_read(&summary->unfinished, ca, &list.all);
     consumer_list_close(&list);
     return code;
 }

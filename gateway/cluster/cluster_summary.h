@@ -1,9 +1,9 @@
-/* cluster_summary.h - the consumers, checkpoints and settings of the cluster, reduced to a number
- * of rows that does not grow with the number of consumers. */
+/* cluster_summary.h - the consumers, checkpoints, settings and unfinished publishes of the cluster,
+ * reduced to a number of rows that does not grow with the number of consumers. */
 #ifndef GATEWAY_CLUSTER_CLUSTER_SUMMARY_H
 #define GATEWAY_CLUSTER_CLUSTER_SUMMARY_H
 
-#include "client/operate.h"
+#include "operations/unfinished.h"
 
 enum {
     SUMMARY_GROUPS_MAX = 50, /* not counting the group of all other consumers */
@@ -33,6 +33,7 @@ struct cluster_summary {
     uint32_t group_count;
     struct scope_summary scopes[SUMMARY_SCOPES_MAX];
     uint32_t scope_count;
+    struct unfinished_list unfinished;
     uint64_t expires_ms;
 };
 

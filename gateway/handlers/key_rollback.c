@@ -6,6 +6,7 @@
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
+#include "operations/prefix_marker.h"
 #include "operations/prefix_put.h"
 #include "operations/rollback.h"
 #include "operations/row_header.h"
@@ -72,7 +73,7 @@ static void check_size(struct plan *plan)
     if (!prefix_put_fits(&plan->put))
         snprintf(plan->wrong, sizeof plan->wrong,
                  "the rollback does not fit into one put of at most %u changes and %u bytes; roll "
-                 "back longer prefixes one at a time",
+                 "back longer prefixes one at a time, or use changeagent rollback --large",
                  plan->put.limits->changes_max, plan->put.limits->body_bytes_max);
     else if (clock_now_ms() > plan->begin_ms + PLAN_MS)
         snprintf(plan->wrong, sizeof plan->wrong,
@@ -84,16 +85,36 @@ static void check_size(struct plan *plan)
     plan->err = ERR_LIMIT;
 }
 
+/* A rollback in one put can neither finish a large publish nor return into the middle of one. */
+static void check_marker(struct plan *plan, const struct difference *difference)
+{
+    struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
+    if (prefix_marker_decode(difference_data(difference->from)).has_base)
+        snprintf(plan->wrong, sizeof plan->wrong,
+                 "a large publish under this prefix has not finished; wait for it, or use "
+                 "changeagent rollback --large");
+    else if (earlier.has_base)
+        snprintf(plan->wrong, sizeof plan->wrong,
+                 "a large publish of a subdirectory was incomplete at that point; the last point "
+                 "before it is %llu",
+                 (unsigned long long)earlier.base);
+    else
+        return;
+    plan->err = ERR_PRECONDITION;
+}
+
 static enum ca_code collect(struct plan *plan)
 {
     struct difference difference;
     enum rollback_action action;
-    enum ca_code code = CA_OK;
-    while (plan->err == ERR_NONE &&
+    enum ca_code code = rollback_resolve_point(&plan->differences);
+    while (code == CA_OK && plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
         plan->had_keys |= difference.to != NULL && !row_has_ttl(difference.to);
-        if (action == ROLLBACK_RESTORE)
+        if (prefix_marker_is_key(difference.key))
+            check_marker(plan, &difference);
+        else if (action == ROLLBACK_RESTORE)
             add_key(plan, difference);
         else if (action == ROLLBACK_SKIP && plan->skipped.text.size < HUNKS_BYTES)
             json_out_text(&plan->skipped, NULL, difference.key);
@@ -104,6 +125,13 @@ static enum ca_code collect(struct plan *plan)
 }
 
 /* ---- the two routes -------------------------------------------------------------------------- */
+
+/* Returns true, for jobs to pass on. */
+static bool reject(struct plan *plan, enum http_status status)
+{
+    http_reply_error(&plan->request->reply, status, plan->err, "%s", plan->wrong);
+    return true;
+}
 
 static void end_preview(struct plan *plan)
 {
@@ -130,9 +158,8 @@ static bool preview(struct plan *plan, struct reader *reader)
         collect(plan) != CA_OK)
         return read_job_fail(plan->request, reader, differences->ca);
     if (plan->err != ERR_NONE)
-        http_reply_error(&plan->request->reply, HTTP_TOO_LARGE, plan->err, "%s", plan->wrong);
-    else
-        end_preview(plan);
+        return reject(plan, plan->err == ERR_PRECONDITION ? HTTP_CONFLICT : HTTP_TOO_LARGE);
+    end_preview(plan);
     return true;
 }
 
@@ -148,6 +175,8 @@ static bool perform(struct plan *plan, struct reader *reader)
     differences->from.point.id = base;
     if (collect(plan) != CA_OK)
         return read_job_fail(plan->request, reader, differences->ca);
+    if (plan->err == ERR_PRECONDITION)
+        return reject(plan, HTTP_CONFLICT);
     if (plan->err == ERR_NONE && plan->put.count == 0)
         return !key_params_reject(plan->request, PARAM_TO, "there is nothing to restore");
     if (plan->err == ERR_NONE)

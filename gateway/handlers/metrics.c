@@ -36,6 +36,7 @@ struct source {
     const struct cluster_summary *summary;
     const struct consumer_group *group;
     const struct scope_summary *scope;
+    const struct unfinished *publish;
     struct gateway *gateway;
 };
 
@@ -60,6 +61,7 @@ struct computed_metric {
 #define CLUSTER_METRIC(name, type, help, value)  VALUE_OF(name, FROM(summary), value)
 #define CONSUMER_METRIC(name, type, help, value) VALUE_OF(name, FROM(group), value)
 #define SCOPE_METRIC(name, type, help, value)    VALUE_OF(name, FROM(scope), value)
+#define PUBLISH_METRIC(name, type, help, value)  VALUE_OF(name, FROM(publish), value)
 #define GATEWAY_METRIC(name, type, help, value)  VALUE_OF(name, FROM(gateway), value)
 #include "gateway/handlers/metrics.def"
 
@@ -87,6 +89,11 @@ static const struct computed_metric consumer_metrics[] = {
 
 static const struct computed_metric scope_metrics[] = {
 #define SCOPE_METRIC ROW
+#include "gateway/handlers/metrics.def"
+};
+
+static const struct computed_metric publish_metrics[] = {
+#define PUBLISH_METRIC ROW
 #include "gateway/handlers/metrics.def"
 };
 
@@ -272,6 +279,20 @@ static void add_nodes(const struct metrics_text *text, const struct node_watch *
 
 /* ---- the cluster ----------------------------------------------------------------------------- */
 
+static void add_unfinished(const struct metrics_text *text, const struct unfinished_list *list)
+{
+    struct source sources[UNFINISHED_MAX];
+    for (uint32_t i = 0; i < list->count; i++) {
+        const struct unfinished *publish = &list->at[i];
+        const char *kind = publish->is_large ? "large" : "release";
+        struct metric_labels labels =
+            metric_labels_with(no_labels, "prefix", SPAN_TEXT(publish->prefix));
+        sources[i] = (struct source){.labels = metric_labels_with(labels, "kind", SPAN_TEXT(kind)),
+                                     .publish = publish};
+    }
+    add_computed(text, publish_metrics, COUNT_OF(publish_metrics), sources, list->count);
+}
+
 static void add_summary(const struct metrics_text *text, const struct cluster_summary *summary)
 {
     struct source groups[COUNT_OF(summary->groups)], scopes[COUNT_OF(summary->scopes)];
@@ -287,6 +308,7 @@ static void add_summary(const struct metrics_text *text, const struct cluster_su
             .labels = metric_labels_with(no_labels, "scope", SPAN_TEXT(summary->scopes[i].name)),
             .scope = &summary->scopes[i]};
     add_computed(text, scope_metrics, COUNT_OF(scope_metrics), scopes, summary->scope_count);
+    add_unfinished(text, &summary->unfinished);
 }
 
 /* ---- the request ----------------------------------------------------------------------------- */

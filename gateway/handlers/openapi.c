@@ -192,7 +192,7 @@ static void write_parameters(struct json_out *json, const struct route *route)
         if ((route->params >> slot & 1) != 0)
             write_query_parameter(json, &param_table[slot],
                                   (route_required_params[route->name] >> slot & 1) != 0);
-    if (route_is_write(route) && !names_consumer(route))
+    if (route_is_write(route) && !names_consumer(route) && route->name != ROUTE_release_abort)
         write_header(json, "Idempotency-Key",
                      "a write that is repeated with the same value takes effect once");
     if (returns_etag(route) || route->name == ROUTE_key_write || route->name == ROUTE_key_delete) {

@@ -1,6 +1,7 @@
 #include "gateway/handlers/overview.h"
 
 #include "gateway/cluster/read_job.h"
+#include "gateway/handlers/release_view.h"
 #include "operations/status_counter.h"
 
 struct examination {
@@ -135,6 +136,19 @@ static void write_retention(struct json_out *json, const struct doctor_facts *fa
     json_out_end(json, '}');
 }
 
+static void write_unfinished(struct json_out *json, const struct unfinished_list *list)
+{
+    json_out_begin(json, "unfinished", '[');
+    for (const struct unfinished *publish = list->at; publish < list->at + list->count; publish++) {
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "prefix", publish->prefix);
+        release_view_write_progress(
+            json, publish, publish->is_large ? "writing" : release_state_name(publish->state));
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
 /* ---- the route ------------------------------------------------------------------------------- */
 
 static bool can_read_tables(struct node_watch *watch)
@@ -162,6 +176,8 @@ static bool write_overview(struct http_request *request, struct reader *reader)
     write_findings(&json, &examination->findings);
     if (facts.settings != NULL)
         write_retention(&json, &facts);
+    if (facts.unfinished != NULL)
+        write_unfinished(&json, facts.unfinished);
     table_cache_unlock(&gateway->tables);
     json_out_end_line(&json, '}');
     bytes_free(examination);

@@ -5,6 +5,7 @@
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
 #include "operations/fleet.h"
+#include "operations/release_plan.h"
 
 #include <stdlib.h>
 
@@ -102,7 +103,7 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
     size_t count = 0, slot = 0;
     enum ca_code code = CA_OK;
     for (uint32_t i = 0; i < consumers->count; i++)
-        if (consumers->at[i].prefix != NULL)
+        if (consumers->at[i].prefix != NULL && !release_plan_is_watched(consumers->at[i].prefix))
             prefixes[count++] = consumers->at[i].prefix;
     qsort(prefixes, count, sizeof *prefixes, compare_prefixes);
     for (; code == CA_OK && slot < count; slot++) {

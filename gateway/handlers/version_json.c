@@ -27,6 +27,10 @@ void version_json_fields(struct json_out *json, const struct ca_row *row,
 {
     struct change change;
     cluster_access_change(row, &change);
+    if (row->id == 0) { /* the candidate of a release */
+        json_out_number(json, "_id", 0);
+        json_out_number(json, "_ts", 0);
+    }
     change_json_metadata(json, row->id, row->ts, &change);
     json_out_number(json, "size", row->data_size);
     if (names != NULL && row->writer.size > 0)

@@ -14,6 +14,7 @@ import { showDiff } from "./console/views/diff.js";
 import { showHistory } from "./console/views/history.js";
 import { showKeys } from "./console/views/keys.js";
 import { showOverview } from "./console/views/overview.js";
+import { showRelease } from "./console/views/release.js";
 import { showRollback } from "./console/views/rollback.js";
 import { signInForm } from "./console/views/sign_in.js";
 import { showValidators } from "./console/views/validators.js";
@@ -26,6 +27,7 @@ const VIEWS = new Map(Object.entries({
   history: { title: "History", show: showHistory, isAllowed: readsAnyHistory },
   diff: { title: "Diff", show: showDiff, parent: "history" },
   rollback: { title: "Rollback", show: showRollback, parent: "history" },
+  release: { title: "Release", show: showRelease, parent: "history" },
   changes: { title: "Changes", show: showChanges },
   change: { title: "Change", show: showChange, parent: "changes" },
   consumers: { title: "Consumers", show: showConsumers, isAllowed: readsAnyHistory },

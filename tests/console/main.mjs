@@ -19,6 +19,7 @@ const QUICK = [
   "a_dead_voter_changes_the_verdict",
   "the_data_of_a_change_is_not_parsed",
   "a_rollout_fails_and_is_repaired",
+  "a_release_is_shown_and_aborted",
   "a_rollback_writes_only_what_its_preview_showed",
   "a_private_value_is_shown_only_on_request",
   "an_edit_keeps_the_metadata",

@@ -79,6 +79,10 @@ export async function saveScreenshots(world, browser, directory, isWanted) {
   await show("rollout", "rollout", { change: bad, ...scope }, "unknown directive");
   await show("checkpoints", "checkpoints", {}, "usable");
   await show("validators", "validators", {}, "orders/");
+  await world.write({ key: "web/nginx.conf", data_text: nginx("listen", 1) },
+    { key: "web/shop.env", data_text: "SECRET=1\n", headers: { "changeagent-private": "true" } });
+  await world.startRelease("web/", { "nginx.conf": nginx("listen", 4), "shop.env": "SECRET=2\n" });
+  await show("release", "release", { prefix: "web/" }, "+worker_processes 4");
   await tab.visit("overview");
   await world.cluster("kill", "n3");
   await save("outage", /^no contact$/);

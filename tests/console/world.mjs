@@ -135,6 +135,19 @@ export class World {
     return this.#spawn("changeagent", ["-e", this.endpoints, "sync", prefix, `${this.dir}/${name}`, "--consumer", name, "--check", check]);
   }
 
+  // Starts a release of `files` on two machines, which stays in its first stage. Returns the publisher.
+  async startRelease(prefix, files, ...flags) {
+    const group = prefix.slice(0, -1), source = `${this.dir}/${group}.source`;
+    for (const name of [`${group}.canary`, `${group}.other`])
+      this.#spawn("changeagent", ["-e", this.endpoints, "sync", prefix, `${this.dir}/${name}`, "--consumer", name,
+        "--reload", "true", "--health", "true", "--health-interval", "1s"]);
+    await eventually(async () => assert.equal((await this.command("consumer", "list")).match(RegExp(`${group}\\.\\w+\\.release`, "g"))?.length, 2));
+    mkdirSync(source);
+    for (const [name, content] of Object.entries(files)) writeFileSync(`${source}/${name}`, content);
+    return this.#spawn("changeagent", ["-e", this.endpoints, "publish", source, prefix,
+      "--stages", `${group}.canary*,100%`, "--bake", "1h", "--expect", "2", ...flags]);
+  }
+
   // Starts a validator for a prefix that rejects negative numbers, and returns its server.
   async startValidator(name, prefix, reason) {
     const server = createServer(async (request, response) => {

@@ -1,6 +1,7 @@
 """The names of both tenants. Those of B resemble those of A, and sort directly before and after them."""
 A_READ, A_WRITE = ["south/*", "common"], ["south/*"]
 A_READ_KEYS, A_WRITE_KEYS = ["flags/", "south/deep/"], ["flags/"]
+A_RELEASE_KEYS, A_RELEASE = [".release/flags/"], "0123456789abcdef"
 A_TAGS = ["south/a", "south/b", "south/deep/c"]
 A_TERMS = A_TAGS + ["south/*", "south/deep/*", "south/unused", "common"]
 A_KEYS = ["%s%d" % (path, number) for path in ("south/", "south/deep/", "flags/") for number in range(4)]

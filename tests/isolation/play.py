@@ -1,5 +1,7 @@
 """One seed: rounds in which B changes its data and A sends every request to both clusters."""
 import functools
+import hashlib
+import json
 import random
 import re
 import time
@@ -21,7 +23,8 @@ REPEATS = 2  # requests for each field in a round
 # To keep a seed short, these requests, routes and parameters are sent only once in a round.
 NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "at", "history",
                 "tree", "search", "value_read", "value_write", "value_delete", "versions", "diff", "rollback_plan",
-                "rollback", "consumers", "rollout", "token", "puts", "writer_name"}
+                "rollback", "consumers", "rollout", "token", "puts", "writer_name", "release", "release_diff",
+                "release_abort"}
 TRIES_MAX = 200  # for a field that has not been part of a successful request yet
 PAGE_S = 0.2  # a gateway ends a page after this time, and a node a little later
 CONTROLS = ("list", "scan", "consumers", "rules", "validators", "checkpoints", "holders", "clients")
@@ -170,6 +173,17 @@ class Play:
             world.write("south", [{"key": "flags/1", "data": "expires", "headers": {"changeagent-ttl": "1"}}])
         self.wait_for_expiry()
 
+    def open_release_of_a(self):
+        """The release has no changes, so it needs no body."""
+        plan = {"format": 1, "id": names.A_RELEASE, "state": "calling", "stage": 0, "cause": "", "reason": "",
+                "stages": "100%", "tree": "0" * 64, "sha256": hashlib.sha256().hexdigest(), "members": [],
+                **dict.fromkeys("bake_s wait_s expire_s".split(), 9999),
+                **dict.fromkeys("expect tolerate_percent base keys highest_id slices".split(), 0)}
+        for world in self.worlds:
+            data = json.dumps(dict(plan, history=world.hello["history"]))
+            world.write("operator", [{"key": ".release/flags//plan", "data": data}])
+        self.follow_log()
+
     def play_round(self, *steps):
         """`steps` are what B does besides writing."""
         for _ in range(3):
@@ -177,6 +191,7 @@ class Play:
             for neighbor in self.neighbors:
                 for step in steps:
                     step(neighbor)
+        self.open_release_of_a()
         cases = [case for case in self.cases() if not self.is_cached(*case[:2])]
         cases += [case for case in cases if not {case[1], case[3]} & NOT_REPEATED] * (REPEATS - 1)
         self.chance.shuffle(cases)
@@ -233,6 +248,8 @@ class Play:
             if target == "value_delete" and is_allowed and case not in self.succeeded:
                 for key in names.A_KEYS:  # only a key that exists can be deleted there, and none may be left
                     self.operator_writes({"key": key, "tags": ["south/a"], "data": "to be deleted"})
+            if target == "release_diff" and case not in self.succeeded:
+                self.open_release_of_a()
             for _ in range(TRIES_MAX):
                 if is_allowed and case not in self.succeeded:
                     self.try_case(pair, target, make, field)

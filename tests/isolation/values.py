@@ -19,7 +19,8 @@ EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has e
 REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["prefix"], "search": ["text", "prefix"],
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
                        "diff": ["from"], "rollback_plan": ["to"], "rollback": ["to", "base", "history"],
-                       "rollout": ["change"], "consumer_report": ["prefix", "cursor"]}
+                       "rollout": ["change"], "consumer_report": ["prefix", "cursor"], "release": ["prefix"],
+                       "release_diff": ["prefix", "release"], "release_abort": ["prefix", "release"]}
 KEY_OR_PREFIX = {"versions", "diff", "rollback_plan", "rollback"}  # these routes get exactly one of the two
 DENIED_ROUTES = {"hooks", "validators"}  # to a gateway with A's certificate; for tokens, routes.def says so
 
@@ -290,6 +291,9 @@ PARAMETERS = {
     "puts.before": Draw.id,
     "expire": among(9999),
     "consumer_report.prefix": lambda draw: draw.mostly(names.A_READ_KEYS, [draw.prefix()]),
+    **each("release.prefix release_diff.prefix release_abort.prefix",
+           lambda draw: draw.mostly(["flags/"], [draw.prefix()], 0.5)),
+    "release": among(names.A_RELEASE, names.A_RELEASE, "0" * 16),
     "node": lambda draw: draw.one("n1", draw.world.hello["node"]),
 }
 
@@ -306,7 +310,7 @@ BODIES = {  # of routes other than GET
     "key_write": among('{"a":1}', "[2]"),
     "value_write": among("edited"),
     "consumer_report": lambda draw: "the check failed" if "failed" in draw.query else "",
-    **each("key_delete value_delete rollback consumer_remove", among("")),
+    **each("key_delete value_delete rollback release_abort consumer_remove", among("")),
 }
 
 HEADERS = {

@@ -30,7 +30,8 @@ class Credentials:
 
     def __init__(self, sandbox):
         self.authority, self.headers, lines = Authority(sandbox, "n1"), {}, []
-        clients = {"south": (names.A_READ, names.A_WRITE, names.A_READ_KEYS, names.A_WRITE_KEYS),
+        clients = {"south": (names.A_READ, names.A_WRITE, names.A_READ_KEYS + names.A_RELEASE_KEYS,
+                             names.A_WRITE_KEYS + names.A_RELEASE_KEYS),
                    **dict.fromkeys(names.B_CLIENTS, (names.B_TERMS, names.B_TERMS, names.B_PATHS, names.B_PATHS))}
         permissions = ["--read", "--write"] + (["--read-keys", "--write-keys"] if HAS_KEYS else [])
         for name, granted in clients.items():

@@ -470,6 +470,30 @@ tests:
           - {labels: '{alertname="ChangeagentConsumerLagging"}', value: 1}
           - {labels: '{alertname="ChangeagentConsumerTrimmed"}', value: 1}
 
+  - name: a release and a large publish lose their publishers, and are resumed
+    interval: 1m
+    input_series:
+      - series: changeagent_publisher_lost{job="changeagent", instance="a", prefix="web/", kind="release"}
+        values: 0x4 1x9 0x10
+      - series: changeagent_publisher_lost{job="changeagent", instance="a", prefix="geo/", kind="large"}
+        values: 0 1 0x7 1x4 0x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 8m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentReleaseAbandoned"}', value: 1}
+      - expr: *firing
+        eval_time: 13m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentReleaseAbandoned"}', value: 1}
+          - {labels: '{alertname="ChangeagentLargePublishAbandoned"}', value: 1}
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
+
   - name: a validator is down until writes no longer need it
     interval: 1m
     input_series:

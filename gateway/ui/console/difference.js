@@ -1,9 +1,10 @@
-// Shows how one key differs between two points, as GET /diff and GET /rollback describe it.
+// Shows how one key differs between two points, as GET /diff, GET /rollback and GET /release/diff describe it.
 
 import { get } from "./api.js";
 import { h, replace } from "./dom.js";
-import { count, size } from "./format.js";
+import { count, shownName, size } from "./format.js";
 import { load } from "./loading.js";
+import { fileOfIndex, fileOfPart } from "./published.js";
 import { headerTitle, keyLink } from "./version.js";
 import { badge, facts, link } from "./widgets.js";
 
@@ -41,10 +42,10 @@ function changedData({ key, from, to, diff, differs }) {
     h("p.quiet", "The data is binary or too large for a diff. Open the versions to see it.");
 }
 
-function privateData({ key, differs }, points, signal) {
+function privateData({ key, differs }, reveal, signal) {
   const part = h("div.stack", { tabindex: -1 });
   const show = () => {
-    load(part, signal, async () => (await get("diff", { key, ...points, reveal: 1 }, signal)).differences.map(changedData));
+    load(part, signal, async () => (await reveal(key)).differences.map(changedData));
     part.focus();
   };
   replace(part, differs.includes("data") &&
@@ -52,14 +53,41 @@ function privateData({ key, differs }, points, signal) {
   return part;
 }
 
-// `points` is {from, to, history}: the two states that the difference compares.
-export function differenceCard(difference, points, signal) {
+// A version without an id has not been written yet.
+function differenceCard(difference, reveal, signal) {
   const { key, from, to } = difference;
-  const side = version => version ? [link("keys", { key, id: version._id }, `change ${version._id}`), ` (${size(version.size)})`] : "absent";
+  const side = version => !version ? "absent" :
+    [version._id ? link("keys", { key, id: version._id }, `change ${version._id}`) : "candidate", ` (${size(version.size)})`];
   return h("section.card.stack",
-    h("div.bar", h("h2.mono", keyLink(key)),
+    h("div.bar", h("h2.mono", keyLink(key)), fileOfIndex(key) && badge("plain", "large file"),
       h("span.grow", !from ? badge("good", "created") : !to ? badge("bad", "deleted") : badge("accent", "modified")),
       h("span.quiet", side(from), " → ", side(to))),
     from && to && changedMetadata(difference),
-    difference.private ? privateData(difference, points, signal) : changedData(difference));
+    difference.private ? privateData(difference, reveal, signal) : changedData(difference));
 }
+
+// Returns the folded list for the parts of a large file, which is the last child of `list`.
+function partsOf(list, file) {
+  if (list.lastElementChild?.dataset.file !== file)
+    list.append(h("details.card", { "data-file": file }, h("summary"), h("div.sections")));
+  return list.lastElementChild;
+}
+
+// `reveal(key)` resolves to a page with the private diff of that key. Returns the number of entries that were added.
+export function appendDifferences(list, differences, reveal, signal) {
+  const before = list.children.length;
+  for (const difference of differences) {
+    const file = fileOfPart(difference.key), card = differenceCard(difference, reveal, signal);
+    if (file) {
+      const [summary, cards] = partsOf(list, file).children;
+      cards.append(card);
+      replace(summary, `${count(cards.children.length, "part")} of `, h("span.mono", shownName(file)));
+    } else {
+      list.append(card);
+    }
+  }
+  return list.children.length - before;
+}
+
+// Returns `reveal` for two states of the log. `points` is {from, to, history}.
+export const revealBetween = (points, signal) => key => get("diff", { key, ...points, reveal: 1 }, signal);

@@ -96,7 +96,7 @@ def check_consumers(metrics):
 def test_monitoring_has_every_metric_that_rules_and_dashboard_use(sandbox):
     node = one_node(sandbox)
     gateway = Gateway(sandbox, [node])
-    for key in ("idle/a", "edge/a", "edge/b"):
+    for key in ("idle//incomplete", "edge/a", "edge/b"):  # the first is the marker of a large publish
         write(node, {"key": key, "data": "x" * 100000})
     check(begin_record(node, "*", 3)["verb"] == end_record(node, "*", 3)["verb"] == "put_done",
           "the checkpoint is listed")

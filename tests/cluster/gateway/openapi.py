@@ -6,7 +6,7 @@ import urllib.parse
 from kit.checkpoints import begin_record, end_record
 from kit.commands import execute
 from kit.consumers import report
-from kit.gateway import PATIENCE_S, new_token, node_and_gateway, send, token_flags
+from kit.gateway import PATIENCE_S, Gateway, new_token, node_and_gateway, open_release, send, token_flags
 from kit.harness import TESTS, check, put_map, status, wait_for
 from kit.node_library import need_library
 from kit.retention import trim_with_noise
@@ -87,6 +87,12 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     client.call("consumer_report", b"no", name="web.1", prefix="a/", cursor=cursor, failed="true")
     check(client.call("rollouts")["puts"] and client.call("puts")["puts"], "no puts")
     client.call("consumer_remove", name="web.1")
+    _, release = open_release(sandbox, node, Gateway(sandbox, [node], name="open"), "a/", {"b": b"new"})
+    report(node, "edge.release", prefix=".release/a//plan", position=1)
+    check(client.call("release", prefix="a/")["machines"], "no machines")
+    client.call("release_diff", prefix="a/", release=release)
+    wait_for("the release in the overview", PATIENCE_S, lambda: client.call("overview").get("unfinished"))
+    client.call("release_abort", prefix="a/", release=release)
     client.call("changes_read")
     trim_with_noise(node, last)
     head = status(node)["last_id"]
@@ -105,7 +111,7 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
         if name not in client.succeeded and "{file}" not in path:
             reply = client.call(name)
             check(not isinstance(reply, bytes) or not reply.startswith(b"{"), "%s needs a schema" % name)
-    check(client.call("overview")["retention"]["holders"], "the holder is missing")
+    wait_for("the holder", PATIENCE_S, lambda: client.call("overview")["retention"]["holders"])
 
     recorded = json.dumps({"description": client.description, "bodies": client.bodies})
     execute("node", os.path.join(TESTS, "gateway", "openapi.mjs"), input=recorded, code=0)

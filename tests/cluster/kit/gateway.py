@@ -11,7 +11,7 @@ import time
 import urllib.parse
 
 from kit.commands import CHANGEAGENT, endpoints_of, execute
-from kit.files import read_text, write_file
+from kit.files import read_text, write_file, write_files
 from kit.harness import check, tool, wait_for
 from kit.nodes import one_node
 
@@ -295,3 +295,14 @@ def wait_nodes(gateway, what, good):
 def node_and_gateway(sandbox, *flags):
     node = one_node(sandbox)
     return node, Gateway(sandbox, [node], *flags)
+
+
+def open_release(sandbox, node, gateway, prefix, files, *flags):
+    """Starts a release that waits ten minutes for machines. Returns the publisher and the id, once all is stored."""
+    source = write_files(os.path.join(sandbox.dir, "release"), files)
+    publisher = sandbox.run([CHANGEAGENT, "publish", source, prefix, "--stages", "1,100%", "--wait", "10m", *flags,
+                             "--endpoints", endpoints_of([node])], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    release = wait_for("the plan", 60, lambda: call(gateway, "GET", "/release?prefix=" + prefix).get("id"))
+    diff = "/release/diff?prefix=%s&release=%s" % (prefix, release)
+    wait_for("the body", 60, lambda: gateway.ask("GET", diff)[0] == 200)
+    return publisher, release

@@ -2,7 +2,7 @@
 
 import { go } from "../address.js";
 import { get } from "../api.js";
-import { differenceCard } from "../difference.js";
+import { appendDifferences, revealBetween } from "../difference.js";
 import { h, replace } from "../dom.js";
 import { shownName, withZone } from "../format.js";
 import { pager } from "../loading.js";
@@ -21,8 +21,7 @@ export function showDiff(root, params, signal) {
     range = { from, to, history, after: next };
     replace(summary, h("p.grow", `From change ${from} to change ${to}`),
       writes(name) && linkButton("rollback", { ...scope, to: from }, `Roll back to change ${from}`));
-    list.append(...differences.map(each => differenceCard(each, { from, to, history }, signal)));
-    return { count: differences.length, atEnd };
+    return { count: appendDifferences(list, differences, revealBetween({ from, to, history }, signal), signal), atEnd };
   }
   root.append(
     h("p", "← ", link("history", scope, "History of ", h("span.mono", shownName(name)))),

@@ -6,6 +6,7 @@ import { h, replace } from "../dom.js";
 import { shownName } from "../format.js";
 import { load } from "../loading.js";
 import { readsHistory, writes } from "../permissions.js";
+import { publishedKeyNotice } from "../published.js";
 import { hasSecret, valueViewer } from "../value.js";
 import { bytesOf, metadata } from "../version.js";
 import { empty, field, form, input, link, linkButton, notice, whileBusy, writeErrorNotice } from "../widgets.js";
@@ -64,6 +65,7 @@ function keyCard(parent, version, options) {
       readsHistory(key) && linkButton("history", { key }, "History"),
       canWrite && h("button.danger", { onclick: () => confirmDeletion(parent, version, options) }, "Delete"))),
     id && notice("accent", `This is the version of change ${id}.`, h("p", link("keys", { key }, "Show the current version"))),
+    version && !version.delete && publishedKeyNotice(key, bytesOf(version)),
     !version ? empty(id ? "This version is not in the log." : "This key does not exist.") :
       [version.delete ? empty("This change deleted the key.") : valueViewer(version, bytesOf(version), key.split("/").at(-1)),
         metadata(version)]);

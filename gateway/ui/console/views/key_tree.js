@@ -21,7 +21,8 @@ function folderItem(prefix, label, tree) {
     else tree.opened.delete(prefix);
     if (folder.open && folder.children.length === 1) folder.append(level(prefix, tree));
   };
-  const folder = h("details", { ontoggle, open: tree.opened.has(prefix), "data-prefix": prefix }, h("summary.mono", shownName(label)));
+  const folder = h("details", { ontoggle, open: tree.opened.has(prefix), "data-prefix": prefix }, h("summary.mono", shownName(label),
+    label === "/" && /[^/:]\/\/$/.test(prefix) && h("span.quiet", " (internal keys)")));
   return h("li", folder);
 }
 

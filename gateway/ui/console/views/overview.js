@@ -1,4 +1,4 @@
-// The state of the cluster: verdict, findings, rollouts, charts, members, disks and retention.
+// The state of the cluster: verdict, findings, open releases, rollouts, charts, members, disks and retention.
 
 import { get, pause } from "../api.js";
 import { chart } from "../chart.js";
@@ -9,6 +9,7 @@ import { writes } from "../permissions.js";
 import { KEYS_COLUMN, MESSAGE_COLUMN, TIME_COLUMN, WRITER_COLUMN } from "../puts.js";
 import { badge, card, facts, link, meter, table, time, toneOf } from "../widgets.js";
 import { RESULTS, TONES } from "./consumers.js";
+import { releaseBadge } from "./release.js";
 
 const ROLLOUTS_MS = 3000;
 const LEVELS = { ok: "OK", warn: "Warning", bad: "Problem" };
@@ -58,6 +59,13 @@ const ROLLOUT_COLUMNS = [
   MESSAGE_COLUMN,
   { title: "Progress", look: "whole nowrap disk", cell: progressOf },
   { title: "Actions", look: "tight", cell: actionsOf },
+];
+
+const UNFINISHED_COLUMNS = [
+  { title: "Prefix", look: "wrap mono", cell: ({ prefix, state }) => link(state === "writing" ? "history" : "release", { prefix }, shownName(prefix)) },
+  { title: "Kind", cell: ({ state }) => state === "writing" ? "large publish" : "staged release" },
+  { title: "State", cell: releaseBadge },
+  { title: "Last step", look: "nowrap", isLabeled: true, cell: ({ idleS }) => `${duration(idleS)} ago` },
 ];
 
 // The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
@@ -117,15 +125,16 @@ function details(overview, samples) {
 
 export function showOverview(root, params, signal) {
   const line = h("p.notice.verdict.plain", { id: "verdict", role: "status" }, "Asking the members…");
-  const findings = h("div"), rollouts = h("div"), content = h("div.sections");
-  root.append(line, findings, rollouts, content);
+  const findings = h("div"), releases = h("div"), rollouts = h("div"), content = h("div.sections");
+  root.append(line, findings, releases, rollouts, content);
   followRollouts(rollouts, signal);
   onHealth(signal, ({ verdict, overview, samples, isStale }) => {
     line.className = `notice verdict ${toneOf(verdict.level)}`;
     update(line, h("strong", verdict.text));
     const problems = overview?.findings.filter(({ level }) => level !== "ok") ?? [];
-    for (const part of [findings, content]) part.classList.toggle("stale", isStale);
+    for (const part of [findings, releases, content]) part.classList.toggle("stale", isStale);
     update(findings, problems.length > 0 && card("Findings", findingList(problems)));
+    update(releases, overview?.unfinished?.length > 0 && card("Open releases", table("Open releases", UNFINISHED_COLUMNS, overview.unfinished)));
     update(content, overview && details(overview, samples));
   });
 }

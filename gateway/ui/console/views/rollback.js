@@ -2,7 +2,7 @@
 
 import { go } from "../address.js";
 import { call, get } from "../api.js";
-import { differenceCard } from "../difference.js";
+import { appendDifferences, revealBetween } from "../difference.js";
 import { h, replace } from "../dom.js";
 import { count, shownName, withZone } from "../format.js";
 import { load, pager } from "../loading.js";
@@ -14,9 +14,8 @@ const PAGE = 25;
 function differenceList(differences, points, signal) {
   const list = h("div.sections"), rest = [...differences];
   async function loadPage() {
-    const page = rest.splice(0, PAGE);
-    list.append(...page.map(each => differenceCard(each, points, signal)));
-    return { count: page.length, atEnd: rest.length === 0 };
+    const added = appendDifferences(list, rest.splice(0, PAGE), revealBetween(points, signal), signal);
+    return { count: added, atEnd: rest.length === 0 };
   }
   return [list, pager({ signal, loadPage, wanted: PAGE, moreLabel: "Show more keys" })];
 }

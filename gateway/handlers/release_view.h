@@ -1,0 +1,16 @@
+/* release_view.h - steps that show the staged release of a prefix, and abort it. */
+#ifndef GATEWAY_HANDLERS_RELEASE_VIEW_H
+#define GATEWAY_HANDLERS_RELEASE_VIEW_H
+
+#include "gateway/http/http_request.h"
+#include "operations/unfinished.h"
+
+/* Writes how far a publish has come, into an object that is open. */
+void release_view_write_progress(struct json_out *json, const struct unfinished *publish,
+                                 const char *state);
+
+http_step release_view_start;       /* GET /release */
+http_step release_view_diff_start;  /* GET /release/diff */
+http_step release_view_abort_start; /* POST /release/abort */
+
+#endif

@@ -1,0 +1,37 @@
+// Recognizes the keys that `publish` writes besides plain files: indexes and parts of large files, markers, and releases.
+
+import { h } from "./dom.js";
+import { count, shownName, size } from "./format.js";
+import { link, notice } from "./widgets.js";
+
+export const releaseKeys = prefix => `.release/${prefix}`;
+
+// Each returns the key of the large file, or undefined.
+export const fileOfIndex = key => key.match(/^(.*[^/:])\/\/index$/s)?.[1];
+export const fileOfPart = key => key.match(/^(.*[^/:])\/\/\d+$/s)?.[1];
+
+const name = key => h("span.mono", shownName(key));
+
+function contentsOf(bytes) {
+  try {
+    const index = JSON.parse(new TextDecoder().decode(bytes));
+    return ` It has ${size(index.size)} in ${count(index.parts.length, "part")}.`;
+  } catch {
+    return " The index is not valid.";
+  }
+}
+
+// Explains such a key, and returns nothing for any other.
+export function publishedKeyNotice(key, bytes) {
+  const [, released] = key.match(/^\.release\/(.*\/)\/(plan|body\/\d+)$/s) ?? [];
+  const [, marked] = key.match(/^(.*\/)\/incomplete$/s) ?? [];
+  const advice = "Change it with changeagent publish, because machines reject a file whose parts do not match its index.";
+  if (released) return notice("accent", "This key belongs to a staged release.", h("p", link("release", { prefix: released }, "Show the release")));
+  if (marked) return notice("warn", "This key marks a large publish that has not finished.",
+    h("p", "The keys under ", name(marked), " may be a mix of two versions, so machines keep the version that they have. ",
+      "If you delete the marker, they switch to that mix."));
+  if (fileOfIndex(key)) return notice("accent", "This is the index of a large file.",
+    h("p", "The file is ", name(fileOfIndex(key)), ".", contentsOf(bytes)), advice);
+  if (fileOfPart(key)) return notice("accent", "This is a part of a large file.",
+    h("p", "The file is ", link("keys", { key: `${fileOfPart(key)}//index` }, name(fileOfPart(key))), "."), advice);
+}

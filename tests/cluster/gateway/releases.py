@@ -1,0 +1,105 @@
+"""The gateway shows and aborts releases, and it and `doctor` report those that have lost their publisher."""
+import json
+import re
+
+from kit.clocks import set_clock, start_with_clock
+from kit.commands import run_cli
+from kit.consumers import report
+from kit.gateway import Gateway, call, new_token, node_and_gateway, open_release, put_keys, token_flags
+from kit.harness import check, wait_for, wait_leader
+from kit.nodes import wait_level
+
+
+def lost_publishers(gateway):
+    text = gateway.ask("GET", "/metrics")[2].decode()
+    found = re.findall(r'^changeagent_publisher_lost{prefix="(.*)",kind="(\w+)"} (\d)', text, re.M)
+    return {(prefix, kind): value == "1" for prefix, kind, value in found}
+
+
+def problems(node):
+    rows = map(json.loads, run_cli([node], "doctor", "-o", "ndjson")[1].splitlines())
+    return {row["subject"]: row["level"] for row in rows if row["subject"].endswith(("/", "consumers"))}
+
+
+def test_lost_publishers_are_reported_until_their_work_has_ended(sandbox):
+    node, = sandbox.cluster(1, start=False).nodes
+    start_with_clock(node, 0)
+    gateway = Gateway(sandbox, [wait_level(wait_leader([node], 60))])
+    publisher, release = open_release(sandbox, node, gateway, "web/", {str(name): bytes(600000) for name in range(3)})
+    publisher.kill()
+    marker = {"base": 1, "tree": "x"}
+    head = put_keys(gateway, {".release/apps/geo//large": "", "apps/geo//incomplete": marker,
+                              "zone//incomplete": marker,
+                              ".release/finished//large": "", ".release/other//plan": "not a plan"})
+    report(node, "edge", prefix="zone/", position=head)
+    report(node, "edge.release", prefix=".release/web//plan", position=1, failure="unhealthy", failed_at=head)
+    publishes = [("web/", "release"), ("apps/geo/", "large"), ("zone/", "large")]
+    wait_for("three publishes", 30, lambda: lost_publishers(gateway) == dict.fromkeys(publishes, False))
+    check(problems(node) == {}, "too early: %r" % problems(node))
+    check(b'changeagent_consumers{group="edge"} 1\n' in gateway.ask("GET", "/metrics")[2], "a machine counts twice")
+
+    set_clock(node, 900)
+    put_keys(gateway, {"unrelated": 1})
+    gateway = Gateway(sandbox, [node], name="later")  # the first one would notice the jump only after a minute
+    wait_for("three lost publishers", 30, lambda: lost_publishers(gateway) == dict.fromkeys(publishes, True))
+    check(problems(node) == {"web/": "warn", "apps/geo/": "bad", "zone/": "bad"}, "%r" % problems(node))
+    check(call(gateway, "GET", "/release?prefix=web/")["publisherLost"], "the view of the release")
+    wait_for("the overview", 30,
+             lambda: [row["publisherLost"] for row in call(gateway, "GET", "/overview")["unfinished"]] == [True] * 3)
+
+    call(gateway, "POST", "/release/abort?prefix=web/&release=" + release)
+    put_keys(gateway, {"apps/geo//incomplete": None, "zone//incomplete": None})
+    wait_for("no publishes", 30, lambda: lost_publishers(gateway) == {})
+    check(problems(node) == {}, "afterwards: %r" % problems(node))
+
+
+def test_gateway_shows_and_aborts_a_release_within_the_permissions_of_a_token(sandbox):
+    reads = ("--read-keys", "web/", "--read-keys", ".release/web/")
+    (owner, reader, files, plans), lines = zip(
+        new_token("owner", *reads, "--write-keys", ".release/web/"),
+        new_token("reader", *reads, "--write-keys", "web/"),
+        new_token("files", *reads[:2]), new_token("plans", *reads[2:], "--write-keys", ".release/web/"))
+    node, gateway = node_and_gateway(sandbox)
+    guarded = Gateway(sandbox, [node], *token_flags(sandbox, *lines), name="guarded")
+    check(call(guarded, "GET", "/release?prefix=web/", None, reader)["state"] == "none", "there is no release yet")
+    call(gateway, "GET", "/release?prefix=web", status=400)
+    put_keys(gateway, {"web/gone": 1})
+    gateway.write({"key": "web/secret", "data_text": "hunter1\n", "headers": {"changeagent-private": "true"}})
+    tree = {"new": b"one\n", "secret": b"hunter2\n"}
+    publisher, release = open_release(sandbox, node, gateway, "web/", tree, "--delete")
+    diff, abort = ("/release/%s?prefix=web/&release=%s" % (route, release) for route in ("diff", "abort"))
+
+    first = call(guarded, "GET", diff + "&limit=2", None, reader)
+    rest = call(guarded, "GET", diff + "&offset=%d" % first["next"], None, reader)
+    found = {row["key"]: row for row in first["differences"] + rest["differences"]}
+    check([(len(page["differences"]), page["atEnd"]) for page in (first, rest)] == [(2, False), (1, True)], "pages")
+    check("to" not in found["web/gone"] and "+one" in found["web/new"]["diff"], "%r" % found)
+    check(found["web/secret"]["private"] and "hunter" not in repr(found), "%r" % found)
+    revealed, = call(guarded, "GET", diff + "&key=web/secret&reveal=1", None, reader)["differences"]
+    check("+hunter2" in revealed["diff"], "%r" % revealed)
+
+    for token in (files, plans):
+        for path in ("/release?prefix=web/", diff):
+            call(guarded, "GET", path, None, token, 403)
+    call(guarded, "POST", abort, None, reader, 403)
+    call(guarded, "POST", "/release/abort?prefix=web/&release=" + "0" * 16, None, owner, 409)
+    check(call(gateway, "GET", "/release?prefix=web/")["state"] == "calling", "a rejected request has aborted it")
+    for _ in range(2):
+        call(guarded, "POST", abort, None, owner)
+    check(publisher.wait(60) == 1, "the exit code of the publisher")
+    check("token owner" in call(gateway, "GET", "/release?prefix=web/")["reason"], "the reason")
+    check(not call(gateway, "GET", "/keys?prefix=.release/web//body/&linearizable=1")["changes"], "the body remains")
+    call(guarded, "GET", diff, None, reader, 409)
+
+
+def test_gateway_rollback_never_ends_inside_a_large_publish(sandbox):
+    _, gateway = node_and_gateway(sandbox)
+    base = put_keys(gateway, {"web/sub/a": 1, "web/sub/b": 1})
+    middle = put_keys(gateway, {"web/sub//incomplete": {"base": base, "tree": "x"}, "web/sub/a": 2})
+    history = call(gateway, "GET", "/diff?from=0")["history"]
+    call(gateway, "GET", "/rollback?prefix=web/sub/&to=%d" % base, status=409)
+    call(gateway, "POST", "/rollback?prefix=web/sub/&to=%d&base=%d&history=%s" % (base, middle, history), status=409)
+    put_keys(gateway, {"web/sub//incomplete": None, "web/sub/b": 2})
+    preview = call(gateway, "GET", "/rollback?prefix=web/sub/&to=%d" % middle)
+    check((preview["to"], preview["count"]) == (base, 2), "%r" % preview)
+    call(gateway, "GET", "/rollback?prefix=web/&to=%d" % middle, status=409)
