@@ -57,7 +57,7 @@ VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --fil
 ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "delete --prefix", "delete --dry-run", "delete --yes", "delete --in-parts", "checkpoint", "authority",
              "node backup --keep", "validator", "watch", "history", "diff", "rollback", "lock", "sync",
-             "publish", "rollout")
+             "publish", "rollout", "release")
 
 
 class Recorder:
