@@ -205,8 +205,8 @@ void release_plan_change(const char *prefix, const struct release_plan *plan, st
                               .data = SPAN(storage->data + data_at, storage->size - data_at)};
 }
 
-void release_encode_put(const char *prefix, uint64_t plan_change, const struct change *changes,
-                        uint32_t count, struct bytes *body)
+static void encode_put(const char *prefix, uint64_t plan_change, const struct change *changes,
+                       uint32_t count, struct bytes *body)
 {
     SCOPED(bytes) expect = {0};
     char key[RELEASE_KEY_SIZE];
@@ -224,7 +224,7 @@ enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change
                          const struct change *changes, uint32_t count, struct ca_result *result)
 {
     SCOPED(bytes) body = {0};
-    release_encode_put(prefix, plan_change, changes, count, &body);
+    encode_put(prefix, plan_change, changes, count, &body);
     if (ca_put_body(ca, NULL, (struct ca_bytes){body.data, body.size}, NULL, NULL) != CA_OK)
         *result = (struct ca_result){.error = *ca_last_error(ca)};
     else

@@ -60,10 +60,6 @@ void release_plan_change(const char *prefix, const struct release_plan *plan, st
 enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change,
                          const struct change *changes, uint32_t count, struct ca_result *result);
 
-/* Appends the body of that put, for a caller that sends it itself. */
-void release_encode_put(const char *prefix, uint64_t plan_change, const struct change *changes,
-                        uint32_t count, struct bytes *body);
-
 /* Like release_put, for the plan of an action and for a slice. Write slices in ascending order. */
 enum ca_code release_put_plan(struct ca *ca, const char *prefix,
                               const struct release_action *action, struct ca_result *result);

@@ -35,11 +35,6 @@ void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE])
     snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s" PLAN_SUFFIX, prefix);
 }
 
-void release_plan_body_prefix(const char *prefix, char key[RELEASE_KEY_SIZE])
-{
-    snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/body/", prefix);
-}
-
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE])
 {
     snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/body/%" PRIu64, prefix, slice);

@@ -87,10 +87,9 @@ struct release_stage {
     uint64_t amount;
 };
 
-/* Write the key of the plan, which is also the prefix that a machine watches, and the prefix of the
- * slices. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
+/* Write the key of the plan, which is also the prefix that a machine watches, and the key of a
+ * slice. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
 void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
-void release_plan_body_prefix(const char *prefix, char key[RELEASE_KEY_SIZE]);
 void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
 
 /* Returns the prefix whose plan has this key, or an empty span. It is borrowed from `key`. */
