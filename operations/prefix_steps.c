@@ -33,13 +33,15 @@ struct prefix_step prefix_steps_next(const struct prefix_steps *steps)
 struct prefix_marker prefix_steps_marker(const struct prefix_steps *steps, uint32_t number)
 {
     struct prefix_marker marker = {
-        .has_base = true, .base = prefix_markers_base(steps->markers, number, steps->diff_id)};
+        .has_base = true, .base = prefix_markers_base(steps->markers, number, steps->base)};
     span_to_string(marker.tree, sizeof marker.tree, SPAN_TEXT(steps->tree));
     return marker;
 }
 
 void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t last_id)
 {
+    if (steps->kind == PREFIX_STEP_CLAIM)
+        steps->base = last_id - 1;
     if (steps->kind != PREFIX_STEP_CHECK)
         steps->last_id = last_id;
     if (steps->kind >= PREFIX_STEP_END) {

@@ -38,6 +38,9 @@ struct prefix_steps {
     const char *tree;
     uint64_t diff_id, change_count;
     enum prefix_step_kind kind;
+    /* For markers that have none: the id before the claim. The check shows that the prefix was then
+     * as at `diff_id`, at which a publish of a shorter prefix may have been unfinished. */
+    uint64_t base;
     uint64_t last_id; /* of the previous put, and so of the marker */
     uint64_t written; /* items of this kind */
 };

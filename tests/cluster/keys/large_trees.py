@@ -13,6 +13,7 @@ from kit.files import write_files
 from kit.harness import Sandbox, check
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
+from kit.stages import staged, start_fleet, version
 from kit.sync import Target, read_tree
 from kit.validators import Validator, set_validator
 
@@ -104,7 +105,7 @@ def test_large_change_is_written_behind_markers(sandbox: Sandbox) -> None:
         if row["key"].endswith("//incomplete"):
             present[row["key"]] = None if row.get("delete") else json.loads(data_of(row)).get("base")
         else:
-            same(present, {MARKER: base, "app/0//incomplete": base, "app/1//incomplete": base})
+            same(present, dict.fromkeys([MARKER, "app/0//incomplete", "app/1//incomplete"], rows[0]["id"] - 1))
     same(set(shell.state()), {"app/" + name for name in read_tree(source)})
     shell.run("rollback", "app/", "--to", rows[len(rows) // 2]["id"], "--large", "--yes")
     same(list(shell.state()), ["app/still/a"])
@@ -127,7 +128,7 @@ def test_large_publish_that_has_stopped_is_finished_or_replaced(sandbox: Sandbox
         same({key: data_of(row) for key, row in shell.state().items()},
              {"app/" + name: data for name, data in read_tree(other if other in words else source).items()})
         same({json.loads(data_of(row))["base"] for row in changes_after(shell, stopped)
-              if row["key"] == MARKER and not row.get("delete")}, {0})
+              if row["key"] == MARKER and not row.get("delete")}, {json.loads(marker)["base"]})
     for flags in ([], ["--large"]):
         shell.put(MARKER, "{}")
         publish(shell, other, "app/", *flags)
@@ -169,6 +170,17 @@ def test_large_limits_are_checked_before_anything_is_written(sandbox: Sandbox) -
         (source / str(number)).symlink_to("0")
     shell.fails(1, "has 50001 files", "publish", source, "app/", "--large")
     same(head(shell), 0)
+
+
+def test_large_file_is_released_in_stages(sandbox: Sandbox) -> None:
+    """The first release needs a marker, and the second one fits into a put."""
+    fleet, data = start_fleet(sandbox, ["edge.canary", "edge.other"]), noise(5 << 20)
+    for name, content in (("v2", data), ("v3", b"a line\n" + data[:3 << 20])):
+        files = {**version(name), "db": content}
+        fleet.publish(files, "--large", *staged(2), "--wait-for", "edge.*")
+        check(all(machine.files() == files for machine in fleet.machines), "a machine has other files")
+    for machine in fleet.machines:
+        machine.check_reloads("v1", "v2", "v3")
 
 
 def test_large_tree_is_published_changed_and_rolled_back_with_one_switch_each(sandbox: Sandbox) -> None:

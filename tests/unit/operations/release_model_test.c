@@ -210,6 +210,21 @@ TEST(without_faults_a_bad_release_reaches_only_the_canary)
     }
 }
 
+/* Seeds reach this order too rarely. */
+TEST(the_base_of_a_subdirectory_is_not_within_a_publish_of_its_parent)
+{
+    open_world(1);
+    writer_open(&writers[0], &(struct tree){.number = 100, .files = {{100, 100, 0, 0, 100}}}, 0,
+                head());
+    while (!head()->is_partial[0])
+        writer_step(&writers[0]);
+    writer_open(&writers[1], &(struct tree){.number = 101, .files = {{0, 0, 101, 101, 0}}}, 1,
+                head());
+    writer_turn(&writers[0]);
+    writer_turn(&writers[1]);
+    CHECK(files_equal(&head()->files, &(struct files){{100, 100, 101, 101, 100}}));
+}
+
 TEST(the_invariants_hold_in_every_seed)
 {
     const char *only = getenv("SEED");
