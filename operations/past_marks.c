@@ -51,21 +51,25 @@ static enum ca_code list_deletions(struct past_marks *marks)
     return CA_OK;
 }
 
-enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
+/* Takes the mark from the last value of the key, if that is newer than `*id`. */
+static enum ca_code take_newer_mark(struct ca *ca, struct span key, uint64_t *id, bool *is_private)
 {
     char name[CHANGE_KEY_MAX + 1];
     struct ca_history query = {.key = name, .limit = 2, .headers_only = true};
     span_to_string(name, sizeof name, key);
-    *is_private = false;
-    for (bool is_done = name[0] == '\0'; !is_done;) {
+    for (bool is_done = key.size == 0 || key.size > CHANGE_KEY_MAX; !is_done;) {
         struct ca_page *page;
         struct ca_page_info info;
         enum ca_code code = ca_history(ca, &query, &page);
         if (code != CA_OK)
             return code;
         for (uint32_t i = 0; !is_done && i < ca_page_count(page); i++) {
-            is_done = !ca_page_row(page, i)->removes;
-            *is_private = is_done && row_is_private(ca_page_row(page, i));
+            const struct ca_row *row = ca_page_row(page, i);
+            is_done = !row->removes;
+            if (is_done && row->id > *id) {
+                *id = row->id;
+                *is_private = row_is_private(row);
+            }
         }
         ca_page_info(page, &info);
         query.before = info.next_before;
@@ -73,6 +77,27 @@ enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
         ca_page_close(page);
     }
     return CA_OK;
+}
+
+enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
+{
+    *is_private = false;
+    return take_newer_mark(ca, key, &(uint64_t){0}, is_private);
+}
+
+enum ca_code past_mark_of_file(struct ca *ca, const char *prefix, struct span key, bool *is_private)
+{
+    SCOPED(bytes) index = {0};
+    struct span name = split_file_name(key, strlen(prefix));
+    uint64_t id = 0;
+    split_file_index_key(name, &index);
+    *is_private = false;
+    enum ca_code code = take_newer_mark(ca, key, &id, is_private);
+    if (code == CA_OK && !span_equal(key, name))
+        code = take_newer_mark(ca, name, &id, is_private);
+    if (code == CA_OK && !span_equal(key, bytes_span(&index)))
+        code = take_newer_mark(ca, bytes_span(&index), &id, is_private);
+    return code;
 }
 
 static enum ca_code find_key(struct past_marks *marks, const char *key, bool *is_private)

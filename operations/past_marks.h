@@ -10,6 +10,11 @@
 /* Sets `*is_private` from the last value of the key. Returns an error of ca_history. */
 enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private);
 
+/* The same for the file that a key under `prefix` belongs to, which may have been large or not: the
+ * newest value of the key, of the file's own key and of its index decides. */
+enum ca_code past_mark_of_file(struct ca *ca, const char *prefix, struct span key,
+                               bool *is_private);
+
 /* For many keys, most of which never existed. Set the first two members, and zero the rest. */
 struct past_marks {
     struct ca *ca;

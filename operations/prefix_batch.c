@@ -1,10 +1,13 @@
 #include "operations/prefix_batch.h"
 
 #include "client/operate.h"
+#include "client/private.h"
 #include "common/clock.h"
 #include "protocol/tables/settings.h"
 
-/* Rehearsals count against failed_writes_s, and use half of its default. */
+/* Rehearsals count against failed_writes_s. At that limit, all writes of a key are delayed, so a
+ * certificate with the role client uses half of the default. Other handles have no limit, or wait
+ * for as long as E_QUOTA tells them to. */
 enum { REHEARSAL_BYTES_PER_MS = 5 << 10 };
 
 static void pause_until(struct ca *ca, uint64_t until_ms)
@@ -156,7 +159,8 @@ void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_
                                 struct ca_result *result)
 {
     pause_until(ca, *next_ms);
-    *next_ms = clock_now_ms() + body->size / REHEARSAL_BYTES_PER_MS;
+    if (credentials_name(ca) != NULL)
+        *next_ms = clock_now_ms() + body->size / REHEARSAL_BYTES_PER_MS;
     prefix_batch_send_body(ca, body, result);
     if (result->error.code == CA_CONFLICT)
         *result = (struct ca_result){0};

@@ -52,7 +52,7 @@ void prefix_batch_close(struct prefix_batch *batch);
 void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result);
 
 /* The same for a body whose condition cannot hold; that failure becomes CA_OK. It first waits until
- * `*next_ms`, which starts as 0, and then advances it. */
+ * `*next_ms`, which starts as 0, and then advances it if the handle has a rate limit. */
 void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
                                 struct ca_result *result);
 

@@ -11,14 +11,15 @@
 
 enum { HEADERS_MAX = 64 };
 
-static enum ca_code keep_mark(struct ca *ca, struct difference *difference)
+static enum ca_code keep_mark(const struct differences *differences, struct difference *difference)
 {
     if (difference->to == NULL || row_is_private(difference->to))
         return CA_OK;
     if (difference->from == NULL)
         return row_has_ttl(difference->to)
                    ? CA_OK
-                   : past_mark_of_key(ca, difference->key, &difference->keeps_mark);
+                   : past_mark_of_file(differences->ca, differences->prefix, difference->key,
+                                       &difference->keeps_mark);
     difference->keeps_mark = row_is_private(difference->from);
     if (difference->keeps_mark)
         difference->parts =
@@ -81,7 +82,7 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
 {
     enum ca_code code = differences_next_key(differences, difference);
     if (code == CA_OK)
-        code = keep_mark(differences->ca, difference);
+        code = keep_mark(differences, difference);
     if (code != CA_OK)
         return code;
     if (difference->parts == 0 || prefix_marker_is_key(difference->key))

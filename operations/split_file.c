@@ -53,6 +53,13 @@ enum split_key split_file_parse_key(struct span key, struct span *name, uint32_t
     return parse_number(suffix, number) ? SPLIT_KEY_PART : SPLIT_KEY_NONE;
 }
 
+struct span split_file_name(struct span key, size_t prefix_size)
+{
+    struct span name;
+    bool is_split = split_file_parse_key(key, &name, NULL) != SPLIT_KEY_NONE;
+    return is_split && name.size >= prefix_size ? name : key;
+}
+
 const char *split_file_index_key(struct span name, struct bytes *key)
 {
     return make_key(name, SPAN_TEXT("index"), key);

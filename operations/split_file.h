@@ -27,6 +27,10 @@ struct split_index {
  * is borrowed from `key`. `number` is set for a part, and may be NULL. */
 enum split_key split_file_parse_key(struct span key, struct span *name, uint32_t *number);
 
+/* Returns the key that the file of an index or a part would have, if that has at least
+ * `prefix_size` bytes, and otherwise `key`. */
+struct span split_file_name(struct span key, size_t prefix_size);
+
 /* Replace the content of `key`, and return it as a string. Its NUL is not counted in `key->size`.
  */
 const char *split_file_index_key(struct span name, struct bytes *key);

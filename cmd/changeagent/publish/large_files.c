@@ -204,8 +204,7 @@ bool large_files_take_key(struct large_files *large, const struct ca_row *row)
     struct span name;
     uint32_t number;
     enum split_key kind = split_file_parse_key(SPAN_OF(row->key), &name, &number);
-    if (!large->flags->plan.is_large || kind == SPLIT_KEY_NONE ||
-        !source_tree_has_key(large->tree, name))
+    if (kind == SPLIT_KEY_NONE || !source_tree_has_key(large->tree, name))
         return false;
     struct large_file *file = large_files_find(large, name);
     if (file == NULL || (kind == SPLIT_KEY_PART && number == UNNUMBERED)) {

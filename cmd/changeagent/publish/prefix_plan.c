@@ -51,10 +51,15 @@ static bool check_limits(const struct prefix_plan *plan)
     return violation == NULL;
 }
 
-static int report_no_diff(const struct prefix_plan *plan)
+static int report_no_room(const struct prefix_plan *plan, int error)
 {
-    print_stderr("%s: cannot hold the diff in %s: %s; try --stat", command_of(plan),
-                 plan->flags->is_large ? "TMPDIR" : "memory", strerror(errno));
+    if (plan->flags->is_large)
+        print_stderr("%s: nothing was written, because a temporary file cannot be written: %s; set "
+                     "TMPDIR to a directory with room for the changes and their diff",
+                     command_of(plan), strerror(error));
+    else
+        print_stderr("%s: cannot hold the diff in memory: %s; try --stat", command_of(plan),
+                     strerror(error));
     return EXIT_SYSTEM;
 }
 
@@ -223,7 +228,7 @@ int prefix_plan_open(struct prefix_plan *plan)
     move_to(plan, head.id, head.cursor);
     plan->printer = (struct difference_printer){
         .file = open_diff(plan), .output = plan->args->output, .flags = plan->flags->diff};
-    return plan->printer.file != NULL ? EXIT_OK : report_no_diff(plan);
+    return plan->printer.file != NULL ? EXIT_OK : report_no_room(plan, errno);
 }
 
 void prefix_plan_close(struct prefix_plan *plan)
@@ -253,9 +258,11 @@ int prefix_plan_show(struct prefix_plan *plan, FILE *file)
         return EXIT_CONFLICT;
     if (!check_level(plan) || !check_limits(plan))
         return EXIT_REFUSED;
+    if (plan->batch.changes.error != 0)
+        return report_no_room(plan, plan->batch.changes.error);
     print_difference_totals(&plan->printer);
     if (!copy_diff(plan, file))
-        return report_no_diff(plan);
+        return report_no_room(plan, errno);
     if (!print_flush())
         return EXIT_SYSTEM;
     if (plan->batch.part_count > 1)

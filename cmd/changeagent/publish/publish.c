@@ -40,8 +40,9 @@ struct publish {
     struct past_marks past_marks;
     struct large_files large;
     struct bytes deletion_headers;
-    uint64_t key_count;  /* that have a file, or exist without one */
-    uint64_t kept_count; /* keys without a file that are not deleted */
+    struct bytes reported; /* the name of the last key that remains without a file */
+    uint64_t key_count;    /* that have a file, or exist without one */
+    uint64_t kept_count;   /* keys without a file that are not deleted */
     uint64_t bad_count, unmarked_count;
     bool writes_private;
     struct progress progress;
@@ -154,11 +155,12 @@ static bool check_unmarked(struct publish *publish, const struct source_file *fi
     return true;
 }
 
+/* The keys of a large file match by its name. */
 static bool key_matches(const struct publish *publish, const struct args_list *patterns,
                         struct span key)
 {
     char name[CHANGE_KEY_MAX + 1];
-    span_to_string(name, sizeof name, key);
+    span_to_string(name, sizeof name, split_file_name(key, strlen(publish->prefix)));
     return path_pattern_any_matches(patterns, name + strlen(publish->prefix));
 }
 
@@ -174,7 +176,8 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     if (code != CA_OK || *is_private || file->target_key == NULL ||
         key_matches(publish, &publish->flags->public_files, SPAN_TEXT(file->target_key)))
         return code;
-    return past_mark_of_key(publish->plan.ca, SPAN_TEXT(file->target_key), is_private);
+    return past_mark_of_file(publish->plan.ca, publish->prefix, SPAN_TEXT(file->target_key),
+                             is_private);
 }
 
 /* Publishing `ca` instead of `ca/public` would let every machine sign certificates. */
@@ -282,6 +285,36 @@ static void check_lost_mark(struct publish *publish, const struct ca_row *index)
                      key);
 }
 
+/* A large file is reported once, with its first key. */
+static bool is_reported(struct publish *publish, struct span name)
+{
+    if (span_equal(name, bytes_span(&publish->reported)))
+        return true;
+    bytes_assign(&publish->reported, name);
+    return false;
+}
+
+static void report_remaining_key(struct publish *publish, const struct ca_row *row, bool is_spared)
+{
+    struct span key = SPAN_OF(row->key), name = split_file_name(key, strlen(publish->prefix));
+    size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
+    bool has_ttl = row_has_ttl(row), is_split = name.size < key.size;
+    if (is_reported(publish, name))
+        return;
+    if (conflict_size > 0) {
+        if (++publish->bad_count <= KEYS_SHOWN)
+            print_stderr("publish: %.*s would be both a file and a directory, which sync rejects; "
+                         "delete the %s %.*s%s%s",
+                         (int)conflict_size, (const char *)key.data,
+                         is_split ? "keys under" : "key", (int)name.size, (const char *)name.data,
+                         is_split ? "//" : "", is_spared ? "" : ", or give --delete");
+    } else if ((has_ttl || !is_spared) && ++publish->kept_count <= KEYS_SHOWN) {
+        print_stderr("publish: keeping %.*s, which has no file%s", (int)name.size,
+                     (const char *)name.data,
+                     has_ttl ? ", because it has a TTL" : "; --delete would delete it");
+    }
+}
+
 static void plan_key_without_file(struct publish *publish, const struct ca_row *row)
 {
     struct span key = SPAN_OF(row->key);
@@ -289,23 +322,13 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     if (prefix_markers_note(&publish->plan.markers, key, row->id, SPAN_OF(row->data)) ||
         large_files_take_key(&publish->large, row))
         return;
-    size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
-    bool has_ttl = row_has_ttl(row);
-    bool is_spared = has_ttl || key_matches(publish, &publish->flags->excluded, key);
+    bool is_spared = row_has_ttl(row) || key_matches(publish, &publish->flags->excluded, key);
     if (publish->flags->deletes_missing && !is_spared) {
         struct difference deletion = {.key = key, .from = row, .parts = DIFFERENCE_DATA};
         deletion.keeps_mark = key_matches(publish, &publish->flags->private_files, key);
         add_difference(publish, &deletion, false);
-    } else if (conflict_size > 0) {
-        if (++publish->bad_count <= KEYS_SHOWN)
-            print_stderr("publish: %.*s would be both a file and a directory, which sync rejects; "
-                         "delete the key %.*s%s",
-                         (int)conflict_size, (const char *)key.data, (int)key.size,
-                         (const char *)key.data, is_spared ? "" : ", or give --delete");
-    } else if ((has_ttl || !is_spared) && ++publish->kept_count <= KEYS_SHOWN) {
-        print_stderr("publish: keeping %.*s, which has no file%s", (int)key.size,
-                     (const char *)key.data,
-                     has_ttl ? ", because it has a TTL" : "; --delete would delete it");
+    } else {
+        report_remaining_key(publish, row, is_spared);
     }
 }
 
@@ -507,6 +530,7 @@ static bool read_tree(struct publish *publish)
 static void publish_close(struct publish *publish)
 {
     bytes_close(&publish->deletion_headers);
+    bytes_close(&publish->reported);
     large_files_close(&publish->large);
     past_marks_close(&publish->past_marks);
     differences_close(&publish->keys);

@@ -4,7 +4,9 @@ import hashlib
 import json
 import os
 import random
+import resource
 import shutil
+import signal
 import subprocess
 from pathlib import Path
 from typing import Any
@@ -12,12 +14,15 @@ from typing import Any
 from kit.files import write_files
 from kit.harness import Sandbox, check
 from kit.keys import trim
+from kit.nodes import wait_level
+from kit.releases import LEVEL5, older_programs
 from kit.shell import Shell, head, publish, same
 from kit.stages import staged, start_fleet, version
 from kit.sync import Target, read_tree
 from kit.validators import Validator, set_validator
 
 MARKER = "app//incomplete"
+LARGE = (1 << 20) + 1
 
 
 def noise(size: int, seed: int = 0) -> bytes:
@@ -35,6 +40,15 @@ def changes_after(shell: Shell, point: int) -> list[dict[str, Any]]:
 
 def data_of(row: dict[str, Any]) -> bytes:
     return base64.b64decode(row["data_base64"]) if "data_base64" in row else str(row.get("data", "")).encode()
+
+
+def limit_file_size() -> None:
+    signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
+    resource.setrlimit(resource.RLIMIT_FSIZE, (1 << 20, 1 << 20))
+
+
+def are_private(rows: dict[str, Any]) -> bool:
+    return all("changeagent-private" in row.get("headers", {}) for row in rows.values())
 
 
 def check_parts(shell: Shell, name: str, data: bytes) -> dict[str, Any]:
@@ -92,6 +106,39 @@ def test_large_file_that_shrinks_stays_private_after_a_trim(sandbox: Sandbox) ->
     check("changeagent-private" in shell.state()["app/db"]["headers"], "the mark is lost")
 
 
+def test_large_file_is_one_file_for_patterns_messages_and_a_plain_publish(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"a": "", **dict.fromkeys(["gone", "kept", "db"], bytes(LARGE))})
+    publish(shell, source, "app/", "--large")
+    for name in "gone", "kept":
+        (source / name).unlink()
+    publish(shell, write_files(source, {"db": "small"}), "app/")
+    same(shell.err.count("keeping"), 2)
+    shell.fails(1, "1 file cannot be", "publish", write_files(sandbox.dir + "/other", {"kept/a": ""}), "app/")
+    publish(shell, source, "app/", "--delete", "--exclude", "index*", "--exclude", "kept")
+    same(set(shell.state()), {"app/a", "app/db", *check_parts(shell, "app/kept", bytes(LARGE))})
+
+
+def test_large_file_gives_its_private_mark_to_a_link(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"db": bytes(LARGE)})
+    publish(shell, source, "app/", "--large", "--private", "db")
+    (source / "link").symlink_to("db")
+    publish(shell, source, "app/", "--large")
+    check(are_private(check_parts(shell, "app/link", bytes(LARGE))), "the link is not private")
+
+
+def test_large_file_keeps_its_private_mark_in_a_rollback_across_the_limit(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"grows": "secret", "shrinks": bytes(LARGE)})
+    unmarked = publish(shell, source, "app/", "--large")
+    write_files(source, {"grows": bytes(LARGE), "shrinks": "secret"})
+    publish(shell, source, "app/", "--large", "--private", "*")
+    shown = shell.run("rollback", "app/", "--to", unmarked, "--large", "--yes") + shell.err
+    check(are_private(shell.state()) and "secret" not in shown, shown)
+    shell.run("rollback", "app/", "--to", unmarked, "--large", "--yes")
+    check("nothing to restore" in shell.err, shell.err)
+
+
 def test_large_change_is_written_behind_markers(sandbox: Sandbox) -> None:
     shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"still/a": "1"})
     base = publish(shell, source, "app/", "--large")
@@ -135,6 +182,28 @@ def test_large_publish_that_has_stopped_is_finished_or_replaced(sandbox: Sandbox
         same(list(shell.state()), ["app/a"])
 
 
+def test_large_rollback_rejects_a_point_inside_the_publish_of_a_subdirectory(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    base = shell.put("app/0/a", "complete")
+    inside = shell.write({"key": "app/0//incomplete", "data": json.dumps({"base": base, "tree": "t"})},
+                         {"key": "app/0/a", "data": "partial"})
+    last = publish(shell, write_files(sandbox.dir + "/source", {"a": "new"}), "app/0/", "--large", "--delete")
+    for flags in ([], ["--large"]):
+        shell.fails(1, "before it is --to %d" % base, "rollback", "app/", "--to", inside, "--yes", *flags)
+    same(head(shell), last + 1)
+    shell.run("rollback", "app/0/", "--to", inside, "--yes")
+    same(shell.run("get", "app/0/a", "--raw"), "complete")
+
+
+def test_large_publish_of_several_puts_is_rejected_by_an_earlier_node(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox, older_programs(LEVEL5)), write_files(sandbox.dir + "/source", {"db": bytes(LARGE)})
+    wait_level(shell.node, 5)
+    last = publish(shell, source, "app/", "--large")
+    check_parts(shell, "app/db", bytes(LARGE))
+    shell.fails(1, "needs feature level 6", "publish", write_files(source, many_files("1")), "app/", "--large")
+    same(head(shell), last)
+
+
 def test_large_publish_keeps_an_edit_that_follows_its_diff(sandbox: Sandbox) -> None:
     """The diff is larger than a pipe, so publish cannot write until the test has read it."""
     shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", many_files("a line of text\n" * 20))
@@ -165,7 +234,9 @@ def test_large_limits_are_checked_before_anything_is_written(sandbox: Sandbox) -
     shell.fails(2, "must end in /", "rollback", "app", "--to", 0, "--large", "--yes")
     write_files(source, {"huge": noise(5 << 20), **{"0/%d" % number: "" for number in range(500)}})
     shell.run("publish", source, "app/", "--large", code=8, env=dict(os.environ, TMPDIR=sandbox.dir + "/none"))
-    check("TMPDIR" in shell.err, shell.err)
+    check("set TMPDIR" in shell.err, shell.err)
+    shown = shell.run("publish", source, "app/", "--large", code=8, preexec_fn=limit_file_size)
+    check("set TMPDIR" in shell.err and "memory" not in shell.err and shown == "", shell.err)
     for number in range(1, 100):
         (source / str(number)).symlink_to("0")
     shell.fails(1, "has 50001 files", "publish", source, "app/", "--large")
