@@ -72,6 +72,25 @@ static enum err detach_output(struct update *update)
     return ERR_NONE;
 }
 
+static const char *tried_source(const struct directory *directory, char path[PATH_MAX])
+{
+    return path_join(path, PATH_MAX, directory->state->temporary, "tried");
+}
+
+/* The output of the render command may vary, so a promotion keeps the one that was tried. Only the
+ * first update after a trial can be its promotion. */
+static bool take_tried_source(const struct update *update)
+{
+    const struct directory *directory = update->directory;
+    char path[PATH_MAX];
+    tried_source(directory, path);
+    bool is_same = directory->live.path[0] != '\0' &&
+                   strcmp(directory->live.path, directory->prepared.path) == 0 &&
+                   tree_walk_equal(path, update->source);
+    (void)tree_walk_remove(path);
+    return is_same;
+}
+
 static enum err render_and_compare(struct update *update)
 {
     const struct directory *directory = update->directory;
@@ -86,6 +105,8 @@ static enum err render_and_compare(struct update *update)
     snprintf(name, sizeof name, "output-%016" PRIx64, random_u64());
     path_join(update->output, sizeof update->output, directory->state->temporary, name);
     TRY(version_tree_write(update->copy, &update->modes, update->source));
+    if (take_tried_source(update))
+        return ERR_NONE;
     if (mkdir(update->output, update->modes.directory) != 0)
         return failure_set_errno(update->failure, "create", update->output);
     TRY(hook_run(&directory->render, &call, update->failure));
@@ -226,12 +247,16 @@ enum err directory_prepare(struct directory *directory, struct local_copy *copy,
                            struct failure *failure)
 {
     SCOPED(update) update = {0};
+    char path[PATH_MAX];
+    directory->prepared = (struct version){0};
     TRY(update_open(&update, directory, copy, id, failure));
     if (directory->live.path[0] == '\0')
         return failure_set(failure, ERR_IO, "another program has removed %s",
                            directory->state->target);
     if (update.differs)
         TRY(build_and_check(&update));
+    if (update.differs && directory->render.command != NULL)
+        TRY(version_tree_write(copy, &update.modes, tried_source(directory, path)));
     directory->prepared = update.candidate;
     return ERR_NONE;
 }

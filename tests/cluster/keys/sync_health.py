@@ -69,6 +69,15 @@ def test_health_tries_rendered_and_private_files(sandbox):
     machine.wait_idle("1\n2\n1\n3\n")
 
 
+def test_health_keeps_the_rendered_files_that_it_has_tried(sandbox):
+    machine = Machine(sandbox, "--render", "cp $CHANGEAGENT_SOURCE/a $CHANGEAGENT_DIR; echo $$ > $CHANGEAGENT_DIR/pid")
+    machine.stage({"a": "2"}, "--wait-for", "edge.*")
+    check(machine.reloads() == "12", machine.reloads())
+    machine.stage({"a": "3"}, "--no-promote")
+    machine.command("put", "4", "--key", PREFIX + "a")
+    machine.wait_idle("1234")
+
+
 def test_health_reverts_at_a_stop_and_at_the_start_after_a_crash(sandbox):
     machine = Machine(sandbox, "--keep-old", "1s")
     machine.stage({"a": "2"}, "--no-promote")
