@@ -1,6 +1,7 @@
 #include "operations/release.h"
 
 #include "common/text.h"
+#include "operations/prefix_marker.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/private_mark.h"
@@ -301,6 +302,24 @@ enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t pla
     return result->error.code;
 }
 
+enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,
+                                  struct ca_result *result)
+{
+    SCOPED(bytes) key = {0};
+    struct ca_page *page = NULL;
+    struct ca_expect claim = {.key = prefix_marker_key(SPAN_TEXT(prefix), &key)};
+    *result = (struct ca_result){0};
+    enum ca_code code = ca_get_key(ca, claim.key, &page);
+    const struct ca_row *row = code == CA_OK ? ca_page_row(page, 0) : NULL;
+    if (row != NULL && row->id < before && !prefix_marker_decode(SPAN_OF(row->data)).has_base)
+        claim.id = row->id;
+    ca_page_close(page);
+    if (claim.id == 0)
+        return code == CA_NOT_FOUND ? CA_OK : code;
+    return ca_put_with(ca, NULL, &(struct ca_put_options){.expect = &claim, .expect_count = 1},
+                       &(struct ca_change){.key = claim.key, .removes = true}, 1, result);
+}
+
 /* Returns CA_CONFLICT if the plan was written meanwhile. */
 static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_run *run,
                               struct release_abort *request)
@@ -324,8 +343,14 @@ static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_
         memcpy(request->aborted_id, action.plan.id, RELEASE_ID_SIZE);
         release_delete_body(ca, prefix, result.last_id, &ignored);
     }
-    release_plan_close(&action.plan);
     request->error = result.error;
+    release_plan_close(&action.plan);
+    if (request->error.code == CA_OK && request->outcome == RELEASE_IS_ABORTED &&
+        release.plan.is_large && !request->keeps_claim) {
+        uint64_t aborted = action.step == RELEASE_STOP ? release.change : result.last_id;
+        if (release_delete_claim(ca, prefix, aborted, &result) != CA_OK)
+            request->error = *ca_last_error(ca);
+    }
     return request->error.code;
 }
 

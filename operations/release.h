@@ -70,9 +70,15 @@ enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_
 enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
                                  struct ca_result *result);
 
+/* Deletes the marker of the prefix if it is only a claim, and older than the change `before`. An
+ * interrupted large promotion leaves one. `result->last_id` is 0 if nothing was deleted. */
+enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,
+                                  struct ca_result *result);
+
 struct release_abort {
     const char *id;     /* only this release; NULL: any */
     const char *reason; /* for the plan */
+    bool keeps_claim;   /* for a caller that deletes it together with its own changes */
     /* The results. The outcome is RELEASE_IS_ABORTED also if it had been aborted earlier. */
     enum release_outcome outcome;
     char aborted_id[RELEASE_ID_SIZE]; /* empty unless this call has aborted it */
@@ -81,7 +87,8 @@ struct release_abort {
     struct ca_error error;
 };
 
-/* Aborts the release if it is open, and deletes its body. Returns the code of `request->error`. */
+/* Aborts the release if it is open, and deletes its body and its claim. Returns the code of
+ * `request->error`. */
 enum ca_code release_abort(struct ca *ca, const char *prefix, struct release_abort *request);
 
 #endif

@@ -4,9 +4,12 @@
 #include <poll.h>
 #include <signal.h>
 #include <stddef.h>
+#include <string.h>
 #include <sys/eventfd.h>
+#include <unistd.h>
 
-static volatile sig_atomic_t received, count;
+static volatile sig_atomic_t received, count, message_size;
+static char message[STOP_SIGNAL_MESSAGE_SIZE];
 static int wake_fd = -1;
 
 static void on_signal(int number)
@@ -16,6 +19,13 @@ static void on_signal(int number)
     count++;
     (void)eventfd_write(wake_fd, 1);
     errno = cause;
+}
+
+static void on_fatal_signal(int number)
+{
+    (void)!write(STDERR_FILENO, message, (size_t)message_size);
+    (void)signal(number, SIG_DFL);
+    (void)raise(number);
 }
 
 bool stop_signal_install(bool is_daemon)
@@ -34,6 +44,18 @@ bool stop_signal_install(bool is_daemon)
     return wake_fd >= 0 && sigaction(SIGTERM, &action, NULL) == 0 &&
            sigaction(SIGINT, &action, NULL) == 0 &&
            sigprocmask(SIG_UNBLOCK, &action.sa_mask, NULL) == 0;
+}
+
+void stop_signal_set_message(const char *text)
+{
+    size_t size = strnlen(text, sizeof message);
+    message_size = 0;
+    memcpy(message, text, size);
+    message_size = (sig_atomic_t)size;
+    if (signal(SIGINT, on_fatal_signal) == SIG_IGN)
+        (void)signal(SIGINT, SIG_IGN);
+    if (signal(SIGTERM, on_fatal_signal) == SIG_IGN)
+        (void)signal(SIGTERM, SIG_IGN);
 }
 
 int stop_signal_received(void)

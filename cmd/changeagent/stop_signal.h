@@ -4,9 +4,15 @@
 
 #include <stdbool.h>
 
+enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
+
 /* Installs the handlers. A daemon also stops at SIGHUP, and ignores SIGPIPE. Returns false with
  * errno set. */
 bool stop_signal_install(bool is_daemon);
+
+/* For a command without those handlers: the signal still ends the process, but first writes a copy
+ * of this text to stderr. */
+void stop_signal_set_message(const char *text);
 
 /* Returns the signal that has asked the process to stop, or 0. */
 int stop_signal_received(void);

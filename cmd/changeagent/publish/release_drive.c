@@ -5,6 +5,7 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"
 #include "cmd/changeagent/publish/release_promotion.h"
+#include "cmd/changeagent/stop_signal.h"
 #include "common/clock.h"
 
 enum { PAUSE_MIN_MS = 10, PAUSE_MAX_MS = 1000, OUTAGE_MAX_MS = 120000, HISTORY_ROWS = 200 };
@@ -140,6 +141,19 @@ static void write_slices(struct driver *driver, struct ca_result *result)
     driver->promotion.is_body_lost = walk.error != 0;
 }
 
+/* The release outlives its publisher, so that a CI job can be repeated. */
+static void advise_at_stop(const struct driver *driver)
+{
+    const struct release_plan *plan = &driver->run->plan;
+    const char *prefix = driver->target->prefix;
+    char text[STOP_SIGNAL_MESSAGE_SIZE];
+    snprintf(text, sizeof text,
+             "\nrelease: interrupted; machines keep trying %s until it expires, or until you run "
+             "changeagent release resume %s or changeagent release abort %s\n",
+             plan->id, prefix, prefix);
+    stop_signal_set_message(release_plan_is_open(plan, plan->history) ? text : "");
+}
+
 static void record(struct driver *driver, uint64_t change)
 {
     const struct prefix_plan *target = driver->target;
@@ -153,6 +167,9 @@ static void record(struct driver *driver, uint64_t change)
     driver->has_promoted = driver->action.step == RELEASE_PROMOTE;
     if (!release_plan_is_open(&run->plan, run->plan.history))
         release_delete_body(target->ca, target->prefix, change, &ignored);
+    if (run->plan.state == RELEASE_ABORTED && run->plan.is_large)
+        release_delete_claim(target->ca, target->prefix, change, &ignored);
+    advise_at_stop(driver);
 }
 
 /* The machines would otherwise keep trying a change that can never be promoted. */
@@ -259,6 +276,7 @@ static int conclude(struct driver *driver)
     struct prefix_plan *target = driver->target;
     enum release_outcome outcome = driver->action.outcome;
     struct ca_result ignored;
+    stop_signal_set_message("");
     progress_wipe(&driver->progress);
     int exit = outcome == RELEASE_IS_PROMOTED && !driver->has_promoted ? finish_promotion(driver)
                                                                        : EXIT_OK;

@@ -19,8 +19,9 @@ static void fail(struct prefix_outcome *outcome, struct ca *ca)
 
 /* ---- checking -------------------------------------------------------------------------------- */
 
-enum ca_code release_promotion_read_marker(const struct prefix_plan *target, uint64_t *id,
-                                           struct prefix_marker *marker)
+/* `*id` is 0 if there is none. */
+static enum ca_code read_marker(const struct prefix_plan *target, uint64_t *id,
+                                struct prefix_marker *marker)
 {
     SCOPED(bytes) key = {0};
     struct ca_page *page = NULL;
@@ -94,7 +95,7 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
     enum ca_code code =
         head > promotion->unchanged_to ? examine_log(promotion, plan, head, &check) : CA_OK;
     if (code == CA_OK && plan->is_large)
-        code = release_promotion_read_marker(promotion->target, &marker_id, &marker);
+        code = read_marker(promotion->target, &marker_id, &marker);
     if (code == CA_OK && check.verdict == PREFIX_UNCHANGED)
         promotion->unchanged_to = check.id;
     *has_changed = check.verdict == PREFIX_CHANGED || marker.has_base;
@@ -215,8 +216,7 @@ void release_promotion_finish(struct release_promotion *promotion, const struct 
         struct ca_head head;
         uint64_t id;
         *outcome = (struct prefix_outcome){0};
-        if (release_promotion_read_marker(target, &id, &marker) != CA_OK ||
-            ca_head(target->ca, &head) != CA_OK) {
+        if (read_marker(target, &id, &marker) != CA_OK || ca_head(target->ca, &head) != CA_OK) {
             fail(outcome, target->ca);
             return;
         }

@@ -17,10 +17,6 @@ struct release_promotion {
     bool is_body_lost;        /* set if a write has found the body incomplete */
 };
 
-/* Reads the marker of the prefix. `*id` is 0 if there is none. */
-enum ca_code release_promotion_read_marker(const struct prefix_plan *target, uint64_t *id,
-                                           struct prefix_marker *marker);
-
 /* Finds out whether the prefix has changed between the base of the plan and `head`. The claim that
  * an interrupted large promotion has left is no change. */
 enum ca_code release_promotion_check(struct release_promotion *promotion,

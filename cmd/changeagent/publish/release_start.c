@@ -2,10 +2,10 @@
 
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/release_drive.h"
-#include "cmd/changeagent/publish/release_promotion.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "operations/release.h"
 #include "protocol/log/ttl.h"
 
 #include <inttypes.h>
@@ -89,21 +89,30 @@ int release_start_read_flags(const struct args *args, struct release_plan *plan,
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
+static int read_stored(const struct prefix_plan *target, struct release *stored)
+{
+    if (release_read(stored, target->ca, target->prefix) == CA_OK)
+        return EXIT_OK;
+    const struct ca_error *error = ca_last_error(target->ca);
+    int exit = args_fail(error);
+    if (strcmp(error->name, err_name(ERR_DENIED)) == 0)
+        print_stderr("publish: --stages needs a certificate with --read-keys and --write-keys "
+                     "for " RELEASE_ROOT "%s",
+                     target->prefix);
+    return exit;
+}
+
 int release_start_remove_claim(struct prefix_plan *target)
 {
     SCOPED(release) release = {0};
-    SCOPED(bytes) key = {0};
-    struct prefix_marker marker;
-    struct ca_result result;
-    struct ca_expect claim = {.key = prefix_marker_key(SPAN_TEXT(target->prefix), &key)};
-    if (release_promotion_read_marker(target, &claim.id, &marker) != CA_OK ||
-        (claim.id != 0 && release_read(&release, target->ca, target->prefix) != CA_OK))
+    struct ca_result result = {0};
+    int exit = read_stored(target, &release);
+    if (exit != EXIT_OK || release_is_open(&release))
+        return exit;
+    if (release_delete_claim(target->ca, target->prefix, release.head + 1, &result) != CA_OK)
         return args_fail(ca_last_error(target->ca));
-    if (claim.id == 0 || marker.has_base || release_is_open(&release))
+    if (result.last_id == 0)
         return EXIT_OK;
-    if (ca_put_with(target->ca, NULL, &(struct ca_put_options){.expect = &claim, .expect_count = 1},
-                    &(struct ca_change){.key = claim.key, .removes = true}, 1, &result) != CA_OK)
-        return args_fail(ca_last_error(target->ca));
     target->id = result.last_id;
     span_to_string(target->cursor, sizeof target->cursor, SPAN_TEXT(result.cursor));
     return EXIT_OK;
@@ -171,17 +180,38 @@ static int choose_intent(const struct prefix_plan *target, const struct release 
     return EXIT_CONFLICT;
 }
 
+/* A release whose prefix has changed cannot be promoted. Without a publisher that notices this, it
+ * would keep the next one from starting until it expires. */
+static int abort_outdated(const struct prefix_plan *target, const struct release_plan *draft,
+                          struct release *stored)
+{
+    struct release_abort request = {.id = stored->plan.id, .reason = "the prefix was changed"};
+    if (!release_is_open(stored) || target->markers.found_count > 0 ||
+        stored->plan.base > target->id ||
+        release_fingerprint_equal(stored->plan.fingerprint, draft->fingerprint))
+        return EXIT_OK;
+    if (release_abort(target->ca, target->prefix, &request) != CA_OK)
+        return args_fail(&request.error);
+    if (request.aborted_id[0] != '\0')
+        print_stderr("publish: the open release %s is aborted, because the prefix has changed",
+                     request.aborted_id);
+    return read_stored(target, stored);
+}
+
 int release_start_run(struct prefix_plan *target, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless)
 {
     SCOPED(release) stored = {0};
     struct release_run run = {.intent = RELEASE_INTENT_START, .plan = *draft};
-    if (release_read(&stored, target->ca, target->prefix) != CA_OK)
-        return args_fail(ca_last_error(target->ca));
+    int exit = read_stored(target, &stored);
+    if (exit == EXIT_OK)
+        exit = abort_outdated(target, draft, &stored);
+    if (exit != EXIT_OK)
+        return exit;
     *is_needless = !prefix_plan_has_work(target) && !release_is_open(&stored);
     if (*is_needless)
         return EXIT_OK;
-    int exit = complete_plan(target, tree, &run.plan);
+    exit = complete_plan(target, tree, &run.plan);
     if (exit == EXIT_OK)
         exit = choose_intent(target, &stored, &run);
     if (exit == EXIT_OK)
@@ -196,7 +226,7 @@ int release_start_supersede(const struct prefix_plan *target)
 {
     const char *command = target->args->verb->name;
     char prefix[RELEASE_PREFIX_MAX + 2], reason[64];
-    struct release_abort request = {.reason = reason};
+    struct release_abort request = {.reason = reason, .keeps_claim = true};
     if (strlen(target->prefix) > RELEASE_PREFIX_MAX)
         return EXIT_OK;
     snprintf(prefix, sizeof prefix, "%s%s", target->prefix,
