@@ -8,10 +8,12 @@
 #include "gateway/handlers/version_json.h"
 #include "operations/prefix_marker.h"
 #include "operations/prefix_put.h"
+#include "operations/release.h"
 #include "operations/rollback.h"
 #include "operations/row_header.h"
 
 #include <stdio.h>
+#include <string.h>
 
 enum { HUNKS_BYTES = 1 << 20, HUNKS_MS = 1000, PLAN_MS = 20000 };
 
@@ -163,6 +165,26 @@ static bool preview(struct plan *plan, struct reader *reader)
     return true;
 }
 
+/* Like the command, it leaves the release open if the token or the gateway may not abort it. */
+static bool abort_release(struct plan *plan)
+{
+    struct span selection = SPAN_TEXT(plan->differences.prefix);
+    char prefix[RELEASE_PREFIX_MAX + 2], key[RELEASE_KEY_SIZE], wrong[ENCODE_WRONG_MAX];
+    struct release_abort abort = {.reason = "a rollback through the gateway took its place"};
+    bool has_slash = span_ends_with(selection, SPAN_TEXT("/"));
+    if (plan->differences.is_key || selection.size + !has_slash > RELEASE_PREFIX_MAX)
+        return true;
+    snprintf(prefix, sizeof prefix, "%s%s", plan->differences.prefix, has_slash ? "" : "/");
+    release_plan_key(prefix, key);
+    const struct change write = {.has_key = true, .key = SPAN_TEXT(key)};
+    if (change_encode_allow(&write, plan->request->rights, wrong) != ERR_NONE ||
+        release_abort(plan->differences.ca, prefix, &abort) == CA_OK ||
+        strcmp(abort.error.name, err_name(ERR_DENIED)) == 0)
+        return true;
+    http_request_fail(plan->request, &abort.error, true);
+    return false;
+}
+
 static bool perform(struct plan *plan, struct reader *reader)
 {
     struct differences *differences = &plan->differences;
@@ -179,6 +201,8 @@ static bool perform(struct plan *plan, struct reader *reader)
         return reject(plan, HTTP_CONFLICT);
     if (plan->err == ERR_NONE && plan->put.count == 0)
         return !key_params_reject(plan->request, PARAM_TO, "there is nothing to restore");
+    if (plan->err == ERR_NONE && !abort_release(plan))
+        return true;
     if (plan->err == ERR_NONE)
         prefix_put_encode(&plan->put, differences->is_key ? plan->key_id : base, &body);
     return change_write_from_job(plan->request, &body, plan->err, plan->wrong);

@@ -103,3 +103,21 @@ def test_gateway_rollback_never_ends_inside_a_large_publish(sandbox):
     preview = call(gateway, "GET", "/rollback?prefix=web/sub/&to=%d" % middle)
     check((preview["to"], preview["count"]) == (base, 2), "%r" % preview)
     call(gateway, "GET", "/rollback?prefix=web/&to=%d" % middle, status=409)
+
+
+def test_gateway_rollback_aborts_an_open_release_if_the_token_may(sandbox):
+    files = ("--read-keys", "web/", "--write-keys", "web/")
+    (owner, editor), lines = zip(new_token("owner", *files, "--write-keys", ".release/web/"), new_token("editor", *files))
+    node, gateway = node_and_gateway(sandbox)
+    guarded = Gateway(sandbox, [node], *token_flags(sandbox, *lines), name="guarded")
+    points = [put_keys(gateway, {"web/a": value}) for value in range(3)]
+    publisher, _ = open_release(sandbox, node, gateway, "web/", {"a": b"new"})
+    publisher.kill()  # it would abort the release itself when the prefix changes
+    publisher.wait(60)
+    for token, point, state in (editor, points[0], "calling"), (owner, points[1], "aborted"):
+        path = "/rollback?prefix=web/&to=%d" % point
+        preview = call(guarded, "GET", path, None, token)
+        call(guarded, "POST", "%s&base=%d&history=%s" % (path, preview["base"], preview["history"]), None, token)
+        release = call(gateway, "GET", "/release?prefix=web/")
+        check(release["state"] == state, "%r" % release)
+    check("rollback" in release["reason"], "%r" % release)
