@@ -1,5 +1,6 @@
 /* get.c - the verb get: reads one change, by id or by key. */
 #include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/keys/parts_hint.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
@@ -41,6 +42,8 @@ static int get_one(const struct args *args, const char *key, uint64_t id)
     if (code == CA_OK && ca_page_count(page) == 1)
         print_one(args, ca_page_row(page, 0));
     ca_page_close(page);
+    if (exit == EXIT_NOT_FOUND && key != NULL)
+        parts_hint_print(ca, "get", key, args->at_point != NULL ? &at : NULL);
     return args_finish(ca, exit);
 }
 

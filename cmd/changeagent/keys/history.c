@@ -1,4 +1,5 @@
 /* history.c - the verb history: lists the changes of a key or the puts under a prefix. */
+#include "cmd/changeagent/keys/parts_hint.h"
 #include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
@@ -22,6 +23,7 @@ struct history {
     struct grid table;
     uint64_t count, limit; /* of lines */
     uint64_t first_id;     /* of the log */
+    bool ends_deleted;     /* the newest change of the key is a deletion */
 };
 
 /* What is shown about the origin of a change. Each part may be empty. */
@@ -116,6 +118,7 @@ static void print_change(struct history *history, const struct ca_row *row)
     origin.is_rollback = parse_u64(row_header(row, ROLLBACK_HEADER), &origin.rollback_to);
     find_writer(history, row->writer, key_id, &origin);
     bool is_table = history->args->output == OUTPUT_TABLE;
+    history->ends_deleted |= history->count == 0 && row->removes;
     if (is_table && history->count == 0)
         grid_heading(&history->table, "id\ttime\tsize\twriter\tmessage");
     if (is_table)
@@ -241,6 +244,8 @@ static int print_history(struct history *history)
     int status = finish(history, code, "key", name);
     if (may_be_prefix && status == EXIT_OK)
         print_stderr("history: %s is itself a key; for the puts under it, use --prefix", name);
+    if (code == CA_OK && (history->count == 0 || history->ends_deleted))
+        parts_hint_print(history->ca, "history", name, NULL);
     return status;
 }
 

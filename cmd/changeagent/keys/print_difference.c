@@ -136,3 +136,21 @@ void print_difference_totals(const struct difference_printer *printer)
         fprintf(printer->file, "%" PRIu64 " added, %" PRIu64 " changed, %" PRIu64 " deleted\n",
                 printer->added, printer->changed, printer->deleted);
 }
+
+void print_difference_repair(struct difference_printer *printer, struct span name)
+{
+    SCOPED(bytes) line = {0};
+    struct json_out json = {.to = &line};
+    if (printer->output == OUTPUT_TABLE) {
+        printer->changed += printer->flags.stat;
+        fputs(printer->flags.stat ? "repaired " : "Parts of a large file differ: ", printer->file);
+        print_name(printer->file, name);
+        fputc('\n', printer->file);
+        return;
+    }
+    json_out_begin(&json, NULL, '{');
+    json_out_text(&json, "key", name);
+    json_out_flag(&json, "repaired", true);
+    json_out_end_line(&json, '}');
+    fwrite(line.data, 1, line.size, printer->file);
+}

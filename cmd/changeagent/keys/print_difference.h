@@ -25,4 +25,7 @@ void print_difference(struct difference_printer *printer, const struct differenc
 /* Ends a table of --stat with the totals. */
 void print_difference_totals(const struct difference_printer *printer);
 
+/* Prints a large file of which only parts change, and not the index. */
+void print_difference_repair(struct difference_printer *printer, struct span name);
+
 #endif

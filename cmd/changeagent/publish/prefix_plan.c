@@ -2,6 +2,7 @@
 
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
+#include "cmd/changeagent/publish/marker_hint.h"
 #include "cmd/changeagent/verb_table.h"
 #include "cmd/changeagent/write_name.h"
 #include "common/progress.h"
@@ -236,18 +237,32 @@ void prefix_plan_close(struct prefix_plan *plan)
     if (plan->printer.file != NULL)
         fclose(plan->printer.file);
     bytes_free(plan->diff);
+    bytes_close(&plan->unshown_file);
     prefix_markers_close(&plan->markers);
     prefix_batch_close(&plan->batch);
     ca_close(plan->ca);
     *plan = (struct prefix_plan){0};
 }
 
+/* The index stands for its file in the diff. It follows the parts, but a repair leaves it as it is.
+ */
+static void show_repair(struct prefix_plan *plan, struct span next_name)
+{
+    struct span name = bytes_span(&plan->unshown_file);
+    if (name.size > 0 && !span_equal(name, next_name))
+        print_difference_repair(&plan->printer, name);
+    bytes_clear(&plan->unshown_file);
+}
+
 void prefix_plan_add(struct prefix_plan *plan, const struct difference *difference,
                      const struct change *change, bool looks_secret)
 {
-    struct span name;
-    bool is_part = plan->flags->is_large &&
-                   split_file_parse_key(difference->key, &name, NULL) == SPLIT_KEY_PART;
+    struct span name = difference->key;
+    enum split_key kind = split_file_parse_key(difference->key, &name, NULL);
+    bool is_part = plan->flags->is_large && kind == SPLIT_KEY_PART;
+    show_repair(plan, kind != SPLIT_KEY_NONE ? name : difference->key);
+    if (is_part)
+        bytes_append_span(&plan->unshown_file, name);
     if (prefix_batch_add(&plan->batch, change) && !is_part)
         print_difference(&plan->printer, difference, looks_secret);
 }
@@ -260,6 +275,7 @@ int prefix_plan_show(struct prefix_plan *plan, FILE *file)
         return EXIT_REFUSED;
     if (plan->batch.changes.error != 0)
         return report_no_room(plan, plan->batch.changes.error);
+    show_repair(plan, SPAN_TEXT(""));
     print_difference_totals(&plan->printer);
     if (!copy_diff(plan, file))
         return report_no_room(plan, errno);
@@ -334,7 +350,7 @@ int prefix_plan_write_large(struct prefix_plan *plan, const struct prefix_needs 
         return exit;
     write.on_progress = show_progress;
     write.owner = &progress;
-    prefix_write_run(&write, &outcome);
+    marker_hint_run(&write, command_of(plan), "run the command again without --base", &outcome);
     progress_wipe(&progress);
     *result = outcome.result;
     plan->put_count = outcome.put_count;
@@ -343,10 +359,7 @@ int prefix_plan_write_large(struct prefix_plan *plan, const struct prefix_needs 
         return EXIT_OK;
     }
     exit = report_failure(plan, outcome.verdict, result);
-    if (outcome.has_begun)
-        print_stderr("%s: %s is incomplete, and its consumers wait; to finish it, run the command "
-                     "again without --base",
-                     command_of(plan), plan->prefix);
+    marker_hint_print(&write, &outcome);
     return exit;
 }
 

@@ -23,6 +23,7 @@ struct prefix_plan {
     struct ca *ca;
     struct prefix_batch batch;
     struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
+    struct bytes unshown_file;         /* has a changed part, and is not yet in the diff */
     char *diff;
     size_t diff_size;
     struct prefix_markers markers;      /* the caller notes those that it reads */

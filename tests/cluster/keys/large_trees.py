@@ -12,6 +12,7 @@ from pathlib import Path
 from typing import Any
 
 from kit.files import write_files
+from kit.gate import Gate
 from kit.harness import Sandbox, check
 from kit.keys import trim
 from kit.nodes import wait_level
@@ -271,3 +272,43 @@ def test_large_tree_is_published_changed_and_rolled_back_with_one_switch_each(sa
     shell.run("rollback", "app/", "--to", points[0], "--yes", *flags)
     check(target.files() == first, "the machine has other files after the rollback")
     same(reloads.read_text(), "\n" * 4)
+
+
+def test_large_file_is_explained_by_get_and_history(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    shell.put("app/grown", "small")
+    files = dict.fromkeys(["db", "grown"], bytes(LARGE))
+    point = publish(shell, write_files(sandbox.dir + "/source", files), "app/", "--large")
+    for words in ["get", "app/db"], ["get", "app/db", "--at", point], ["history", "app/db"]:
+        shell.fails(3, "stored in parts", *words)
+    shell.run("history", "app/grown")
+    check("app/grown//index" in shell.err, shell.err)
+    shell.run("get", "app/none", code=3)
+    check("parts" not in shell.err, shell.err)
+
+
+def test_large_file_that_is_repaired_is_in_the_diff(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"db": noise(LARGE)})
+    point = publish(shell, source, "app/", "--large")
+    for words in ["publish", source, "app/"], ["rollback", "app/", "--to", point, "--yes"]:
+        shell.write({"key": "app/db//1", "delete": True})
+        shown = shell.run(*words, "--large", "--stat") + shell.err
+        check("repaired app/db\n0 added, 1 changed" in shown, shown)
+        check_parts(shell, "app/db", noise(LARGE))
+    for data in noise(LARGE, 1), "small":
+        shown = shell.run("publish", write_files(source, {"db": data}), "app/", "--large", "--stat")
+        check("repaired" not in shown, shown)
+
+
+def test_large_publish_that_is_interrupted_is_explained(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, [])
+    files = version("v2", is_large=True)
+    gate = Gate(fleet.endpoint, lambda: fleet.value("app/0-first") == files["0-first"])
+    publisher = fleet.start_publisher(files, "--large", "--stat", gate=gate)
+    check(gate.wait_held(publisher), "publish has exited")
+    publisher.terminate()
+    output = fleet.finish(publisher, -signal.SIGTERM)
+    gate.close()
+    check("app/ may be incomplete" in output and "run the command again" in output, output[-300:])
+    fleet.publish(files, "--large")
+    same(fleet.value(fleet.marker_key), None)
