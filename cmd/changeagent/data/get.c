@@ -1,6 +1,6 @@
 /* get.c - the verb get: reads one change, by id or by key. */
 #include "cmd/changeagent/data/point.h"
-#include "cmd/changeagent/keys/parts_hint.h"
+#include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"

@@ -1,5 +1,5 @@
 /* history.c - the verb history: lists the changes of a key or the puts under a prefix. */
-#include "cmd/changeagent/keys/parts_hint.h"
+#include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"

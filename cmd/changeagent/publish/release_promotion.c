@@ -1,5 +1,6 @@
 #include "cmd/changeagent/publish/release_promotion.h"
 
+#include "cmd/changeagent/publish/marker_hint.h"
 #include "common/clock.h"
 #include "common/progress.h"
 #include "common/text.h"
@@ -180,7 +181,7 @@ static void write_body(struct release_promotion *promotion, const struct release
     write.markers = &markers;
     write.on_progress = show_progress;
     write.owner = &progress;
-    prefix_write_run(&write, outcome);
+    marker_hint_run(&write, "release", "run changeagent release resume for it", outcome);
     progress_wipe(&progress);
     if (outcome->result.error.code == CA_OK)
         move_to(target, outcome->result.last_id, outcome->result.cursor);

@@ -107,7 +107,8 @@ def test_gateway_rollback_never_ends_inside_a_large_publish(sandbox):
 
 def test_gateway_rollback_aborts_an_open_release_if_the_token_may(sandbox):
     files = ("--read-keys", "web/", "--write-keys", "web/")
-    (owner, editor), lines = zip(new_token("owner", *files, "--write-keys", ".release/web/"), new_token("editor", *files))
+    (owner, editor), lines = zip(new_token("owner", *files, "--write-keys", ".release/web/"),
+                                 new_token("editor", *files))
     node, gateway = node_and_gateway(sandbox)
     guarded = Gateway(sandbox, [node], *token_flags(sandbox, *lines), name="guarded")
     points = [put_keys(gateway, {"web/a": value}) for value in range(3)]

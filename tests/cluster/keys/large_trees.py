@@ -301,14 +301,18 @@ def test_large_file_that_is_repaired_is_in_the_diff(sandbox: Sandbox) -> None:
 
 
 def test_large_publish_that_is_interrupted_is_explained(sandbox: Sandbox) -> None:
-    fleet = start_fleet(sandbox, [])
-    files = version("v2", is_large=True)
-    gate = Gate(fleet.endpoint, lambda: fleet.value("app/0-first") == files["0-first"])
-    publisher = fleet.start_publisher(files, "--large", "--stat", gate=gate)
-    check(gate.wait_held(publisher), "publish has exited")
-    publisher.terminate()
-    output = fleet.finish(publisher, -signal.SIGTERM)
-    gate.close()
-    check("app/ may be incomplete" in output and "run the command again" in output, output[-300:])
-    fleet.publish(files, "--large")
-    same(fleet.value(fleet.marker_key), None)
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    for name, flags, remedy in ("v2", [], "run the command again"), ("v3", staged(1), "release resume"):
+        files = version(name, is_large=True)
+        gate = Gate(fleet.endpoint, lambda: fleet.value("app/0-first") == files["0-first"])
+        publisher = fleet.start_publisher(files, "--large", "--stat", *flags, gate=gate)
+        check(gate.wait_held(publisher), "publish has exited")
+        publisher.terminate()
+        output = fleet.finish(publisher, -signal.SIGTERM)
+        gate.close()
+        check("app/ may be incomplete" in output and remedy in output, output[-300:])
+        if flags:
+            fleet.release("resume")
+        else:
+            fleet.publish(files, "--large")
+        fleet.machines[0].wait_live(files)

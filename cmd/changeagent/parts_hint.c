@@ -1,4 +1,4 @@
-#include "cmd/changeagent/keys/parts_hint.h"
+#include "cmd/changeagent/parts_hint.h"
 
 #include "cmd/changeagent/print_text.h"
 #include "common/err.h"
