@@ -1,0 +1,6 @@
+# make consul-test     the gateway against a real Consul, and with real clients; needs root; REQUESTS=n, SEED=n
+.PHONY: consul-test
+consul-test: all
+	@for program in consul tofu vault ip; do command -v $$program >/dev/null || \
+		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
+	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }
