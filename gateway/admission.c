@@ -67,7 +67,8 @@ static bool take_by_kind(struct http_request *request)
         return take(request, HTTP_LIMIT_WRITES, 1);
     if (event_stream_is_wanted(request))
         return take(request, HTTP_LIMIT_STREAMS, 1);
-    return request->params.number[PARAM_BLOCK] == 0 || take(request, HTTP_LIMIT_LONG_POLLS, 1);
+    bool may_wait = request->params.number[PARAM_BLOCK] > 0 || request->consul.index > 0;
+    return !may_wait || take(request, HTTP_LIMIT_LONG_POLLS, 1);
 }
 
 uint32_t admission_capacity(const struct gateway *gateway)

@@ -3,6 +3,12 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "gateway/admission.h"
+#include "gateway/consul/agent.h"
+#include "gateway/consul/kv_read.h"
+#include "gateway/consul/kv_write.h"
+#include "gateway/consul/session.h"
+#include "gateway/consul/txn.h"
+#include "gateway/consul/wire.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/checkpoint_info.h"
@@ -84,6 +90,21 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_page_script] = page_file_start,
     [ROUTE_page_style] = page_file_start,
     [ROUTE_page_module] = page_file_start,
+    [ROUTE_consul_kv_get] = consul_kv_read_start,
+    [ROUTE_consul_kv_root] = consul_kv_read_start,
+    [ROUTE_consul_kv_put] = consul_kv_write_start,
+    [ROUTE_consul_kv_delete] = consul_kv_write_start,
+    [ROUTE_consul_txn] = consul_txn_start,
+    [ROUTE_consul_session_create] = consul_session_create_start,
+    [ROUTE_consul_session_renew] = consul_session_renew_start,
+    [ROUTE_consul_session_destroy] = consul_session_destroy_start,
+    [ROUTE_consul_session_info] = consul_session_read_start,
+    [ROUTE_consul_session_list] = consul_session_read_start,
+    [ROUTE_consul_session_node] = consul_session_read_start,
+    [ROUTE_consul_leader] = consul_status_start,
+    [ROUTE_consul_peers] = consul_status_start,
+    [ROUTE_consul_agent_self] = consul_agent_self_start,
+    [ROUTE_consul_datacenters] = consul_datacenters_start,
 };
 
 /* ---- address and size ---------------------------------------------------------------------------
@@ -105,6 +126,7 @@ static bool split_uri(struct http_request *request, const char *prefix)
     const char *query = path + request->path.size;
     query += *query == '?';
     request->query = SPAN(query, strcspn(query, "#"));
+    request->is_consul = span_starts_with(request->path, SPAN_TEXT("/v1/"));
     return true;
 }
 
@@ -167,6 +189,8 @@ static bool check_conditions(struct http_request *request)
     static const char *const never[] = {"Content-Range", "If-Range", "If"};
     const char *match = http_request_header(request, "If-Match"), *name = NULL;
     enum route_name route = request->route->name;
+    if (request->is_consul)
+        return true;
     if (!route_is_write(request->route)) {
         if (match != NULL && strcmp(match, "*") != 0 && route != ROUTE_key_read &&
             route != ROUTE_change_data)
@@ -194,7 +218,8 @@ static bool check_conditions(struct http_request *request)
 static bool check_length(struct http_request *request, const char *method)
 {
     const char *length = http_request_header(request, "Content-Length");
-    request->body_max = strcmp(method, "POST") == 0 ? POST_MAX : PUT_MAX;
+    bool has_many = strcmp(method, "POST") == 0 || request->route->name == ROUTE_consul_txn;
+    request->body_max = has_many ? POST_MAX : PUT_MAX;
     if (length == NULL || strtoull(length, NULL, 10) <= request->body_max)
         return true;
     request->skips_body = true;
@@ -248,6 +273,20 @@ static struct span read_token(const char *header, struct bytes *decoded)
     return (struct span){0};
 }
 
+/* Under /v1/, the query comes first and then Consul's header, as in Consul. */
+static struct span find_token(const struct http_request *request, struct bytes *decoded)
+{
+    const char *consul = request->is_consul ? http_request_header(request, "X-Consul-Token") : NULL;
+    const char *usual = http_request_header(request, "Authorization");
+    if (request->is_consul)
+        consul_params_token(request->query, decoded);
+    if (decoded->size > 0)
+        return bytes_span(decoded);
+    if (consul != NULL && consul[0] != '\0')
+        return SPAN_TEXT(consul);
+    return usual != NULL ? read_token(usual, decoded) : (struct span){0};
+}
+
 static bool check_token(struct http_request *request)
 {
     const char *given = http_request_header(request, "Authorization");
@@ -255,7 +294,7 @@ static bool check_token(struct http_request *request)
     SCOPED(bytes) decoded = {0};
     if (!gateway->asks_for_token || request->route->right == RIGHT_NONE)
         return true;
-    struct span token = given != NULL ? read_token(given, &decoded) : (struct span){0};
+    struct span token = find_token(request, &decoded);
     if (token.size > 0) {
         pthread_mutex_lock(&gateway->tokens_lock);
         request->rights = rights_acquire(tokens_find(gateway->tokens, token));
@@ -263,7 +302,7 @@ static bool check_token(struct http_request *request)
     }
     if (request->rights == NULL)
         http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED,
-                         given == NULL
+                         given == NULL && token.size == 0
                              ? "a token is needed, in the header Authorization: Bearer TOKEN"
                              : "the token is not known; has it been removed or replaced?");
     else if (request->route->right == RIGHT_ALL && !request->rights->read.all)
@@ -310,19 +349,23 @@ static bool check_peer(struct http_request *request, const struct http_peer *pee
 /* ---- the way to the step
  * ---------------------------------------------------------------------------- */
 
-static bool find_route(struct http_request *request, const char *method, const char *prefix)
+static bool find_route(struct http_request *request, const char *method, bool is_inside)
 {
     struct http_reply *reply = &request->reply;
     char allow[sizeof reply->allow] = "";
-    if (split_uri(request, prefix))
+    if (is_inside)
         request->route =
             route_find(method, request->path.size > 0 ? request->path : SPAN("/", 1), allow);
     if (request->route != NULL)
         return true;
-    if (allow[0] == '\0')
+    if (request->is_consul && allow[0] == '\0')
+        consul_wire_unsupported(request, "This route");
+    else if (request->is_consul)
+        consul_wire_fail(request, HTTP_METHOD_NOT_ALLOWED, "method %.20s not allowed", method);
+    else if (allow[0] == '\0')
         http_reply_error(reply, HTTP_NOT_FOUND, ERR_NOT_FOUND,
                          "there is nothing at this address; GET %s/ lists the routes",
-                         prefix != NULL ? prefix : "");
+                         request->gateway->prefix);
     else
         http_reply_error(reply, HTTP_METHOD_NOT_ALLOWED, ERR_BAD_REQUEST,
                          "%.20s is not allowed here; use %s", method, allow);
@@ -333,6 +376,8 @@ static bool find_route(struct http_request *request, const char *method, const c
 static bool read_params(struct http_request *request)
 {
     char wrong[PARAMS_WRONG_MAX];
+    if (request->is_consul)
+        return consul_wire_begin(request);
     enum err err = params_read(&request->params, request->route, request->path, request->query,
                                clock_wall_ns(NULL), wrong);
     if (err != ERR_NONE)
@@ -351,8 +396,9 @@ static bool pass_preflight(struct http_request *request, const char *method)
 void http_dispatch(struct http_request *request, const char *method, const char *prefix,
                    const struct http_peer *peer)
 {
+    bool is_inside = split_uri(request, prefix);
     bool accepted = read_headers(request) && check_size(request) &&
-                    pass_preflight(request, method) && find_route(request, method, prefix) &&
+                    pass_preflight(request, method) && find_route(request, method, is_inside) &&
                     check_peer(request, peer) && check_host(request) && cors_check_write(request) &&
                     check_token(request) && check_running(request) && read_params(request) &&
                     check_length(request, method) && check_conditions(request) &&

@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "gateway/admission.h"
 #include "gateway/cluster/cpu_limit.h"
+#include "gateway/consul/wire.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/http/client_certificate.h"
 #include "gateway/http/client_id.h"
@@ -43,16 +44,31 @@ static const char *page_policy = "default-src 'none'; script-src 'self'; style-s
                                  "form-action 'none'; img-src 'self'; "
                                  "require-trusted-types-for 'script'";
 
+static void add_number(struct MHD_Response *response, const char *name, uint64_t number)
+{
+    char text[U64_DIGITS_MAX + 1];
+    text[format_u64(number, text)] = '\0';
+    add_header(response, name, text);
+}
+
+static void add_consul_headers(struct MHD_Response *response, const struct consul_headers *consul)
+{
+    if (consul->index > 0)
+        add_number(response, "X-Consul-Index", consul->index);
+    add_header(response, "X-Consul-KnownLeader", consul->knows_leader ? "true" : "false");
+    add_number(response, "X-Consul-LastContact", consul->contact_ms);
+}
+
 static void add_headers(struct MHD_Response *response, const struct http_reply *reply)
 {
-    char seconds[16] = "";
     if (reply->retry_after > 0)
-        snprintf(seconds, sizeof seconds, "%u", reply->retry_after);
+        add_number(response, "Retry-After", reply->retry_after);
+    if (reply->consul.is_read)
+        add_consul_headers(response, &reply->consul);
     add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : "application/json");
     add_header(response, "ETag", reply->etag);
     add_header(response, "Allow", reply->allow);
     add_header(response, "Location", reply->location);
-    add_header(response, "Retry-After", seconds);
     add_header(response, "Changeagent-Stale", reply->is_stale ? "true" : "");
     add_header(response, "Cache-Control", reply->etag[0] != '\0' ? "no-cache" : "no-store");
     add_header(response, "WWW-Authenticate", reply->status == HTTP_UNAUTHORIZED ? "Bearer" : "");
@@ -81,6 +97,8 @@ static enum MHD_Result send_reply(struct http_request *request)
 {
     struct http_reply *reply = &request->reply;
     struct gateway_counters *counters = &request->gateway->counters;
+    if (request->is_consul)
+        consul_wire_finish(request);
     unsigned status = reply->status != 0 ? reply->status : HTTP_OK;
     if (request->stream != NULL)
         return send_stream(request);
@@ -128,11 +146,14 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
         http_loop_unwatch(&server->gateway->loop, request);
     if (request->skips_body && code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
         http_loop_linger(&server->gateway->loop, request);
+    if (request->on_end != NULL)
+        request->on_end(request);
     event_stream_close(request);
     long_poll_close(request);
     http_reply_close(&request->reply);
     http_headers_close(&request->headers);
     params_close(&request->params);
+    consul_params_close(&request->consul);
     http_dispatch_end(request);
     bytes_close(&request->body);
     bytes_free(request->uri);

@@ -65,6 +65,9 @@ static const struct option options[] = {
      preset,         1,                                                              \
      HTTP_LIMIT_MAX, "limit per client: " what},
 #include "gateway/http/http_limits.def"
+    {"gateway", "consul_datacenter", OPTION_TEXT,
+     offsetof(struct process, gateway.consul_datacenter), "dc1", 0, 0,
+     "name of the datacenter for clients of Consul's API"},
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
            "yes: a reverse proxy handles TLS, access control and host names"),
     OPTION_END,

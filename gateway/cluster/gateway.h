@@ -37,6 +37,7 @@ struct gateway {
     struct gateway_counters counters;
     struct option_list cors_origins;
     const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
+    const char *consul_datacenter;
     uint64_t connections;        /* the option; see admission_capacity */
     struct http_limits limits;   /* of each client, unless its token has its own */
     struct http_clients clients; /* only for the thread of libmicrohttpd */

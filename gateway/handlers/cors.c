@@ -75,8 +75,11 @@ void cors_add_headers(const struct http_request *request, struct MHD_Response *r
     if (origin == NULL)
         return;
     MHD_add_response_header(response, "Access-Control-Allow-Origin", origin);
-    MHD_add_response_header(response, "Access-Control-Expose-Headers",
-                            "ETag, Retry-After, Changeagent-Stale");
+    MHD_add_response_header(
+        response, "Access-Control-Expose-Headers",
+        request->is_consul
+            ? "Retry-After, X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact"
+            : "ETag, Retry-After, Changeagent-Stale");
     if (request->reply.status != HTTP_NO_CONTENT)
         return;
     MHD_add_response_header(response, "Access-Control-Allow-Methods", "GET, POST, PUT, DELETE");

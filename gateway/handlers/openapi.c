@@ -300,7 +300,7 @@ enum http_next openapi_start(struct http_request *request)
     json_out_end(&json, ']');
     json_out_begin(&json, "paths", '{');
     for (size_t i = 0; i < ROUTE_COUNT; i++)
-        if (is_first_of_path(i))
+        if (!route_table[i].is_consul && is_first_of_path(i))
             write_path(&json, &route_table[i]);
     json_out_end(&json, '}');
     write_components(&json);

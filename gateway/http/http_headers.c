@@ -16,6 +16,7 @@ static const struct {
     {"Content-Type", IGNORED},
     {"Accept", JOINED},
     {"Authorization", IGNORED},
+    {"X-Consul-Token", IGNORED},
     {"Idempotency-Key", MUST_AGREE},
     {"If-Match", JOINED},
     {"If-None-Match", JOINED},

@@ -4,7 +4,7 @@
 
 #include "common/bytes.h"
 
-enum { HTTP_HEADERS_KNOWN = 20 };
+enum { HTTP_HEADERS_KNOWN = 21 };
 
 /* Zeroed is empty. */
 struct http_headers {

@@ -12,6 +12,7 @@ enum { SENTENCE_MAX = 1024 };
 void http_reply_close(struct http_reply *reply)
 {
     bytes_close(&reply->body);
+    bytes_close(&reply->reason);
     *reply = (struct http_reply){0};
 }
 
@@ -33,6 +34,7 @@ static struct json_out begin_error(struct http_reply *reply, enum http_status st
     http_reply_close(reply);
     reply->status = status;
     reply->retry_after = status == HTTP_TOO_MANY_REQUESTS || status == HTTP_UNAVAILABLE ? 1 : 0;
+    bytes_append_span(&reply->reason, SPAN_TEXT(sentence[0] != '\0' ? sentence : code));
     json_out_begin(&json, NULL, '{');
     json_out_string(&json, "error", sentence);
     json_out_string(&json, "code", code);

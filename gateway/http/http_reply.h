@@ -35,6 +35,13 @@ enum http_status {
     HTTP_TIMEOUT = 504,
 };
 
+/* The headers of a read under /v1/. */
+struct consul_headers {
+    bool is_read, knows_leader;
+    uint64_t index; /* 0: none */
+    uint64_t contact_ms;
+};
+
 /* Zeroed is an empty reply with 200. */
 struct http_reply {
     unsigned status; /* 0: 200 */
@@ -45,6 +52,8 @@ struct http_reply {
     bool is_page;                    /* of our own: may load our script and style */
     bool is_stale;                   /* it was read from a node that knew it may lag */
     uint32_t retry_after;            /* seconds; 0: none */
+    struct bytes reason;             /* the sentence of an error; empty for other replies */
+    struct consul_headers consul;
 };
 
 void http_reply_close(struct http_reply *reply);

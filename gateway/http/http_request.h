@@ -6,6 +6,7 @@
 #ifndef GATEWAY_HTTP_HTTP_REQUEST_H
 #define GATEWAY_HTTP_HTTP_REQUEST_H
 
+#include "gateway/http/consul_params.h"
 #include "gateway/http/http_clients.h"
 #include "gateway/http/http_headers.h"
 #include "gateway/http/http_reply.h"
@@ -49,6 +50,8 @@ struct http_request {
     struct bytes over_limit; /* why a stream cannot begin; empty: it can */
     const struct route *route;
     struct params params;
+    bool is_consul; /* the path is under /v1/ */
+    struct consul_params consul;
     struct rights *rights; /* NULL: there are no tokens */
     struct bytes body;
     uint64_t received, body_max; /* of the body */
@@ -59,6 +62,8 @@ struct http_request {
     http_job *job;
     struct event_stream *stream; /* NULL, unless it is one */
     struct long_poll *poll;
+    void *state;                                  /* of the handler */
+    void (*on_end)(struct http_request *request); /* frees it, in the thread of libmicrohttpd */
 };
 
 /* Returns a borrowed header, or NULL if it is absent; see http_headers_get. */

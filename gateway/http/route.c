@@ -15,7 +15,9 @@ const struct param param_table[PARAM_COUNT] = {
 
 const struct route route_table[ROUTE_COUNT] = {
 #define ROUTE(name, method, path, right, params, sentence) \
-    {ROUTE_##name, #method, path, RIGHT_##right, params, sentence},
+    {ROUTE_##name, #method, path, RIGHT_##right, params, sentence, false, CONSUL_TAKES_NOTHING},
+#define CONSUL_ROUTE(name, method, path, right, takes) \
+    {ROUTE_##name, #method, path, RIGHT_##right, 0, NULL, true, CONSUL_TAKES_##takes},
 #include "gateway/http/routes.def"
 };
 
@@ -79,30 +81,36 @@ __attribute__((format(printf, 2, 3))) static enum err refuse(char *wrong, const 
     return ERR_BAD_REQUEST;
 }
 
-/* Decodes %XX, in a query also + for a blank, and adds a NUL behind. The memory was reserved. */
-static enum err decode(struct params *params, struct span in, bool in_query, const char *name,
-                       struct span *text, char *wrong)
+bool params_decode(struct span encoded, bool in_query, struct bytes *out, struct span *text)
 {
-    struct bytes *out = &params->texts;
     size_t from = out->size;
-    for (size_t at = 0; at < in.size; at++) {
-        uint8_t byte = in.data[at];
+    for (size_t at = 0; at < encoded.size; at++) {
+        uint8_t byte = encoded.data[at];
         if (byte == '%') {
-            int high = at + 2 < in.size ? hex_digit(in.data[at + 1]) : -1;
-            int low = high >= 0 ? hex_digit(in.data[at + 2]) : -1;
+            int high = at + 2 < encoded.size ? hex_digit(encoded.data[at + 1]) : -1;
+            int low = high >= 0 ? hex_digit(encoded.data[at + 2]) : -1;
             if (low < 0)
-                return refuse(wrong, "%s: write a percent sign as %%25", name);
+                return false;
             byte = (uint8_t)(high << 4 | low);
             at += 2;
         } else if (byte == '+' && in_query) {
             byte = ' ';
         }
-        if (byte == 0)
-            return refuse(wrong, "%s: has a NUL (%%00), which no tag and no key can have", name);
         bytes_append(out, &byte, 1);
     }
-    *text = SPAN(out->data + from, out->size - from);
     bytes_append(out, "", 1);
+    *text = SPAN(out->data + from, out->size - from - 1);
+    return true;
+}
+
+/* The memory was reserved, so earlier results do not move. */
+static enum err decode(struct params *params, struct span in, bool in_query, const char *name,
+                       struct span *text, char *wrong)
+{
+    if (!params_decode(in, in_query, &params->texts, text))
+        return refuse(wrong, "%s: write a percent sign as %%25", name);
+    if (strlen((const char *)text->data) < text->size)
+        return refuse(wrong, "%s: has a NUL (%%00), which no tag and no key can have", name);
     return utf8_is_valid(*text) ? ERR_NONE : refuse(wrong, "%s: is not UTF-8", name);
 }
 

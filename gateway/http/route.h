@@ -7,11 +7,14 @@
 
 enum route_name {
 #define ROUTE(name, method, path, right, params, sentence) ROUTE_##name,
+#define CONSUL_ROUTE(name, method, path, right, takes)     ROUTE_##name,
 #include "gateway/http/routes.def"
     ROUTE_COUNT
 };
 
 enum route_right { RIGHT_NONE, RIGHT_TERMS, RIGHT_KEYS, RIGHT_ALL };
+
+enum consul_takes { CONSUL_TAKES_NOTHING, CONSUL_TAKES_DC, CONSUL_TAKES_QUERY };
 
 enum param_name {
 #define PARAM(NAME, name, kind, max, sentence) PARAM_##NAME,
@@ -36,6 +39,8 @@ struct route {
     enum route_right right;
     uint64_t params; /* a bit for each that it has */
     const char *sentence;
+    bool is_consul; /* it has `takes` instead of `params`, and no sentence */
+    enum consul_takes takes;
 };
 
 /* The tables of routes.def. */
@@ -73,6 +78,10 @@ const struct route *route_find(const char *method, struct span path, char allow[
  * ERR_BAD_REQUEST: `wrong` gets a sentence that names the parameter. */
 MUST_USE enum err params_read(struct params *params, const struct route *route, struct span path,
                               struct span query, uint64_t now_ns, char wrong[PARAMS_WRONG_MAX]);
+
+/* Appends the text without its percent-encoding, and a NUL; in a query, + stands for a space.
+ * `text` is borrowed from `out`. Returns false if an escape is malformed. */
+bool params_decode(struct span encoded, bool in_query, struct bytes *out, struct span *text);
 
 /* True if a TIME parameter depends on when it is read, as `-2h` and `now` do. */
 bool params_is_relative(const struct params *params, enum param_name name);

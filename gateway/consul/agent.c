@@ -1,0 +1,96 @@
+#include "gateway/consul/agent.h"
+
+#include "gateway/consul/wire.h"
+
+#include <netdb.h>
+
+/* Clients enable features by this number. */
+#define CONSUL_VERSION "1.15.0"
+
+/* As in Consul, this is the address at which the servers reach each other. */
+static const char *host_and_port(const struct ca_member *member)
+{
+    const char *scheme_end = strstr(member->peer, "://");
+    return scheme_end != NULL ? scheme_end + strlen("://") : member->peer;
+}
+
+/* Returns the leader that is known to the replying node with the highest term. */
+static const char *leader_address(const struct node_watch *watch)
+{
+    const struct ca_status *newest = NULL;
+    for (uint32_t i = 0; i < watch->count; i++) {
+        const struct ca_status *state = &watch->nodes[i].state;
+        if (state->leader[0] != '\0' && (newest == NULL || state->term > newest->term))
+            newest = state;
+    }
+    for (uint32_t i = 0; newest != NULL && i < watch->members.count; i++)
+        if (strcmp(watch->members.at[i].node, newest->leader) == 0)
+            return host_and_port(&watch->members.at[i]);
+    return "";
+}
+
+static void write_voters(struct json_out *json, const struct ca_members *members)
+{
+    json_out_begin(json, NULL, '[');
+    for (uint32_t i = 0; i < members->count; i++)
+        if (strcmp(members->at[i].role, "voter") == 0)
+            json_out_string(json, NULL, host_and_port(&members->at[i]));
+    json_out_end(json, ']');
+}
+
+static enum http_next write_status(struct http_request *request)
+{
+    struct node_watch *watch = &request->gateway->watch;
+    struct json_out json = {.to = &request->reply.body};
+    request->step = http_request_is_ready;
+    node_watch_lock(watch);
+    if (request->route->name == ROUTE_consul_leader)
+        json_out_string(&json, NULL, leader_address(watch));
+    else
+        write_voters(&json, &watch->members);
+    node_watch_unlock(watch);
+    return HTTP_REPLY;
+}
+
+enum http_next consul_status_start(struct http_request *request)
+{
+    return node_watch_ask(&request->gateway->watch, request, write_status);
+}
+
+/* The address at which the client has reached the gateway. */
+static void local_host(const struct http_request *request, char host[NI_MAXHOST])
+{
+    struct sockaddr_storage address;
+    socklen_t size = sizeof address;
+    if (getsockname(request->socket->fd, (struct sockaddr *)&address, &size) != 0 ||
+        getnameinfo((struct sockaddr *)&address, size, host, NI_MAXHOST, NULL, 0, NI_NUMERICHOST))
+        host[0] = '\0';
+}
+
+enum http_next consul_agent_self_start(struct http_request *request)
+{
+    struct json_out json = {.to = &request->reply.body};
+    char host[NI_MAXHOST];
+    local_host(request, host);
+    json_out_begin(&json, NULL, '{');
+    json_out_begin(&json, "Config", '{');
+    json_out_string(&json, "Datacenter", request->gateway->consul_datacenter);
+    json_out_string(&json, "NodeName", CONSUL_NODE_NAME);
+    json_out_string(&json, "Version", CONSUL_VERSION);
+    json_out_end(&json, '}');
+    json_out_begin(&json, "Member", '{');
+    json_out_string(&json, "Name", CONSUL_NODE_NAME);
+    json_out_string(&json, "Addr", host);
+    json_out_end(&json, '}');
+    json_out_end(&json, '}');
+    return HTTP_REPLY;
+}
+
+enum http_next consul_datacenters_start(struct http_request *request)
+{
+    struct json_out json = {.to = &request->reply.body};
+    json_out_begin(&json, NULL, '[');
+    json_out_string(&json, NULL, request->gateway->consul_datacenter);
+    json_out_end(&json, ']');
+    return HTTP_REPLY;
+}

@@ -1,0 +1,12 @@
+/* agent.h - what Consul's clients ask about the server: /v1/status/, /v1/agent/self and
+ * /v1/catalog/datacenters. */
+#ifndef GATEWAY_CONSUL_AGENT_H
+#define GATEWAY_CONSUL_AGENT_H
+
+#include "gateway/http/http_request.h"
+
+enum http_next consul_status_start(struct http_request *request);
+enum http_next consul_agent_self_start(struct http_request *request);
+enum http_next consul_datacenters_start(struct http_request *request);
+
+#endif

@@ -1,0 +1,18 @@
+/* fields.h - PURE: reads the fields of a JSON object as Consul does.
+ *
+ * Names match in any case, the last of several fields with one name counts, and null is the same
+ * as no field. `object` must be a value that json_check accepted, without whitespace around it. */
+#ifndef GATEWAY_CONSUL_FIELDS_H
+#define GATEWAY_CONSUL_FIELDS_H
+
+#include "common/json_scan.h"
+
+/* Returns the value as JSON, or an empty span if it is absent or `object` is not an object. */
+struct span consul_field(struct span object, const char *name);
+
+/* Each returns false if the field has another type, and leaves its result alone if it is absent.
+ * A string is appended to `text`, without a NUL. A number is whole and not negative. */
+bool consul_field_text(struct span object, const char *name, struct bytes *text);
+bool consul_field_number(struct span object, const char *name, uint64_t *number);
+
+#endif

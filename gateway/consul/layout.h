@@ -1,0 +1,62 @@
+/* layout.h - PURE: how Consul's entries and sessions are stored in keys and headers.
+ *
+ *   _consul/session/ID   the settings of a session
+ *   _consul/alive/ID     exists while the session lives
+ *   _consul/held/ID/H    the name of a key that it has locked; H is a hash of that name
+ *   _consul/delay/H      exists while the key may not be locked again */
+#ifndef GATEWAY_CONSUL_LAYOUT_H
+#define GATEWAY_CONSUL_LAYOUT_H
+
+#include "client/changeagent.h"
+#include "common/json_out.h"
+
+#define CONSUL_ROOT           "_consul/"
+#define CONSUL_SESSION_PREFIX CONSUL_ROOT "session/"
+#define CONSUL_ALIVE_PREFIX   CONSUL_ROOT "alive/"
+#define CONSUL_HELD_PREFIX    CONSUL_ROOT "held/"
+#define CONSUL_DELAY_PREFIX   CONSUL_ROOT "delay/"
+
+/* Numbers are decimal, and an absent header stands for 0. */
+#define CONSUL_CREATED_HEADER "consul-created" /* a change id, not an index */
+#define CONSUL_FLAGS_HEADER   "flags"
+#define CONSUL_LOCKS_HEADER   "consul-locks"
+#define CONSUL_SESSION_HEADER "consul-session"
+
+#define CONSUL_NODE_NAME "changeagent"
+
+enum { CONSUL_ID_SIZE = 36, CONSUL_NAME_MAX = 128 };
+
+/* The index of a change. That of id 0, which stands for no change, is 1. */
+static inline uint64_t consul_index_of(uint64_t id)
+{
+    return id + 1;
+}
+
+/* True for the keys that /v1/ neither shows nor writes: those of sessions and of releases. */
+bool consul_key_is_hidden(struct span key);
+
+/* True for a UUID in its usual form, in either case. */
+bool consul_id_is_valid(struct span id);
+
+/* Each writes a key or prefix as a string and returns it. `id` has at most CONSUL_ID_SIZE bytes. */
+const char *consul_session_key(struct span id, char name[CONSUL_NAME_MAX]);
+const char *consul_alive_key(struct span id, char name[CONSUL_NAME_MAX]);
+const char *consul_held_prefix(struct span id, char name[CONSUL_NAME_MAX]);
+const char *consul_held_key(struct span id, struct span key, char name[CONSUL_NAME_MAX]);
+const char *consul_delay_key(struct span key, char name[CONSUL_NAME_MAX]);
+
+/* A key as Consul's clients see it. Its spans are borrowed. */
+struct consul_entry {
+    struct span key, value;
+    struct span session; /* empty, or a valid ID */
+    uint64_t flags, lock_index, create_index, modify_index;
+};
+
+/* Reads the newest change of a key. A malformed header counts as absent. The caller clears
+ * `session` unless its consul_held_key exists. */
+struct consul_entry consul_entry_of_row(const struct ca_row *row);
+
+/* Writes an entry as an object. An empty value is null, and an empty session is omitted. */
+void consul_entry_write(struct json_out *json, const char *name, const struct consul_entry *entry);
+
+#endif

@@ -1,0 +1,40 @@
+/* wire.h - the replies of the routes under /v1/: errors as plain text, and Consul's headers.
+ *
+ * A handler finds its parameters in request->consul. It may fail with http_reply_error,
+ * http_request_fail or read_job_fail like any other, and consul_wire_finish translates the error:
+ *
+ *   401              403 "ACL not found"
+ *   403              403 "Permission denied: …"
+ *   413              413 "… is too large: …"
+ *   422              400
+ *   404, 409, 410, 412, 503, 504    500
+ *
+ * Consul ends neither JSON nor an error with a newline, so handlers use json_out_end. */
+#ifndef GATEWAY_CONSUL_WIRE_H
+#define GATEWAY_CONSUL_WIRE_H
+
+#include "gateway/cluster/gateway.h"
+#include "gateway/consul/layout.h"
+
+/* Replaces the reply by this status and text, which are not translated. Returns HTTP_REPLY. */
+enum http_next consul_wire_fail(struct http_request *request, enum http_status status,
+                                const char *format, ...) __attribute__((format(printf, 3, 4)));
+
+/* Replies 501: `what` is not supported, followed by what is. Returns HTTP_REPLY. */
+enum http_next consul_wire_unsupported(struct http_request *request, const char *what);
+
+/* Replies `true` or `false`. */
+void consul_wire_flag(struct http_request *request, bool flag);
+
+/* Adds the three headers of a read. `contact_ms` is how long the node has been without a leader,
+ * which is 0 for a linearizable read. An error that is set later removes them. */
+void consul_wire_index(struct http_request *request, uint64_t index, bool knows_leader,
+                       uint64_t contact_ms);
+
+/* Reads the parameters. Returns false if the reply says what is wrong with them. */
+bool consul_wire_begin(struct http_request *request);
+
+/* Translates an error. Called once, just before the reply is sent. */
+void consul_wire_finish(struct http_request *request);
+
+#endif

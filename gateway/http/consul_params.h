@@ -1,0 +1,46 @@
+/* consul_params.h - PURE: reads the path and query of a request under /v1/ as Consul does.
+ *
+ * Unlike in route.h, a flag counts with any value or none, unknown and malformed parameters are
+ * ignored, and the first of several with one name counts. */
+#ifndef GATEWAY_HTTP_CONSUL_PARAMS_H
+#define GATEWAY_HTTP_CONSUL_PARAMS_H
+
+#include "gateway/http/route.h"
+
+enum { CONSUL_WAIT_DEFAULT_MS = 5 * 60000, CONSUL_WAIT_MAX_MS = 10 * 60000 };
+
+/* Zeroed is empty. Each span points into `texts` and is followed by a NUL. */
+struct consul_params {
+    /* The rest of the path: a key without leading slashes, a session's ID or a node's name. It is
+     * UTF-8 without NUL, and has at most 1024 bytes. A key is empty only for `recurse` and `keys`.
+     */
+    struct span key;
+    struct span separator, datacenter; /* empty: not given */
+    struct span acquire, release;      /* a session's ID, which is not validated */
+    uint64_t index;                    /* 0: not given */
+    uint64_t wait_ms;                  /* from 1 to CONSUL_WAIT_MAX_MS, with the default applied */
+    uint64_t flags, cas;
+    bool raw, recurse, keys, stale;
+    bool has_cas, has_acquire, has_release; /* at most one of them */
+    struct bytes texts;
+};
+
+/* Reads path and query, which are still encoded, and rejects conflicting parameters and a missing
+ * key. ERR_BAD_REQUEST: `wrong` gets the reason. */
+MUST_USE enum err consul_params_read(struct consul_params *params, const struct route *route,
+                                     struct span path, struct span query,
+                                     char wrong[PARAMS_WRONG_MAX]);
+
+void consul_params_close(struct consul_params *params);
+
+/* Appends the decoded parameter `token`, if there is one. */
+void consul_params_token(struct span query, struct bytes *token);
+
+/* Removes the leading slashes of a key or prefix. Returns NULL, or the reason why it is invalid. */
+const char *consul_key_normalize(struct span *key);
+
+/* Parses a duration in Go's syntax, such as 1m30s, 0.001s, -5s or 0. Returns false if it is
+ * malformed or does not fit. */
+bool consul_duration_parse(struct span text, int64_t *ns);
+
+#endif
