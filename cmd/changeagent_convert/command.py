@@ -48,7 +48,7 @@ def main(usage: str) -> int:
     signal.signal(signal.SIGINT, signal.SIG_DFL)
     try:
         pairs, words = getopt.gnu_getopt(sys.argv[1:], "", ["key-prefix=", "escape-keys", "skip-expiring",
-                                                            "skip-invalid", "partial", "help"])
+                                                            "skip-invalid", "keep-folders", "partial", "help"])
     except getopt.GetoptError as error:
         print("changeagent-convert: %s; see --help" % error, file=sys.stderr)
         return 2

@@ -78,11 +78,14 @@ class Consul(Format):
         if flags:
             change["headers"] = {"flags": str(flags)}
         change.update(data_of(decode_base64(row, "value")))
-        if name.endswith("/") and change.get("data") == "":
-            self.report(row, "skipped: the record is only a folder, which changeagent does not need")
+        if name.endswith("/") and change.get("data") == "" and "--keep-folders" not in self.options:
+            self.report(row, "skipped: the record is only a folder; use --keep-folders if a client for Consul reads it")
             return None
         if name.endswith("/"):
             self.warn(row, "the key ends in /, so `changeagent sync` cannot make it a file; rename it if you use sync")
+        if str(change["key"]).startswith(("_consul/", ".release/")):
+            self.warn(row, "keys under _consul/ and .release/ are reserved, and the gateway hides them from clients "
+                      "for Consul; rename the key")
         return None if row.get("session", str, "") and self.skips_expiring(row, "a session") else change
 
 

@@ -64,7 +64,9 @@ def test_convert_consul(sandbox):
         ("partitions.json", [put("p/default/k", "1"), put("q/default/k", "2")], "PARTITION/NAMESPACE/"),
         ("one-namespace.json", [put("k", "1")], "--key-prefix"),
         ("one-namespace.json --key-prefix east/", [put("east/k", "1")]),
+        ("one-namespace.json --key-prefix _consul/", [put("_consul/k", "1")], "reserved"),
         ("folders.json", [put("app/a", "1"), put("app/b/", "2")], "only a folder", "ends in /"),
+        ("folders.json --keep-folders", [put("app/", ""), put("app/a", "1"), put("app/b/", "2")], "ends in /"),
         ("http.json", [put("lock", "")], "a session"))
 
 
