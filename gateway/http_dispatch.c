@@ -126,7 +126,7 @@ static bool split_uri(struct http_request *request, const char *prefix)
     const char *query = path + request->path.size;
     query += *query == '?';
     request->query = SPAN(query, strcspn(query, "#"));
-    request->is_consul = span_starts_with(request->path, SPAN_TEXT("/v1/"));
+    request->is_consul = route_is_consul_path(request->path);
     return true;
 }
 
@@ -360,6 +360,8 @@ static bool find_route(struct http_request *request, const char *method, bool is
         return true;
     if (request->is_consul && allow[0] == '\0')
         consul_wire_unsupported(request, "This route");
+    else if (request->is_consul && strcmp(method, "OPTIONS") == 0)
+        reply->status = HTTP_OK;
     else if (request->is_consul)
         consul_wire_fail(request, HTTP_METHOD_NOT_ALLOWED, "method %.20s not allowed", method);
     else if (allow[0] == '\0')

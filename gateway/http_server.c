@@ -59,13 +59,14 @@ static void add_consul_headers(struct MHD_Response *response, const struct consu
     add_number(response, "X-Consul-LastContact", consul->contact_ms);
 }
 
-static void add_headers(struct MHD_Response *response, const struct http_reply *reply)
+static void add_headers(struct MHD_Response *response, const struct http_reply *reply,
+                        const char *usual_type)
 {
     if (reply->retry_after > 0)
         add_number(response, "Retry-After", reply->retry_after);
     if (reply->consul.is_read)
         add_consul_headers(response, &reply->consul);
-    add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : "application/json");
+    add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : usual_type);
     add_header(response, "ETag", reply->etag);
     add_header(response, "Allow", reply->allow);
     add_header(response, "Location", reply->location);
@@ -100,12 +101,13 @@ static enum MHD_Result send_reply(struct http_request *request)
     if (request->is_consul)
         consul_wire_finish(request);
     unsigned status = reply->status != 0 ? reply->status : HTTP_OK;
+    const char *usual_type = request->is_consul && reply->body.size == 0 ? "" : "application/json";
     if (request->stream != NULL)
         return send_stream(request);
     struct MHD_Response *response = MHD_create_response_from_buffer_with_free_callback(
         reply->body.size, reply->body.data, bytes_free);
     reply->body = (struct bytes){0}; /* the response has it */
-    add_headers(response, reply);
+    add_headers(response, reply, usual_type);
     cors_add_headers(request, response);
     add_header(response, "Connection", request->closes ? "close" : "");
     if (status >= 500)

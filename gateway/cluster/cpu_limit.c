@@ -19,10 +19,12 @@ static bool is_limited(const struct http_request *request, uint64_t now_us)
 
 /* The other errors are failures of the cluster, or ordinary results, such as an absent key or a
  * condition that does not hold. */
-static bool is_rejection(unsigned status)
+static bool is_rejection(const struct http_request *request)
 {
+    unsigned status = request->reply.status;
+    unsigned unmet = request->is_consul ? HTTP_CONFLICT : HTTP_PRECONDITION_FAILED;
     return status >= HTTP_BAD_REQUEST && status < HTTP_INTERNAL_ERROR && status != HTTP_NOT_FOUND &&
-           status != HTTP_PRECONDITION_FAILED;
+           status != unmet;
 }
 
 static void reject_write(struct http_request *request, uint64_t wait_ms)
@@ -82,7 +84,7 @@ bool cpu_limit_check_write(struct http_request *request)
 
 uint64_t cpu_limit_end(struct http_request *request)
 {
-    bool is_rejected = is_rejection(request->reply.status);
+    bool is_rejected = is_rejection(request);
     if (request->rights == NULL || (!is_rejected && !request->is_large_write))
         return 0;
     struct token_cpu *cpu = &request->rights->cpu;

@@ -1,11 +1,15 @@
 #include "gateway/consul/wire.h"
 
+#include "common/json_scan.h"
 #include "common/utf8.h"
 
 #include <stdarg.h>
 #include <stdio.h>
 
-enum { TEXT_MAX = 1200 };
+enum {
+    TEXT_MAX = 1200,
+    INDENTED_BYTES_MAX = 1 << 20, /* more would hold up the thread that serves all clients */
+};
 
 /* An error may quote the request or a validator, and must still be one line of UTF-8. */
 static void append_line(struct bytes *body, struct span text)
@@ -28,6 +32,75 @@ static void set_text(struct http_reply *reply, unsigned status, const char *star
     append_line(&reply->body, SPAN_TEXT(start));
     append_line(&reply->body, rest);
     snprintf(reply->type, sizeof reply->type, "text/plain; charset=utf-8");
+}
+
+static void translate(struct http_reply *reply)
+{
+    static const struct {
+        enum http_status ours, theirs;
+        const char *start;
+    } errors[] = {
+        {HTTP_UNAUTHORIZED, HTTP_FORBIDDEN, "ACL not found: "},
+        {HTTP_FORBIDDEN, HTTP_FORBIDDEN, "Permission denied: "},
+        {HTTP_TOO_LARGE, HTTP_TOO_LARGE, "The request is too large: "},
+        {HTTP_REJECTED, HTTP_BAD_REQUEST, ""},
+        {HTTP_NOT_FOUND, HTTP_INTERNAL_ERROR, ""},
+        {HTTP_CONFLICT, HTTP_INTERNAL_ERROR, ""},
+        {HTTP_GONE, HTTP_INTERNAL_ERROR, ""},
+        {HTTP_PRECONDITION_FAILED, HTTP_INTERNAL_ERROR, ""},
+        {HTTP_UNAVAILABLE, HTTP_INTERNAL_ERROR, ""},
+        {HTTP_TIMEOUT, HTTP_INTERNAL_ERROR, ""},
+    };
+    size_t i = 0;
+    while (i < COUNT_OF(errors) && errors[i].ours != reply->status)
+        i++;
+    if (i < COUNT_OF(errors))
+        set_text(reply, errors[i].theirs, errors[i].start, bytes_span(&reply->reason));
+    else
+        set_text(reply, reply->status, "", bytes_span(&reply->reason));
+}
+
+static void break_line(struct bytes *out, uint32_t depth)
+{
+    bytes_append(out, "\n", 1);
+    for (uint32_t i = 0; i < depth; i++)
+        bytes_append_span(out, SPAN_TEXT("    "));
+}
+
+/* Copies JSON that has no whitespace, with each item on a line of its own. */
+static void append_indented(struct bytes *out, struct span value, uint32_t depth)
+{
+    bool is_object = value.data[0] == '{';
+    struct span rest = value, name, item;
+    if ((!is_object && value.data[0] != '[') || value.size == 2) {
+        bytes_append_span(out, value);
+        return;
+    }
+    for (const char *start = is_object ? "{" : "[";
+         is_object ? json_next_member(&rest, &name, &item) : json_next_item(&rest, &item);
+         start = ",") {
+        bytes_append(out, start, 1);
+        break_line(out, depth + 1);
+        if (is_object) {
+            bytes_append_span(out, name);
+            bytes_append_span(out, SPAN_TEXT(": "));
+        }
+        append_indented(out, item, depth + 1);
+    }
+    break_line(out, depth);
+    bytes_append(out, is_object ? "}" : "]", 1);
+}
+
+static void indent(struct bytes *body)
+{
+    struct bytes indented = {0};
+    struct json_fault fault;
+    if (body->size > INDENTED_BYTES_MAX || !json_check(bytes_span(body), &fault))
+        return;
+    append_indented(&indented, json_trim(bytes_span(body)), 0);
+    break_line(&indented, 0);
+    bytes_close(body);
+    *body = indented;
 }
 
 enum http_next consul_wire_fail(struct http_request *request, enum http_status status,
@@ -80,36 +153,11 @@ bool consul_wire_begin(struct http_request *request)
 void consul_wire_finish(struct http_request *request)
 {
     struct http_reply *reply = &request->reply;
-    struct span reason = bytes_span(&reply->reason);
-    if (reason.size == 0)
-        return;
-    switch (reply->status) {
-    case HTTP_UNAUTHORIZED:
-        set_text(reply, HTTP_FORBIDDEN, "ACL not found: ", reason);
-        break;
-    case HTTP_FORBIDDEN:
-        set_text(reply, HTTP_FORBIDDEN, "Permission denied: ", reason);
-        break;
-    case HTTP_TOO_LARGE:
-        set_text(reply, HTTP_TOO_LARGE, "The request is too large: ", reason);
-        break;
-    case HTTP_REJECTED:
-        set_text(reply, HTTP_BAD_REQUEST, "", reason);
-        break;
-    case HTTP_TIMEOUT: /* our advice is about Idempotency-Key, which these routes do not take */
+    if (reply->is_open) /* our advice is about Idempotency-Key, which these routes do not take */
         set_text(reply, HTTP_INTERNAL_ERROR,
-                 "The outcome is unknown, because the cluster did not reply in time; read the key "
-                 "to find out whether it was written",
-                 (struct span){0});
-        break;
-    case HTTP_NOT_FOUND:
-    case HTTP_CONFLICT:
-    case HTTP_GONE:
-    case HTTP_PRECONDITION_FAILED:
-    case HTTP_UNAVAILABLE:
-        set_text(reply, HTTP_INTERNAL_ERROR, "", reason);
-        break;
-    default:
-        set_text(reply, reply->status, "", reason);
-    }
+                 "The outcome is unknown: the write may or may not take effect", (struct span){0});
+    else if (reply->reason.size > 0)
+        translate(reply);
+    else if (request->consul.pretty && reply->type[0] == '\0')
+        indent(&reply->body);
 }

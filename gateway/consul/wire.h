@@ -7,7 +7,7 @@
  *   403              403 "Permission denied: …"
  *   413              413 "… is too large: …"
  *   422              400
- *   404, 409, 410, 412, 503, 504    500
+ *   404, 409, 410, 412, 503, 504, and any write with an unknown outcome    500
  *
  * Consul ends neither JSON nor an error with a newline, so handlers use json_out_end. */
 #ifndef GATEWAY_CONSUL_WIRE_H
@@ -34,7 +34,7 @@ void consul_wire_index(struct http_request *request, uint64_t index, bool knows_
 /* Reads the parameters. Returns false if the reply says what is wrong with them. */
 bool consul_wire_begin(struct http_request *request);
 
-/* Translates an error. Called once, just before the reply is sent. */
+/* Translates an error, or indents JSON for `pretty`. Called once, just before the reply is sent. */
 void consul_wire_finish(struct http_request *request);
 
 #endif

@@ -76,12 +76,13 @@ bool consul_duration_parse(struct span text, int64_t *ns)
 /* clang-format off */
 enum name {
     RAW, RECURSE, KEYS, SEPARATOR, SEPERATOR, INDEX, WAIT, STALE, CONSISTENT, CACHED, MAX_STALE,
-    FLAGS, CAS, ACQUIRE, RELEASE, DC, NS, PARTITION, TOKEN, NAME_COUNT
+    FLAGS, CAS, ACQUIRE, RELEASE, DC, NS, PARTITION, TOKEN, PRETTY, NAME_COUNT
 };
 
 static const char *const names[NAME_COUNT] = {
     "raw", "recurse", "keys", "separator", "seperator", "index", "wait", "stale", "consistent",
     "cached", "max_stale", "flags", "cas", "acquire", "release", "dc", "ns", "partition", "token",
+    "pretty",
 };
 /* clang-format on */
 
@@ -147,8 +148,11 @@ static enum err read_consistency(struct consul_params *params, const struct quer
                                  char *wrong)
 {
     int64_t ns = 0;
-    if (query->value[MAX_STALE].size > 0 && !consul_duration_parse(query->value[MAX_STALE], &ns))
-        return reject(wrong, "Invalid max_stale value");
+    struct span max_stale = query->value[MAX_STALE];
+    if (max_stale.size > 0 && !consul_duration_parse(max_stale, &ns)) {
+        snprintf(wrong, PARAMS_WRONG_MAX, "Invalid max_stale value \"%.64s\"", max_stale.data);
+        return ERR_BAD_REQUEST;
+    }
     if ((query->has[STALE] || ns > 0) && query->has[CONSISTENT])
         return reject(wrong, "Cannot specify ?stale with ?consistent, conflicting semantics.");
     if (query->has[CACHED] && query->has[CONSISTENT])
@@ -221,6 +225,9 @@ static enum err read_path(struct consul_params *params, const struct route *rout
     if (!params_decode(SPAN(path.data + fixed, path.size - fixed), false, &params->texts,
                        &params->key))
         return reject(wrong, "Invalid path: write a percent sign as %25");
+    for (size_t at = 0; at < params->key.size; at++)
+        if (params->key.data[at] < ' ' || params->key.data[at] == 0x7f)
+            return reject(wrong, "Invalid path: it has a control character");
     const char *reason = consul_key_normalize(&params->key);
     return reason != NULL ? reject(wrong, reason) : ERR_NONE;
 }
@@ -232,6 +239,7 @@ enum err consul_params_read(struct consul_params *params, const struct route *ro
     reserve(&params->texts, path.size + query.size);
     TRY(read_path(params, route, path, wrong));
     split(query, &params->texts, &given);
+    params->pretty = given.has[PRETTY];
     if (route->takes == CONSUL_TAKES_NOTHING)
         return ERR_NONE;
     if (!is_default(given.value[NS]) || !is_default(given.value[PARTITION]))

@@ -20,7 +20,7 @@ struct consul_params {
     uint64_t index;                    /* 0: not given */
     uint64_t wait_ms;                  /* from 1 to CONSUL_WAIT_MAX_MS, with the default applied */
     uint64_t flags, cas;
-    bool raw, recurse, keys, stale;
+    bool raw, recurse, keys, stale, pretty;
     bool has_cas, has_acquire, has_release; /* at most one of them */
     struct bytes texts;
 };

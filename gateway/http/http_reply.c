@@ -140,6 +140,7 @@ void http_reply_client_error(struct http_reply *reply, const struct ca_error *er
                  "have taken effect)",
                  error->detail);
     struct json_out json = begin_error(reply, status, sentence, name, outcomes[outcome]);
+    reply->is_open = outcome == ERR_OUTCOME_OPEN;
     if (error->code == CA_TRUNCATED)
         json_out_number(&json, "firstId", error->first_id);
     if (error->code == CA_TRUNCATED && error->earliest_id > 0)

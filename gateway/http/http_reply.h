@@ -53,6 +53,7 @@ struct http_reply {
     bool is_stale;                   /* it was read from a node that knew it may lag */
     uint32_t retry_after;            /* seconds; 0: none */
     struct bytes reason;             /* the sentence of an error; empty for other replies */
+    bool is_open;                    /* that error is of a write whose outcome is unknown */
     struct consul_headers consul;
 };
 

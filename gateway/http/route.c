@@ -55,15 +55,17 @@ const struct route *route_find(const char *method, struct span path, char allow[
     struct span part;
     size_t size = 0;
     allow[0] = '\0';
-    if (strcmp(method, "HEAD") == 0)
+    if (strcmp(method, "HEAD") == 0 && !route_is_consul_path(path))
         method = "GET";
     for (size_t i = 0; i < ROUTE_COUNT; i++) {
         if (!path_fits(route_table[i].path, path, &part))
             continue;
         if (strcmp(route_table[i].method, method) == 0)
             return &route_table[i];
-        size += (size_t)snprintf(allow + size, 64 - size, "%s%s", size > 0 ? ", " : "",
-                                 route_table[i].method);
+        const char *separator = size > 0 ? ", " : "";
+        if (route_table[i].is_consul)
+            separator = size > 0 ? "," : "OPTIONS,";
+        size += (size_t)snprintf(allow + size, 64 - size, "%s%s", separator, route_table[i].method);
     }
     return NULL;
 }

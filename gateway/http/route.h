@@ -71,6 +71,11 @@ static inline bool route_is_write(const struct route *route)
     return strcmp(route->method, "GET") != 0;
 }
 
+static inline bool route_is_consul_path(struct span path)
+{
+    return span_starts_with(path, SPAN_TEXT("/v1/"));
+}
+
 /* Finds the route. NULL: there is none for this path, or `allow` gets the methods that it has. */
 const struct route *route_find(const char *method, struct span path, char allow[64]);
 
