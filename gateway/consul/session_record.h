@@ -1,0 +1,38 @@
+/* session_record.h - PURE: the settings of a session, and which tokens may use it.
+ *
+ * The record is the value of `_consul/session/ID`. It is a JSON object with Consul's fields and the
+ * name of the token, and never changes. */
+#ifndef GATEWAY_CONSUL_SESSION_RECORD_H
+#define GATEWAY_CONSUL_SESSION_RECORD_H
+
+#include "common/json_out.h"
+#include "gateway/http/tokens.h"
+
+enum { SESSION_WRONG_MAX = 256, SESSION_NAME_MAX = 4096 };
+
+/* Appends the record for the body of a request, which may be empty. After an error, `wrong` has the
+ * text of the reply: ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an invalid setting,
+ * ERR_LIMIT for a long name, or ERR_UNSUPPORTED for another node or a health check. */
+MUST_USE enum err session_record_encode(struct span body, const struct rights *rights,
+                                        struct bytes *record, char wrong[SESSION_WRONG_MAX]);
+
+/* True if a token may see, renew and use the session: it has the name of the token that created it,
+ * or may write everything. `rights` is NULL if there are no tokens. */
+bool session_record_allows(struct span record, const struct rights *rights);
+
+struct session_terms {
+    uint64_t life_s;  /* how long the session lasts without a renewal; 0: it does not expire */
+    uint64_t delay_s; /* how long its keys cannot be locked after it has ended */
+    bool deletes;     /* its keys are deleted when it ends, not released */
+};
+
+struct session_terms session_record_terms(struct span record);
+
+/* Writes the session as an item of an array. `change_id` is that of the record. */
+void session_record_write(struct json_out *json, struct span id, struct span record,
+                          uint64_t change_id);
+
+/* True for the name of the only node, in any case. */
+bool session_record_is_node(struct span name);
+
+#endif
