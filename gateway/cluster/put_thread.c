@@ -151,6 +151,7 @@ static int run(void *self)
 enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access)
 {
     thread->access = access;
+    key_turns_open(&thread->key_turns);
     TRY(queue_open(&thread->queue, QUEUE_BYTES));
     return worker_start(&thread->worker, "puts", run, thread);
 }

@@ -10,6 +10,7 @@
 #include "common/worker.h"
 #include "gateway/cluster/cluster_access.h"
 #include "gateway/cluster/fair_queue.h"
+#include "gateway/cluster/key_turns.h"
 
 /* A put, from put_thread_submit until `done` is called, in the thread of the puts. */
 struct put {
@@ -32,6 +33,7 @@ struct put_thread {
     struct worker worker;
     struct queue queue;
     struct fair_queue turns;
+    struct key_turns key_turns; /* for writers that read a key before they submit their put */
     const struct cluster_access *access;
     bool stops;    /* atomic */
     bool inherits; /* the cluster has the feature level at which deletions inherit tags */

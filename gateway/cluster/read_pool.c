@@ -43,7 +43,8 @@ static void run_job(struct reader *reader, struct http_request *request)
 {
     if (reader->handle.ca != NULL)
         seen_forget_stale(reader->handle.ca);
-    if (cpu_limit_check_write(request) && !request->job(request, reader))
+    /* A plan has to clean up after a rejection, so it makes this check itself. */
+    if ((request->run != NULL || cpu_limit_check_write(request)) && !request->job(request, reader))
         return;
     request->reply.is_stale = reader->handle.ca != NULL && ca_stale(reader->handle.ca);
     http_request_resume(request);

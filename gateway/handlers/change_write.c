@@ -57,7 +57,7 @@ static void write_result(struct http_request *request, struct ca_result *result)
     json_out_end_line(&json, '}');
 }
 
-static void write_missed_turn(struct http_request *request)
+void change_write_missed_turn(struct http_request *request)
 {
     http_reply_error(
         &request->reply, HTTP_TOO_MANY_REQUESTS, ERR_QUOTA,
@@ -72,7 +72,7 @@ static void on_done(struct put *put)
 {
     struct http_request *request = put->owner;
     if (put->missed_turn)
-        write_missed_turn(request);
+        change_write_missed_turn(request);
     else
         write_result(request, &put->result);
     if (put->retry_after_ms > 0)

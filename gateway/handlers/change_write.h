@@ -13,4 +13,7 @@ http_step key_write_start;     /* PUT and DELETE /keys/KEY */
 bool change_write_from_job(struct http_request *request, struct bytes *body, enum err err,
                            const char *wrong);
 
+/* Replies to a request whose put has `missed_turn`. */
+void change_write_missed_turn(struct http_request *request);
+
 #endif

@@ -20,6 +20,7 @@ struct http_request;
 struct reader;
 struct event_stream;
 struct long_poll;
+struct plan_run;
 
 enum http_next {
     HTTP_REPLY, /* request->reply is ready */
@@ -62,6 +63,7 @@ struct http_request {
     http_job *job;
     struct event_stream *stream; /* NULL, unless it is one */
     struct long_poll *poll;
+    struct plan_run *run;
     void *state;                                  /* of the handler */
     void (*on_end)(struct http_request *request); /* frees it, in the thread of libmicrohttpd */
 };

@@ -1,0 +1,32 @@
+/* key_turns.h - lets the writers of a key take turns, so that they do not conflict with each other.
+ *
+ * A writer that waits holds no thread. Any thread may call these functions. */
+#ifndef GATEWAY_CLUSTER_KEY_TURNS_H
+#define GATEWAY_CLUSTER_KEY_TURNS_H
+
+#include "common/hash_table.h"
+
+#include <pthread.h>
+
+/* Set the first two members, and zero the rest. */
+struct key_turn {
+    struct span key; /* borrowed until key_turns_leave */
+    void *owner;
+    struct hash_link link;        /* while it has the turn */
+    struct key_turn *next, *last; /* of those that wait */
+};
+
+struct key_turns {
+    pthread_mutex_t lock;
+    struct hash_table table;
+};
+
+void key_turns_open(struct key_turns *turns);
+
+/* Returns true if the writer has the turn. Otherwise a later key_turns_leave returns its owner. */
+bool key_turns_enter(struct key_turns *turns, struct key_turn *turn);
+
+/* Ends a turn. Returns the owner of the writer that has it next, or NULL. */
+void *key_turns_leave(struct key_turns *turns, struct key_turn *turn);
+
+#endif

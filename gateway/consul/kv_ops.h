@@ -1,0 +1,84 @@
+/* kv_ops.h - PURE: Consul's operations on keys, evaluated in a plan.
+ *
+ * PUT and DELETE are one operation each, and a transaction is a list of them. */
+#ifndef GATEWAY_CONSUL_KV_OPS_H
+#define GATEWAY_CONSUL_KV_OPS_H
+
+#include "gateway/consul/plan.h"
+
+/* Those that write come first. */
+enum kv_verb {
+    KV_SET,
+    KV_CAS,
+    KV_LOCK,
+    KV_UNLOCK,
+    KV_DELETE,
+    KV_DELETE_CAS,
+    KV_DELETE_TREE,
+    KV_GET,
+    KV_GET_OR_EMPTY,
+    KV_GET_TREE,
+    KV_CHECK_INDEX,
+    KV_CHECK_SESSION,
+    KV_CHECK_NOT_EXISTS,
+    KV_UNKNOWN,
+};
+
+/* The spans are borrowed, and must outlive the plan. */
+struct kv_op {
+    enum kv_verb verb;
+    struct span verb_name; /* for the error of KV_UNKNOWN */
+    struct span key, value, session;
+    uint64_t flags, index;
+};
+
+/* A key as it was right after an operation. It is valid until the plan is closed. */
+struct kv_result {
+    struct span name;
+    const struct plan_key *key; /* NULL: it was absent */
+    struct plan_value value;
+    bool is_written;
+};
+
+/* Zeroed is empty. */
+struct kv_results {
+    struct kv_result *at;
+    size_t count, capacity;
+    size_t bytes; /* an estimate of their size as JSON */
+};
+
+void kv_results_close(struct kv_results *results);
+
+/* Returns the entry of a result whose plan has taken effect. It borrows from both. */
+struct consul_entry kv_result_entry(const struct plan *plan, const struct kv_result *result);
+
+enum kv_verb kv_verb_by_name(struct span name);
+
+static inline bool kv_verb_writes(enum kv_verb verb)
+{
+    return verb <= KV_DELETE_TREE;
+}
+
+/* Checks what the token may do, as far as that does not depend on the state of any key. Returns
+ * ERR_DENIED with the reason in `wrong`. */
+MUST_USE enum err kv_op_allow(const struct kv_op *op, const struct rights *rights,
+                              char wrong[PLAN_WRONG_MAX]);
+
+/* The next two functions take an operation that kv_op_allow accepted. They return ERR_PRECONDITION
+ * if Consul replies `false`, and ERR_ABORTED if it reports an error. Both leave the plan without
+ * new changes, and Consul's text in plan->wrong. Any other error ends the plan. */
+
+/* Makes the checks that precede a whole transaction: for an empty key and a lock delay. */
+MUST_USE enum err kv_op_check(struct plan *plan, const struct kv_op *op);
+
+/* Evaluates an operation and adds its results. `results` may be NULL, except for verbs that get. */
+MUST_USE enum err kv_op_apply(struct plan *plan, const struct kv_op *op,
+                              struct kv_results *results);
+
+/* Deletes as many keys under the prefix as fit into the put, beginning after `after`. If more are
+ * left, it sets plan->has_more, and *last to the last deleted key, which is borrowed from the plan.
+ */
+MUST_USE enum err kv_delete_part(struct plan *plan, struct span prefix, struct span after,
+                                 struct span *last);
+
+#endif

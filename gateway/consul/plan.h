@@ -1,0 +1,139 @@
+/* plan.h - PURE: one put, worked out from the keys that it depends on.
+ *
+ * A plan reads keys through its source, and shows them with its own writes applied. It yields one
+ * change for each key that it wrote, and a condition for each key or prefix that it read, so the
+ * put takes effect only if nothing has changed since. It checks no permissions. Consul's operations
+ * are in kv_ops.h, and plan_run.h connects a plan to the cluster. */
+#ifndef GATEWAY_CONSUL_PLAN_H
+#define GATEWAY_CONSUL_PLAN_H
+
+#include "common/hash_table.h"
+#include "gateway/consul/layout.h"
+#include "gateway/http/tokens.h"
+
+enum { PLAN_WRONG_MAX = 1536, PLAN_BYTES_MAX = 64 << 20 };
+
+/* Consul's fields of a key. The data is borrowed. */
+struct plan_value {
+    struct span data;
+    uint64_t flags, locks;
+    uint64_t created_id;              /* 0: the key is created by this plan */
+    char session[CONSUL_ID_SIZE + 1]; /* from the header; see plan_holder */
+};
+
+/* A key as the plan sees it. It is valid until the plan is closed. */
+struct plan_key {
+    struct span name; /* followed by a NUL */
+    bool exists;
+    bool is_written; /* or deleted, by this plan */
+    uint64_t id;     /* of the change that was read; 0: the key was absent */
+    struct plan_value value;
+    uint64_t ttl_s; /* set it after plan_write; 0: the TTL of the change that was read, if any */
+
+    /* Only for plan.c. */
+    struct hash_link link;
+    struct bytes row; /* the change that was read */
+    bool has_condition, is_covered, was_private;
+    uint32_t position; /* of its change in the put */
+};
+
+/* Returns false to end a walk. The row is borrowed during the call. */
+typedef bool plan_visit(void *visitor, const struct ca_row *row);
+
+/* Errors are passed on unchanged. Keys and prefixes are followed by a NUL. */
+struct plan_source {
+    /* Visits the newest change of a key, if the key exists. */
+    enum err (*key)(void *owner, struct span key, plan_visit *visit, void *visitor);
+    /* Visits the keys under a prefix that sort after `after`, in order. All of them are at least as
+     * new as the change *id. */
+    enum err (*walk)(void *owner, struct span prefix, struct span after, plan_visit *visit,
+                     void *visitor, uint64_t *id);
+    /* Finds out whether an absent key was private when it was deleted. */
+    enum err (*was_private)(void *owner, struct span key, bool *is_private);
+    void *owner;
+};
+
+/* Set the first two members, and zero the rest. */
+struct plan {
+    const struct plan_source *source;
+    const struct rights *rights; /* name the writer; NULL: there is no token */
+    bool has_more;               /* set by the builder: another plan follows this one's put */
+    uint32_t change_count;
+    uint64_t first_id; /* of the put; set by the runner once the put has succeeded */
+    size_t bytes;      /* of the keys that were read, or of the reply if that is larger */
+    char wrong[PLAN_WRONG_MAX];
+
+    /* Only for plan.c. */
+    struct hash_table keys;
+    struct plan_prefix *prefixes;
+};
+
+void plan_close(struct plan *plan);
+
+/* Writes a sentence into `wrong` and returns `err`. */
+MUST_USE enum err plan_fail(struct plan *plan, enum err err, const char *format, ...)
+    __attribute__((format(printf, 3, 4)));
+
+/* Finds a key, which may be absent, and makes the put depend on it. Returns an error of the source,
+ * or ERR_LIMIT after PLAN_BYTES_MAX. */
+MUST_USE enum err plan_read(struct plan *plan, struct span name, struct plan_key **key);
+
+/* The same without a condition, for a key that never changes or that another condition covers. */
+MUST_USE enum err plan_peek(struct plan *plan, struct span name, struct plan_key **key);
+
+/* Set the members before `keys`. */
+struct plan_list {
+    struct span prefix, after;
+    uint32_t limit;    /* 0: all keys */
+    bool omits_data;   /* for keys that will be deleted */
+    bool is_unguarded; /* the put does not depend on the list */
+
+    struct plan_key **keys; /* those that exist, in order */
+    uint32_t count;
+    bool has_more;
+};
+
+void plan_list_close(struct plan_list *list);
+
+/* Lists keys, and makes the put depend on the prefix. The log has no condition for the empty
+ * prefix, so the put then depends on each key in the list. Hidden keys are listed only under a
+ * hidden prefix. Errors are those of plan_read. */
+MUST_USE enum err plan_list(struct plan *plan, struct plan_list *list);
+
+/* Returns a key that the plan replaces or deletes without reading it. */
+struct plan_key *plan_assume_absent(struct plan *plan, struct span name);
+
+/* Gives a key a value, whose data must outlive the plan. Tags and other metadata are kept. */
+void plan_write(struct plan *plan, struct plan_key *key, const struct plan_value *value);
+void plan_remove(struct plan *plan, struct plan_key *key);
+
+/* Must precede the first plan_write of a key that clients can see: a key that was private when it
+ * was deleted stays private. Returns an error of the source. */
+MUST_USE enum err plan_recall_mark(struct plan *plan, struct plan_key *key);
+
+/* Fills in the change that was read, without its data. Of an absent key it has only the name. */
+void plan_old_change(const struct plan_key *key, struct change *change);
+
+/* Drops all changes. Only plan_close may follow. */
+void plan_discard(struct plan *plan);
+
+/* ---- locks ----------------------------------------------------------------------------------- */
+
+/* Finds the session that holds a key, or "". The text is borrowed from the key, and changes with
+ * it. A header without its `held` key is removed from the value. */
+MUST_USE enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session);
+
+/* Write and delete the `held` key of a session and a key. They do not touch the key itself. */
+void plan_add_held(struct plan *plan, const char *session, const struct plan_key *key);
+void plan_remove_held(struct plan *plan, const char *session, const struct plan_key *key);
+
+/* ---- the put --------------------------------------------------------------------------------- */
+
+/* Appends the body of the put, for a plan with changes. Returns ERR_LIMIT if it has too many
+ * changes or conditions. */
+MUST_USE enum err plan_encode(struct plan *plan, struct bytes *body);
+
+/* Returns the id of the change that the plan wrote for a key. Needs `first_id`. */
+uint64_t plan_written_id(const struct plan *plan, const struct plan_key *key);
+
+#endif

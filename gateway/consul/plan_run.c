@@ -1,0 +1,263 @@
+#include "gateway/consul/plan_run.h"
+
+#include "common/clock.h"
+#include "common/text.h"
+#include "gateway/cluster/cpu_limit.h"
+#include "gateway/cluster/read_job.h"
+#include "gateway/consul/plan_reader.h"
+#include "gateway/consul/wire.h"
+#include "gateway/handlers/change_write.h"
+#include "protocol/log/inheritance.h"
+
+enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, POLL_MS = 200 };
+
+static const struct ca_error contended = {
+    .code = CA_AGAIN,
+    .name = "E_BUSY",
+    .detail = "the write was not done, because other writes to its keys came first for 9 seconds; "
+              "try again"};
+
+/* ---- one attempt ----------------------------------------------------------------------------- */
+
+static enum err build_once(struct plan_reader *reader, const struct plan_job *job,
+                           const struct rights *rights, struct plan *plan)
+{
+    plan_close(plan);
+    *plan = (struct plan){.source = &reader->source, .rights = rights};
+    return job->build(plan, job->owner);
+}
+
+/* The conditions of a put prove that its reads belong to one state, which saves asking for a point.
+ * A result without a put has no such proof, so it is worked out again if it took several reads. */
+static enum err build(struct plan_reader *reader, const struct plan_job *job,
+                      const struct rights *rights, struct plan *plan, struct bytes *body)
+{
+    if (job->is_read_only)
+        TRY(plan_reader_fix_point(reader));
+    enum err err = build_once(reader, job, rights, plan);
+    if ((err != ERR_NONE || plan->change_count == 0) && !reader->has_failed &&
+        !plan_reader_saw_one_state(reader)) {
+        TRY(plan_reader_fix_point(reader));
+        err = build_once(reader, job, rights, plan);
+    }
+    bytes_clear(body);
+    return err == ERR_NONE && plan->change_count > 0 ? plan_encode(plan, body) : err;
+}
+
+/* Returns true if another plan follows, after a put that took effect. */
+static bool advance(const struct plan_job *job, struct plan *plan, const struct ca_result *result,
+                    uint64_t *deadline_ms)
+{
+    plan->first_id = result->id;
+    if (!plan->has_more)
+        return false;
+    if (job->advance != NULL)
+        job->advance(plan, job->owner);
+    *deadline_ms = clock_now_ms() + RETRY_MS;
+    return true;
+}
+
+/* ---- for a request --------------------------------------------------------------------------- */
+
+struct plan_run {
+    struct plan_job job;
+    struct http_request *request;
+    struct plan plan;
+    struct key_turn turn; /* its key is empty if it has none */
+    struct put put;
+    uint64_t deadline_ms;
+};
+
+static http_job attempt;
+
+static void submit(struct plan_run *run, http_job *job)
+{
+    struct gateway *gateway = run->request->gateway;
+    read_pool_submit(run->job.is_stale ? &gateway->readers : &gateway->linearizable_readers,
+                     run->request, job);
+}
+
+/* Returns true, for jobs to pass on. */
+static bool end(struct plan_run *run, bool has_succeeded)
+{
+    struct http_request *request = run->request;
+    struct plan_run *next = NULL;
+    if (run->turn.key.size > 0)
+        next = key_turns_leave(&request->gateway->puts.key_turns, &run->turn);
+    if (next != NULL)
+        submit(next, attempt);
+    request->run = NULL;
+    run->job.finish(request, has_succeeded ? &run->plan : NULL, run->job.owner);
+    plan_close(&run->plan);
+    bytes_close(&run->put.body);
+    bytes_free(run);
+    return true;
+}
+
+static bool end_large(struct http_request *request, struct reader *reader)
+{
+    return end(request->run, true);
+}
+
+enum http_status plan_run_status(enum err err)
+{
+    return err == ERR_BAD_REQUEST ? HTTP_BAD_REQUEST
+           : err == ERR_DENIED    ? HTTP_FORBIDDEN
+           : err == ERR_LIMIT     ? HTTP_TOO_LARGE
+                                  : HTTP_INTERNAL_ERROR;
+}
+
+static void write_plan_error(struct http_request *request, enum err err, const struct plan *plan)
+{
+    if (err == ERR_NOT_FOUND)
+        consul_wire_fail(request, HTTP_NOT_FOUND, "%s", plan->wrong);
+    else
+        http_reply_error(&request->reply, plan_run_status(err), err, "%s", plan->wrong);
+}
+
+static void write_put_error(struct http_request *request, const struct put *put)
+{
+    const struct ca_error *error = &put->result.error;
+    if (put->missed_turn)
+        change_write_missed_turn(request);
+    else if (error->code == CA_OPEN) /* even if its last attempt was rejected */
+        http_reply_error(&request->reply, HTTP_TIMEOUT, ERR_OPEN, "%s", error->detail);
+    else
+        http_request_fail(request, error, true);
+    if (put->retry_after_ms > 0)
+        request->reply.retry_after = (uint32_t)((put->retry_after_ms + 999) / 1000);
+}
+
+/* Runs in the thread of the puts, which must not be held up by a large reply. */
+static void on_put_done(struct put *put)
+{
+    struct plan_run *run = put->owner;
+    struct http_request *request = run->request;
+    enum ca_code code = put->result.error.code;
+    if (code == CA_CONFLICT ||
+        (code == CA_OK && advance(&run->job, &run->plan, &put->result, &run->deadline_ms))) {
+        submit(run, attempt);
+    } else if (code == CA_OK && run->plan.bytes > SMALL_PLAN_BYTES) {
+        submit(run, end_large);
+    } else {
+        if (code != CA_OK)
+            write_put_error(request, put);
+        end(run, code == CA_OK);
+        http_request_resume(request);
+    }
+}
+
+static void send_put(struct plan_run *run)
+{
+    const struct http_request *request = run->request;
+    struct bytes body = run->put.body;
+    bool is_limited = request->rights != NULL && !request->rights->write.all;
+    run->put = (struct put){
+        .body = body,
+        .needs_inheritance = is_limited && inheritance_is_needed(bytes_span(&body)),
+        .turn = {.client = request->client,
+                 .running_max = request->limits.at[HTTP_LIMIT_WRITES_IN_FLIGHT],
+                 .bytes_max = request->limits.at[HTTP_LIMIT_BYTES_IN_FLIGHT]},
+        .done = on_put_done,
+        .owner = run,
+    };
+    put_thread_submit(&request->gateway->puts, &run->put);
+}
+
+/* Returns false if the reply says why there is no plan. */
+static bool build_for_request(struct plan_run *run, struct reader *reader)
+{
+    struct http_request *request = run->request;
+    struct ca *ca = reader_handle(reader);
+    if (ca == NULL)
+        return !read_job_fail(request, reader, NULL);
+    struct plan_reader keys;
+    plan_reader_open(&keys, ca, !run->job.is_stale);
+    enum err err = build(&keys, &run->job, request->rights, &run->plan, &run->put.body);
+    plan_reader_close(&keys);
+    if (keys.has_failed)
+        read_job_fail(request, reader, ca);
+    else if (err != ERR_NONE)
+        write_plan_error(request, err, &run->plan);
+    return err == ERR_NONE && !keys.has_failed;
+}
+
+static bool attempt(struct http_request *request, struct reader *reader)
+{
+    struct plan_run *run = request->run;
+    if (clock_now_ms() >= run->deadline_ms) {
+        http_request_fail(request, &contended, true);
+        return end(run, false);
+    }
+    if (!cpu_limit_check_write(request) || !build_for_request(run, reader))
+        return end(run, false);
+    if (run->plan.change_count == 0)
+        return end(run, true);
+    send_put(run);
+    return false;
+}
+
+enum http_next plan_run_start(struct http_request *request, const struct plan_job *job)
+{
+    struct plan_run *run = bytes_zeroed(1, sizeof *run);
+    run->job = *job;
+    run->request = request;
+    run->turn = (struct key_turn){.key = job->turn, .owner = run};
+    run->deadline_ms = clock_now_ms() + RETRY_MS;
+    request->run = run;
+    request->step = http_request_is_ready;
+    http_request_suspend(request);
+    if (job->turn.size == 0 || key_turns_enter(&request->gateway->puts.key_turns, &run->turn))
+        submit(run, attempt);
+    return HTTP_WAITS;
+}
+
+/* ---- in the calling thread ------------------------------------------------------------------- */
+
+static void put_blocking(struct ca *ca, struct span body, struct ca_result *result)
+{
+    if (ca_put_body(ca, NULL, (struct ca_bytes){body.data, body.size}, NULL, NULL) != CA_OK) {
+        result->error = *ca_last_error(ca);
+        return;
+    }
+    while (ca_next(ca, result) != CA_OK)
+        ca_poll(ca, POLL_MS);
+}
+
+/* The result is zeroed if the plan has no changes. */
+static void attempt_blocking(struct ca *ca, const struct plan_job *job, struct plan *plan,
+                             struct ca_result *result)
+{
+    SCOPED(bytes) body = {0};
+    struct plan_reader keys;
+    plan_reader_open(&keys, ca, true);
+    enum err err = build(&keys, job, NULL, plan, &body);
+    plan_reader_close(&keys);
+    *result = (struct ca_result){0};
+    if (keys.has_failed) {
+        result->error = *ca_last_error(ca);
+    } else if (err != ERR_NONE) {
+        result->error.code = CA_REFUSED;
+        span_to_string(result->error.name, sizeof result->error.name, SPAN_TEXT(err_name(err)));
+        span_to_string(result->error.detail, sizeof result->error.detail, SPAN_TEXT(plan->wrong));
+    } else if (plan->change_count > 0) {
+        put_blocking(ca, bytes_span(&body), result);
+    }
+}
+
+bool plan_run_blocking(struct ca *ca, const struct plan_job *job, struct ca_error *error)
+{
+    SCOPED(plan) plan = {0};
+    for (uint64_t deadline_ms = clock_now_ms() + RETRY_MS; clock_now_ms() < deadline_ms;) {
+        struct ca_result result;
+        attempt_blocking(ca, job, &plan, &result);
+        *error = result.error;
+        if (error->code == CA_CONFLICT)
+            continue;
+        if (error->code != CA_OK || plan.change_count == 0 ||
+            !advance(job, &plan, &result, &deadline_ms))
+            return error->code == CA_OK;
+    }
+    *error = contended;
+    return false;
+}
