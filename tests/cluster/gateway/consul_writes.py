@@ -1,4 +1,4 @@
-"""PUT, DELETE and transactions under /v1/. The rules of each operation are in the unit tests of kv_ops.c."""
+"""PUT, DELETE and transactions under /v1/. The rules of each operation are tested in txn_ops_test.c."""
 import base64
 from concurrent.futures import ThreadPoolExecutor
 
