@@ -85,11 +85,14 @@ $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 bench-validators: all $(OUT)/tests/bench/validator_server
 	@/usr/bin/python3 tests/bench/validators_bench.py $(VALIDATORS)
 
-# make bench-gateway      the gateway beside etcd's own; GATEWAY="--seconds 2 --pairs 1" for less; wrk and etcd-server
+# make bench-gateway      the gateway beside etcd's own and beside Consul; needs root, wrk, etcd-server and consul
+#                         GATEWAY="--seconds 2 --pairs 1" for less
+#                         BEFORE=DIR/build/bin also compares our own routes with those of another build
 #                         CHANGEAGENT_BIN=DIR/build/bin measures the programs of another build
 .PHONY: bench-gateway
 bench-gateway: all
 	@/usr/bin/python3 tests/bench/gateway_bench.py $(GATEWAY)
+	@/usr/bin/python3 tests/bench/consul_bench.py $(GATEWAY) $(if $(BEFORE),--before $(BEFORE))
 
 # make bench-neighbors    a quiet tenant beside a busy one; NEIGHBORS="pages gateway --seconds 2" for less
 .PHONY: bench-neighbors

@@ -94,14 +94,15 @@ def gauge(gateway, name, headers=None):
     return found and int(found.group(1))
 
 
-def wrk(sandbox, url, request, seconds, connections):
-    """Repeats (method, path, body) with wrk. Returns the requests a second, and what went wrong, if anything."""
+def wrk(sandbox, url, request, seconds, connections, lua=""):
+    """Repeats (method, path, body) with wrk; `lua` may vary it. Returns the requests a second, and what went wrong, if
+    anything."""
     method, path, body = request
     script = os.path.join(sandbox.dir, "wrk.lua")
     with open(script, "w") as file:
         file.write("wrk.method = %s\nwrk.headers['Content-Type'] = 'application/json'\n" % json.dumps(method))
         file.write("wrk.body = [[%s]]\n" % body if body else "")
-        file.write(WRK_PROGRESS)
+        file.write(WRK_PROGRESS + lua)
     threads = min(2, connections)
     argv = ["wrk", "-t", str(threads), "-c", str(connections), "-d", "%ds" % seconds, "-s", script]
     text = execute(*argv, url + path, code=0).stdout
