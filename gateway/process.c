@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/credentials.h"
 #include "common/log.h"
+#include "gateway/consul/session_cleaner.h"
 #include "gateway/http_server.h"
 #include "gateway/http/listen_socket.h"
 #include "gateway/http/server_certificate.h"
@@ -29,6 +30,7 @@ struct process {
     struct token_file tokens;
     struct bytes certificate, key, client_ca;
     struct gateway gateway;
+    struct session_cleaner cleaner;
     struct http_server server;
     uint64_t stop_ms; /* when it was asked to end */
 };
@@ -232,6 +234,7 @@ static enum err open_gateway(void *self)
     table_cache_open(&gateway->tables, &gateway->access);
     TRY(node_watch_open(&gateway->watch, &gateway->access));
     TRY(change_follower_open(&gateway->follower, &gateway->ring, &gateway->access));
+    TRY(session_cleaner_open(&process->cleaner, &gateway->access));
     TRY(open_server(process));
     loop_add_timer(&process->base.loop, TICK_MS, TICK_MS, on_tick, process);
     loop_add_timer(&process->base.loop, TOKENS_MS, TOKENS_MS, on_tokens, process);
@@ -259,6 +262,7 @@ static void stop(void *self)
     process->stop_ms = clock_now_ms();
     __atomic_store_n(&process->gateway.stops, true, __ATOMIC_SEQ_CST);
     ring_end(&process->gateway.ring, NULL);
+    session_cleaner_stop(&process->cleaner);
     loop_add_timer(&process->base.loop, STOP_TICK_MS, STOP_TICK_MS, on_stop_tick, process);
 }
 
@@ -267,6 +271,7 @@ static void close_gateway(void *self)
     struct process *process = self;
     struct gateway *gateway = &process->gateway;
     http_server_close(&process->server);
+    session_cleaner_close(&process->cleaner);
     change_follower_close(&gateway->follower);
     node_watch_close(&gateway->watch);
     put_thread_close(&gateway->puts);

@@ -1,20 +1,190 @@
 #include "gateway/consul/session.h"
 
+#include "common/clock.h"
+#include "common/string_table.h"
+#include "common/text.h"
+#include "gateway/consul/layout.h"
+#include "gateway/consul/plan_run.h"
+#include "gateway/consul/query.h"
+#include "gateway/consul/session_plan.h"
+#include "gateway/consul/session_record.h"
 #include "gateway/consul/wire.h"
+
+#include <ctype.h>
+#include <stdio.h>
+
+enum { PAGE_KEYS = 10000 };
+
+/* A request that writes a session. */
+struct call {
+    char id[CONSUL_ID_SIZE + 1], alive[CONSUL_NAME_MAX];
+    struct bytes record;            /* create */
+    const struct plan_key *renewed; /* renew: the record, in the last plan */
+    bool has_ended;                 /* destroy: only the cleaning is left */
+};
+
+static void call_free(struct call *call)
+{
+    bytes_close(&call->record);
+    bytes_free(call);
+}
+
+/* Returns the ID of the path, which is valid, in lowercase. */
+static const char *path_id(const struct http_request *request, char id[CONSUL_ID_SIZE + 1])
+{
+    for (size_t at = 0; at <= CONSUL_ID_SIZE; at++)
+        id[at] = (char)tolower(request->consul.key.data[at]);
+    return id;
+}
+
+/* Returns false if the reply says what is wrong. */
+static bool check_id(struct http_request *request)
+{
+    if (request->consul.key.size == 0)
+        consul_wire_fail(request, HTTP_BAD_REQUEST, "Missing session");
+    else if (!consul_id_is_valid(request->consul.key))
+        consul_wire_fail(request, HTTP_INTERNAL_ERROR,
+                         "invalid session ID: it must be a UUID of 36 characters");
+    return request->reply.status == 0;
+}
+
+static bool check_writer(struct http_request *request)
+{
+    const struct rights *rights = request->rights;
+    if (rights == NULL || terms_allow_any(&rights->write) || rights->write_keys.list.count > 0)
+        return true;
+    http_reply_error(&request->reply, HTTP_FORBIDDEN, ERR_DENIED,
+                     "the token %s may not write anything, so it cannot have sessions",
+                     rights->name);
+    return false;
+}
+
+/* Starts a job for the session in the path. Those of one session take turns. */
+static enum http_next start_job(struct http_request *request, struct plan_job job)
+{
+    if (!check_id(request) || !check_writer(request))
+        return HTTP_REPLY;
+    struct call *call = bytes_zeroed(1, sizeof *call);
+    job.owner = call;
+    job.turn = SPAN_TEXT(consul_alive_key(SPAN_TEXT(path_id(request, call->id)), call->alive));
+    return plan_run_start(request, &job);
+}
+
+/* ---- create ---------------------------------------------------------------------------------- */
+
+/* Version 4 of RFC 9562. */
+static void draw_id(char id[CONSUL_ID_SIZE + 1])
+{
+    uint8_t random[16];
+    char hex[2 * sizeof random + 1];
+    random_fill(random, sizeof random);
+    random[6] = (random[6] & 0x0f) | 0x40;
+    random[8] = (random[8] & 0x3f) | 0x80;
+    hex_encode(random, sizeof random, hex);
+    snprintf(id, CONSUL_ID_SIZE + 1, "%.8s-%.4s-%.4s-%.4s-%.12s", hex, hex + 8, hex + 12, hex + 16,
+             hex + 20);
+}
+
+static enum err build_create(struct plan *plan, void *owner)
+{
+    const struct call *call = owner;
+    session_plan_create(plan, SPAN_TEXT(call->id), bytes_span(&call->record));
+    return ERR_NONE;
+}
+
+static void finish_create(struct http_request *request, const struct plan *plan, void *owner)
+{
+    struct call *call = owner;
+    if (plan != NULL)
+        http_reply_add(&request->reply, "{\"ID\":\"%s\"}", call->id);
+    call_free(call);
+}
+
+static enum http_next reject_settings(struct http_request *request, enum err err, const char *wrong)
+{
+    if (err == ERR_UNSUPPORTED)
+        return consul_wire_unsupported(request, wrong);
+    http_reply_error(&request->reply,
+                     err == ERR_BAD_REQUEST ? HTTP_BAD_REQUEST
+                     : err == ERR_LIMIT     ? HTTP_TOO_LARGE
+                                            : HTTP_INTERNAL_ERROR,
+                     err, "%s", wrong);
+    return HTTP_REPLY;
+}
 
 enum http_next consul_session_create_start(struct http_request *request)
 {
-    return consul_wire_unsupported(request, "This route");
+    char wrong[SESSION_WRONG_MAX];
+    struct bytes record = {0};
+    if (!check_writer(request))
+        return HTTP_REPLY;
+    enum err err =
+        session_record_encode(bytes_span(&request->body), request->rights, &record, wrong);
+    if (err != ERR_NONE)
+        return reject_settings(request, err, wrong);
+    struct call *call = bytes_zeroed(1, sizeof *call);
+    call->record = record;
+    draw_id(call->id);
+    return plan_run_start(
+        request, &(struct plan_job){.build = build_create, .finish = finish_create, .owner = call});
+}
+
+/* ---- renew ----------------------------------------------------------------------------------- */
+
+static enum err build_renew(struct plan *plan, void *owner)
+{
+    struct call *call = owner;
+    return session_plan_renew(plan, SPAN_TEXT(call->id), &call->renewed);
+}
+
+static void finish_renew(struct http_request *request, const struct plan *plan, void *owner)
+{
+    struct call *call = owner;
+    struct json_out json = {.to = &request->reply.body};
+    if (plan != NULL && call->renewed != NULL) {
+        json_out_begin(&json, NULL, '[');
+        session_record_write(&json, SPAN_TEXT(call->id), call->renewed->value.data,
+                             call->renewed->id);
+        json_out_end(&json, ']');
+    } else if (plan != NULL) {
+        consul_wire_fail(request, HTTP_NOT_FOUND, "Session id '%s' not found",
+                         (const char *)request->consul.key.data);
+    }
+    call_free(call);
 }
 
 enum http_next consul_session_renew_start(struct http_request *request)
 {
-    return consul_wire_unsupported(request, "This route");
+    return start_job(request, (struct plan_job){.build = build_renew, .finish = finish_renew});
+}
+
+/* ---- destroy --------------------------------------------------------------------------------- */
+
+static enum err build_destroy(struct plan *plan, void *owner)
+{
+    const struct call *call = owner;
+    return call->has_ended ? session_plan_clean(plan, SPAN_TEXT(call->id), SESSION_KEYS_PER_PLAN)
+                           : session_plan_destroy(plan, SPAN_TEXT(call->id));
+}
+
+static void advance_destroy(const struct plan *plan, void *owner)
+{
+    struct call *call = owner;
+    call->has_ended = true;
+}
+
+static void finish_destroy(struct http_request *request, const struct plan *plan, void *owner)
+{
+    if (plan != NULL)
+        consul_wire_flag(request, true);
+    call_free(owner);
 }
 
 enum http_next consul_session_destroy_start(struct http_request *request)
 {
-    return consul_wire_unsupported(request, "This route");
+    const struct plan_job job = {
+        .build = build_destroy, .advance = advance_destroy, .finish = finish_destroy};
+    return start_job(request, job);
 }
 
 enum http_next consul_session_read_start(struct http_request *request)

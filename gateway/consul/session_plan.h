@@ -1,0 +1,30 @@
+/* session_plan.h - PURE: the puts that create, renew and end a session.
+ *
+ * The token is that of the plan. Each function also returns the errors of plan_read. Locking and
+ * unlocking are in kv_ops.h. */
+#ifndef GATEWAY_CONSUL_SESSION_PLAN_H
+#define GATEWAY_CONSUL_SESSION_PLAN_H
+
+#include "gateway/consul/plan.h"
+
+/* Each key needs a condition, and so do the session's own keys. */
+enum { SESSION_KEYS_PER_PLAN = 60 };
+
+/* Creates a session with an ID that was never used. The record must outlive the plan. */
+void session_plan_create(struct plan *plan, struct span id, struct span record);
+
+/* Starts the TTL again, and finds the record. *record is NULL if the session has ended. Returns
+ * ERR_DENIED if the token may not use it. */
+MUST_USE enum err session_plan_renew(struct plan *plan, struct span id,
+                                     const struct plan_key **record);
+
+/* Ends a session. If it holds keys, this sets `has_more`, and session_plan_clean must follow, so
+ * that a validator of those keys cannot keep the session alive. Returns ERR_DENIED unless the token
+ * may use the session, or the session holds keys and the token may write them all. */
+MUST_USE enum err session_plan_destroy(struct plan *plan, struct span id);
+
+/* Frees up to `keys_max` keys of a session that has ended, and sets `has_more` if others are left.
+ * The last plan deletes the record. Does nothing for a session that is alive. */
+MUST_USE enum err session_plan_clean(struct plan *plan, struct span id, uint32_t keys_max);
+
+#endif
