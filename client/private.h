@@ -70,6 +70,20 @@ void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us);
 /* Changes the option `linearizable` for later reads, and clears `max_lag_ms`. */
 void reads_set_linearizable(struct ca *ca, bool is_linearizable);
 
+/* The newest change of some keys, deletions included. */
+struct newest_change {
+    uint64_t id;        /* 0: none is known */
+    struct ca_point at; /* up to which the node has searched */
+    char cursor[193];   /* of the node's head, which names the cluster and the history */
+};
+
+/* Finds the newest change of a key or prefix, without the keys that begin with one of `except`,
+ * which may be NULL. Returns the errors of ca_scan_at; E_UNSUPPORTED if the nodes are too old. */
+struct key_filter;
+struct texts;
+enum ca_code newest_change_find(struct ca *ca, const struct key_filter *keys,
+                                const struct texts *except, struct newest_change *newest);
+
 /* Stores the report of a watcher that does not use this handle, and waits for the result. Returns
  * the errors of ca_consumer_set. */
 struct consumer_report;

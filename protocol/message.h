@@ -129,4 +129,10 @@ void message_encode_fields(const struct message *message, struct bytes *out);
 /* Returns the field `stale` of a failure or of the reply to a read, or NULL for other messages. */
 bool *message_stale_field(struct message *reply);
 
+/* Returns true if the request also asks for the newest change of some keys. */
+static inline bool message_head_searches(const struct message_head *head)
+{
+    return head->all_keys || head->prefix.size > 0 || head->key.size > 0;
+}
+
 #endif

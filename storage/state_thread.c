@@ -11,6 +11,7 @@
 #include "storage/file/io_yield.h"
 #include "storage/flush_scheduler.h"
 #include "storage/reads/read_consumers.h"
+#include "storage/reads/read_newest.h"
 #include "storage/reads/read_past.h"
 #include "storage/reads/read_watch.h"
 #include "storage/removal_service.h"
@@ -260,7 +261,8 @@ static enum err on_read_past(void *owner, uint32_t neighbour, const struct messa
 {
     struct state_thread *thread = owner;
     TRY(catch_up(thread, message->read_past.applied_index));
-    if (read_past(&thread->reads, neighbour, &message->read_past))
+    if (message->read_past.is_search ? read_newest(&thread->bounds, neighbour, &message->read_past)
+                                     : read_past(&thread->reads, neighbour, &message->read_past))
         maintenance_scrub_now(&thread->maintenance, "read_corrupt", message->read_past.id);
     return ERR_NONE;
 }

@@ -188,7 +188,8 @@ void requesters_filter(struct api *api, const struct frontend_route *route, stru
     bool by_key = is_known && key_prefixes_cover(&limits->read_keys, key);
     uint64_t request = message->request;
     if ((!is_known && shows_changes(message->type)) ||
-        (!by_key && reply_filter_is_all_or_nothing(message->type))) {
+        (!by_key && reply_filter_is_all_or_nothing(message->type)) ||
+        (!by_key && message->type == MESSAGE_HEAD_IS && message->head_is.searched)) {
         answer_failed(&api->state, ERR_DENIED, NULL, message);
         message->request = request;
     }

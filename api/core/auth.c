@@ -115,7 +115,8 @@ static struct refusal check_server(const struct requester *requester, const stru
 {
     const struct certificate *certificate = requester->certificate;
     const struct texts *operations = &message->members.ops;
-    bool allowed = message->type == MESSAGE_HELLO || message->type == MESSAGE_HEAD ||
+    bool allowed = message->type == MESSAGE_HELLO ||
+                   (message->type == MESSAGE_HEAD && !message_head_searches(&message->head)) ||
                    message->type == MESSAGE_STATUS || message->type == MESSAGE_SETTINGS ||
                    message->type == MESSAGE_MEMBERS;
     for (uint32_t i = 0; message->type == MESSAGE_MEMBERS && i < operations->count; i++)
@@ -227,6 +228,8 @@ static bool needs_all_keys(const struct message *message, struct span *key)
         *key = scan->key.size > 0 ? scan->key : scan->prefix;
     else if (message->type == MESSAGE_KEY_HISTORY)
         *key = message->key_history.key;
+    else if (message->type == MESSAGE_HEAD && message_head_searches(&message->head))
+        *key = message->head.key.size > 0 ? message->head.key : message->head.prefix;
     else
         return false;
     return true;

@@ -243,6 +243,7 @@ void reply_filter_apply(struct reply_filter *filter, const struct certificate *c
     case MESSAGE_HEAD_IS:
         hide_hash(&reply->head_is.hash);
         hide_cursor(filter, 0, &reply->head_is.cursor);
+        reply->head_is.cpu_us = 0;
         break;
     case MESSAGE_PUT_DONE:
         hide_hash(&reply->put_done.hash);

@@ -359,7 +359,19 @@ struct refusal request_head(const struct node_state *state, const struct message
     *out = (struct read_query){.wait_for_id = head->min_id};
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
-    return request_consistency(head->consistency, head->max_lag_ms, out);
+    struct refusal refusal = request_consistency(head->consistency, head->max_lag_ms, out);
+    if (refusal.err != ERR_NONE || !message_head_searches(head))
+        return refusal;
+    if (head->key.size > 0 && (head->prefix.size > 0 || head->except.count > 0))
+        return REFUSED(ERR_BAD_REQUEST, "key: cannot be combined with prefix or except");
+    if (head->all_keys && head->key.size + head->prefix.size > 0)
+        return REFUSED(ERR_BAD_REQUEST, "all_keys: cannot be combined with key or prefix");
+    out->by_key = true;
+    out->limit_us = head->limit_us;
+    out->read.key_is_prefix = head->key.size == 0;
+    out->read.key = out->read.key_is_prefix ? head->prefix : head->key;
+    out->read.no_tags = head->except;
+    return request_readable_stale(state, head->allow_stale);
 }
 
 struct refusal request_consumers(const struct node_state *state,

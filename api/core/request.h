@@ -77,6 +77,7 @@ struct refusal request_estimate(const struct node_state *state,
                                 const struct message_estimate *estimate, struct read_query *out);
 struct refusal request_scan(const struct node_state *state, const struct message_scan *scan,
                             struct read_query *out);
+/* A head that searches for the newest change of keys is `by_key`, with `except` in read.no_tags. */
 struct refusal request_head(const struct node_state *state, const struct message_head *head,
                             struct read_query *out);
 

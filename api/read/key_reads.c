@@ -50,8 +50,11 @@ static void fill_watch(struct api *api, struct pending_read *pending,
 
 static void fill_past(struct api *api, struct pending_read *pending, struct message_read_past *out)
 {
-    const struct message_read *read = &pending->query.read;
+    struct message_read *read = &pending->query.read;
     bool is_history = pending->verb == MESSAGE_KEY_HISTORY;
+    bool is_search = pending->verb == MESSAGE_HEAD;
+    if (is_search && read->since == 0) /* a search that continues keeps its goal */
+        read->since = api->state.last_id;
     *out = (struct message_read_past){
         .ticket = pending->ticket,
         .key = read->key,
@@ -64,6 +67,8 @@ static void fill_past(struct api *api, struct pending_read *pending, struct mess
         .limit = read->limit,
         .bytes = read->bytes,
         .applied_index = api->state.applied_index,
+        .is_search = is_search,
+        .except = read->no_tags,
     };
     cpu_limits_shorten(api, pending, &out->limit_us, &out->bytes);
 }
@@ -273,6 +278,17 @@ static void answer_too_early(struct api *api, const struct message_past_read *re
     out->failed.remedy = SPAN_TEXT("choose a later point, or restore a backup for an earlier one");
 }
 
+/* Storage of an older release has not searched. */
+static void answer_search(struct api *api, const struct message_past_read *read, uint64_t cpu_us,
+                          struct message *out)
+{
+    answer_head(&api->state, &api->texts, out);
+    out->head_is.searched = read->is_search;
+    out->head_is.newest_id = read->newest_id;
+    out->head_is.searched_id = read->id;
+    out->head_is.cpu_us = cpu_us;
+}
+
 enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;
@@ -290,6 +306,11 @@ enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message
         answer_too_early(api, read, detail, sizeof detail, &reply);
     } else if (err != ERR_NONE) {
         answer_failed(&api->state, err, NULL, &reply);
+    } else if (read->is_search && !read->at_end) {
+        reads_query_storage(api, pending);
+        return ERR_NONE;
+    } else if (pending->verb == MESSAGE_HEAD) {
+        answer_search(api, read, cpu_us, &reply);
     } else if (pending->verb == MESSAGE_KEY_HISTORY) {
         reply.key_history_is = (struct message_key_history_is){
             changes, read->at_end, read->id, read->first_id, api->state.ts, cpu_us, false};

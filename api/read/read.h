@@ -38,7 +38,8 @@ void reads_expire(struct api *api);
 
 static inline bool key_reads_has(enum message_type verb)
 {
-    return verb == MESSAGE_WATCH_KEYS || verb == MESSAGE_SCAN_AT || verb == MESSAGE_KEY_HISTORY;
+    return verb == MESSAGE_WATCH_KEYS || verb == MESSAGE_SCAN_AT || verb == MESSAGE_KEY_HISTORY ||
+           verb == MESSAGE_HEAD;
 }
 
 /* Fills the message for storage, which is valid until the next reply is made. */

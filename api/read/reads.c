@@ -237,7 +237,8 @@ void reads_head(struct api *api, const struct frontend_route *route, const struc
     struct refusal refusal = request_head(&api->state, &message->head, &query);
     if (refusal.err != ERR_NONE)
         reply_error(api, route, message->request, refusal.err, refusal.detail);
-    else if (!read_barrier_is_needed(api, &query) && query.wait_for_id <= api->state.last_id)
+    else if (!query.by_key && !read_barrier_is_needed(api, &query) &&
+             query.wait_for_id <= api->state.last_id)
         reply_head(api, route, message->request);
     else
         reads_begin(api, route, message->request, MESSAGE_HEAD, &query);
@@ -386,7 +387,7 @@ static void continue_read(struct api *api, struct pending_read *pending)
 {
     if (pending->query.from_head)
         pending->query.read.since = api->state.last_id;
-    if (pending->verb != MESSAGE_HEAD) {
+    if (pending->verb != MESSAGE_HEAD || pending->query.by_key) {
         reads_query_storage(api, pending);
         return;
     }

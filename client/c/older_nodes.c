@@ -13,6 +13,9 @@ bool older_nodes_is_reply(const struct message *request, const struct message *r
         return reply->type == MESSAGE_ESTIMATE_IS &&
                !(span_equal(request->estimate.key, reply->estimate_is.key) &&
                  span_equal(request->estimate.prefix, reply->estimate_is.prefix));
+    case MESSAGE_HEAD:
+        return reply->type == MESSAGE_HEAD_IS && message_head_searches(&request->head) &&
+               !reply->head_is.searched;
     case MESSAGE_WATCH_KEYS:
     case MESSAGE_SCAN_AT:
     case MESSAGE_KEY_HISTORY:
@@ -50,6 +53,8 @@ static const char *advice_for(enum message_type type)
         return "no reachable server knows the names of writers; upgrade the servers";
     case MESSAGE_CONSUMER_PAGE:
         return "no reachable server can tell which consumers have a change; upgrade the servers";
+    case MESSAGE_HEAD:
+        return "no reachable server can find the newest change of a prefix; upgrade the servers";
     default:
         return "no reachable server supports filters by key or prefix; upgrade the servers";
     }

@@ -2,8 +2,14 @@
  */
 #include "client/c/client.h"
 
+#include "client/private.h"
 #include "common/text.h"
+#include "protocol/log/cursor.h"
+#include "protocol/log/key_filter.h"
 #include "protocol/tables/clients.h"
+
+#include <inttypes.h>
+#include <stdio.h>
 
 static enum err copy_history(void *into, const struct message *reply)
 {
@@ -142,4 +148,47 @@ enum ca_code ca_scan_at(struct ca *ca, const struct ca_scan *scan, struct ca_poi
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "after: at most 1024 bytes");
     enum ca_code code = client_check_prefix(ca, scan->prefix);
     return code == CA_OK ? read_at(ca, &keys, at, page) : code;
+}
+
+struct newest_read {
+    struct newest_change *newest;
+    uint64_t cpu_us;
+};
+
+static enum err copy_newest(void *into, const struct message *reply)
+{
+    const struct message_head_is *is = &reply->head_is;
+    struct newest_read *read = into;
+    struct newest_change *newest = read->newest;
+    struct cursor cursor;
+    if (cursor_parse(is->cursor, &cursor) != ERR_NONE)
+        return ERR_BAD_MESSAGE;
+    *newest = (struct newest_change){.id = is->newest_id, .at.id = is->searched_id};
+    snprintf(newest->at.history, sizeof newest->at.history, "%016" PRIx64, cursor.history);
+    span_to_string(newest->cursor, sizeof newest->cursor, is->cursor);
+    read->cpu_us = is->cpu_us;
+    return ERR_NONE;
+}
+
+enum ca_code newest_change_find(struct ca *ca, const struct key_filter *keys,
+                                const struct texts *except, struct newest_change *newest)
+{
+    if (keys->text.size > CHANGE_KEY_MAX || !key_filter_is_set(*keys))
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "key: 1 to 1024 bytes");
+    struct client_request *request = requests_open(ca, MESSAGE_HEAD);
+    if (request == NULL)
+        return client_no_memory(ca);
+    struct message_head *head = &request->message.head;
+    *(keys->is_prefix ? &head->prefix : &head->key) = keys->text;
+    head->all_keys = keys->text.size == 0;
+    if (except != NULL)
+        head->except = *except;
+    head->consistency = client_consistency(ca, &head->max_lag_ms);
+    head->limit_us = ca->read_limit_us;
+    head->min_id = ca->seen;
+    struct newest_read read = {.newest = newest};
+    enum ca_code code = client_call(ca, request, copy_newest, &read);
+    if (ca->read_cpu_us != NULL)
+        *ca->read_cpu_us += read.cpu_us;
+    return code;
 }

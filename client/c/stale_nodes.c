@@ -19,6 +19,8 @@ static bool *allow_stale_of(struct message *request)
         return &request->scan_at.allow_stale;
     case MESSAGE_KEY_HISTORY:
         return &request->key_history.allow_stale;
+    case MESSAGE_HEAD:
+        return message_head_searches(&request->head) ? &request->head.allow_stale : NULL;
     default:
         return NULL;
     }

@@ -57,6 +57,8 @@ static bool matches(const struct ring_consumer *consumer, const struct ring_item
 {
     if (consumer->by_key && !key_filter_matches(consumer->waiter.filter, item->key))
         return false;
+    if (consumer->ignores != NULL && consumer->ignores(item->key))
+        return false;
     return item->ts >= consumer->since_time &&
            (filter_is_empty(&consumer->filter) ||
             filter_matches_sorted(&consumer->filter, &item->tags));

@@ -55,9 +55,10 @@ struct ring_consumer {
     struct filter filter; /* points to the lists of the request */
     bool by_key;          /* changes must also match waiter.filter; set before ring_join */
     struct key_waiter waiter;
-    const struct rights *rights;  /* NULL: there are no tokens */
-    uint64_t due_ms;              /* wakes then at the latest */
-    bool waits, ended;            /* ended: by ring_end */
+    bool (*ignores)(struct span key); /* may be NULL; changes of these keys do not match */
+    const struct rights *rights;      /* NULL: there are no tokens */
+    uint64_t due_ms;                  /* wakes then at the latest */
+    bool waits, ended;                /* ended: by ring_end */
     void (*wake)(void *owner);    /* called with the lock of the ring: it must not call the ring */
     void (*suspend)(void *owner); /* the same, when it begins to wait */
     void *owner;

@@ -11,10 +11,15 @@ struct prefix_search {
     uint64_t bound;
     uint64_t newest_key; /* SEARCH_KEYS: the highest id of the keys up to `after` */
     struct bytes after;
+
+    /* Only for prefix_bounds_newest, which searches up to `id`. An earlier search has found
+     * `known_newest` up to `known_id`. */
+    uint64_t id, known_id, known_newest;
 };
 
-static struct prefix_search *search_of(struct prefix_bounds *bounds, struct span prefix,
-                                       uint64_t id)
+/* A search that is new starts as `fresh`. */
+static struct prefix_search *search_of(struct prefix_bounds *bounds, struct span name,
+                                       const struct prefix_search *fresh)
 {
     const struct state_buffer *buffer = &bounds->service->writer->buffer;
     if (bounds->history != buffer->at.history || bounds->searches.count == SEARCHES_MAX ||
@@ -23,17 +28,14 @@ static struct prefix_search *search_of(struct prefix_bounds *bounds, struct span
         bounds->history = buffer->at.history;
         memcpy(bounds->searches.key, buffer->key, sizeof bounds->searches.key);
     }
-    SCOPED(bytes) name = {0};
-    bytes_append(&name, &id, sizeof id);
-    bytes_append_span(&name, prefix);
     uint32_t known = bounds->searches.count;
-    uint32_t number = string_table_add(&bounds->searches, bytes_span(&name));
+    uint32_t number = string_table_add(&bounds->searches, name);
     if (number == bounds->capacity) {
         bounds->capacity = bounds->capacity > 0 ? bounds->capacity * 2 : 16;
         bounds->at = bytes_resize(bounds->at, bounds->capacity, sizeof *bounds->at);
     }
     if (number == known)
-        bounds->at[number] = (struct prefix_search){.phase = SEARCH_LOG, .bound = id};
+        bounds->at[number] = *fresh;
     return &bounds->at[number];
 }
 
@@ -53,40 +55,96 @@ static enum err search_log(struct read_service *service, struct span prefix, uin
     scan->key = (struct key_filter){prefix, true};
     scan->timer = &service->timer;
     enum err err = filter_scan_previous(scan, search->bound + 1, lowest + 1, &found);
-    if (err == ERR_NONE && found != 0)
-        *search = (struct prefix_search){.phase = SEARCH_DONE, .bound = found};
-    else if (err == ERR_NONE && scan->stopped)
+    if (err == ERR_NONE && found != 0) {
+        search->phase = SEARCH_DONE;
+        search->bound = found;
+    } else if (err == ERR_NONE && scan->stopped) {
         search->bound = min_u64(search->bound, max_u64(scan->reached, 1) - 1);
-    else if (err == ERR_NONE)
+    } else if (err == ERR_NONE) {
         search->bound = lowest;
+    }
     filter_scan_close(scan);
     bytes_free(scan);
     return err;
 }
 
+struct key_walk {
+    struct prefix_search *search;
+    const struct texts *except; /* may be NULL */
+    uint64_t forgotten_id;
+};
+
+/* Nodes remove the rows of forgotten deletions at different times, so those must not count. */
 static enum err note_key(void *owner, struct span key, struct state_key *row)
 {
-    struct prefix_search *search = owner;
-    search->newest_key = max_u64(search->newest_key, row->id);
+    const struct key_walk *walk = owner;
+    bool counts = !row->removed || row->id > walk->forgotten_id;
+    for (uint32_t i = 0; counts && walk->except != NULL && i < walk->except->count; i++)
+        counts = !span_starts_with(key, walk->except->at[i]);
+    if (counts)
+        walk->search->newest_key = max_u64(walk->search->newest_key, row->id);
     *row = (struct state_key){0};
     return ERR_NONE;
 }
 
-/* A key that has changed above the bound may also have had a trimmed change just below it, and so
- * may a key whose deletion is forgotten. */
+/* A key that has changed above the bound may also have had a change just below it. The result is
+ * at least `floor`, unless the bound is lower. */
 static enum err search_keys(struct read_service *service, struct span prefix,
+                            const struct texts *except, uint64_t floor,
                             struct prefix_search *search)
 {
+    struct key_walk walk = {search, except, service->writer->buffer.at.forgotten_id};
     struct collection_page page = {
-        .after = bytes_span(&search->after), .prefix = prefix, .select = note_key, .owner = search};
+        .after = bytes_span(&search->after), .prefix = prefix, .select = note_key, .owner = &walk};
     TRY(read_service_scan_page(service, &page));
-    uint64_t newest = max_u64(search->newest_key, service->writer->buffer.at.forgotten_id);
+    uint64_t newest = max_u64(search->newest_key, floor);
     bytes_close(&search->after);
     if (page.at_end || newest >= search->bound) {
         search->bound = min_u64(search->bound, newest);
         search->phase = SEARCH_DONE;
     } else {
         bytes_append_span(&search->after, bytes_span(page.next));
+    }
+    return ERR_NONE;
+}
+
+/* The result changes when deletions are forgotten, so their id is a part of the name. */
+static struct prefix_search *newest_search_of(struct prefix_bounds *bounds, struct span prefix,
+                                              const struct texts *except)
+{
+    const struct apply_mark *at = &bounds->service->writer->buffer.at;
+    const uint64_t head[] = {UINT64_MAX, at->forgotten_id, except->count};
+    SCOPED(bytes) name = {0};
+    bytes_append(&name, head, sizeof head);
+    for (uint32_t i = 0; i < except->count; i++) {
+        bytes_append(&name, &except->at[i].size, sizeof except->at[i].size);
+        bytes_append_span(&name, except->at[i]);
+    }
+    bytes_append_span(&name, prefix);
+    uint64_t id = bounds->service->segments->last_id;
+    return search_of(bounds, bytes_span(&name),
+                     &(struct prefix_search){.phase = SEARCH_KEYS, .bound = id, .id = id});
+}
+
+/* The first search reads the keys, because a quiet prefix would cost the whole log. Later ones read
+ * the log back to the previous search. The index of the log cannot leave out keys. */
+static enum err step_to_newest(struct read_service *service, struct span prefix,
+                               const struct texts *except, struct prefix_search *search)
+{
+    if (search->phase == SEARCH_KEYS)
+        return search_keys(service, prefix, except, 0, search);
+    if (search->phase == SEARCH_DONE)
+        *search = (struct prefix_search){.phase = SEARCH_LOG,
+                                         .bound = service->segments->last_id,
+                                         .id = service->segments->last_id,
+                                         .known_id = search->id,
+                                         .known_newest = search->bound};
+    TRY(search_log(service, prefix, search->known_id, search));
+    if (search->bound <= search->known_id) {
+        search->phase = SEARCH_DONE;
+        search->bound = search->known_newest;
+    } else if (search->phase == SEARCH_DONE && except->count > 0) {
+        search->phase = SEARCH_KEYS;
     }
     return ERR_NONE;
 }
@@ -104,7 +162,13 @@ enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, ui
                             uint64_t goal, uint64_t *bound, bool *is_complete)
 {
     struct read_service *service = bounds->service;
-    struct prefix_search *search = search_of(bounds, prefix, id);
+    SCOPED(bytes) name = {0};
+    bytes_append(&name, &id, sizeof id);
+    bytes_append_span(&name, prefix);
+    struct prefix_search *search = search_of(
+        bounds, bytes_span(&name), &(struct prefix_search){.phase = SEARCH_LOG, .bound = id});
+    /* A forgotten deletion may have been under the prefix. */
+    uint64_t floor = service->writer->buffer.at.forgotten_id;
     for (uint32_t steps = 0;; steps++) {
         *bound = search->bound;
         *is_complete = search->phase == SEARCH_DONE || search->bound <= goal;
@@ -113,6 +177,21 @@ enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, ui
         if (search->phase == SEARCH_LOG)
             TRY(search_log(service, prefix, goal, search));
         else
-            TRY(search_keys(service, prefix, search));
+            TRY(search_keys(service, prefix, NULL, floor, search));
+    }
+}
+
+enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
+                              const struct texts *except, uint64_t min_id,
+                              struct prefix_newest *out)
+{
+    struct read_service *service = bounds->service;
+    struct prefix_search *search = newest_search_of(bounds, prefix, except);
+    for (uint32_t steps = 0;; steps++) {
+        *out = (struct prefix_newest){search->bound, search->id,
+                                      search->phase == SEARCH_DONE && search->id >= min_id};
+        if (out->is_complete || (steps > 0 && query_timer_has_expired(&service->timer)))
+            return ERR_NONE;
+        TRY(step_to_newest(service, prefix, except, search));
     }
 }

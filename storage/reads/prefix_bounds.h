@@ -13,7 +13,7 @@
 struct prefix_bounds {
     struct read_service *service; /* borrowed */
     uint64_t history;
-    struct string_table searches; /* an id followed by a prefix */
+    struct string_table searches; /* their names */
     struct prefix_search *at;     /* by the number of the search */
     uint32_t capacity;
 };
@@ -27,5 +27,19 @@ void prefix_bounds_close(struct prefix_bounds *bounds);
  * ERR_CORRUPT or ERR_IO. */
 MUST_USE enum err prefix_bounds_find(struct prefix_bounds *bounds, struct span prefix, uint64_t id,
                                      uint64_t goal, uint64_t *bound, bool *is_complete);
+
+struct prefix_newest {
+    uint64_t id;          /* 0: the prefix has no key, and no deletion that is remembered */
+    uint64_t searched_id; /* the end of a put */
+    bool is_complete;     /* false: the timer has expired, and the next call continues */
+};
+
+/* Finds the newest change of a prefix, without the keys that begin with one of `except`, up to a
+ * point that is at least `min_id`, which is applied. Forgotten deletions do not count. The id can
+ * be too high only if one of the keys has changed again after that point. Returns ERR_CORRUPT or
+ * ERR_IO. */
+MUST_USE enum err prefix_bounds_newest(struct prefix_bounds *bounds, struct span prefix,
+                                       const struct texts *except, uint64_t min_id,
+                                       struct prefix_newest *out);
 
 #endif
