@@ -72,9 +72,10 @@ void reads_set_linearizable(struct ca *ca, bool is_linearizable);
 
 /* The newest change of some keys, deletions included. */
 struct newest_change {
-    uint64_t id;        /* 0: none is known */
-    struct ca_point at; /* up to which the node has searched */
-    char cursor[193];   /* of the node's head, which names the cluster and the history */
+    uint64_t id;         /* 0: none is known */
+    struct ca_point at;  /* up to which the node has searched */
+    uint64_t contact_ms; /* as in ca_status */
+    char cursor[193];    /* of the node's head, which names the cluster and the history */
 };
 
 /* Finds the newest change of a key or prefix, without the keys that begin with one of `except`,

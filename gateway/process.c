@@ -225,6 +225,7 @@ static enum err open_gateway(void *self)
     gateway->prefix = process->prefix != NULL ? process->prefix : "";
     gateway->tls_until_s = server_certificate_until_s((char *)process->certificate.data);
     ring_open(&gateway->ring);
+    pthread_mutex_init(&gateway->batches.lock, NULL);
     TRY(read_pool_open(&gateway->readers, &gateway->access, (uint32_t)process->read_threads,
                        false));
     TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access,

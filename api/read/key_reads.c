@@ -287,6 +287,7 @@ static void answer_search(struct api *api, const struct message_past_read *read,
     out->head_is.newest_id = read->newest_id;
     out->head_is.searched_id = read->id;
     out->head_is.cpu_us = cpu_us;
+    out->head_is.contact_ms = status_contact_ms(api);
 }
 
 enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message *message)

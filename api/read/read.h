@@ -111,6 +111,8 @@ request_handler status_request;
 link_handler status_on_consensus_counters, status_on_storage_counters;
 void status_on_consensus_lost(struct api *api);
 void status_on_storage_lost(struct api *api);
+/* Returns how long this node has been without a leader, or 0 if it has one. */
+uint64_t status_contact_ms(const struct api *api);
 /* Replies with the counters that are known, and removes the pending request. */
 void status_reply(struct api *api, struct pending_read *pending);
 

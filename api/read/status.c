@@ -130,7 +130,7 @@ static const char *own_wait(const struct api *api)
 }
 
 /* A node that has no record of a contact had one when its last entry was written, or later. */
-static uint64_t contact_age_ms(const struct api *api)
+uint64_t status_contact_ms(const struct api *api)
 {
     uint64_t now_ms = api->base.loop.now_ms;
     if (api->state.leader != 0)
@@ -162,7 +162,7 @@ void status_reply(struct api *api, struct pending_read *pending)
     reply.status_is.processes = bytes_span(&processes);
     if (reply.status_is.waits_for.size == 0)
         reply.status_is.waits_for = SPAN_TEXT(own_wait(api));
-    reply.status_is.contact_ms = contact_age_ms(api);
+    reply.status_is.contact_ms = status_contact_ms(api);
     reply.status_is.drained = api->admin.drained;
     reply.status_is.ready = status_is_ready(api);
     reply_send(api, &pending->route, pending->request, &reply);

@@ -163,7 +163,8 @@ static enum err copy_newest(void *into, const struct message *reply)
     struct cursor cursor;
     if (cursor_parse(is->cursor, &cursor) != ERR_NONE)
         return ERR_BAD_MESSAGE;
-    *newest = (struct newest_change){.id = is->newest_id, .at.id = is->searched_id};
+    *newest = (struct newest_change){
+        .id = is->newest_id, .at.id = is->searched_id, .contact_ms = is->contact_ms};
     snprintf(newest->at.history, sizeof newest->at.history, "%016" PRIx64, cursor.history);
     span_to_string(newest->cursor, sizeof newest->cursor, is->cursor);
     read->cpu_us = is->cpu_us;

@@ -9,6 +9,7 @@
 #include "gateway/http/http_loop.h"
 #include "gateway/cluster/node_watch.h"
 #include "gateway/cluster/put_thread.h"
+#include "gateway/cluster/read_batch.h"
 #include "gateway/cluster/read_pool.h"
 #include "gateway/cluster/table_cache.h"
 #include "gateway/http/tokens.h"
@@ -23,6 +24,7 @@ struct gateway {
     struct cluster_access access;
     struct http_loop loop;
     struct read_pool readers, linearizable_readers;
+    struct read_batches batches;
     struct put_thread puts;
     struct ring ring;
     struct change_follower follower;
@@ -43,6 +45,7 @@ struct gateway {
     struct http_clients clients; /* only for the thread of libmicrohttpd */
     bool stops;                  /* atomic */
     bool confirms;               /* atomic: a quiet watch is asking a node; see key_watch.c */
+    bool nodes_search;           /* atomic: a node has searched a prefix; see consul/query.c */
     bool checks_host;            /* only loopback names are accepted in Host */
     bool is_behind_proxy;        /* the option `plain` */
     bool asks_for_token;         /* tokens are used: what needs a right needs a token */

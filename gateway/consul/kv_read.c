@@ -1,8 +1,240 @@
 #include "gateway/consul/kv_read.h"
 
+#include "common/utf8.h"
+#include "gateway/consul/query.h"
 #include "gateway/consul/wire.h"
+#include "gateway/handlers/key_params.h"
+#include "operations/release_plan.h"
 
+#include <stdio.h>
+
+/* A scan takes only UTF-8, and this is the highest character. */
+#define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
+
+enum { ROWS_AFTER_SEEK = 4, ROWS_MAX = 10000, REPLY_BYTES_MAX = 64 << 20 };
+
+static struct span key_of(const struct ca_row *row)
+{
+    return SPAN(row->key.data, row->key.size);
+}
+
+/* A gateway that may not read `_consul/` cannot check a lock, and must not call the key free. */
+static enum ca_code write_entry(struct json_out *json, const struct ca_row *row, struct ca *ca,
+                                struct ca_point *at)
+{
+    struct consul_entry entry = consul_entry_of_row(row);
+    char name[CONSUL_NAME_MAX];
+    struct ca_page *held = NULL;
+    enum ca_code code = CA_OK;
+    if (entry.session.size > 0)
+        code = ca_get_key_at(ca, consul_held_key(entry.session, entry.key, name), at, &held);
+    ca_page_close(held);
+    if (code == CA_NOT_FOUND)
+        entry.session = (struct span){0};
+    else if (code != CA_OK && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) != 0)
+        return code;
+    consul_entry_write(json, NULL, &entry);
+    return CA_OK;
+}
+
+/* ---- one key --------------------------------------------------------------------------------- */
+
+/* `at` may be NULL if the row names no session. */
+static enum ca_code write_key(struct http_request *request, const struct ca_row *row, struct ca *ca,
+                              struct ca_point *at)
+{
+    struct http_reply *reply = &request->reply;
+    struct json_out json = {.to = &reply->body};
+    if (request->consul.raw) {
+        bytes_append(&reply->body, row->data.data, row->data.size);
+        snprintf(reply->type, sizeof reply->type, "text/plain");
+        return CA_OK;
+    }
+    json_out_begin(&json, NULL, '[');
+    enum ca_code code = write_entry(&json, row, ca, at);
+    json_out_end(&json, ']');
+    return code;
+}
+
+static enum ca_code read_key(struct http_request *request, struct ca *ca, struct ca_point *at)
+{
+    struct ca_page *page;
+    enum ca_code code = ca_get_key_at(ca, (const char *)request->consul.key.data, at, &page);
+    if (code == CA_NOT_FOUND) {
+        request->reply.status = HTTP_NOT_FOUND;
+        return CA_OK;
+    }
+    if (code == CA_OK)
+        code = write_key(request, ca_page_row(page, 0), ca, at);
+    ca_page_close(page);
+    return code;
+}
+
+/* A key that exists has its own index, so one read is enough unless it has a lock to check. */
+static enum ca_code read_current_key(struct http_request *request, struct ca *ca,
+                                     uint64_t *newest_id)
+{
+    struct ca_page *page;
+    enum ca_code code = ca_get_key(ca, (const char *)request->consul.key.data, &page);
+    if (code != CA_OK)
+        return code;
+    const struct ca_row *row = ca_page_row(page, 0);
+    *newest_id = row->id;
+    bool has_lock = !request->consul.raw && consul_entry_of_row(row).session.size > 0;
+    code = has_lock ? CA_NOT_FOUND : write_key(request, row, ca, NULL);
+    ca_page_close(page);
+    return code;
+}
+
+/* ---- a prefix -------------------------------------------------------------------------------- */
+
+struct listing {
+    struct http_request *request;
+    struct ca *ca;
+    struct ca_point *at;
+    struct json_out json;
+    struct bytes prefix;   /* followed by a NUL */
+    struct bytes position; /* all keys up to this one are done */
+    struct bytes skipped;  /* a prefix whose keys are left out: a listed folder, or a hidden one */
+    uint32_t rows;         /* of the next scan */
+    bool at_end, has_items;
+};
+
+static void listing_close(struct listing *listing)
+{
+    bytes_close(&listing->prefix);
+    bytes_close(&listing->position);
+    bytes_close(&listing->skipped);
+}
+
+/* Clients drop the final slash, so a token for `app/` that lists `app` gets `app/`. */
+static void find_prefix(const struct http_request *request, struct bytes *prefix)
+{
+    struct span asked = request->consul.key;
+    bytes_assign(prefix, asked);
+    if (!rights_read_keys(request->rights, asked) && asked.size > 0 && asked.size < CHANGE_KEY_MAX)
+        bytes_append(prefix, "/", 1);
+    *bytes_reserve(prefix, 1) = '\0';
+}
+
+/* Returns the key up to the first separator after the prefix, or an empty span. */
+static struct span folder_of(const struct consul_params *params, struct span key)
+{
+    struct span separator = params->separator;
+    if (!params->keys || separator.size == 0)
+        return (struct span){0};
+    const uint8_t *found = memmem(key.data + params->key.size, key.size - params->key.size,
+                                  separator.data, separator.size);
+    struct span folder = SPAN(key.data, found != NULL ? found - key.data + separator.size : 0);
+    return utf8_is_valid(folder) ? folder : (struct span){0};
+}
+
+static bool is_skipped(const struct listing *listing, struct span key)
+{
+    return listing->skipped.size > 0 && span_starts_with(key, bytes_span(&listing->skipped));
+}
+
+static enum ca_code add_row(struct listing *listing, const struct ca_row *row)
+{
+    const struct consul_params *params = &listing->request->consul;
+    struct span key = key_of(row);
+    if (is_skipped(listing, key))
+        return CA_OK;
+    if (consul_key_is_hidden(key)) {
+        bool is_ours = span_starts_with(key, SPAN_TEXT(CONSUL_ROOT));
+        bytes_assign(&listing->skipped, SPAN_TEXT(is_ours ? CONSUL_ROOT : RELEASE_ROOT));
+        return CA_OK;
+    }
+    listing->has_items = true;
+    if (!params->keys)
+        return write_entry(&listing->json, row, listing->ca, listing->at);
+    struct span folder = folder_of(params, key);
+    bytes_assign(&listing->skipped, folder);
+    json_out_text(&listing->json, NULL, folder.size > 0 ? folder : key);
+    return CA_OK;
+}
+
+/* Few rows are read after a seek, because the next key may begin another folder. */
+static void seek_past_skipped(struct listing *listing)
+{
+    SCOPED(bytes) end = {0};
+    if (!is_skipped(listing, bytes_span(&listing->position)))
+        return;
+    bytes_append_span(&end, bytes_span(&listing->skipped));
+    bytes_append_span(&end, SPAN_TEXT(LAST_CHARACTER));
+    if (end.size > CHANGE_KEY_MAX ||
+        span_compare(bytes_span(&end), bytes_span(&listing->position)) < 0)
+        return;
+    bytes_assign(&listing->position, bytes_span(&end));
+    listing->rows = ROWS_AFTER_SEEK;
+}
+
+static enum ca_code read_page(struct listing *listing)
+{
+    struct ca_page *page;
+    struct ca_page_info info;
+    seek_past_skipped(listing);
+    const struct ca_scan scan = {
+        .prefix = (const char *)listing->prefix.data,
+        .after = listing->position.size > 0 ? (const char *)listing->position.data : NULL,
+        .after_size = listing->position.size,
+        .limit = listing->rows};
+    enum ca_code code = ca_scan_at(listing->ca, &scan, listing->at, &page);
+    if (code != CA_OK)
+        return code;
+    for (uint32_t i = 0; i < ca_page_count(page) && code == CA_OK; i++)
+        code = add_row(listing, ca_page_row(page, i));
+    ca_page_info(page, &info);
+    listing->at_end = info.at_end;
+    bytes_assign(&listing->position, SPAN(info.next_key, info.next_key_size));
+    listing->rows = (uint32_t)min_u64(4 * (uint64_t)listing->rows, ROWS_MAX);
+    ca_page_close(page);
+    return code;
+}
+
+static enum ca_code read_prefix(struct http_request *request, struct ca *ca, struct ca_point *at)
+{
+    struct http_reply *reply = &request->reply;
+    SCOPED(listing)
+    listing = {.request = request, .ca = ca, .at = at, .json.to = &reply->body, .rows = ROWS_MAX};
+    find_prefix(request, &listing.prefix);
+    json_out_begin(&listing.json, NULL, '[');
+    while (!listing.at_end && reply->body.size < REPLY_BYTES_MAX) {
+        enum ca_code code = read_page(&listing);
+        if (code != CA_OK)
+            return code;
+    }
+    json_out_end(&listing.json, ']');
+    if (reply->body.size > REPLY_BYTES_MAX) {
+        consul_wire_fail(request, HTTP_TOO_LARGE,
+                         "The reply is too large: it has more than 64 MiB; list a longer prefix");
+    } else if (!listing.has_items) {
+        http_reply_close(reply);
+        reply->status = HTTP_NOT_FOUND;
+    }
+    return CA_OK;
+}
+
+/* A hidden key is read as a prefix, of which nothing is visible. */
 enum http_next consul_kv_read_start(struct http_request *request)
 {
-    return consul_wire_unsupported(request, "This route");
+    const struct consul_params *params = &request->consul;
+    struct consul_query query = {.keys.text = params->key,
+                                 .skips_hidden = true,
+                                 .is_empty_404 = true,
+                                 .read = read_key,
+                                 .read_current = read_current_key};
+    SCOPED(bytes) prefix = {0};
+    if (params->keys || params->recurse) {
+        find_prefix(request, &prefix);
+        query.keys.text = bytes_span(&prefix);
+    }
+    if (params->keys || params->recurse || consul_key_is_hidden(params->key)) {
+        query.keys.is_prefix = true;
+        query.read = read_prefix;
+        query.read_current = NULL;
+    }
+    if (!key_params_allow_all(request, query.keys.text, "a read under /v1/"))
+        return HTTP_REPLY;
+    return consul_query_start(request, &query);
 }

@@ -8,9 +8,10 @@
 #include "gateway/cluster/gateway.h"
 
 struct consul_query {
-    /* Changes of these keys move the index. The text is borrowed until the request ends. */
+    /* Changes of these keys move the index. The text is copied. */
     struct key_filter keys;
     bool skips_hidden; /* except changes of the keys that /v1/ hides */
+    bool is_empty_404; /* if no key has a change, the reply is an empty 404, without `read` */
 
     /* Writes request->reply from the state at `at`, in a thread of the read pool. An error is left
      * in ca_last_error. It can be called several times, each time with an empty reply. The reply
@@ -23,7 +24,7 @@ struct consul_query {
 };
 
 /* Serves a request whose permissions have been checked. It handles `index`, `wait`, `stale` and
- * `consistent`, and adds the headers of a read. The query is copied. */
-enum http_next consul_query_start(struct http_request *request, const struct consul_query *query);
+ * `consistent`, and adds the headers of a read. It uses request->state. */
+enum http_next consul_query_start(struct http_request *request, const struct consul_query *source);
 
 #endif

@@ -1,0 +1,33 @@
+/* read_batch.h - collects identical reads while the first of them waits for a thread.
+ *
+ * A batch closes before its read begins, so the result is as new as one that each member would have
+ * got by itself. Any thread may call these functions. */
+#ifndef GATEWAY_CLUSTER_READ_BATCH_H
+#define GATEWAY_CLUSTER_READ_BATCH_H
+
+#include "common/hash_table.h"
+
+#include <pthread.h>
+
+struct read_batch_member {
+    struct hash_link link;          /* of the first member */
+    struct read_batch_member *next; /* in the order of arrival */
+    struct read_batch_member *last; /* of the first member */
+    void *owner;
+};
+
+/* To open it, zero it and initialize `lock`. */
+struct read_batches {
+    pthread_mutex_t lock;
+    struct hash_table open;
+};
+
+/* Adds a member to the batch with this name, which is borrowed until the batch closes. Returns true
+ * if it is the first, and must start the read. Otherwise it belongs to the first one. */
+bool read_batch_join(struct read_batches *batches, struct read_batch_member *member,
+                     struct span name);
+
+/* Afterwards the caller may follow `next`, and later reads form another batch. */
+void read_batch_close(struct read_batches *batches, struct read_batch_member *first);
+
+#endif

@@ -1,0 +1,354 @@
+#include "gateway/consul/query.h"
+
+#include "client/private.h"
+#include "common/clock.h"
+#include "gateway/consul/query_rule.h"
+#include "gateway/consul/wire.h"
+#include "operations/release_plan.h"
+
+enum { ATTEMPTS_MAX = 3 };
+
+/* The state of a request, which stays suspended from its start to its reply. */
+struct query {
+    struct http_request *request;
+    struct consul_query source;
+    struct bytes keys, name; /* the text of source.keys, and the name of its batch */
+    struct query_rule rule;
+    enum query_step step;
+    struct ca_point at; /* of the last read after which it waited */
+    struct read_batch_member member;
+    struct ring_consumer consumer; /* joined only if the request has an index */
+    bool is_linearizable;          /* the next read */
+    bool has_hung_up;              /* atomic */
+};
+
+/* What one read has found for a batch. */
+struct result {
+    struct newest_change newest;
+    struct http_reply reply; /* empty if no member needs it */
+    struct ca_error error;
+    uint64_t permissions;
+    bool is_stale;
+};
+
+static const struct texts no_texts;
+
+static struct query *next_member(const struct query *query)
+{
+    return query->member.next != NULL ? query->member.next->owner : NULL;
+}
+
+static bool may_block(const struct query *query)
+{
+    return query->rule.index > 0;
+}
+
+static bool has_ended(struct query *query)
+{
+    return may_block(query) && ring_has_ended(&query->request->gateway->ring, &query->consumer);
+}
+
+/* ---- asking ---------------------------------------------------------------------------------- */
+
+/* A new request shares only with its own client, so that it does not wait for another one's turn.
+ */
+static void name_batch(struct query *query)
+{
+    const struct http_request *request = query->request;
+    const struct consul_params *params = &request->consul;
+    const uint64_t facts[] = {(uintptr_t)request->rights,
+                              query->rule.has_waited ? 0 : request->client,
+                              request->route->name,
+                              query->is_linearizable,
+                              may_block(query),
+                              params->raw,
+                              params->recurse,
+                              params->keys,
+                              params->key.size};
+    bytes_assign(&query->name, SPAN(facts, sizeof facts));
+    bytes_append_span(&query->name, params->key);
+    bytes_append_span(&query->name, params->separator);
+}
+
+static http_job serve_batch;
+
+/* The query then belongs to another thread. */
+static void ask(struct query *query, bool is_linearizable)
+{
+    struct gateway *gateway = query->request->gateway;
+    query->is_linearizable = is_linearizable;
+    name_batch(query);
+    if (read_batch_join(&gateway->batches, &query->member, bytes_span(&query->name)))
+        read_pool_submit(is_linearizable ? &gateway->linearizable_readers : &gateway->readers,
+                         query->request, serve_batch);
+}
+
+/* A gateway that stops must not wait for a majority, and the query has had its linearizable read.
+ */
+static void on_wake(void *owner)
+{
+    struct query *query = owner;
+    ask(query, !query->request->consul.stale && !gateway_stops(query->request->gateway));
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Leaving keys out makes the search slower, so only those that can match are listed. */
+static void list_hidden(const struct consul_query *source, struct texts *except)
+{
+    const struct span roots[] = {SPAN_TEXT(CONSUL_ROOT), SPAN_TEXT(RELEASE_ROOT)};
+    struct span prefix = source->keys.text;
+    except->count = 0;
+    for (size_t i = 0; source->skips_hidden && source->keys.is_prefix && i < COUNT_OF(roots); i++)
+        if (span_starts_with(roots[i], prefix) || span_starts_with(prefix, roots[i]))
+            except->at[except->count++] = roots[i];
+}
+
+static enum query_step decide(struct query *query, const struct newest_change *newest)
+{
+    bool is_new_history =
+        query->at.history[0] != '\0' && strcmp(query->at.history, newest->at.history) != 0;
+    const struct query_finding found = {
+        .index = consul_index_of(newest->id),
+        .now_ms = clock_now_ms(),
+        .is_linearizable = query->is_linearizable,
+        .ends_wait = is_new_history || gateway_stops(query->request->gateway) || has_ended(query),
+    };
+    return query_rule_decide(&query->rule, &found);
+}
+
+/* The point is confirmed already, so a node only has to reach it. */
+static enum ca_code read_state(struct query *first, struct ca *ca, const struct result *result)
+{
+    struct ca_point at = result->newest.at;
+    if (result->newest.id == 0 && first->source.is_empty_404) {
+        first->request->reply.status = HTTP_NOT_FOUND;
+        return CA_OK;
+    }
+    reads_set_linearizable(ca, false);
+    enum ca_code code = first->source.read(first->request, ca, &at);
+    reads_set_linearizable(ca, first->is_linearizable);
+    return code;
+}
+
+/* Nodes that cannot search would otherwise serve only the keys that exist. A local read of a key
+ * does not tell whether its node has a leader. */
+static bool may_read_current(const struct query *first)
+{
+    return first->source.read_current != NULL && !may_block(first) && first->is_linearizable &&
+           __atomic_load_n(&first->request->gateway->nodes_search, __ATOMIC_RELAXED);
+}
+
+/* Sets the step of each member. The state is read only if one of them replies. */
+static enum ca_code read_once(struct query *first, struct ca *ca, struct result *result)
+{
+    struct texts except;
+    enum ca_code code = CA_NOT_FOUND;
+    bool needs_state = false;
+    http_reply_close(&first->request->reply);
+    if (may_read_current(first))
+        code = first->source.read_current(first->request, ca, &result->newest.id);
+    if (code != CA_NOT_FOUND)
+        return code;
+    list_hidden(&first->source, &except);
+    code = newest_change_find(ca, &first->source.keys, &except, &result->newest);
+    if (code != CA_OK)
+        return code;
+    __atomic_store_n(&first->request->gateway->nodes_search, true, __ATOMIC_RELAXED);
+    result->is_stale = !first->is_linearizable && ca_stale(ca);
+    for (struct query *query = first; query != NULL; query = next_member(query)) {
+        query->step = decide(query, &result->newest);
+        needs_state |= query->step == QUERY_REPLY;
+    }
+    return needs_state ? read_state(first, ca, result) : CA_OK;
+}
+
+/* A trim or a restore can take the point away between two requests to the node. */
+static void read_batch(struct query *first, struct reader *reader, struct result *result)
+{
+    struct http_request *request = first->request;
+    for (int attempt = 0; attempt < ATTEMPTS_MAX; attempt++) {
+        struct ca *ca = reader_handle(reader);
+        enum ca_code code = ca != NULL ? read_once(first, ca, result) : CA_NOMEM;
+        result->error =
+            code == CA_OK || ca == NULL ? (struct ca_error){.code = code} : *ca_last_error(ca);
+        if (code == CA_OK || http_status_of(&result->error) != HTTP_GONE)
+            break;
+        if (code != CA_TRUNCATED)
+            reader_reset(reader);
+    }
+    result->error.checkpoint = NULL;
+    result->permissions = reader_permissions(reader);
+    result->reply = request->reply;
+    request->reply = (struct http_reply){0};
+}
+
+/* ---- after the read -------------------------------------------------------------------------- */
+
+static bool take_none(void *owner, const struct ring_item *item)
+{
+    return false;
+}
+
+/* If the ring has a change that the read did not, its node lags, so the next read is linearizable.
+ */
+static void wait_after(struct query *query, const struct result *result)
+{
+    struct ring *ring = &query->request->gateway->ring;
+    struct ring_consumer *consumer = &query->consumer;
+    query->at = result->newest.at;
+    consumer->permissions = result->permissions;
+    consumer->position.id = query->at.id;
+    ring_copy_cursor(consumer->position.cursor, result->newest.cursor);
+    for (bool waits = false; !waits;) {
+        enum ring_state state = ring_read(ring, consumer, take_none, NULL);
+        if (state == RING_READ || state == RING_ENDED) {
+            ask(query, state == RING_READ || query->is_linearizable);
+            return;
+        }
+        waits = state == RING_BEHIND ? ring_pause(ring, consumer, clock_now_ms())
+                                     : ring_wait(ring, consumer, query->rule.due_ms);
+    }
+}
+
+/* A query that has begun to wait outlasts an election. */
+static void retry_or_fail(struct query *query, const struct ca_error *error)
+{
+    struct http_request *request = query->request;
+    uint64_t now_ms = clock_now_ms();
+    bool has_begun = query->rule.has_waited || query->step == QUERY_CONFIRM;
+    if (has_begun && http_error_is_temporary(error) && now_ms < query->rule.due_ms &&
+        !gateway_stops(request->gateway) &&
+        ring_sleep(&request->gateway->ring, &query->consumer, now_ms + RING_PAUSE_MS))
+        return;
+    http_request_fail(request, error, false);
+    http_request_resume(request);
+}
+
+static bool is_token_known(const struct http_request *request)
+{
+    struct gateway *gateway = request->gateway;
+    bool is_known = false;
+    pthread_mutex_lock(&gateway->tokens_lock);
+    for (uint32_t i = 0; i < gateway->tokens->count && !is_known; i++)
+        is_known = memcmp(gateway->tokens->at[i]->hash, request->rights->hash, HASH_SIZE) == 0;
+    pthread_mutex_unlock(&gateway->tokens_lock);
+    return is_known;
+}
+
+/* Returns true if the token has changed during the wait, and the reply says so. */
+static bool reject_old_token(struct query *query)
+{
+    struct http_request *request = query->request;
+    if (request->rights == NULL || !has_ended(query) || gateway_stops(request->gateway) ||
+        __atomic_load_n(&query->has_hung_up, __ATOMIC_SEQ_CST))
+        return false;
+    if (is_token_known(request))
+        http_reply_error(&request->reply, HTTP_UNAVAILABLE, ERR_NOT_READY,
+                         "the permissions of the token have changed; repeat the request");
+    else
+        http_reply_error(&request->reply, HTTP_UNAUTHORIZED, ERR_DENIED, "the token was removed");
+    return true;
+}
+
+/* The last member takes the reply instead of a copy. */
+static void reply(struct query *query, struct result *result)
+{
+    struct http_request *request = query->request;
+    struct http_reply *own = &request->reply;
+    if (!reject_old_token(query)) {
+        *own = result->reply;
+        if (next_member(query) == NULL) {
+            result->reply = (struct http_reply){0};
+        } else {
+            own->body = own->reason = (struct bytes){0};
+            bytes_append_span(&own->body, bytes_span(&result->reply.body));
+            bytes_append_span(&own->reason, bytes_span(&result->reply.reason));
+        }
+        own->is_stale = result->is_stale;
+        if (own->status == 0 || own->status == HTTP_OK || own->status == HTTP_NOT_FOUND)
+            consul_wire_index(request, consul_index_of(result->newest.id), !result->is_stale,
+                              result->is_stale ? result->newest.contact_ms : 0);
+    }
+    http_request_resume(request);
+}
+
+/* The ring wakes all queries for a change while it holds its lock. Asking it anything first lets
+ * them all join this batch. */
+static bool serve_batch(struct http_request *request, struct reader *reader)
+{
+    struct query *first = request->state;
+    struct result result = {0};
+    has_ended(first);
+    read_batch_close(&request->gateway->batches, &first->member);
+    read_batch(first, reader, &result);
+    for (struct query *query = first, *next; query != NULL; query = next) {
+        next = next_member(query);
+        if (result.error.code != CA_OK)
+            retry_or_fail(query, &result.error);
+        else if (query->step == QUERY_REPLY)
+            reply(query, &result);
+        else if (query->step == QUERY_CONFIRM)
+            ask(query, true);
+        else
+            wait_after(query, &result);
+    }
+    http_reply_close(&result.reply);
+    return false;
+}
+
+/* ---- the request ----------------------------------------------------------------------------- */
+
+/* The client has gone, or has only closed its sending side. The current state is right for both. */
+static void on_hangup(struct http_request *request)
+{
+    struct query *query = request->state;
+    __atomic_store_n(&query->has_hung_up, true, __ATOMIC_SEQ_CST);
+    ring_interrupt(&request->gateway->ring, &query->consumer, true);
+}
+
+static void on_end(struct http_request *request)
+{
+    struct query *query = request->state;
+    ring_leave(&request->gateway->ring, &query->consumer);
+    bytes_close(&query->keys);
+    bytes_close(&query->name);
+    bytes_free(query);
+}
+
+static void join_ring(struct query *query)
+{
+    struct http_request *request = query->request;
+    query->consumer = (struct ring_consumer){
+        .filter = {&no_texts, &no_texts, &no_texts},
+        .by_key = true,
+        .waiter.filter = query->source.keys,
+        .ignores = query->source.skips_hidden ? consul_key_is_hidden : NULL,
+        .rights = request->rights,
+        .wake = on_wake,
+        .owner = query,
+    };
+    request->on_hangup = on_hangup;
+    http_loop_watch(request->loop, request);
+    ring_join(&request->gateway->ring, &query->consumer);
+}
+
+enum http_next consul_query_start(struct http_request *request, const struct consul_query *source)
+{
+    struct query *query = bytes_zeroed(1, sizeof *query);
+    query->request = request;
+    query->source = *source;
+    bytes_append_span(&query->keys, source->keys.text);
+    query->source.keys.text = bytes_span(&query->keys);
+    query->rule.index = request->consul.index;
+    query->rule.due_ms = clock_now_ms() + request->consul.wait_ms;
+    query->member.owner = query;
+    request->state = query;
+    request->on_end = on_end;
+    request->step = http_request_is_ready;
+    if (may_block(query))
+        join_ring(query);
+    http_request_suspend(request);
+    ask(query, !request->consul.stale);
+    return HTTP_WAITS;
+}
