@@ -195,7 +195,7 @@ static link_handler *const state_handlers[MESSAGE_TYPE_MAX] = {
     ON(TAG_HEADS_ARE, subscriptions_on_tag_heads),
     ON(SNAPSHOT_PART, backup_on_part),
     ON(WATCH_READ, downloads_on_result),
-    ON(PAST_READ, key_reads_on_past),
+    ON(PAST_READ, reads_on_past),
     ON(CONSUMER_PAGE_READ, consumers_on_read),
     ON(WEIGHED, reads_on_estimate)};
 

@@ -290,15 +290,13 @@ static void answer_search(struct api *api, const struct message_past_read *read,
     out->head_is.contact_ms = status_contact_ms(api);
 }
 
-enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message *message)
+struct pending_read *key_reads_on_past(struct api *api, const struct message_past_read *read)
 {
-    struct api *api = owner;
-    const struct message_past_read *read = &message->past_read;
     struct pending_read *pending = find_query(api, read->ticket, false);
     struct message reply = {.type = MESSAGE_KEY_HISTORY_IS};
     char detail[256];
     if (pending == NULL)
-        return ERR_NONE;
+        return NULL;
     uint64_t cpu_us =
         cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
     enum err err = answer_error_of(read->error);
@@ -308,8 +306,7 @@ enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message
     } else if (err != ERR_NONE) {
         answer_failed(&api->state, err, NULL, &reply);
     } else if (read->is_search && !read->at_end) {
-        reads_query_storage(api, pending);
-        return ERR_NONE;
+        return pending;
     } else if (pending->verb == MESSAGE_HEAD) {
         answer_search(api, read, cpu_us, &reply);
     } else if (pending->verb == MESSAGE_KEY_HISTORY) {
@@ -322,5 +319,5 @@ enum err key_reads_on_past(void *owner, uint32_t neighbour, const struct message
             api->state.ts, cpu_us,       false};
     }
     reply_finish_read(api, pending, &reply);
-    return ERR_NONE;
+    return NULL;
 }

@@ -26,7 +26,7 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
 void reads_query_storage(struct api *api, struct pending_read *pending);
 void reads_start_due(struct api *api); /* once per turn: sends the queries whose turn has come */
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *page);
-link_handler reads_on_keys, reads_on_estimate;
+link_handler reads_on_keys, reads_on_estimate, reads_on_past;
 void reads_on_watch(struct api *api, const struct message_watch_read *result);
 void reads_on_effect(struct api *api, const struct effect *effect);
 void reads_on_storage_lost(struct api *api);
@@ -56,7 +56,8 @@ bool key_reads_hold(struct api *api, struct pending_read *pending);
 void key_reads_reply_held(struct api *api, struct pending_read *pending);
 /* To be called before the state of the node includes the effect. */
 void key_reads_on_effect(struct api *api, const struct effect *effect);
-link_handler key_reads_on_past;
+/* Answers a read of the past or a head, or returns the head if its search needs another query. */
+struct pending_read *key_reads_on_past(struct api *api, const struct message_past_read *read);
 
 /* ---- downloads.c ----------------------------------------------------------------------------- */
 

@@ -359,6 +359,14 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     return ERR_NONE;
 }
 
+enum err reads_on_past(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct pending_read *unfinished = key_reads_on_past(owner, &message->past_read);
+    if (unfinished != NULL)
+        reads_query_storage(owner, unfinished);
+    return ERR_NONE;
+}
+
 enum err reads_on_estimate(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct api *api = owner;

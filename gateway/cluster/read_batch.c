@@ -7,10 +7,12 @@ bool read_batch_join(struct read_batches *batches, struct read_batch_member *mem
     member->last = member;
     pthread_mutex_lock(&batches->lock);
     struct read_batch_member *first = hash_table_find(&batches->open, name);
-    if (first != NULL)
-        first->last = first->last->next = member;
-    else
+    if (first != NULL) {
+        first->last->next = member;
+        first->last = member;
+    } else {
         hash_table_add(&batches->open, &member->link, name, member);
+    }
     pthread_mutex_unlock(&batches->lock);
     return first == NULL;
 }
