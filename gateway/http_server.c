@@ -94,6 +94,18 @@ static enum MHD_Result send_stream(struct http_request *request)
     return result;
 }
 
+static struct MHD_Response *take_reply_body(struct http_reply *reply)
+{
+    struct http_shared_body *shared = reply->shared;
+    struct bytes own = reply->body;
+    reply->shared = NULL;
+    reply->body = (struct bytes){0};
+    if (shared != NULL)
+        return MHD_create_response_from_buffer_with_free_callback_cls(
+            shared->bytes.size, shared->bytes.data, http_reply_release, shared);
+    return MHD_create_response_from_buffer_with_free_callback(own.size, own.data, bytes_free);
+}
+
 static enum MHD_Result send_reply(struct http_request *request)
 {
     struct http_reply *reply = &request->reply;
@@ -101,12 +113,11 @@ static enum MHD_Result send_reply(struct http_request *request)
     if (request->is_consul)
         consul_wire_finish(request);
     unsigned status = reply->status != 0 ? reply->status : HTTP_OK;
-    const char *usual_type = request->is_consul && reply->body.size == 0 ? "" : "application/json";
+    bool is_empty = reply->body.size == 0 && reply->shared == NULL;
+    const char *usual_type = request->is_consul && is_empty ? "" : "application/json";
     if (request->stream != NULL)
         return send_stream(request);
-    struct MHD_Response *response = MHD_create_response_from_buffer_with_free_callback(
-        reply->body.size, reply->body.data, bytes_free);
-    reply->body = (struct bytes){0}; /* the response has it */
+    struct MHD_Response *response = take_reply_body(reply);
     add_headers(response, reply, usual_type);
     cors_add_headers(request, response);
     add_header(response, "Connection", request->closes ? "close" : "");

@@ -6,7 +6,7 @@
 #include "gateway/consul/wire.h"
 #include "operations/release_plan.h"
 
-enum { ATTEMPTS_MAX = 3 };
+enum { ATTEMPTS_MAX = 3, SHARED_BYTES_MIN = 1024 };
 
 /* The state of a request, which stays suspended from its start to its reply. */
 struct query {
@@ -28,7 +28,7 @@ struct result {
     struct http_reply reply; /* empty if no member needs it */
     struct ca_error error;
     uint64_t permissions;
-    bool is_stale;
+    bool is_stale, is_shared;
 };
 
 static const struct texts no_texts;
@@ -179,6 +179,7 @@ static void read_batch(struct query *first, struct reader *reader, struct result
     }
     result->error.checkpoint = NULL;
     result->permissions = reader_permissions(reader);
+    result->is_shared = request->reply.status == 0 && request->reply.body.size >= SHARED_BYTES_MIN;
     result->reply = request->reply;
     request->reply = (struct http_reply){0};
 }
@@ -251,20 +252,13 @@ static bool reject_old_token(struct query *query)
     return true;
 }
 
-/* The last member takes the reply instead of a copy. */
+/* `pretty` rewrites the body, so it needs a copy of its own. */
 static void reply(struct query *query, struct result *result)
 {
     struct http_request *request = query->request;
     struct http_reply *own = &request->reply;
     if (!reject_old_token(query)) {
-        *own = result->reply;
-        if (next_member(query) == NULL) {
-            result->reply = (struct http_reply){0};
-        } else {
-            own->body = own->reason = (struct bytes){0};
-            bytes_append_span(&own->body, bytes_span(&result->reply.body));
-            bytes_append_span(&own->reason, bytes_span(&result->reply.reason));
-        }
+        http_reply_copy(own, &result->reply, result->is_shared && !request->consul.pretty);
         own->is_stale = result->is_stale;
         if (own->status == 0 || own->status == HTTP_OK || own->status == HTTP_NOT_FOUND)
             consul_wire_index(request, consul_index_of(result->newest.id), !result->is_stale,

@@ -13,7 +13,36 @@ void http_reply_close(struct http_reply *reply)
 {
     bytes_close(&reply->body);
     bytes_close(&reply->reason);
+    http_reply_release(reply->shared);
     *reply = (struct http_reply){0};
+}
+
+void http_reply_copy(struct http_reply *to, struct http_reply *from, bool shares)
+{
+    if (shares && from->shared == NULL) {
+        from->shared = bytes_zeroed(1, sizeof *from->shared);
+        *from->shared = (struct http_shared_body){1, from->body};
+        from->body = (struct bytes){0};
+    }
+    http_reply_close(to);
+    *to = *from;
+    to->body = to->reason = (struct bytes){0};
+    to->shared = shares ? from->shared : NULL;
+    bytes_append_span(&to->reason, bytes_span(&from->reason));
+    if (shares)
+        __atomic_add_fetch(&from->shared->references, 1, __ATOMIC_RELAXED);
+    else
+        bytes_append_span(&to->body,
+                          bytes_span(from->shared != NULL ? &from->shared->bytes : &from->body));
+}
+
+void http_reply_release(void *shared)
+{
+    struct http_shared_body *body = shared;
+    if (body == NULL || __atomic_sub_fetch(&body->references, 1, __ATOMIC_ACQ_REL) > 0)
+        return;
+    bytes_close(&body->bytes);
+    bytes_free(body);
 }
 
 void http_reply_add(struct http_reply *reply, const char *format, ...)

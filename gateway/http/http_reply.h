@@ -42,10 +42,17 @@ struct consul_headers {
     uint64_t contact_ms;
 };
 
+/* A body that several replies have in common. */
+struct http_shared_body {
+    uint32_t references; /* atomic */
+    struct bytes bytes;
+};
+
 /* Zeroed is an empty reply with 200. */
 struct http_reply {
     unsigned status; /* 0: 200 */
     struct bytes body;
+    struct http_shared_body *shared; /* NULL, or the body, and `body` is empty */
     char type[CHANGE_CTYPE_MAX + 1]; /* of the body; empty: application/json */
     char etag[32], allow[64];        /* empty: none */
     char location[128];              /* empty: none */
@@ -58,6 +65,12 @@ struct http_reply {
 };
 
 void http_reply_close(struct http_reply *reply);
+
+/* Replaces `to` by a copy of `from`. With `shares`, they have one body, which must not change. */
+void http_reply_copy(struct http_reply *to, struct http_reply *from, bool shares);
+
+/* Drops a reference to a struct http_shared_body, which may be NULL. */
+void http_reply_release(void *shared);
 
 /* Appends to the body. */
 void http_reply_add(struct http_reply *reply, const char *format, ...)

@@ -8,6 +8,7 @@ import sys
 from collections.abc import Callable
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.realpath(__file__))), "cluster"))
+from consul_blocking import compare_wakes  # noqa: E402
 from kit import harness  # noqa: E402
 from kit.gateway import Gateway, wrk  # noqa: E402
 from kit.machine import need_program  # noqa: E402
@@ -67,6 +68,7 @@ def beside_consul(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:
         compare(name, "Consul", urls, puts, flags.pairs)
     gets = load(sandbox, ("GET", "/v1/kv/bench/one?consistent", ""), flags.seconds)
     compare("consistent GET", "Consul", urls, gets, flags.pairs)
+    compare_wakes(urls, flags.pairs)
 
 
 def beside_before(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:

@@ -111,6 +111,22 @@ def test_consul_queries_wait_for_their_keys(sandbox):
     same(gateway.process.wait(30), 0)
 
 
+def test_consul_queries_share_a_large_reply_but_not_its_form(sandbox):
+    node = one_node(sandbox)
+    gateway = Gateway(sandbox, [node])
+    forms = ["a?raw", "a?recurse", "a?recurse&pretty"] * 5
+    lines = [begin(gateway, form, 1) for form in forms]
+    wait_consumers(gateway, len(lines))
+    write(node, {"a": os.urandom(100000)})
+    for form, line in zip(forms, lines):
+        check(finish(line)[2] == Consul(gateway).ask("GET", "kv/" + form).body, form + " has another body")
+    same(Consul(gateway).ask("GET", "kv/a").headers["Content-Type"], "application/json")
+    for part in range(13):
+        write(node, {"large/%d/%d" % (part, number): bytes(1000000) for number in range(4)})
+    Consul(gateway).fails("GET", "kv/large/?recurse", 413, "is too large")
+    same(len(Consul(gateway).json("GET", "kv/large/?keys")), 52)
+
+
 def test_consul_queries_survive_an_election_and_stale_reads_need_no_leader(sandbox):
     cluster, leader = cluster_and_leader(sandbox)
     gateway = Gateway(sandbox, [leader] + [node for node in cluster.nodes if node is not leader])
