@@ -187,7 +187,98 @@ enum http_next consul_session_destroy_start(struct http_request *request)
     return start_job(request, job);
 }
 
+/* ---- reads ----------------------------------------------------------------------------------- */
+
+/* A session that has ended is not shown, because some of its keys may already be free. */
+struct listing {
+    struct http_request *request;
+    struct json_out json;
+    struct string_table alive;
+    const char *only_id; /* empty: all sessions */
+};
+
+typedef void listing_visit(struct listing *listing, struct span id, const struct ca_row *row);
+
+static void listing_close(struct listing *listing)
+{
+    string_table_close(&listing->alive);
+}
+
+static bool is_too_large(const struct listing *listing)
+{
+    return listing->request->reply.body.size > PLAN_BYTES_MAX;
+}
+
+static void note_alive(struct listing *listing, struct span id, const struct ca_row *row)
+{
+    string_table_add(&listing->alive, id);
+}
+
+static void show_session(struct listing *listing, struct span id, const struct ca_row *row)
+{
+    if (string_table_find(&listing->alive, id) != STRING_TABLE_NONE &&
+        session_record_allows(SPAN_OF(row->data), listing->request->rights))
+        session_record_write(&listing->json, id, SPAN_OF(row->data), row->id);
+}
+
+static enum ca_code walk(struct listing *listing, struct ca *ca, struct ca_point *at,
+                         const char *folder, listing_visit *visit)
+{
+    SCOPED(bytes) after = {0};
+    char prefix[CONSUL_NAME_MAX];
+    struct ca_scan scan = {.prefix = prefix, .limit = PAGE_KEYS};
+    snprintf(prefix, sizeof prefix, "%s%s", folder, listing->only_id);
+    for (struct ca_page_info info = {0}; !info.at_end && !is_too_large(listing);) {
+        struct ca_page *page;
+        enum ca_code code = ca_scan_at(ca, &scan, at, &page);
+        if (code != CA_OK)
+            return code;
+        for (uint32_t i = 0; i < ca_page_count(page); i++) {
+            const struct ca_row *row = ca_page_row(page, i);
+            struct span key = SPAN_OF(row->key);
+            visit(listing, SPAN(key.data + strlen(folder), key.size - strlen(folder)), row);
+        }
+        ca_page_info(page, &info);
+        bytes_clear(&after);
+        bytes_append_string(&after, SPAN(info.next_key, info.next_key_size));
+        scan.after = (const char *)after.data;
+        scan.after_size = info.next_key_size;
+        ca_page_close(page);
+    }
+    return CA_OK;
+}
+
+static enum ca_code read_sessions(struct http_request *request, struct ca *ca, struct ca_point *at)
+{
+    char id[CONSUL_ID_SIZE + 1];
+    SCOPED(listing)
+    listing = {
+        .request = request,
+        .json.to = &request->reply.body,
+        .only_id = request->route->name == ROUTE_consul_session_info ? path_id(request, id) : "",
+    };
+    enum ca_code code = CA_OK;
+    random_fill(listing.alive.key, sizeof listing.alive.key);
+    json_out_begin(&listing.json, NULL, '[');
+    if (request->route->name != ROUTE_consul_session_node ||
+        session_record_is_node(request->consul.key))
+        code = walk(&listing, ca, at, CONSUL_ALIVE_PREFIX, note_alive);
+    if (code == CA_OK && listing.alive.count > 0)
+        code = walk(&listing, ca, at, CONSUL_SESSION_PREFIX, show_session);
+    json_out_end(&listing.json, ']');
+    if (is_too_large(&listing))
+        http_reply_error(&request->reply, HTTP_TOO_LARGE, ERR_LIMIT,
+                         "the list of sessions exceeds 64 MiB; read them by ID");
+    return code;
+}
+
 enum http_next consul_session_read_start(struct http_request *request)
 {
-    return consul_wire_unsupported(request, "This route");
+    const struct consul_query query = {.keys = {SPAN_TEXT(CONSUL_SESSION_PREFIX), true},
+                                       .read = read_sessions};
+    if (request->route->name == ROUTE_consul_session_info && !check_id(request))
+        return HTTP_REPLY;
+    if (request->route->name == ROUTE_consul_session_node && request->consul.key.size == 0)
+        return consul_wire_fail(request, HTTP_BAD_REQUEST, "Missing node name");
+    return consul_query_start(request, &query);
 }

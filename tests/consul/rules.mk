@@ -4,3 +4,4 @@ consul-test: all
 	@for program in consul tofu vault ip; do command -v $$program >/dev/null || \
 		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
 	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }
+	tests/cluster/run --long consul_contenders.py

@@ -1,0 +1,164 @@
+"""Consul's sessions: their routes, their end, and who may use them."""
+import concurrent.futures
+import os
+import time
+
+from kit.backups import backup, restore_in_place
+from kit.changes import changes_of, deletion, keyed, write
+from kit.consul import Consul
+from kit.gateway import Gateway, Tenant, gauge, new_token, node_and_gateway, put_keys, token_flags
+from kit.harness import check, wait_for
+from kit.nodes import one_node
+from kit.validators import StatusValidator, set_validator
+
+UNKNOWN = "00000000-0000-0000-0000-000000000000"
+
+
+def own_keys(node) -> list[str]:
+    """The kinds of the keys under _consul/ that exist."""
+    exists = {change["key"]: not change.get("delete") for change in changes_of(node)}
+    return sorted(key.split("/")[1] for key in exists if exists[key] and key.startswith("_consul/"))
+
+
+def lock(consul: Consul, key: str, session: str, value="v") -> None:
+    check(consul.put("%s?flags=7&acquire=%s" % (key, session), value), "%s was not acquired" % key)
+
+
+def key_flags(*prefixes: str) -> list[str]:
+    return [word for prefix in prefixes for word in ("--read-keys", prefix, "--write-keys", prefix)]
+
+
+def listed(consul: Consul, path: str = "list") -> list[str]:
+    return [session["ID"] for session in consul.json("GET", "session/" + path)]
+
+
+def test_consul_session_is_created_shown_renewed_and_destroyed(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    check(listed(consul) == [] and consul.index("session/list") == 1, "an empty cluster has sessions")
+    first, second = consul.session(name="job", ttl="1h", LockDelay=5), consul.session()
+    shown = consul.json("GET", "session/info/" + first.upper())
+    check(shown == [{"ID": first, "Name": "job", "Node": "changeagent", "LockDelay": 5 * 10**9, "Behavior": "release",
+                     "TTL": "1h", "NodeChecks": ["serfHealth"], "ServiceChecks": None, "CreateIndex": 2,
+                     "ModifyIndex": 2}], shown)
+    check(listed(consul) == listed(consul, "node/changeagent") == sorted([first, second]), "the lists are wrong")
+    check(listed(consul, "node/other") == listed(consul, "info/" + UNKNOWN) == [], "too much is listed")
+
+    index = consul.index("session/list")
+    check(consul.json("PUT", "session/renew/" + first) == shown, "a renewal returns other settings")
+    check(consul.index("session/list") == index, "a renewal moved the index")
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        waiting = pool.submit(listed, consul, "list?index=%d" % index)
+        wait_for("the blocking query", 10, lambda: gauge(gateway, "streams") == 1)
+        check(consul.json("PUT", "session/destroy/" + first) and waiting.result() == [second], "it did not wake")
+    consul.fails("PUT", "session/renew/" + first, 404, "not found")
+    check(all(consul.json("PUT", "session/destroy/" + one) for one in (first, second, UNKNOWN)), "destroy failed")
+    check(own_keys(node) == [], own_keys(node))
+
+    consul.fails("PUT", "session/create", 500, "Invalid Session TTL", {"TTL": "25h"})
+    consul.fails("PUT", "session/create", 501, "not supported", {"Checks": ["web"]})
+    consul.fails("PUT", "session/create", 400, "decode", "[")
+    consul.fails("PUT", "session/create", 413, "is too large", {"Name": "n" * 5000})
+    consul.fails("PUT", "session/renew/", 400, "Missing session")
+    consul.fails("GET", "session/info/" + second[:8], 500, "invalid session")
+
+
+def test_consul_session_that_ends_frees_exactly_the_keys_that_it_holds(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    releasing, deleting = consul.session(LockDelay="60s"), consul.session(Behavior="delete", LockDelay="1ms")
+    values = {"r/%d" % i: b"v" * (1 << 20 if i < 5 else i) for i in range(70)}  # too much for one put
+    for key, value in values.items():
+        lock(consul, key, releasing, value)
+    lock(consul, "d/held", deleting)
+    lock(consul, "d/broken", deleting)
+    put_keys(gateway, {"d/broken": "native"})
+    check(consul.json("PUT", "session/destroy/" + releasing) and consul.json("PUT", "session/destroy/" + deleting),
+          "destroy failed")
+    for key, value in values.items():
+        entry = consul.get(key)
+        check((entry.get("Session"), entry["Value"], entry["Flags"], entry["LockIndex"]) == (None, value, 7, 1), key)
+    check(consul.get("d/held") is None and consul.get("d/broken"), "the wrong keys were deleted")
+    scan = [change["key"] for change in gateway.json("GET", "/keys?prefix=_consul/&limit=1000")["changes"]]
+    check(len(scan) == 70 and all(key.startswith("_consul/delay/") for key in scan), scan)
+    third = consul.session()
+    check(not consul.put("r/9?acquire=" + third) and consul.put("d/held?acquire=" + third), "the delays are wrong")
+
+
+def test_consul_session_that_expires_without_a_gateway_is_cleaned_by_the_next(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    began = time.monotonic()
+    session = consul.session(TTL="2s", LockDelay=0)
+    lock(consul, "k", session)
+    gateway.process.kill()
+    wait_for("the expiry", 30, lambda: own_keys(node) == ["held", "session"], every=0.1)
+    check(time.monotonic() - began >= 4, "the session did not last twice its TTL")
+    gateway.start()
+    wait_for("the cleanup", 30, lambda: own_keys(node) == [])
+    check("Session" not in consul.get("k"), "the key is still locked")
+    consul.fails("PUT", "session/renew/" + session, 404, "not found")
+
+
+def test_consul_cleanup_continues_after_a_restore(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul, directory = Consul(gateway), os.path.join(sandbox.dir, "backup")
+    session = consul.session(LockDelay=0)
+    lock(consul, "k", session)
+    check(backup(node, directory)[0] == 0, "the backup failed")
+
+    def expire():
+        write(node, deletion("_consul/alive/" + session))
+        wait_for("the cleanup", 60, lambda: own_keys(node) == [])
+    expire()
+    restore_in_place(sandbox, node, directory)
+    check(own_keys(node) == ["alive", "held", "session"], own_keys(node))
+    expire()
+
+
+def test_consul_cleanup_that_a_validator_rejects_is_logged_and_repeated(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul, validator = Consul(gateway), StatusValidator()
+    write(node, keyed("k", "checked"))
+    set_validator(node, url=validator.url, tag="checked", timeout_ms=3000)
+    session = consul.session(LockDelay=0)
+    wait_for("the lock", 30, lambda: consul.ask("PUT", "kv/k?acquire=" + session, "v").body == b"true")
+    validator.status = 422
+    consul.fails("PUT", "session/destroy/" + session, 400, "too cheap")
+    consul.fails("PUT", "session/renew/" + session, 404, "not found")
+    check(listed(consul) == [] and consul.get("k")["Session"] == session, "the session lives, or the key is free")
+    wait_for("the warning", 30, lambda: "session_cleanup_failed" in gateway.said())
+    validator.status = 204
+    wait_for("the cleanup", 30, lambda: own_keys(node) == [])
+
+
+def test_consul_session_belongs_to_its_token(sandbox):
+    flags = {"owner": key_flags("a/", "b/"), "peer": key_flags("a/"),
+             "reader": ["--read", "*"], "admin": ["--write", "*"]}
+    tokens = [new_token(name, *words) for name, words in flags.items()]
+    gateway = Gateway(sandbox, [one_node(sandbox)], *token_flags(sandbox, *(line for _, line in tokens)))
+    owner, peer, reader, admin = (Consul(gateway, header) for header, _ in tokens)
+    reader.fails("PUT", "session/create", 403, "Permission denied")
+    session = owner.session()
+    check(listed(owner) == listed(admin) == [session], "its owner cannot see it")
+    check(listed(peer) == listed(reader) == listed(peer, "info/" + session) == [], "others can see it")
+    admin.json("PUT", "session/renew/" + session)
+    for path in ("session/renew/", "session/destroy/", "kv/a/lock?acquire="):
+        peer.fails("PUT", path + session, 403, "Permission denied")
+    lock(owner, "a/lock", session)
+    lock(owner, "b/lock", session)
+    peer.fails("PUT", "session/destroy/" + session, 403, "Permission denied")
+    check(owner.put("b/lock?release=" + session) and peer.json("PUT", "session/destroy/" + session), "no force-unlock")
+    check(listed(owner) == [] and "Session" not in owner.get("a/lock"), "the lock is still held")
+
+
+def test_consul_gateway_with_limited_credentials_needs_the_keys_of_sessions(sandbox):
+    tenant = Tenant(sandbox)
+    gateway = Gateway(sandbox, [], *tenant.flags, api=tenant.api)
+    consul = Consul(gateway)
+    wait_for("the denial", 30, lambda: consul.ask("PUT", "session/create").status == 403)
+    tenant.run("authority", "sign", "ca", "client", "web", *key_flags("shop/", "_consul/"))
+    session = consul.session(TTL="2s")
+    lock(consul, "shop/lock", session)
+    wait_for("the cleanup", 30, lambda: "Session" not in consul.get("shop/lock"), every=0.1)
+    check("session" not in gateway.said(), gateway.said())
