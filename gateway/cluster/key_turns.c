@@ -20,6 +20,14 @@ bool key_turns_enter(struct key_turns *turns, struct key_turn *turn)
     return first == NULL;
 }
 
+void *key_turns_after(struct key_turns *turns, const struct key_turn *turn)
+{
+    pthread_mutex_lock(&turns->lock);
+    const struct key_turn *next = turn->next;
+    pthread_mutex_unlock(&turns->lock);
+    return next != NULL ? next->owner : NULL;
+}
+
 void *key_turns_leave(struct key_turns *turns, struct key_turn *turn)
 {
     pthread_mutex_lock(&turns->lock);

@@ -26,6 +26,9 @@ void key_turns_open(struct key_turns *turns);
 /* Returns true if the writer has the turn. Otherwise a later key_turns_leave returns its owner. */
 bool key_turns_enter(struct key_turns *turns, struct key_turn *turn);
 
+/* Returns the owner of the writer that waits right after this one, or NULL. */
+void *key_turns_after(struct key_turns *turns, const struct key_turn *turn);
+
 /* Ends a turn. Returns the owner of the writer that has it next, or NULL. */
 void *key_turns_leave(struct key_turns *turns, struct key_turn *turn);
 

@@ -4,6 +4,8 @@
 #include "gateway/consul/plan_run.h"
 #include "gateway/consul/wire.h"
 
+enum { SHARED_VALUE_BYTES = 16 << 10 };
+
 struct kv_write {
     struct kv_op op;
     bool has_succeeded;
@@ -67,7 +69,13 @@ enum http_next consul_kv_write_start(struct http_request *request)
     }
     struct kv_write *write = bytes_zeroed(1, sizeof *write);
     write->op = op;
-    const struct plan_job job = {
-        .build = build, .advance = advance, .finish = finish, .owner = write, .turn = op.key};
+    const struct plan_job job = {.build = build,
+                                 .advance = advance,
+                                 .finish = finish,
+                                 .owner = write,
+                                 .turn = op.key,
+                                 .may_share = op.verb == KV_SET &&
+                                              op.value.size <= SHARED_VALUE_BYTES &&
+                                              !request->is_large_write};
     return plan_run_start(request, &job);
 }

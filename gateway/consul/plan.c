@@ -30,6 +30,7 @@ void plan_close(struct plan *plan)
         plan->prefixes = prefix->next;
         bytes_free(prefix);
     }
+    bytes_close(&plan->versions);
 }
 
 enum err plan_fail(struct plan *plan, enum err err, const char *format, ...)
@@ -218,6 +219,69 @@ enum err plan_list(struct plan *plan, struct plan_list *list)
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
+static uint32_t add_header(struct bytes *pairs, struct span name, struct span value)
+{
+    wire_pack_text(pairs, name);
+    wire_pack_text(pairs, value);
+    return 1;
+}
+
+static uint32_t add_number(struct bytes *pairs, const char *name, uint64_t number)
+{
+    char digits[U64_DIGITS_MAX];
+    return number > 0 ? add_header(pairs, SPAN_TEXT(name), SPAN(digits, format_u64(number, digits)))
+                      : 0;
+}
+
+static bool is_field(struct span name)
+{
+    return span_is(name, CONSUL_CREATED_HEADER) || span_is(name, CONSUL_FLAGS_HEADER) ||
+           span_is(name, CONSUL_LOCKS_HEADER) || span_is(name, CONSUL_SESSION_HEADER);
+}
+
+/* Appends the old headers, with Consul's fields replaced. */
+static void merge_headers(const struct plan_key *key, struct span old, struct bytes *out)
+{
+    const struct plan_value *own = &key->value;
+    SCOPED(bytes) pairs = {0};
+    struct wire_value map, name, value;
+    uint32_t count = 0;
+    bool has_map = old.size > 0 && wire_next(&old, &map);
+    while (has_map && wire_next(&old, &name) && wire_next(&old, &value))
+        count += is_field(name.bytes) ? 0 : add_header(&pairs, name.bytes, value.bytes);
+    if (!consul_key_is_hidden(key->name))
+        count += add_number(&pairs, CONSUL_CREATED_HEADER, own->created_id);
+    count += add_number(&pairs, CONSUL_FLAGS_HEADER, own->flags);
+    count += add_number(&pairs, CONSUL_LOCKS_HEADER, own->locks);
+    if (own->session[0] != '\0')
+        count += add_header(&pairs, SPAN_TEXT(CONSUL_SESSION_HEADER), SPAN_TEXT(own->session));
+    wire_pack_map(out, count);
+    bytes_append_span(out, bytes_span(&pairs));
+}
+
+/* Returns true if the change has a TTL. A deletion inherits its tags in the cluster. */
+static bool encode_change(const struct plan *plan, const struct plan_key *key, struct bytes *out)
+{
+    static const struct span no_message;
+    const struct encode_options options = {.rights = plan->rights,
+                                           .ttl_s = key->ttl_s,
+                                           .message = &no_message,
+                                           .marks_private = key->exists && key->was_private};
+    SCOPED(bytes) merged = {0};
+    SCOPED(bytes) headers = {0};
+    struct change change = {.has_key = true, .removes = true, .key = key->name};
+    if (key->exists) {
+        plan_old_change(key, &change);
+        merge_headers(key, change.headers, &merged);
+        change.headers = bytes_span(&merged);
+        change.data = key->value.data;
+    }
+    change_encode_headers(&change, &options, &headers);
+    change.headers = bytes_span(&headers);
+    change_body_add(out, &change);
+    return ttl_of(&change) > 0;
+}
+
 struct plan_key *plan_assume_absent(struct plan *plan, struct span name)
 {
     struct plan_key *key = hash_table_find(&plan->keys, name);
@@ -236,6 +300,11 @@ static void add_change(struct plan *plan, struct plan_key *key)
 
 void plan_write(struct plan *plan, struct plan_key *key, const struct plan_value *value)
 {
+    if (plan->keeps_versions && key->is_written) {
+        encode_change(plan, key, &plan->versions);
+        plan->version_count++;
+        plan->change_count++;
+    }
     add_change(plan, key);
     key->exists = true;
     key->value = *value;
@@ -310,69 +379,6 @@ void plan_remove_held(struct plan *plan, const char *session, const struct plan_
 
 /* ---- the put --------------------------------------------------------------------------------- */
 
-static uint32_t add_header(struct bytes *pairs, struct span name, struct span value)
-{
-    wire_pack_text(pairs, name);
-    wire_pack_text(pairs, value);
-    return 1;
-}
-
-static uint32_t add_number(struct bytes *pairs, const char *name, uint64_t number)
-{
-    char digits[U64_DIGITS_MAX];
-    return number > 0 ? add_header(pairs, SPAN_TEXT(name), SPAN(digits, format_u64(number, digits)))
-                      : 0;
-}
-
-static bool is_field(struct span name)
-{
-    return span_is(name, CONSUL_CREATED_HEADER) || span_is(name, CONSUL_FLAGS_HEADER) ||
-           span_is(name, CONSUL_LOCKS_HEADER) || span_is(name, CONSUL_SESSION_HEADER);
-}
-
-/* Appends the old headers, with Consul's fields replaced. */
-static void merge_headers(const struct plan_key *key, struct span old, struct bytes *out)
-{
-    const struct plan_value *own = &key->value;
-    SCOPED(bytes) pairs = {0};
-    struct wire_value map, name, value;
-    uint32_t count = 0;
-    bool has_map = old.size > 0 && wire_next(&old, &map);
-    while (has_map && wire_next(&old, &name) && wire_next(&old, &value))
-        count += is_field(name.bytes) ? 0 : add_header(&pairs, name.bytes, value.bytes);
-    if (!consul_key_is_hidden(key->name))
-        count += add_number(&pairs, CONSUL_CREATED_HEADER, own->created_id);
-    count += add_number(&pairs, CONSUL_FLAGS_HEADER, own->flags);
-    count += add_number(&pairs, CONSUL_LOCKS_HEADER, own->locks);
-    if (own->session[0] != '\0')
-        count += add_header(&pairs, SPAN_TEXT(CONSUL_SESSION_HEADER), SPAN_TEXT(own->session));
-    wire_pack_map(out, count);
-    bytes_append_span(out, bytes_span(&pairs));
-}
-
-/* Returns true if the change has a TTL. A deletion inherits its tags in the cluster. */
-static bool encode_change(const struct plan *plan, const struct plan_key *key, struct bytes *out)
-{
-    static const struct span no_message;
-    const struct encode_options options = {.rights = plan->rights,
-                                           .ttl_s = key->ttl_s,
-                                           .message = &no_message,
-                                           .marks_private = key->exists && key->was_private};
-    SCOPED(bytes) merged = {0};
-    SCOPED(bytes) headers = {0};
-    struct change change = {.has_key = true, .removes = true, .key = key->name};
-    if (key->exists) {
-        plan_old_change(key, &change);
-        merge_headers(key, change.headers, &merged);
-        change.headers = bytes_span(&merged);
-        change.data = key->value.data;
-    }
-    change_encode_headers(&change, &options, &headers);
-    change.headers = bytes_span(&headers);
-    change_body_add(out, &change);
-    return ttl_of(&change) > 0;
-}
-
 static enum err encode_conditions(struct plan *plan, struct bytes *expect)
 {
     SCOPED(bytes) items = {0};
@@ -400,7 +406,7 @@ enum err plan_encode(struct plan *plan, struct bytes *body)
 {
     SCOPED(bytes) expect = {0};
     SCOPED(bytes) changes = {0};
-    uint32_t count = 0;
+    uint32_t count = plan->version_count;
     bool has_ttl = false;
     if (plan->change_count > CHANGES_MAX)
         return plan_fail(plan, ERR_LIMIT, "it makes more than %d changes", CHANGES_MAX);
@@ -415,6 +421,7 @@ enum err plan_encode(struct plan *plan, struct bytes *body)
     const struct change_terms terms = {.expect = bytes_span(&expect),
                                        .feature_level = has_ttl ? CHANGE_LEVEL_KEYS : 0};
     change_body_begin_on(body, &terms, count);
+    bytes_append_span(body, bytes_span(&plan->versions));
     bytes_append_span(body, bytes_span(&changes));
     return ERR_NONE;
 }

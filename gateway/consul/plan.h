@@ -58,6 +58,7 @@ struct plan {
     const struct plan_source *source;
     const struct rights *rights; /* name the writer; NULL: there is no token */
     bool has_more;               /* set by the builder: another plan follows this one's put */
+    bool keeps_versions;         /* each plan_write of a key is a change, not only the last one */
     uint32_t change_count;
     uint64_t first_id; /* of the put; set by the runner once the put has succeeded */
     size_t bytes;      /* of the keys that were read, or of the reply if that is larger */
@@ -66,6 +67,8 @@ struct plan {
     /* Only for plan.c. */
     struct hash_table keys;
     struct plan_prefix *prefixes;
+    struct bytes versions; /* the changes that later ones in the put replace */
+    uint32_t version_count;
 };
 
 void plan_close(struct plan *plan);

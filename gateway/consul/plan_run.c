@@ -9,7 +9,7 @@
 #include "gateway/handlers/change_write.h"
 #include "protocol/log/inheritance.h"
 
-enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, POLL_MS = 200 };
+enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, SHARERS_MAX = 63, POLL_MS = 200 };
 
 static const struct ca_error contended = {
     .code = CA_AGAIN,
@@ -66,6 +66,8 @@ struct plan_run {
     struct key_turn turn; /* its key is empty if it has none */
     struct put put;
     uint64_t deadline_ms;
+    struct plan_run *sharers[SHARERS_MAX]; /* the next ones in the queue for its turn */
+    uint32_t sharer_count;
 };
 
 static http_job attempt;
@@ -75,28 +77,6 @@ static void submit(struct plan_run *run, http_job *job)
     struct gateway *gateway = run->request->gateway;
     read_pool_submit(run->job.is_stale ? &gateway->readers : &gateway->linearizable_readers,
                      run->request, job);
-}
-
-/* Returns true, for jobs to pass on. */
-static bool end(struct plan_run *run, bool has_succeeded)
-{
-    struct http_request *request = run->request;
-    struct plan_run *next = NULL;
-    if (run->turn.key.size > 0)
-        next = key_turns_leave(&request->gateway->puts.key_turns, &run->turn);
-    if (next != NULL)
-        submit(next, attempt);
-    request->run = NULL;
-    run->job.finish(request, has_succeeded ? &run->plan : NULL, run->job.owner);
-    plan_close(&run->plan);
-    bytes_close(&run->put.body);
-    bytes_free(run);
-    return true;
-}
-
-static bool end_large(struct http_request *request, struct reader *reader)
-{
-    return end(request->run, true);
 }
 
 enum http_status plan_run_status(enum err err)
@@ -128,14 +108,88 @@ static void write_put_error(struct http_request *request, const struct put *put)
         request->reply.retry_after = (uint32_t)((put->retry_after_ms + 999) / 1000);
 }
 
+/* Returns the run that has the turn next, or NULL. */
+static struct plan_run *leave_turn(struct plan_run *run)
+{
+    struct key_turns *turns = &run->request->gateway->puts.key_turns;
+    return run->turn.key.size > 0 ? key_turns_leave(turns, &run->turn) : NULL;
+}
+
+static void finish(struct plan_run *run, const struct plan *plan)
+{
+    run->request->run = NULL;
+    run->job.finish(run->request, plan, run->job.owner);
+    plan_close(&run->plan);
+    bytes_close(&run->put.body);
+    bytes_free(run);
+}
+
+/* Resumes the sharers, but not the run's own request. Returns true, for jobs to pass on. */
+static bool end(struct plan_run *run, bool has_succeeded)
+{
+    const struct plan *plan = has_succeeded ? &run->plan : NULL;
+    struct plan_run *next = leave_turn(run);
+    for (uint32_t i = 0; i < run->sharer_count; i++)
+        next = leave_turn(run->sharers[i]);
+    if (next != NULL)
+        submit(next, attempt);
+    for (uint32_t i = 0; i < run->sharer_count; i++) {
+        struct http_request *request = run->sharers[i]->request;
+        if (!has_succeeded)
+            write_put_error(request, &run->put);
+        finish(run->sharers[i], plan);
+        http_request_resume(request);
+    }
+    finish(run, plan);
+    return true;
+}
+
+static bool end_large(struct http_request *request, struct reader *reader)
+{
+    return end(request->run, true);
+}
+
+/* Must precede the reads of the plan, which have to begin after each of its requests. */
+static void find_sharers(struct plan_run *run)
+{
+    const struct http_request *request = run->request;
+    struct plan_run *next = run;
+    while (run->job.may_share && run->sharer_count < SHARERS_MAX &&
+           (next = key_turns_after(&request->gateway->puts.key_turns, &next->turn)) != NULL &&
+           next->job.may_share && next->request->rights == request->rights &&
+           next->request->client == request->client)
+        run->sharers[run->sharer_count++] = next;
+}
+
+static enum err build_shared(struct plan *plan, void *owner)
+{
+    const struct plan_run *run = owner;
+    plan->keeps_versions = run->sharer_count > 0;
+    TRY(run->job.build(plan, run->job.owner));
+    for (uint32_t i = 0; i < run->sharer_count; i++)
+        TRY(run->sharers[i]->job.build(plan, run->sharers[i]->job.owner));
+    return ERR_NONE;
+}
+
+/* One value may have been the reason for a rejection, so each write is tried alone. */
+static void stop_sharing(struct plan_run *run)
+{
+    run->job.may_share = false;
+    for (uint32_t i = 0; i < run->sharer_count; i++)
+        run->sharers[i]->job.may_share = false;
+}
+
 /* Runs in the thread of the puts, which must not be held up by a large reply. */
 static void on_put_done(struct put *put)
 {
     struct plan_run *run = put->owner;
     struct http_request *request = run->request;
     enum ca_code code = put->result.error.code;
-    if (code == CA_CONFLICT ||
-        (code == CA_OK && advance(&run->job, &run->plan, &put->result, &run->deadline_ms))) {
+    if ((code == CA_REFUSED || code == CA_USAGE) && run->sharer_count > 0) {
+        stop_sharing(run);
+        submit(run, attempt);
+    } else if (code == CA_CONFLICT ||
+               (code == CA_OK && advance(&run->job, &run->plan, &put->result, &run->deadline_ms))) {
         submit(run, attempt);
     } else if (code == CA_OK && run->plan.bytes > SMALL_PLAN_BYTES) {
         submit(run, end_large);
@@ -171,9 +225,11 @@ static bool build_for_request(struct plan_run *run, struct reader *reader)
     struct ca *ca = reader_handle(reader);
     if (ca == NULL)
         return !read_job_fail(request, reader, NULL);
+    const struct plan_job all = {
+        .build = build_shared, .owner = run, .is_read_only = run->job.is_read_only};
     struct plan_reader keys;
     plan_reader_open(&keys, ca, !run->job.is_stale);
-    enum err err = build(&keys, &run->job, request->rights, &run->plan, &run->put.body);
+    enum err err = build(&keys, &all, request->rights, &run->plan, &run->put.body);
     plan_reader_close(&keys);
     if (keys.has_failed)
         read_job_fail(request, reader, ca);
@@ -185,12 +241,16 @@ static bool build_for_request(struct plan_run *run, struct reader *reader)
 static bool attempt(struct http_request *request, struct reader *reader)
 {
     struct plan_run *run = request->run;
+    run->sharer_count = 0;
     if (clock_now_ms() >= run->deadline_ms) {
         http_request_fail(request, &contended, true);
         return end(run, false);
     }
-    if (!cpu_limit_check_write(request) || !build_for_request(run, reader))
+    find_sharers(run);
+    if (!cpu_limit_check_write(request) || !build_for_request(run, reader)) {
+        run->sharer_count = 0; /* they get turns of their own */
         return end(run, false);
+    }
     if (run->plan.change_count == 0)
         return end(run, true);
     send_put(run);

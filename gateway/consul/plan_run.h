@@ -22,7 +22,10 @@ struct plan_job {
      * has taken effect. It is NULL after a failure, for which the reply is already written. */
     void (*finish)(struct http_request *request, const struct plan *plan, void *owner);
     void *owner;
-    struct span turn;  /* borrowed: jobs with the same key run in order; empty: none */
+    struct span turn; /* borrowed: jobs with the same key run in order; empty: none */
+    /* It only gives the key `turn` a small value. Such jobs of one client that wait for their turn
+     * share a plan and its put, in which each has a change of its own. */
+    bool may_share;
     bool is_read_only; /* the plan never has changes */
     bool is_stale;     /* only if it is read-only: any state of a node will do */
 };

@@ -3,8 +3,9 @@ import base64
 from concurrent.futures import ThreadPoolExecutor
 
 from kit.consul import Consul
-from kit.gateway import Gateway, new_token, node_and_gateway, token_flags
-from kit.harness import Sandbox, check
+from kit.gateway import Gateway, gauge, new_token, node_and_gateway, token_flags
+from kit.harness import Sandbox, check, wait_for
+from kit.validators import Validator, set_validator
 
 
 def op(verb: str, key: str, value: bytes = b"", **fields) -> dict:
@@ -78,6 +79,29 @@ def test_consul_writers_at_two_gateways_lose_no_update(sandbox: Sandbox) -> None
     check(base64.b64decode(entries(clients[1], op("get", "to"))[0]["Value"]) == b"60", "an update was lost")
     versions = gateway.json("GET", "/changes?key=plain&limit=1000")["changes"]
     check(len(versions) == 60, "%d versions" % len(versions))
+
+
+def test_consul_writes_that_share_a_put_are_validated_one_by_one(sandbox: Sandbox) -> None:
+    node, gateway = node_and_gateway(sandbox)
+    consul, validator = Consul(gateway), Validator()
+    set_validator(node, url=validator.url, prefix="price", timeout_ms=3000)
+
+    def write(eur: int) -> int:
+        return consul.ask("PUT", "kv/price", {"eur": eur}).status
+    wait_for("the validator process", 30, lambda: write(1) == 200)
+    for prices in ([2, 3, 4, 5], [6, 7, -8, 9]):
+        validator.gate.clear()
+        asked = validator.asked
+        with ThreadPoolExecutor(4) as pool:
+            first = pool.submit(write, prices[0])
+            wait_for("the first write", 10, lambda asked=asked: validator.asked > asked)
+            others = pool.map(write, prices[1:])
+            wait_for("the other writes", 10, lambda: gauge(gateway, "connections") == 5)
+            validator.gate.set()
+            statuses = [first.result(), *others]
+        check(statuses == [200 if eur > 0 else 400 for eur in prices], str(statuses))
+    versions = [change["data"]["eur"] for change in gateway.json("GET", "/changes?key=price")["changes"]]
+    check(sorted(versions) == [1, 2, 3, 4, 5, 6, 7, 9], str(versions))
 
 
 def test_consul_writes_need_permissions(sandbox: Sandbox) -> None:

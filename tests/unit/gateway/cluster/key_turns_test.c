@@ -11,6 +11,7 @@ TEST(writers_of_one_key_take_turns_in_order)
         at[i] = (struct key_turn){.key = SPAN_TEXT(i < 4 ? "a" : "b"), .owner = &at[i]};
     CHECK(key_turns_enter(&turns, &at[0]) && key_turns_enter(&turns, &at[4]));
     CHECK(!key_turns_enter(&turns, &at[1]) && !key_turns_enter(&turns, &at[2]));
+    CHECK(key_turns_after(&turns, &at[1]) == &at[2] && key_turns_after(&turns, &at[2]) == NULL);
     CHECK(key_turns_leave(&turns, &at[0]) == &at[1]);
     CHECK(!key_turns_enter(&turns, &at[3]));
     CHECK(key_turns_leave(&turns, &at[1]) == &at[2] && key_turns_leave(&turns, &at[2]) == &at[3]);

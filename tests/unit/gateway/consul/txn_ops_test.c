@@ -326,4 +326,15 @@ TEST(a_part_of_a_tree_leaves_room_for_the_held_key)
     CHECK(!second.has_more && commit(&second) == ERR_NONE && row_count == 4);
 }
 
+TEST(a_shared_plan_has_a_change_for_each_value)
+{
+    SCOPED(plan) plan = {.source = &source, .keeps_versions = true};
+    for (const char *value = "xyyz"; *value != '\0'; value++) {
+        const struct kv_op op = {.verb = KV_SET, .key = SPAN_TEXT("a"), .value = SPAN(value, 1)};
+        CHECK(kv_op_apply(&plan, &op, NULL) == ERR_NONE);
+    }
+    CHECK(commit(&plan) == ERR_NONE && last_id == 7);
+    CHECK(span_is(SPAN_OF(find(SPAN_TEXT("a"))->data), "z"));
+}
+
 TEST_MAIN_FIXTURE(set_up, tear_down)
