@@ -17,3 +17,5 @@ TEST(a_batch_takes_reads_of_its_name_until_it_closes)
     read_batch_close(&batches, &members[2]);
     read_batch_close(&batches, &members[4]);
 }
+
+TEST_MAIN()

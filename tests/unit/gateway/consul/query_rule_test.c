@@ -31,3 +31,5 @@ TEST(only_a_linearizable_read_lowers_the_index_and_it_is_held_once)
     CHECK(rule.due_ms == 100 + QUERY_RULE_HOLD_MS);
     CHECK(decide(&rule, 4, 200, true) == QUERY_REPLY);
 }
+
+TEST_MAIN()
