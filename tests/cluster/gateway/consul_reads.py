@@ -4,6 +4,7 @@ import http.client
 import json
 import os
 import signal
+from concurrent.futures import ThreadPoolExecutor
 
 from kit.backups import backup, restore_in_place
 from kit.consul import Consul
@@ -109,6 +110,28 @@ def test_consul_queries_wait_for_their_keys(sandbox):
     gateway.process.send_signal(signal.SIGTERM)
     same(finish(absent), (404, 1, b""))
     same(gateway.process.wait(30), 0)
+
+
+def test_consul_queries_follow_a_writer_through_a_gateway_with_limited_credentials(sandbox):
+    node = patient_node(sandbox)
+    sign(node, "app", "--read-keys", "app/")
+    gateways = [Gateway(sandbox, [], "--credentials", node.authority.file(name), name=name, api=node.api)
+                for name in ("operator", "app")]
+
+    def follow(number: int) -> None:
+        gateway, index, values = gateways[number % 2], 1, [None]
+        while values != [b"60"] * 2:
+            begin(gateway, "app/?recurse", index).close()
+            code, newer, body = finish(begin(gateway, "app/?recurse" + "&stale" * (number % 3 == 0), index))
+            entries = json.loads(body)
+            index, moved, values = newer, newer > index, [base64.b64decode(entry["Value"]) for entry in entries]
+            check(code == 200 and moved and index == entries[1]["ModifyIndex"] and values[0] == values[1], repr(body))
+    with ThreadPoolExecutor(8) as pool:
+        followers = pool.map(follow, range(8))
+        for step in range(1, 61):
+            changes = [{"key": key, "data": b"%d" % step} for key in ("app/a", "app/b", "other")]
+            expect_done(node.operator.write({"changes": changes}))
+        list(followers)
 
 
 def test_consul_queries_share_a_large_reply_but_not_its_form(sandbox):
