@@ -4,14 +4,12 @@
 #include "gateway/consul/query.h"
 #include "gateway/consul/wire.h"
 #include "gateway/handlers/key_params.h"
+#include "gateway/handlers/key_tree.h"
 #include "operations/release_plan.h"
 
 #include <stdio.h>
 
-/* A scan takes only UTF-8, and this is the highest character. */
-#define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
-
-enum { ROWS_AFTER_SEEK = 4, ROWS_MAX = 10000, REPLY_BYTES_MAX = 64 << 20 };
+enum { ROWS_MAX = 10000, REPLY_BYTES_MAX = 64 << 20 };
 
 static struct span key_of(const struct ca_row *row)
 {
@@ -154,26 +152,12 @@ static enum ca_code add_row(struct listing *listing, const struct ca_row *row)
     return CA_OK;
 }
 
-/* Few rows are read after a seek, because the next key may begin another folder. */
-static void seek_past_skipped(struct listing *listing)
-{
-    SCOPED(bytes) end = {0};
-    if (!is_skipped(listing, bytes_span(&listing->position)))
-        return;
-    bytes_append_span(&end, bytes_span(&listing->skipped));
-    bytes_append_span(&end, SPAN_TEXT(LAST_CHARACTER));
-    if (end.size > CHANGE_KEY_MAX ||
-        span_compare(bytes_span(&end), bytes_span(&listing->position)) < 0)
-        return;
-    bytes_assign(&listing->position, bytes_span(&end));
-    listing->rows = ROWS_AFTER_SEEK;
-}
-
 static enum ca_code read_page(struct listing *listing)
 {
     struct ca_page *page;
     struct ca_page_info info;
-    seek_past_skipped(listing);
+    if (key_tree_seek_past(bytes_span(&listing->skipped), &listing->position))
+        listing->rows = KEY_TREE_ROWS_AFTER_SEEK;
     const struct ca_scan scan = {
         .prefix = (const char *)listing->prefix.data,
         .after = listing->position.size > 0 ? (const char *)listing->position.data : NULL,

@@ -8,7 +8,7 @@
 /* A scan takes only UTF-8, and this is the highest character. */
 #define LAST_CHARACTER "\xf4\x8f\xbf\xbf"
 
-enum { ROWS_AFTER_SEEK = 4, ROWS_MAX = 10000, REPLY_BYTES = 1 << 20 };
+enum { ROWS_MAX = 10000, REPLY_BYTES = 1 << 20 };
 
 struct listing {
     struct http_request *request;
@@ -116,25 +116,24 @@ static void add_page(struct listing *listing, const struct ca_page *page)
         bytes_assign(&listing->position, SPAN(info.next_key, info.next_key_size));
 }
 
-/* Few rows are read after a seek, because the next key may begin another folder. */
-static void seek_past_folder(struct listing *listing)
+bool key_tree_seek_past(struct span folder, struct bytes *position)
 {
     SCOPED(bytes) end = {0};
-    if (!is_in_listed_folder(listing, bytes_span(&listing->position)))
-        return;
-    bytes_append_span(&end, bytes_span(&listing->folder));
+    if (folder.size == 0 || !span_starts_with(bytes_span(position), folder))
+        return false;
+    bytes_append_span(&end, folder);
     bytes_append_span(&end, SPAN_TEXT(LAST_CHARACTER));
-    if (end.size > CHANGE_KEY_MAX ||
-        span_compare(bytes_span(&end), bytes_span(&listing->position)) < 0)
-        return;
-    bytes_assign(&listing->position, bytes_span(&end));
-    listing->rows = ROWS_AFTER_SEEK;
+    if (end.size > CHANGE_KEY_MAX || span_compare(bytes_span(&end), bytes_span(position)) < 0)
+        return false;
+    bytes_assign(position, bytes_span(&end));
+    return true;
 }
 
 static enum ca_code read_page(struct listing *listing, struct ca *ca)
 {
     struct ca_page *page;
-    seek_past_folder(listing);
+    if (key_tree_seek_past(bytes_span(&listing->folder), &listing->position))
+        listing->rows = KEY_TREE_ROWS_AFTER_SEEK;
     *bytes_reserve(&listing->position, 1) = '\0';
     const struct ca_scan scan = {
         .prefix = (const char *)listing->prefix.data,

@@ -9,4 +9,11 @@
 
 http_step key_tree_start;
 
+/* Few rows are read after a seek, because the next key may begin another folder. */
+enum { KEY_TREE_ROWS_AFTER_SEEK = 4 };
+
+/* If the position of a scan is inside the folder, moves it past nearly all keys of that folder and
+ * returns true. An empty folder contains nothing. */
+bool key_tree_seek_past(struct span folder, struct bytes *position);
+
 #endif

@@ -62,6 +62,11 @@ def test_consul_reads_have_every_form(sandbox):
     same((len(consul.json("GET", "kv/?recurse")), consul.index("kv/?recurse")), (905, last))
     for hidden in "_consul/alive/x", "_consul/?recurse", "_?keys", ".release/?keys":
         same((consul.get(hidden), consul.index("kv/" + hidden)), (None, 1))
+    for part in range(11):  # more than a page, so the listing seeks
+        write(node, {"wide/a/%d.%d" % (part, number): b"" for number in range(1000)})
+    write(node, {"wide/b/1": b"", "wide/c": b""})
+    same(consul.json("GET", "kv/wide/?keys&separator=/"), ["wide/a/", "wide/b/", "wide/c"])
+    same(len(consul.json("GET", "kv/wide/?keys")), 11002)
     write(node, {"restored": b""}, headers={"consul-session": "0" * 8 + "-0000" * 3 + "-" + "0" * 12})
     check("Session" not in consul.get("restored"), "a lock that no session holds")
 
