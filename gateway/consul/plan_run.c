@@ -68,6 +68,7 @@ struct plan_run {
     uint64_t deadline_ms;
     struct plan_run *sharers[SHARERS_MAX]; /* the next ones in the queue for its turn */
     uint32_t sharer_count;
+    bool may_guess;
 };
 
 static http_job attempt;
@@ -218,6 +219,20 @@ static void send_put(struct plan_run *run)
     put_thread_submit(&request->gateway->puts, &run->put);
 }
 
+/* A plain write first tries the node's own state. If that was out of date, its put conflicts.
+ * Returns true if this has given a put. */
+static bool guess(struct plan_run *run, struct plan_reader *keys, const struct plan_job *all)
+{
+    if (!run->may_guess)
+        return false;
+    run->may_guess = false;
+    plan_reader_guess(keys, true);
+    enum err err = build_once(keys, all, run->request->rights, &run->plan);
+    plan_reader_guess(keys, false);
+    return err == ERR_NONE && run->plan.change_count > 0 && !ca_stale(keys->ca) &&
+           plan_encode(&run->plan, &run->put.body) == ERR_NONE;
+}
+
 /* Returns false if the reply says why there is no plan. */
 static bool build_for_request(struct plan_run *run, struct reader *reader)
 {
@@ -229,7 +244,9 @@ static bool build_for_request(struct plan_run *run, struct reader *reader)
         .build = build_shared, .owner = run, .is_read_only = run->job.is_read_only};
     struct plan_reader keys;
     plan_reader_open(&keys, ca, !run->job.is_stale);
-    enum err err = build(&keys, &all, request->rights, &run->plan, &run->put.body);
+    enum err err = ERR_NONE;
+    if (!guess(run, &keys, &all) && !keys.has_failed)
+        err = build(&keys, &all, request->rights, &run->plan, &run->put.body);
     plan_reader_close(&keys);
     if (keys.has_failed)
         read_job_fail(request, reader, ca);
@@ -262,6 +279,7 @@ enum http_next plan_run_start(struct http_request *request, const struct plan_jo
     struct plan_run *run = bytes_zeroed(1, sizeof *run);
     run->job = *job;
     run->request = request;
+    run->may_guess = job->may_share;
     run->turn = (struct key_turn){.key = job->turn, .owner = run};
     run->deadline_ms = clock_now_ms() + RETRY_MS;
     request->run = run;

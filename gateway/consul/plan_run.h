@@ -1,7 +1,8 @@
 /* plan_run.h - builds plans against the cluster and sends their puts.
  *
- * A plan sees every write that was acknowledged before it began. After a conflict it is built
- * again, for up to 9 s. A plan without changes sends nothing, and has seen one state of the log. */
+ * A plan that takes effect has seen every write that was acknowledged before it began. After a
+ * conflict it is built again, for up to 9 s. A plan without changes sends nothing, and has seen one
+ * state of the log. */
 #ifndef GATEWAY_CONSUL_PLAN_RUN_H
 #define GATEWAY_CONSUL_PLAN_RUN_H
 
@@ -24,7 +25,8 @@ struct plan_job {
     void *owner;
     struct span turn; /* borrowed: jobs with the same key run in order; empty: none */
     /* It only gives the key `turn` a small value. Such jobs of one client that wait for their turn
-     * share a plan and its put, in which each has a change of its own. */
+     * share a plan and its put, in which each has a change of its own. The first attempt reads
+     * without asking the leader, and relies on the condition of the put. */
     bool may_share;
     bool is_read_only; /* the plan never has changes */
     bool is_stale;     /* only if it is read-only: any state of a node will do */
