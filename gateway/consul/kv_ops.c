@@ -356,7 +356,7 @@ enum err kv_op_allow(const struct kv_op *op, const struct rights *rights,
                      char wrong[PLAN_WRONG_MAX])
 {
     SCOPED(bytes) memory = {0};
-    if (op->verb == KV_UNKNOWN || (op->key.size == 0 && !is_tree(op->verb)))
+    if (op->verb == KV_UNKNOWN || (op->key.size == 0 && op->verb != KV_DELETE_TREE))
         return ERR_NONE; /* it fails without looking at any key */
     if (!kv_verb_writes(op->verb)) {
         struct span key = is_tree(op->verb) ? readable_prefix(rights, op->key, &memory) : op->key;
@@ -379,7 +379,7 @@ enum err kv_op_check(struct plan *plan, const struct kv_op *op)
 {
     char name[CONSUL_NAME_MAX];
     struct plan_key *delay;
-    if (op->key.size == 0 && !is_tree(op->verb))
+    if (op->key.size == 0 && op->verb != KV_DELETE_TREE)
         return plan_fail(plan, ERR_ABORTED, "Must provide key");
     if (op->verb != KV_LOCK)
         return ERR_NONE;

@@ -26,7 +26,7 @@ def test_consul_writes_keep_metadata_and_report_their_indexes(sandbox: Sandbox) 
     check((version["_id"], version["tags"], version["headers"]["own"]) == (first + 1, ["t"], "1"), str(version))
 
     written = entries(consul, op("set", "b", b"1"), op("set", "a", b"2"), op("get", "b"))
-    read = entries(consul, op("get-tree", ""))
+    read = consul.json("GET", "kv/?recurse")
     check([(each["Key"], each["CreateIndex"], each["ModifyIndex"]) for each in written[1::-1]] ==
           [(each["Key"], each["CreateIndex"], each["ModifyIndex"]) for each in read] ==
           [("a", first + 1, first + 4), ("b", first + 3, first + 3)], "%s %s" % (written, read))
@@ -52,8 +52,8 @@ def test_consul_deletes_a_tree_that_needs_several_puts(sandbox: Sandbox) -> None
         gateway.write({"changes": [{"key": "t/%d" % number, "data": 1} for number in range(start, start + 700)]})
     gateway.write({"changes": [{"key": key, "data": 1} for key in ["_consul/x", *("u/%d" % n for n in range(150))]]})
     consul.fails("PUT", "txn", 413, "1024 changes", [op("delete-tree", "t/")])
-    check(consul.json("DELETE", "kv/t/?recurse") and len(entries(consul, op("get-tree", ""))) == 150, "one tree")
-    check(consul.json("DELETE", "kv/?recurse") and entries(consul, op("get-tree", "")) == [], "all keys")
+    check(consul.json("DELETE", "kv/t/?recurse") and len(consul.json("GET", "kv/?keys")) == 150, "one tree")
+    check(consul.json("DELETE", "kv/?recurse") and consul.ask("GET", "kv/?keys").status == 404, "all keys")
     check(gateway.ask("GET", "/keys/_consul/x")[0] == 200, "a hidden key was deleted")
 
 

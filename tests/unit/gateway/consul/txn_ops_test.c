@@ -208,7 +208,7 @@ TEST(all_failures_are_reported_and_nothing_is_written)
     expect(OP("set", "a", "") "," OP("check-not-exists", "a", "") ",{}," OP("Get", "a", ""), 0,
            "{'Results':null,'Errors':[{'OpIndex':1,'What':'key \\'a\\' exists'},"
            "{'OpIndex':2,'What':'unknown KV verb \\'Get\\''}]}");
-    expect(OP("get", "a", "") "," OP("get", "", ""), 0,
+    expect(OP("get", "a", "") "," OP("get-tree", "", ""), 0,
            "'Errors':[{'OpIndex':1,'What':'Must provide key'}],'Index':0");
     CHECK(run(OP("get", "unreadable", "")) == ERR_IO);
 }
