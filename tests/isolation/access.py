@@ -96,7 +96,7 @@ class TenantGateway:
     name, owner = "tenant's gateway", "south"
 
     def __init__(self, world):
-        self.gateway, self.headers = world.gateways[self.owner], {"Host": "localhost"}
+        self.world, self.gateway, self.headers = world, world.gateways[self.owner], {"Host": "localhost"}
 
     def send(self, request):
         headers = {**self.headers, **request["headers"], "Content-Length": len(request["body"])}
@@ -130,12 +130,21 @@ class TenantGateway:
         headers = dict(line.split(": ", 1) for line in lines)
         if body and headers.get("Content-Length") == str(len(body.encode())):
             headers["Content-Length"] = "that of the body"  # which is compared, and may have numbers that are masked
+        body = parse_body(headers.get("Content-Type", ""), body)
         return {"code": int(first.split()[1]), "header": headers,
-                sent[1]: parse_body(headers.get("Content-Type", ""), body)}
+                sent[1]: self.settle_sessions(body) if sent[1] == "/v1" else body}
+
+    def settle_sessions(self, body):
+        """The IDs of sessions are random, and so is the order of a list of them."""
+        if isinstance(body, dict) and "ID" in body:
+            self.world.add_session("A", body["ID"])
+        if isinstance(body, list) and all(isinstance(item, dict) and "ID" in item for item in body):
+            return sorted(body, key=lambda session: session["CreateIndex"])
+        return re.sub(r"(?<=_consul/session/)[\w-]{36}", "<ID>", body) if isinstance(body, str) else body
 
     @staticmethod
     def succeeded(reply):
-        return reply["code"] in (200, 304)
+        return reply["code"] in (200, 304) and reply.get("/v1") is not False
 
     @staticmethod
     def targets(play):

@@ -40,6 +40,7 @@ def routes():
     return [Route(*row[:4], expand(row[4])) for row in rows]
 
 
+CONSUL_ROUTES = re.findall(r"^CONSUL_ROUTE\((\w+),", read("gateway/**/routes.def"), re.M)
 HAS_REPORTS = any(route.name == "consumer_report" for route in routes())
 
 

@@ -11,6 +11,7 @@ import definitions
 import msgpack
 import names
 from access import PATIENCE_S, Certificate, TenantGateway, Token
+from consul_play import ConsulPlay
 from kit.gateway import EVENTS
 from kit.commands import cli
 from kit.credentials import Patient, expect_done
@@ -37,6 +38,7 @@ class Play:
         self.routes = {route.name: route for route in definitions.routes()}
         self.findings = {}  # the first example of each kind of fault
         self.succeeded, self.count, self.foreign_write_names = set(), 0, []
+        self.foreign_locks = []  # each exists in only one cluster
 
     # ---- comparing ----
 
@@ -326,6 +328,8 @@ class Play:
         for pair in self.accesses:
             for is_stream in [False] * REPEATS + [not isinstance(pair[0], Certificate)] * REPEATS:
                 self.wait_for_change(pair, is_stream)
+        if definitions.CONSUL_ROUTES:
+            ConsulPlay(self).run()
         # This round is the last, because the logs differ from then on if B's name decides about a write of A.
         for neighbor in self.neighbors:
             for _ in range(8):

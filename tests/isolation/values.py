@@ -11,7 +11,7 @@ ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome"
            "consumer_page", "writer_name"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
 TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
-DENIED_FIELDS = {"members.ops", *("put." + flag for flag in TABLES)}
+DENIED_FIELDS = {"members.ops", "head.all_keys", *("put." + flag for flag in TABLES)}
 REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
             "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],
             "key_history": ["key"], "writer_name": ["writer"]}
@@ -234,6 +234,8 @@ FIELDS = {
     "put.body": lambda draw: draw.body(draw.chosen),
     "put.ack": among("sent", "leader", "quorum", "all"),
     "outcome.txid": lambda draw: txid_of(draw.write_name(0.1)),
+    "head.all_keys": among(True),
+    "head.except": lambda draw: [draw.prefix() for _ in range(draw.one(1, 2))],
     "get.id": lambda draw: draw.id() + 1,
     **each("key after", among_keys),
     "prefix": among_prefixes,

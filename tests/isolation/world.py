@@ -59,6 +59,7 @@ class World:
         self.born = self.hello["born"]  # of all writes
         self.rows = [{"ts": self.born, "hash": bytes(32)}]  # by id, including trimmed changes
         self.has_full_segment = False
+        self.sessions = {"A": [], "B": []}  # their IDs
         self.gateways = {
             "south": Gateway(sandbox, [], "--credentials", self.authority.file("south"), api=self.api,
                              name=name + "-south"),
@@ -77,6 +78,10 @@ class World:
                      **{name: gateway.url for name, gateway in self.gateways.items()}}
         found.update({name: address.partition("//")[2] for name, address in addresses.items()})
         return {text: "<%s>" % name for name, text in found.items()}
+
+    def add_session(self, tenant, session):
+        self.identity[session] = "<session %d of %s>" % (len(self.sessions[tenant]), tenant)
+        self.sessions[tenant].append(session)
 
     def operator(self, verb, **fields):
         return self.clients["operator"].ask(verb, **fields)
