@@ -108,7 +108,7 @@ static void print_routes(void)
 {
     puts("# Routes of the gateway\n\n"
          "KEY is the rest of the path, percent-encoded UTF-8. [gateway.md](gateway.md) has "
-         "examples.\n\n"
+         "examples.\nThe routes under `/v1/` are in [consul.md](consul.md).\n\n"
          "| route | a token needs | purpose |\n|---|---|---|");
 #define ROUTE(name, method, path, right, params, sentence) \
     print_route(#method, path, right, sentence);
