@@ -98,5 +98,5 @@ ROUTES = {  # the forms of each route
 
 def is_allowed(has_token, route, form):
     """A may not list all keys, and a gateway with its certificate cannot serve sessions."""
-    uses_session = route.startswith("consul_session") or form in ("acquire", "release", "lock", "unlock", "check-session")
+    uses_session = "session" in route or form in ("acquire", "release", "lock", "unlock", "check-session")
     return route != "consul_kv_root" and (has_token or not uses_session)

@@ -87,6 +87,7 @@ class Play:
             paths = [path for path, _, _ in self.differences(replies)]
             # A page can end at a deleted key of A until the node has flushed it, which takes up to 2 s.
             is_unflushed = any(path.endswith((".next", ".resume")) for path in paths)
+            is_unflushed |= requests[0].get("method") == "HEAD" and paths == ["header.Content-Length"]
             if writes or not paths or not (is_slow or is_unflushed):
                 break
             time.sleep(0.25 if is_unflushed else 0)
