@@ -176,6 +176,12 @@ static enum ca_code read_page(struct listing *listing)
     return code;
 }
 
+/* In Consul, the names of all keys are a list even if there are none. */
+static bool is_empty_404(const struct consul_params *params)
+{
+    return !params->keys || params->key.size > 0;
+}
+
 static enum ca_code read_prefix(struct http_request *request, struct ca *ca, struct ca_point *at)
 {
     struct http_reply *reply = &request->reply;
@@ -192,7 +198,7 @@ static enum ca_code read_prefix(struct http_request *request, struct ca *ca, str
     if (reply->body.size > REPLY_BYTES_MAX) {
         consul_wire_fail(request, HTTP_TOO_LARGE,
                          "The reply is too large: it has more than 64 MiB; list a longer prefix");
-    } else if (!listing.has_items) {
+    } else if (!listing.has_items && is_empty_404(&request->consul)) {
         http_reply_close(reply);
         reply->status = HTTP_NOT_FOUND;
     }
@@ -205,7 +211,7 @@ enum http_next consul_kv_read_start(struct http_request *request)
     const struct consul_params *params = &request->consul;
     struct consul_query query = {.keys.text = params->key,
                                  .skips_hidden = true,
-                                 .is_empty_404 = true,
+                                 .is_empty_404 = is_empty_404(params),
                                  .read = read_key,
                                  .read_current = read_current_key};
     SCOPED(bytes) prefix = {0};

@@ -46,6 +46,8 @@ def test_consul_reads_have_every_form(sandbox):
     consul = Consul(Gateway(sandbox, [node]))
     absent = consul.ask("GET", "kv/a")
     same((absent.status, absent.body), (404, b""))
+    same([consul.ask("GET", "kv/" + path).status for path in ("?recurse", "a?keys")], [404, 404])
+    same(consul.json("GET", "kv/?keys"), [])
     same([absent.headers["X-Consul-" + name] for name in ("Index", "KnownLeader", "LastContact")], ["1", "true", "0"])
     write(node, {"a": b"1", "a/b": b"", "a/c/d": b"3", "a/c/e": b"4", "ab--c": b"5"}, headers={"flags": str(2**64 - 1)})
     last = write(node, {"many/%05d/k" % (number // 300) + str(number): b"x" for number in range(900)})
