@@ -69,7 +69,8 @@ static void add_headers(struct MHD_Response *response, const struct http_reply *
     add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : usual_type);
     add_header(response, "ETag", reply->etag);
     add_header(response, "Allow", reply->allow);
-    add_header(response, "Location", reply->location);
+    add_header(response, "Location",
+               reply->location.size > 0 ? (const char *)reply->location.data : "");
     add_header(response, "Changeagent-Stale", reply->is_stale ? "true" : "");
     add_header(response, "Cache-Control", reply->etag[0] != '\0' ? "no-cache" : "no-store");
     add_header(response, "WWW-Authenticate", reply->status == HTTP_UNAUTHORIZED ? "Bearer" : "");

@@ -103,6 +103,17 @@ static void indent(struct bytes *body)
     *body = indented;
 }
 
+static void redirect(struct http_request *request)
+{
+    struct bytes *location = &request->reply.location;
+    request->reply.status = HTTP_MOVED;
+    bytes_append_span(location, SPAN_TEXT(request->gateway->prefix));
+    bytes_append_span(location, bytes_span(&request->consul.clean_path));
+    if (request->query.size > 0)
+        bytes_append(location, "?", 1);
+    bytes_append_string(location, request->query);
+}
+
 enum http_next consul_wire_fail(struct http_request *request, enum http_status status,
                                 const char *format, ...)
 {
@@ -145,6 +156,8 @@ bool consul_wire_begin(struct http_request *request)
     if (consul_params_read(params, request->route, request->path, request->query, wrong) !=
         ERR_NONE)
         consul_wire_fail(request, HTTP_BAD_REQUEST, "%s", wrong);
+    else if (params->clean_path.size > 0)
+        redirect(request);
     else if (params->datacenter.size > 0 && !span_is(params->datacenter, own))
         consul_wire_fail(request, HTTP_INTERNAL_ERROR, "No path to datacenter");
     return request->reply.status == 0;

@@ -21,6 +21,15 @@ static bool is_named(struct span quoted, const char *name)
     return json_decode_text(quoted, &decoded) && equals_in_any_case(bytes_span(&decoded), name);
 }
 
+struct span consul_first_value(struct span body, struct json_fault *fault)
+{
+    struct json_fault again;
+    if (json_check(body, fault))
+        return json_trim(body);
+    body.size = min_u64(body.size, fault->at);
+    return json_check(body, &again) ? json_trim(body) : (struct span){0};
+}
+
 struct span consul_field(struct span object, const char *name)
 {
     struct span found = {0}, quoted, value;

@@ -7,6 +7,10 @@
 
 #include "common/json_scan.h"
 
+/* Returns the first JSON value of a body, without whitespace; whatever follows it is ignored.
+ * Returns an empty span, and fills in `fault`, if the body does not begin with a value. */
+struct span consul_first_value(struct span body, struct json_fault *fault);
+
 /* Returns the value as JSON, or an empty span if it is absent or `object` is not an object. */
 struct span consul_field(struct span object, const char *name);
 

@@ -134,10 +134,9 @@ static const char *read_fields(struct span object, struct settings *settings)
 static enum err read_body(struct span body, struct settings *settings,
                           char wrong[SESSION_WRONG_MAX])
 {
-    struct span object = object_of(body);
     struct json_fault fault;
-    bool is_empty =
-        body.size == 0 || (json_check(body, &fault) && span_is(json_trim(body), "null"));
+    struct span value = consul_first_value(body, &fault), object = object_of(value);
+    bool is_empty = body.size == 0 || span_is(value, "null");
     const char *reason = is_empty || object.size > 0 ? read_fields(object, settings)
                                                      : "the body must be a JSON object";
     return reason == NULL ? ERR_NONE

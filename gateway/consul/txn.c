@@ -40,12 +40,15 @@ static enum http_next run(struct http_request *request)
 static bool parse(struct http_request *request)
 {
     char wrong[PLAN_WRONG_MAX];
-    enum err err = txn_ops_read(request->state, bytes_span(&request->body), request->rights, wrong);
+    struct txn_ops *ops = request->state;
+    enum err err = txn_ops_read(ops, bytes_span(&request->body), request->rights, wrong);
     if (err == ERR_UNSUPPORTED)
         consul_wire_unsupported(request, "An operation other than KV");
     else if (err != ERR_NONE)
         http_reply_error(&request->reply, plan_run_status(err), err, "%s", wrong);
-    return err == ERR_NONE;
+    else if (!ops->writes && request->consul.read_error.size > 0)
+        consul_wire_fail(request, HTTP_BAD_REQUEST, "%s", request->consul.read_error.data);
+    return request->reply.status == 0;
 }
 
 static bool parse_large(struct http_request *request, struct reader *reader)

@@ -95,9 +95,9 @@ enum err txn_ops_read(struct txn_ops *ops, struct span body, const struct rights
                       char wrong[PLAN_WRONG_MAX])
 {
     struct json_fault fault;
-    if (!json_check(body, &fault))
+    body = consul_first_value(body, &fault);
+    if (body.size == 0)
         return reject(wrong, fault.wrong);
-    body = json_trim(body);
     if (span_is(body, "null"))
         return ERR_NONE;
     if (body.data[0] != '[')

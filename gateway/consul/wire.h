@@ -31,7 +31,7 @@ void consul_wire_flag(struct http_request *request, bool flag);
 void consul_wire_index(struct http_request *request, uint64_t index, bool knows_leader,
                        uint64_t contact_ms);
 
-/* Reads the parameters. Returns false if the reply says what is wrong with them. */
+/* Reads the parameters. Returns false if the reply is an error or a redirect. */
 bool consul_wire_begin(struct http_request *request);
 
 /* Translates an error, or indents JSON for `pretty`. Called once, just before the reply is sent. */

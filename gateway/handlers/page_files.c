@@ -42,7 +42,9 @@ enum http_next root_start(struct http_request *request)
         return send_file(request, "text/html", page_html, page_html_end);
     /* The relative links of the page need the slash after the prefix. */
     request->reply.status = HTTP_REDIRECT;
-    snprintf(request->reply.location, sizeof request->reply.location, ".%s/", last_segment);
+    bytes_append(&request->reply.location, ".", 1);
+    bytes_append_span(&request->reply.location, SPAN_TEXT(last_segment));
+    bytes_append_string(&request->reply.location, SPAN_TEXT("/"));
     return HTTP_REPLY;
 }
 

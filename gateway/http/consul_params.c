@@ -4,6 +4,7 @@
 #include "common/utf8.h"
 #include "protocol/log/change.h"
 
+#include <ctype.h>
 #include <stdio.h>
 
 /* ---- durations ------------------------------------------------------------------------------- */
@@ -232,12 +233,64 @@ static enum err read_path(struct consul_params *params, const struct route *rout
     return reason != NULL ? reject(wrong, reason) : ERR_NONE;
 }
 
+static bool is_clean(struct span key)
+{
+    while (key.size > 0) {
+        struct span segment = span_take_until(&key, '/');
+        if (segment.size == 0 || span_is(segment, ".") || span_is(segment, ".."))
+            return false;
+    }
+    return true;
+}
+
+static void append_segment(struct bytes *path, struct span segment)
+{
+    bytes_append(path, "/", 1);
+    for (size_t at = 0; at < segment.size; at++) {
+        char escape[4];
+        if (isalnum(segment.data[at]) || strchr("-._~$&+,:;=@", segment.data[at]) != NULL)
+            bytes_append(path, segment.data + at, 1);
+        else
+            bytes_append(path, escape, (size_t)snprintf(escape, 4, "%%%02X", segment.data[at]));
+    }
+}
+
+static void append_clean(struct bytes *path, struct span rest)
+{
+    while (rest.size > 0) {
+        struct span segment = span_take_until(&rest, '/');
+        if (span_is(segment, ".."))
+            while (path->size > 0 && path->data[--path->size] != '/')
+                continue;
+        else if (segment.size > 0 && !span_is(segment, "."))
+            append_segment(path, segment);
+    }
+}
+
+static void clean(struct consul_params *params, const struct route *route)
+{
+    append_clean(&params->clean_path, SPAN(route->path, strcspn(route->path, "*")));
+    append_clean(&params->clean_path, params->key);
+    if (params->clean_path.size == 0 || span_ends_with(params->key, SPAN_TEXT("/")))
+        bytes_append(&params->clean_path, "/", 1);
+}
+
+static enum err read_options(struct consul_params *params, const struct query *query, char *wrong)
+{
+    TRY(read_consistency(params, query, wrong));
+    return read_blocking(params, query, wrong);
+}
+
 enum err consul_params_read(struct consul_params *params, const struct route *route,
                             struct span path, struct span query, char wrong[PARAMS_WRONG_MAX])
 {
     struct query given = {0};
     reserve(&params->texts, path.size + query.size);
     TRY(read_path(params, route, path, wrong));
+    if (!is_clean(params->key)) {
+        clean(params, route);
+        return ERR_NONE;
+    }
     split(query, &params->texts, &given);
     params->pretty = given.has[PRETTY];
     if (route->takes == CONSUL_TAKES_NOTHING)
@@ -248,8 +301,12 @@ enum err consul_params_read(struct consul_params *params, const struct route *ro
     params->wait_ms = CONSUL_WAIT_DEFAULT_MS;
     if (route->takes == CONSUL_TAKES_DC)
         return ERR_NONE;
-    TRY(read_consistency(params, &given, wrong));
-    TRY(read_blocking(params, &given, wrong));
+    if (route->name == ROUTE_consul_txn) {
+        if (read_options(params, &given, wrong) != ERR_NONE)
+            bytes_append_string(&params->read_error, SPAN_TEXT(wrong));
+        return ERR_NONE;
+    }
+    TRY(read_options(params, &given, wrong));
     if (route->name == ROUTE_consul_kv_put)
         return read_put(params, &given, wrong);
     if (route->name == ROUTE_consul_kv_delete)
@@ -261,6 +318,8 @@ enum err consul_params_read(struct consul_params *params, const struct route *ro
 
 void consul_params_close(struct consul_params *params)
 {
+    bytes_close(&params->clean_path);
+    bytes_close(&params->read_error);
     bytes_close(&params->texts);
     *params = (struct consul_params){0};
 }

@@ -22,6 +22,11 @@ struct consul_params {
     uint64_t flags, cas;
     bool raw, recurse, keys, stale, pretty;
     bool has_cas, has_acquire, has_release; /* at most one of them */
+    /* The rest of the path has an empty, `.` or `..` segment. This is the encoded path without
+     * them, to which the client is redirected; no parameter has been read. Otherwise it is empty.
+     */
+    struct bytes clean_path;
+    struct bytes read_error; /* of a transaction: why it is rejected if it only reads */
     struct bytes texts;
 };
 

@@ -13,6 +13,7 @@ void http_reply_close(struct http_reply *reply)
 {
     bytes_close(&reply->body);
     bytes_close(&reply->reason);
+    bytes_close(&reply->location);
     http_reply_release(reply->shared);
     *reply = (struct http_reply){0};
 }

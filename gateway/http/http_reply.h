@@ -13,6 +13,7 @@
 enum http_status {
     HTTP_OK = 200,
     HTTP_NO_CONTENT = 204,
+    HTTP_MOVED = 301,
     HTTP_NOT_MODIFIED = 304,
     HTTP_REDIRECT = 308,
     HTTP_BAD_REQUEST = 400,
@@ -55,7 +56,7 @@ struct http_reply {
     struct http_shared_body *shared; /* NULL, or the body, and `body` is empty */
     char type[CHANGE_CTYPE_MAX + 1]; /* of the body; empty: application/json */
     char etag[32], allow[64];        /* empty: none */
-    char location[128];              /* empty: none */
+    struct bytes location;           /* a string; empty: none */
     bool is_page;                    /* of our own: may load our script and style */
     bool is_stale;                   /* it was read from a node that knew it may lag */
     uint32_t retry_after;            /* seconds; 0: none */

@@ -39,6 +39,11 @@ def test_consul_routes_reject_bad_requests_in_plain_text(sandbox):
     for method, status in (("HEAD", 405), ("OPTIONS", 200)):
         reply = consul.ask(method, "kv/a")
         check((reply.status, reply.headers["Allow"]) == (status, "OPTIONS,GET,PUT,DELETE"), "%s: %r" % (method, reply))
+    for path, clean in (("a//b%20c/./?raw", "/v1/kv/a/b%20c/?raw"), ("a/b/..", "/v1/kv/a"), ("../../../", "/")):
+        reply = consul.ask("PUT", "kv/" + path, "not written")
+        check((reply.status, reply.headers["Location"]) == (301, clean), "%s: %s" % (path, reply.headers))
+    consul.fails("PUT", "txn?index=x", 400, "Invalid index", "[]")
+    consul.json("PUT", "txn?index=x", '[{"KV":{"Verb":"delete","Key":"absent"}}] ignored')
     consul.fails("GET", "kv/a?index=x", 400, "Invalid index")
     consul.fails("GET", "kv/a?max_stale=%0A%FF", 400, "Invalid max_stale value")
     consul.fails("PUT", "kv/" + "k" * 1025, 400, "1024 bytes")
