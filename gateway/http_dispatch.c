@@ -8,7 +8,7 @@
 #include "gateway/consul/kv_write.h"
 #include "gateway/consul/session.h"
 #include "gateway/consul/txn.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/checkpoint_info.h"

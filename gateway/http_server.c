@@ -4,7 +4,7 @@
 #include "common/text.h"
 #include "gateway/admission.h"
 #include "gateway/cluster/cpu_limit.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/change_page.h"
 #include "gateway/http/client_certificate.h"
 #include "gateway/http/client_id.h"

@@ -1,6 +1,6 @@
 #include "gateway/consul/agent.h"
 
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 #include <netdb.h>
 

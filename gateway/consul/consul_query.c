@@ -3,7 +3,7 @@
 #include "client/private.h"
 #include "common/clock.h"
 #include "gateway/consul/query_rule.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 #include "operations/release_plan.h"
 
 enum { ATTEMPTS_MAX = 3, SHARED_BYTES_MIN = 1024 };

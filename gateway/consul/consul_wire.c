@@ -1,4 +1,4 @@
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 #include "common/json_scan.h"
 #include "common/utf8.h"

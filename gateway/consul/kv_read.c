@@ -2,7 +2,7 @@
 
 #include "common/utf8.h"
 #include "gateway/consul/query.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/key_tree.h"
 #include "operations/release_plan.h"

@@ -2,7 +2,7 @@
 
 #include "gateway/consul/kv_ops.h"
 #include "gateway/consul/plan_run.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 enum { SHARED_VALUE_BYTES = 16 << 10 };
 

@@ -5,7 +5,7 @@
 #include "gateway/cluster/cpu_limit.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/consul/plan_reader.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/change_write.h"
 #include "protocol/log/inheritance.h"
 

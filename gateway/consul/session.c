@@ -8,7 +8,7 @@
 #include "gateway/consul/query.h"
 #include "gateway/consul/session_plan.h"
 #include "gateway/consul/session_record.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 #include <ctype.h>
 #include <stdio.h>

@@ -3,7 +3,7 @@
 #include "gateway/cluster/read_job.h"
 #include "gateway/consul/plan_run.h"
 #include "gateway/consul/txn_ops.h"
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 enum { SMALL_BODY_BYTES = 64 << 10 };
 

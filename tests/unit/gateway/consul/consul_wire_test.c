@@ -1,4 +1,4 @@
-#include "gateway/consul/wire.h"
+#include "gateway/consul/consul_wire.h"
 
 #include "tests/kit/test.h"
 

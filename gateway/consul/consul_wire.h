@@ -1,4 +1,4 @@
-/* wire.h - the replies of the routes under /v1/: errors as plain text, and Consul's headers.
+/* consul_wire.h - the replies of the routes under /v1/: errors as plain text, and Consul's headers.
  *
  * A handler finds its parameters in request->consul. It may fail with http_reply_error,
  * http_request_fail or read_job_fail like any other, and consul_wire_finish translates the error:
@@ -10,8 +10,8 @@
  *   404, 409, 410, 412, 503, 504, and any write with an unknown outcome    500
  *
  * Consul ends neither JSON nor an error with a newline, so handlers use json_out_end. */
-#ifndef GATEWAY_CONSUL_WIRE_H
-#define GATEWAY_CONSUL_WIRE_H
+#ifndef GATEWAY_CONSUL_CONSUL_WIRE_H
+#define GATEWAY_CONSUL_CONSUL_WIRE_H
 
 #include "gateway/cluster/gateway.h"
 #include "gateway/consul/layout.h"
