@@ -219,11 +219,12 @@ static enum err write_key(struct plan *plan, const struct kv_op *op, struct plan
     return op->verb == KV_LOCK ? lock(plan, op, key) : unlock(plan, op, key);
 }
 
+/* A `held` key that the gateway cannot reach is deleted when its session ends. */
 static enum err remove_key(struct plan *plan, struct plan_key *key)
 {
     const char *holder;
     TRY(plan_holder(plan, key, &holder));
-    if (holder[0] != '\0')
+    if (holder[0] != '\0' && !key->has_unchecked_lock)
         plan_remove_held(plan, holder, key);
     plan_remove(plan, key);
     return ERR_NONE;
@@ -411,7 +412,7 @@ enum err kv_delete_part(struct plan *plan, struct span prefix, struct span after
 {
     SCOPED(plan_list) list = {.prefix = prefix, .after = after, .omits_data = true};
     uint32_t count = 0;
-    list.limit = prefix.size > 0 ? CHANGES_MAX : CONDITIONS_MAX;
+    list.limit = plan_part_max(plan, prefix.size > 0 ? CHANGES_MAX : CONDITIONS_MAX);
     TRY(plan_list(plan, &list));
     for (; count < list.count; count++) {
         struct plan_key *key = list.keys[count];
@@ -421,6 +422,7 @@ enum err kv_delete_part(struct plan *plan, struct span prefix, struct span after
         TRY(remove_key(plan, key));
         *last = key->name;
     }
+    plan->part_count = count;
     plan->has_more = list.has_more || count < list.count;
     return ERR_NONE;
 }

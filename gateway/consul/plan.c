@@ -356,12 +356,13 @@ enum err plan_holder(struct plan *plan, struct plan_key *key, const char **sessi
     char name[CONSUL_NAME_MAX];
     struct plan_key *held;
     *session = key->value.session;
-    if (key->value.session[0] == '\0')
+    if (key->value.session[0] == '\0' || key->has_unchecked_lock)
         return ERR_NONE;
-    TRY(plan_peek(plan, held_name(key->value.session, key, name), &held));
-    if (!held->exists)
+    enum err err = plan_peek(plan, held_name(key->value.session, key, name), &held);
+    if (err == ERR_NONE && !held->exists)
         key->value.session[0] = '\0';
-    return ERR_NONE;
+    key->has_unchecked_lock = err == ERR_DENIED;
+    return key->has_unchecked_lock ? ERR_NONE : err;
 }
 
 void plan_add_held(struct plan *plan, const char *session, const struct plan_key *key)

@@ -28,6 +28,7 @@ struct plan_key {
     bool is_written; /* or deleted, by this plan */
     uint64_t id;     /* of the change that was read; 0: the key was absent */
     struct plan_value value;
+    bool has_unchecked_lock; /* see plan_holder */
     uint64_t ttl_s; /* set it after plan_write; 0: the TTL of the change that was read, if any */
 
     /* Only for plan.c. */
@@ -42,7 +43,8 @@ typedef bool plan_visit(void *visitor, const struct ca_row *row);
 
 /* Errors are passed on unchanged. Keys and prefixes are followed by a NUL. */
 struct plan_source {
-    /* Visits the newest change of a key, if the key exists. */
+    /* Visits the newest change of a key, if the key exists. After ERR_DENIED for a `held` key, the
+     * source is still usable. */
     enum err (*key)(void *owner, struct span key, plan_visit *visit, void *visitor);
     /* Visits the keys under a prefix that sort after `after`, in order. All of them are at least as
      * new as the change *id. */
@@ -59,6 +61,9 @@ struct plan {
     const struct rights *rights; /* name the writer; NULL: there is no token */
     bool has_more;               /* set by the builder: another plan follows this one's put */
     bool keeps_versions;         /* each plan_write of a key is a change, not only the last one */
+    /* A builder that can spread its keys over several plans takes at most plan_part_max of them,
+     * and sets `part_count`. If the put is too large, the runner lowers `part_max`; 0: no limit. */
+    uint32_t part_count, part_max;
     uint32_t change_count;
     uint64_t first_id; /* of the put; set by the runner once the put has succeeded */
     size_t bytes;      /* of the keys that were read, or of the reply if that is larger */
@@ -72,6 +77,11 @@ struct plan {
 };
 
 void plan_close(struct plan *plan);
+
+static inline uint32_t plan_part_max(const struct plan *plan, uint32_t wanted)
+{
+    return plan->part_max > 0 && plan->part_max < wanted ? plan->part_max : wanted;
+}
 
 /* Writes a sentence into `wrong` and returns `err`. */
 MUST_USE enum err plan_fail(struct plan *plan, enum err err, const char *format, ...)
@@ -123,7 +133,8 @@ void plan_discard(struct plan *plan);
 /* ---- locks ----------------------------------------------------------------------------------- */
 
 /* Finds the session that holds a key, or "". The text is borrowed from the key, and changes with
- * it. A header without its `held` key is removed from the value. */
+ * it. A header without its `held` key is removed from the value. If the gateway may not read
+ * that key, the header counts, and `has_unchecked_lock` is set. */
 MUST_USE enum err plan_holder(struct plan *plan, struct plan_key *key, const char **session);
 
 /* Write and delete the `held` key of a session and a key. They do not touch the key itself. */

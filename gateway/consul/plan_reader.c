@@ -23,7 +23,10 @@ static enum err read_key(void *owner, struct span key, plan_visit *visit, void *
     if (code == CA_OK)
         visit(visitor, ca_page_row(page, 0));
     ca_page_close(page);
-    return end_read(reader, code == CA_NOT_FOUND ? CA_OK : code);
+    bool hides_lock = code == CA_REFUSED && span_starts_with(key, SPAN_TEXT(CONSUL_HELD_PREFIX)) &&
+                      strcmp(ca_last_error(reader->ca)->name, err_name(ERR_DENIED)) == 0;
+    TRY(end_read(reader, code == CA_NOT_FOUND || hides_lock ? CA_OK : code));
+    return hides_lock ? ERR_DENIED : ERR_NONE;
 }
 
 /* Returns false if the visitor has ended the walk. */

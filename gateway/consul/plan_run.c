@@ -22,8 +22,9 @@ static const struct ca_error contended = {
 static enum err build_once(struct plan_reader *reader, const struct plan_job *job,
                            const struct rights *rights, struct plan *plan)
 {
+    uint32_t part_max = plan->part_max;
     plan_close(plan);
-    *plan = (struct plan){.source = &reader->source, .rights = rights};
+    *plan = (struct plan){.source = &reader->source, .rights = rights, .part_max = part_max};
     return job->build(plan, job->owner);
 }
 
@@ -54,6 +55,16 @@ static bool advance(const struct plan_job *job, struct plan *plan, const struct 
     if (job->advance != NULL)
         job->advance(plan, job->owner);
     *deadline_ms = clock_now_ms() + RETRY_MS;
+    return true;
+}
+
+/* Returns true if the put exceeded a limit of the cluster, and the next plan will be smaller. */
+static bool shrink(struct plan *plan, const struct ca_error *error)
+{
+    if (error->code == CA_OPEN || plan->part_count < 2 ||
+        strcmp(error->name, err_name(ERR_LIMIT)) != 0)
+        return false;
+    plan->part_max = plan->part_count / 2;
     return true;
 }
 
@@ -189,7 +200,7 @@ static void on_put_done(struct put *put)
     if ((code == CA_REFUSED || code == CA_USAGE) && run->sharer_count > 0) {
         stop_sharing(run);
         submit(run, attempt);
-    } else if (code == CA_CONFLICT ||
+    } else if (code == CA_CONFLICT || shrink(&run->plan, &put->result.error) ||
                (code == CA_OK && advance(&run->job, &run->plan, &put->result, &run->deadline_ms))) {
         submit(run, attempt);
     } else if (code == CA_OK && run->plan.bytes > SMALL_PLAN_BYTES) {
@@ -330,7 +341,7 @@ bool plan_run_blocking(struct ca *ca, const struct plan_job *job, struct ca_erro
         struct ca_result result;
         attempt_blocking(ca, job, &plan, &result);
         *error = result.error;
-        if (error->code == CA_CONFLICT)
+        if (error->code == CA_CONFLICT || shrink(&plan, error))
             continue;
         if (error->code != CA_OK || plan.change_count == 0 ||
             !advance(job, &plan, &result, &deadline_ms))

@@ -163,7 +163,7 @@ enum http_next consul_session_renew_start(struct http_request *request)
 static enum err build_destroy(struct plan *plan, void *owner)
 {
     const struct call *call = owner;
-    return call->has_ended ? session_plan_clean(plan, SPAN_TEXT(call->id), SESSION_KEYS_PER_PLAN)
+    return call->has_ended ? session_plan_clean(plan, SPAN_TEXT(call->id))
                            : session_plan_destroy(plan, SPAN_TEXT(call->id));
 }
 

@@ -26,7 +26,6 @@ struct watched {
     bool has_record, is_alive;
     uint64_t due_ms; /* if it has a record and is not alive */
     uint32_t failures;
-    uint32_t keys_max;
 };
 
 static bool stops(const struct session_cleaner *cleaner)
@@ -47,7 +46,6 @@ static struct watched *find_or_add(struct session_cleaner *cleaner, struct span 
     if (session != NULL)
         return session;
     session = bytes_zeroed(1, sizeof *session);
-    session->keys_max = SESSION_KEYS_PER_PLAN;
     memcpy(session->id, id.data, sizeof session->id);
     hash_table_add(&cleaner->sessions, &session->link, SPAN(session->id, id.size), session);
     return session;
@@ -102,7 +100,7 @@ static void note_change(struct session_cleaner *cleaner, const struct ca_row *ro
 static enum err build(struct plan *plan, void *owner)
 {
     const struct watched *session = owner;
-    return session_plan_clean(plan, session->link.key, session->keys_max);
+    return session_plan_clean(plan, session->link.key);
 }
 
 /* Logs less and less often. A gateway that may not write the keys gives the others time first. */
@@ -113,8 +111,6 @@ static void note_failure(struct session_cleaner *cleaner, struct watched *sessio
     if ((count & (count - 1)) == 0 && (count > 2 || !is_error(error, ERR_DENIED)))
         log_warn("session_cleanup_failed", kv_span("session", session->link.key),
                  kv_text("error", error->name), kv_text("reason", error->detail));
-    if (is_error(error, ERR_LIMIT))
-        session->keys_max = 1;
     schedule(cleaner, session, clock_now_ms() + min_u64((uint64_t)count * RETRY_MS, RETRY_MAX_MS));
 }
 

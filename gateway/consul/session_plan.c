@@ -4,8 +4,12 @@
 #include "gateway/consul/layout.h"
 #include "gateway/consul/session_record.h"
 
-/* A released key is written again with its value, so a plan stops early if values are large. */
-enum { BYTES_PER_PLAN = 256 << 10 };
+enum {
+    /* Each key needs a condition, and so do the session's own keys. */
+    KEYS_PER_PLAN = 60,
+    /* A released key is written again with its value, so a plan stops early if values are large. */
+    BYTES_PER_PLAN = 256 << 10,
+};
 
 struct session_keys {
     struct plan_key *alive, *record;
@@ -88,7 +92,7 @@ enum err session_plan_destroy(struct plan *plan, struct span id)
     TRY(read_session(plan, id, &keys));
     bool is_allowed = session_record_allows(keys.record->value.data, plan->rights);
     if (!keys.alive->exists)
-        return is_allowed ? session_plan_clean(plan, id, SESSION_KEYS_PER_PLAN) : ERR_NONE;
+        return is_allowed ? session_plan_clean(plan, id) : ERR_NONE;
     SCOPED(plan_list)
     held = {.prefix = SPAN_TEXT(consul_held_prefix(id, prefix)), .limit = is_allowed ? 1 : 0};
     TRY(plan_list(plan, &held));
@@ -115,7 +119,7 @@ static void free_key(struct plan *plan, struct plan_key *key, const struct sessi
                     terms->delay_s);
 }
 
-enum err session_plan_clean(struct plan *plan, struct span id, uint32_t keys_max)
+enum err session_plan_clean(struct plan *plan, struct span id)
 {
     char prefix[CONSUL_NAME_MAX];
     struct session_keys keys;
@@ -124,7 +128,8 @@ enum err session_plan_clean(struct plan *plan, struct span id, uint32_t keys_max
         return ERR_NONE;
     const struct session_terms terms = session_record_terms(keys.record->value.data);
     SCOPED(plan_list)
-    held = {.prefix = SPAN_TEXT(consul_held_prefix(id, prefix)), .limit = keys_max};
+    held = {.prefix = SPAN_TEXT(consul_held_prefix(id, prefix)),
+            .limit = plan_part_max(plan, KEYS_PER_PLAN)};
     TRY(plan_list(plan, &held));
     uint32_t done = 0;
     for (; done < held.count; done++) {
@@ -136,6 +141,7 @@ enum err session_plan_clean(struct plan *plan, struct span id, uint32_t keys_max
             free_key(plan, key, &terms);
         plan_remove(plan, held.keys[done]);
     }
+    plan->part_count = done;
     plan->has_more = held.has_more || done < held.count;
     if (!plan->has_more && keys.record->exists)
         plan_remove(plan, keys.record);

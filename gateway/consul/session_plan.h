@@ -7,9 +7,6 @@
 
 #include "gateway/consul/plan.h"
 
-/* Each key needs a condition, and so do the session's own keys. */
-enum { SESSION_KEYS_PER_PLAN = 60 };
-
 /* Creates a session with an ID that was never used. The record must outlive the plan. */
 void session_plan_create(struct plan *plan, struct span id, struct span record);
 
@@ -23,8 +20,8 @@ MUST_USE enum err session_plan_renew(struct plan *plan, struct span id,
  * may use the session, or the session holds keys and the token may write them all. */
 MUST_USE enum err session_plan_destroy(struct plan *plan, struct span id);
 
-/* Frees up to `keys_max` keys of a session that has ended, and sets `has_more` if others are left.
+/* Frees some keys of a session that has ended, and sets `has_more` if others are left.
  * The last plan deletes the record. Does nothing for a session that is alive. */
-MUST_USE enum err session_plan_clean(struct plan *plan, struct span id, uint32_t keys_max);
+MUST_USE enum err session_plan_clean(struct plan *plan, struct span id);
 
 #endif

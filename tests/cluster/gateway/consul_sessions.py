@@ -5,7 +5,9 @@ import time
 
 from kit.backups import backup, restore_in_place
 from kit.changes import changes_of, deletion, keyed, write
+from kit.commands import command
 from kit.consul import Consul
+from kit.credentials import patient_node, sign
 from kit.gateway import Gateway, Tenant, gauge, new_token, node_and_gateway, put_keys, token_flags
 from kit.harness import check, wait_for
 from kit.nodes import one_node
@@ -85,6 +87,22 @@ def test_consul_session_that_ends_frees_exactly_the_keys_that_it_holds(sandbox):
     check(not consul.put("r/9?acquire=" + third) and consul.put("d/held?acquire=" + third), "the delays are wrong")
 
 
+def test_consul_cleanup_and_deletion_of_a_tree_fit_into_the_limits_of_a_put(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    command(node, "cluster", "config", "set", "limits.put_bytes=32768", "limits.changes=10")
+    destroyed, expired = consul.session(), consul.session()
+    for number in range(12):
+        lock(consul, "t/destroyed/%d" % number, destroyed, "v" * 20000)
+        lock(consul, "t/expired/%d" % number, expired, "v" * 20000)
+    consul.json("PUT", "session/destroy/" + destroyed)
+    write(node, deletion("_consul/alive/" + expired))
+    wait_for("the cleanup", 30, lambda: set(own_keys(node)) <= {"delay"}, every=0.1)
+    check([entry.get("Session") for entry in consul.json("GET", "kv/t/?recurse")] == [None] * 24, "a key is locked")
+    check(consul.json("DELETE", "kv/t/?recurse") and consul.get("t/?recurse") is None, "keys are left")
+    check("session_cleanup_failed" not in gateway.said(), gateway.said())
+
+
 def test_consul_session_that_expires_without_a_gateway_is_cleaned_by_the_next(sandbox):
     node, gateway = node_and_gateway(sandbox)
     consul = Consul(gateway)
@@ -162,3 +180,20 @@ def test_consul_gateway_with_limited_credentials_needs_the_keys_of_sessions(sand
     lock(consul, "shop/lock", session)
     wait_for("the cleanup", 30, lambda: "Session" not in consul.get("shop/lock"), every=0.1)
     check("session" not in gateway.said(), gateway.said())
+
+
+def test_consul_gateway_without_the_keys_of_sessions_serves_locked_keys(sandbox):
+    node = patient_node(sandbox)
+    sign(node, "app", *key_flags("app/"))
+    full, limited = (Consul(Gateway(sandbox, [], "--credentials", node.authority.file(name), name=name, api=node.api))
+                     for name in ("operator", "app"))
+    wait_for("the cluster", 30, lambda: full.ask("PUT", "kv/app/a").status == 200)
+    session = full.session()
+    for key in "app/a", "app/b":
+        lock(full, key, session)
+    for verb in "get", "set":
+        results = limited.json("PUT", "txn", [{"KV": {"Verb": verb, "Key": "app/a"}}])["Results"]
+        check(results[0]["KV"]["Session"] == full.get("app/a")["Session"] == session, "%s: %r" % (verb, results))
+    limited.fails("PUT", "kv/app/a?release=" + session, 403, "Permission denied")
+    check(limited.json("DELETE", "kv/app/a") and limited.json("DELETE", "kv/app/?recurse"), "a deletion failed")
+    check(full.json("PUT", "session/destroy/" + session) and full.get("app/?recurse") is None, "keys are left")
