@@ -1,7 +1,8 @@
-/* Also tests kv_ops.c and plan.c: transactions run against keys in memory. */
+/* Also tests kv_ops.c, plan.c and session_plan.c: they run against keys in memory. */
 #include "gateway/consul/txn_ops.h"
 
 #include "common/text.h"
+#include "gateway/consul/session_plan.h"
 #include "operations/row_header.h"
 #include "protocol/log/conditions.h"
 #include "tests/kit/test.h"
@@ -148,6 +149,28 @@ static void expect(const char *items, uint64_t change_count, const char *part)
     assert_int_equal(last_id - before, change_count);
 }
 
+/* Returns true if another plan must follow. */
+static bool clean(const char *id, uint32_t part_max)
+{
+    SCOPED(plan) plan = {.source = &source, .part_max = part_max};
+    CHECK(session_plan_clean(&plan, SPAN_TEXT(id)) == ERR_NONE && commit(&plan) == ERR_NONE);
+    return plan.has_more;
+}
+
+static bool renew(const char *id)
+{
+    SCOPED(plan) plan = {.source = &source};
+    const struct plan_key *record;
+    CHECK(session_plan_renew(&plan, SPAN_TEXT(id), &record) == ERR_NONE);
+    CHECK(commit(&plan) == ERR_NONE);
+    return record != NULL;
+}
+
+static void expire_one(void)
+{
+    apply(&(struct change){.key = SPAN_TEXT(CONSUL_ALIVE_PREFIX ONE), .removes = true});
+}
+
 static const char *many_sets(unsigned count)
 {
     static char text[12 << 10];
@@ -247,13 +270,35 @@ TEST(a_lock_needs_a_living_session_and_no_delay)
 {
     char name[CONSUL_NAME_MAX];
     expect(BY("lock", "a", ONE), 2, "'Errors':null");
-    apply(&(struct change){.key = SPAN_TEXT(CONSUL_ALIVE_PREFIX ONE), .removes = true});
+    expire_one();
     expect(BY("check-session", "a", ONE), 0, "current session \\'\\' != ");
     expect(BY("lock", "a", ONE), 0, "invalid session");
     expect(BY("lock", "a", TWO), 0, "lock is already held");
     expect(BY("unlock", "a", ""), 0, "missing session");
     put(consul_delay_key(SPAN_TEXT("b"), name), "");
     expect(BY("lock", "b", TWO), 0, "due to lock delay");
+}
+
+TEST(a_renewal_depends_on_the_life_of_its_session)
+{
+    put(CONSUL_SESSION_PREFIX ONE, "{\"TTL\":\"10s\"}");
+    CHECK(renew(ONE));
+    assert_string_equal(conditions, "_consul/alive/=2 _consul/sessio=5 ");
+    expire_one();
+    CHECK(!renew(ONE) && last_id == 7);
+}
+
+TEST(cleaning_frees_and_delays_only_the_keys_of_a_session_that_has_ended)
+{
+    expect(BY("lock", "a", ONE) "," BY("lock", "b", ONE), 4, "'Errors':null");
+    CHECK(!clean(ONE, 0) && last_id == 8);
+    put("b", "breaks the lock");
+    expect(BY("lock", "b", TWO), 2, "'Errors':null");
+    expire_one();
+    CHECK(clean(ONE, 1) && find(SPAN_TEXT(CONSUL_SESSION_PREFIX ONE)) != NULL);
+    CHECK(!clean(ONE, 1) && find(SPAN_TEXT(CONSUL_SESSION_PREFIX ONE)) == NULL);
+    expect(BY("check-session", "a", "") "," BY("check-session", "b", TWO), 0, "'Errors':null");
+    expect(BY("lock", "a", TWO), 0, "due to lock delay");
 }
 
 TEST(a_restored_header_is_not_a_lock)
