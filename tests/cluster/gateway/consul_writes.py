@@ -53,7 +53,7 @@ def test_consul_deletes_a_tree_that_needs_several_puts(sandbox: Sandbox) -> None
     gateway.write({"changes": [{"key": key, "data": 1} for key in ["_consul/x", *("u/%d" % n for n in range(150))]]})
     consul.fails("PUT", "txn", 413, "1024 changes", [op("delete-tree", "t/")])
     check(consul.json("DELETE", "kv/t/?recurse") and len(consul.json("GET", "kv/?keys")) == 150, "one tree")
-    check(consul.json("DELETE", "kv/?recurse") and consul.ask("GET", "kv/?keys").status == 404, "all keys")
+    check(consul.json("DELETE", "kv/?recurse") and consul.json("GET", "kv/?keys") == [], "all keys")
     check(gateway.ask("GET", "/keys/_consul/x")[0] == 200, "a hidden key was deleted")
 
 
