@@ -4,5 +4,6 @@ consul-test: all node-library
 	@for program in consul tofu vault ansible ip; do command -v $$program >/dev/null || \
 		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
 	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }
+	tests/consul/compare $(if $(REQUESTS),--requests $(REQUESTS)) $(if $(SEED),--seed $(SEED))
 	tests/cluster/run --long consul_contenders.py
 	tests/cluster/run --long consul_tools.py
