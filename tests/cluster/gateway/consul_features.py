@@ -149,7 +149,7 @@ def test_consul_clients_see_no_keys_of_releases_and_sessions(sandbox: Sandbox) -
     same(consul.json("GET", "kv/?keys"), ["web/a"])
     same(consul.json("GET", "kv/?keys&separator=/"), ["web/"])
     same([row["Value"] for row in consul.json("GET", "kv/?recurse")], ["b2xk"])
-    results = consul.json("PUT", "txn", [{"KV": {"Verb": "get-tree", "Key": ""}}])["Results"]
+    results = consul.json("PUT", "txn", [{"KV": {"Verb": "get-tree", "Key": first}} for first in "._w"])["Results"]
     same([row["KV"]["Key"] for row in results], ["web/a"])
     for key in hidden:
         same(consul.get(key), None)
