@@ -152,6 +152,10 @@ def test_consul_clients_see_no_keys_of_releases_and_sessions(sandbox: Sandbox) -
     results = consul.json("PUT", "txn", [{"KV": {"Verb": "get-tree", "Key": first}} for first in "._w"])["Results"]
     same([row["KV"]["Key"] for row in results], ["web/a"])
     for key in hidden:
+        consul.json("PUT", "txn", [{"KV": {"Verb": "check-not-exists", "Key": key}}])
+        consul.fails("PUT", "txn", 403, "reserved", [setting(key)])
+        if "//" in key:  # such a path is redirected
+            continue
         same(consul.get(key), None)
         check(consul.ask("PUT", "kv/" + key, "x").status in (400, 403), "%s can be written" % key)
 
