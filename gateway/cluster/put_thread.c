@@ -152,6 +152,7 @@ enum err put_thread_open(struct put_thread *thread, const struct cluster_access 
 {
     thread->access = access;
     key_turns_open(&thread->key_turns);
+    key_turns_open(&thread->guess_turns);
     TRY(queue_open(&thread->queue, QUEUE_BYTES));
     return worker_start(&thread->worker, "puts", run, thread);
 }

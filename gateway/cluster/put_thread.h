@@ -33,7 +33,8 @@ struct put_thread {
     struct worker worker;
     struct queue queue;
     struct fair_queue turns;
-    struct key_turns key_turns; /* for writers that read a key before they submit their put */
+    struct key_turns key_turns;   /* for writers that read a key before they submit their put */
+    struct key_turns guess_turns; /* of the clients whose plans read keys together */
     const struct cluster_access *access;
     bool stops;    /* atomic */
     bool inherits; /* the cluster has the feature level at which deletions inherit tags */

@@ -64,12 +64,10 @@ static enum err walk(void *owner, struct span prefix, struct span after, plan_vi
     return ERR_NONE;
 }
 
-/* A node that does not show histories to the gateway rejects the question. No condition notices
- * that a key was created and deleted again, so this is never a guess. */
+/* A node that does not show histories to the gateway rejects the question. */
 static enum err was_private(void *owner, struct span key, bool *is_private)
 {
     struct plan_reader *reader = owner;
-    reads_set_linearizable(reader->ca, reader->guesses);
     enum ca_code code = past_mark_of_key(reader->ca, key, is_private);
     return code == CA_OK || code == CA_REFUSED ? ERR_NONE : end_read(reader, code);
 }
@@ -87,13 +85,6 @@ void plan_reader_open(struct plan_reader *reader, struct ca *ca, bool is_lineari
 void plan_reader_close(struct plan_reader *reader)
 {
     reads_set_linearizable(reader->ca, reader->is_linearizable);
-}
-
-void plan_reader_guess(struct plan_reader *reader, bool guesses)
-{
-    reader->guesses = guesses;
-    reader->read_count = 0;
-    reads_set_linearizable(reader->ca, reader->is_linearizable && !guesses);
 }
 
 enum err plan_reader_fix_point(struct plan_reader *reader)

@@ -10,7 +10,6 @@ struct plan_reader {
     struct plan_source source;
     struct ca *ca;
     bool is_linearizable;
-    bool guesses;
     bool has_failed; /* the error is in ca_last_error */
     bool has_point;
     struct ca_point point;
@@ -20,9 +19,6 @@ struct plan_reader {
 /* Borrows the handle. After the close, its reads are linearizable if the reader's were. */
 void plan_reader_open(struct plan_reader *reader, struct ca *ca, bool is_linearizable);
 void plan_reader_close(struct plan_reader *reader);
-
-/* While the reader guesses, its reads of keys do not ask the leader, so they may be out of date. */
-void plan_reader_guess(struct plan_reader *reader, bool guesses);
 
 /* Makes later reads show the present state, whatever is written meanwhile. Like the functions of
  * the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */

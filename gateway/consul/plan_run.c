@@ -4,18 +4,20 @@
 #include "common/text.h"
 #include "gateway/cluster/cpu_limit.h"
 #include "gateway/cluster/read_job.h"
+#include "gateway/consul/plan_guess.h"
 #include "gateway/consul/plan_reader.h"
 #include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/change_write.h"
 #include "protocol/log/inheritance.h"
 
 enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, SHARERS_MAX = 63, POLL_MS = 200 };
+enum { GUESSES_MAX = 32 };
 
 static const struct ca_error contended = {
     .code = CA_AGAIN,
     .name = "E_BUSY",
-    .detail = "the write was not done, because other writes to its keys came first for 9 seconds; "
-              "try again"};
+    .detail = "the write was not done within 9 seconds, because other writes came first or the "
+              "nodes did not reply; try again"};
 
 /* ---- one attempt ----------------------------------------------------------------------------- */
 
@@ -80,15 +82,31 @@ struct plan_run {
     struct plan_run *sharers[SHARERS_MAX]; /* the next ones in the queue for its turn */
     uint32_t sharer_count;
     bool may_guess;
+    struct key_turn guess_turn; /* among the runs of its client that wait to read their keys */
+    uint64_t guess_name[2];     /* the key of that turn */
 };
 
-static http_job attempt;
+static http_job attempt, guess_all;
 
 static void submit(struct plan_run *run, http_job *job)
 {
     struct gateway *gateway = run->request->gateway;
     read_pool_submit(run->job.is_stale ? &gateway->readers : &gateway->linearizable_readers,
                      run->request, job);
+}
+
+/* For a run that has got the turn of its key. */
+static void begin(struct plan_run *run)
+{
+    const struct http_request *request = run->request;
+    run->guess_name[0] = request->client;
+    run->guess_name[1] = (uintptr_t)request->rights;
+    run->guess_turn =
+        (struct key_turn){.key = SPAN(run->guess_name, sizeof run->guess_name), .owner = run};
+    if (!run->may_guess)
+        submit(run, attempt);
+    else if (key_turns_enter(&request->gateway->puts.guess_turns, &run->guess_turn))
+        submit(run, guess_all);
 }
 
 enum http_status plan_run_status(enum err err)
@@ -144,7 +162,7 @@ static bool end(struct plan_run *run, bool has_succeeded)
     for (uint32_t i = 0; i < run->sharer_count; i++)
         next = leave_turn(run->sharers[i]);
     if (next != NULL)
-        submit(next, attempt);
+        begin(next);
     for (uint32_t i = 0; i < run->sharer_count; i++) {
         struct http_request *request = run->sharers[i]->request;
         if (!has_succeeded)
@@ -230,20 +248,6 @@ static void send_put(struct plan_run *run)
     put_thread_submit(&request->gateway->puts, &run->put);
 }
 
-/* A plain write first tries the node's own state. If that was out of date, its put conflicts.
- * Returns true if this has given a put. */
-static bool guess(struct plan_run *run, struct plan_reader *keys, const struct plan_job *all)
-{
-    if (!run->may_guess)
-        return false;
-    run->may_guess = false;
-    plan_reader_guess(keys, true);
-    enum err err = build_once(keys, all, run->request->rights, &run->plan);
-    plan_reader_guess(keys, false);
-    return err == ERR_NONE && run->plan.change_count > 0 && !ca_stale(keys->ca) &&
-           plan_encode(&run->plan, &run->put.body) == ERR_NONE;
-}
-
 /* Returns false if the reply says why there is no plan. */
 static bool build_for_request(struct plan_run *run, struct reader *reader)
 {
@@ -255,9 +259,7 @@ static bool build_for_request(struct plan_run *run, struct reader *reader)
         .build = build_shared, .owner = run, .is_read_only = run->job.is_read_only};
     struct plan_reader keys;
     plan_reader_open(&keys, ca, !run->job.is_stale);
-    enum err err = ERR_NONE;
-    if (!guess(run, &keys, &all) && !keys.has_failed)
-        err = build(&keys, &all, request->rights, &run->plan, &run->put.body);
+    enum err err = build(&keys, &all, request->rights, &run->plan, &run->put.body);
     plan_reader_close(&keys);
     if (keys.has_failed)
         read_job_fail(request, reader, ca);
@@ -285,6 +287,69 @@ static bool attempt(struct http_request *request, struct reader *reader)
     return false;
 }
 
+/* Sends a put if the probe is enough for one, and otherwise leaves the run to a full attempt. */
+static void guess(struct plan_run *run, struct key_probe *probe)
+{
+    const struct plan_source source = plan_guess_source(probe);
+    run->plan = (struct plan){.source = &source, .rights = run->request->rights};
+    if (build_shared(&run->plan, run) == ERR_NONE && run->plan.change_count > 0 &&
+        plan_encode(&run->plan, &run->put.body) == ERR_NONE)
+        send_put(run);
+    else
+        submit(run, attempt);
+}
+
+static void fail_guess(struct plan_run *run, const struct ca_error *error)
+{
+    struct http_request *request = run->request;
+    http_request_fail(request, error, false);
+    run->sharer_count = 0; /* they get turns of their own */
+    end(run, false);
+    http_request_resume(request);
+}
+
+/* Returns the number of runs, which begin with `first`. */
+static uint32_t collect_guesses(struct plan_run *first, struct plan_run *runs[GUESSES_MAX],
+                                struct key_probe probes[GUESSES_MAX])
+{
+    struct key_turns *turns = &first->request->gateway->puts.guess_turns;
+    uint32_t count = 0;
+    for (struct plan_run *run = first; run != NULL && count < GUESSES_MAX;
+         run = key_turns_after(turns, &run->guess_turn)) {
+        find_sharers(run);
+        probes[count] = (struct key_probe){0};
+        if (clock_now_ms() < run->deadline_ms)
+            probes[count].key = (struct ca_bytes){run->turn.key.data, run->turn.key.size};
+        runs[count++] = run;
+    }
+    return count;
+}
+
+/* The plain writes that a client sends during one read share the next. Their puts then reach the
+ * nodes together too, which costs much less than one at a time. */
+static bool guess_all(struct http_request *request, struct reader *reader)
+{
+    struct key_turns *turns = &request->gateway->puts.guess_turns;
+    struct plan_run *runs[GUESSES_MAX], *next = NULL;
+    struct key_probe probes[GUESSES_MAX];
+    uint32_t count = collect_guesses(request->run, runs, probes);
+    struct ca *ca = reader_handle(reader);
+    bool has_failed = ca != NULL && key_probes_read(ca, probes, count) != CA_OK;
+    for (uint32_t i = 0; i < count; i++)
+        next = key_turns_leave(turns, &runs[i]->guess_turn);
+    if (next != NULL)
+        submit(next, guess_all);
+    for (uint32_t i = 0; i < count; i++) {
+        probes[i].is_known = probes[i].is_known && !ca_stale(ca);
+        if (has_failed)
+            fail_guess(runs[i], ca_last_error(ca));
+        else
+            guess(runs[i], &probes[i]);
+        ca_page_close(probes[i].page);
+    }
+    return false;
+}
+
 enum http_next plan_run_start(struct http_request *request, const struct plan_job *job)
 {
     struct plan_run *run = bytes_zeroed(1, sizeof *run);
@@ -297,7 +362,7 @@ enum http_next plan_run_start(struct http_request *request, const struct plan_jo
     request->step = http_request_is_ready;
     http_request_suspend(request);
     if (job->turn.size == 0 || key_turns_enter(&request->gateway->puts.key_turns, &run->turn))
-        submit(run, attempt);
+        begin(run);
     return HTTP_WAITS;
 }
 

@@ -25,8 +25,8 @@ struct plan_job {
     void *owner;
     struct span turn; /* borrowed: jobs with the same key run in order; empty: none */
     /* It only gives the key `turn` a small value. Such jobs of one client that wait for their turn
-     * share a plan and its put, in which each has a change of its own. The first attempt reads
-     * without asking the leader, and relies on the condition of the put. */
+     * share a plan and its put, in which each has a change of its own. The first attempt is a
+     * guess (plan_guess.h), for which the keys of one client are read together. */
     bool may_share;
     bool is_read_only; /* the plan never has changes */
     bool is_stale;     /* only if it is read-only: any state of a node will do */

@@ -45,6 +45,25 @@ def test_consul_writes_keep_metadata_and_report_their_indexes(sandbox: Sandbox) 
     consul.fails("PUT", "txn", 501, "not supported", [{"Node": {"Verb": "get"}}])
 
 
+def test_consul_writes_that_are_read_together_keep_their_own_metadata(sandbox: Sandbox) -> None:
+    _, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    kinds = ("new", "tagged", "deleted", "private")
+    keys = ["%s/%d" % (kind, number) for number in range(25) for kind in kinds]
+    gateway.write({"changes": [
+        {"key": key, "tags": [key], "headers": {"changeagent-private": "true"} if "private" in key else {}, "data": 1}
+        for key in keys if "new" not in key]})
+    check(consul.json("DELETE", "kv/deleted/?recurse") and consul.json("DELETE", "kv/private/?recurse"), "deleted")
+    with ThreadPoolExecutor(50) as pool:
+        check(all(pool.map(lambda key: consul.put(key, key), keys)), "a write failed")
+    for key in keys:
+        version = gateway.json("GET", "/value?key=" + key)
+        found = (version.get("tags", []), "changeagent-private" in version.get("headers", {}))
+        check(found == ([key] if "tagged" in key else [], "private" in key), str(version))
+    values = {each["Key"]: base64.b64decode(each["Value"]).decode() for each in consul.json("GET", "kv/?recurse")}
+    check(values == {key: key for key in keys}, str(values))
+
+
 def test_consul_deletes_a_tree_that_needs_several_puts(sandbox: Sandbox) -> None:
     _, gateway = node_and_gateway(sandbox)
     consul = Consul(gateway)
