@@ -7,8 +7,9 @@
 # make tidy         check format, function lengths, layers, call cycles and words
 # make analyze      lint and type-check the files that scripts/analyze.skip does not list
 # make format       format the C files in place
-# make docs         generate docs/{protocol-inner,metrics,gateway-routes}.md from their tables
+# make docs         generate the reference pages in docs/ from their tables
 # make docs-check   fail if those pages are out of date
+# make protocol-inner  describe all messages between processes in build/protocol-inner.md
 # make clean        remove build/
 # make help         list the targets of daily work
 # make help-all     list all targets, including the long tests and the benchmarks
@@ -77,7 +78,7 @@ PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-a
 out_of   = $(if $(and $(filter cov,$(VARIANT)),$(filter-out consensus,$(1))),build/plain,$(OUT))
 objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
-.PHONY: all programs help help-all check test unit unit-long clean tidy analyze format docs docs-check
+.PHONY: all programs help help-all check test unit unit-long clean tidy analyze format docs docs-check protocol-inner
 all: programs
 	@mkdir -p build/bin && for program in $(PROGRAMS); do cmp -s $(OUT)/bin/$$program build/bin/$$program || \
 		cp --remove-destination $(OUT)/bin/$$program build/bin/ || exit; done
@@ -184,13 +185,14 @@ $(OUT)/protocol-inner: $(OUT)/scripts/protocol-inner.o $(call objects,protocol) 
 $(OUT)/gateway-pages: $(OUT)/scripts/gateway-pages.o
 	$(LINK) $^ -o $@
 
-docs: $(OUT)/protocol-inner $(OUT)/gateway-pages
-	$(OUT)/protocol-inner > docs/protocol-inner.md
+protocol-inner: $(OUT)/protocol-inner
+	$< > build/protocol-inner.md
+
+docs: $(OUT)/gateway-pages
 	for page in metrics gateway-routes; do $(OUT)/gateway-pages $$page > docs/$$page.md; done
 
-docs-check: $(OUT)/protocol-inner $(OUT)/gateway-pages
+docs-check: protocol-inner $(OUT)/gateway-pages
 	@fail() { echo "docs/$$1.md is old: run make docs"; exit 1; }; \
-		$(OUT)/protocol-inner | cmp -s - docs/protocol-inner.md || fail protocol-inner; \
 		for page in metrics gateway-routes; do $(OUT)/gateway-pages $$page | cmp -s - docs/$$page.md || fail $$page; done
 
 clean:

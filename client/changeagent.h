@@ -252,7 +252,8 @@ enum ca_code ca_put_begin_keys(struct ca *ca, const struct ca_write *write,
                                const struct ca_change *changes, size_t count, void *token,
                                uint64_t *number);
 
-/* The same for changes that are already encoded, by ca_body_encode or as in docs/protocol.md. */
+/* The same for changes that are already encoded, by ca_body_encode or as in
+ * docs/internals/protocol.md. */
 enum ca_code ca_put_body(struct ca *ca, const struct ca_write *write, struct ca_bytes body,
                          void *token, uint64_t *number);
 

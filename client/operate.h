@@ -417,10 +417,10 @@ struct ca_members {
 };
 
 /* Lists the members. With `wishes` it also requests these changes, all together, and waits up to
- * wait_ms for them. They are texts as in docs/protocol.md: "add peer=… key=…", "remove node=…",
- * "cancel". It is safe to repeat a call. CA_OK: see `done`. To go on waiting, call again with
- * `since` of the result (0 in the first call); then CA_REFUSED with E_ABORTED means that somebody
- * cancelled the changes. CA_REFUSED: E_UNREACHABLE, E_CLONE, E_BAD_REQUEST and more. */
+ * wait_ms for them. They are texts as in docs/internals/protocol.md: "add peer=… key=…", "remove
+ * node=…", "cancel". It is safe to repeat a call. CA_OK: see `done`. To go on waiting, call again
+ * with `since` of the result (0 in the first call); then CA_REFUSED with E_ABORTED means that
+ * somebody cancelled the changes. CA_REFUSED: E_UNREACHABLE, E_CLONE, E_BAD_REQUEST and more. */
 enum ca_code ca_members(struct ca *ca, const char *const *wishes, size_t count, uint32_t wait_ms,
                         uint64_t since, struct ca_members *members);
 

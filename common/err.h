@@ -15,7 +15,7 @@
  * the write is refused for ever. */
 #define ERR_TABLE(X)                                                                               \
     X(ERR_BAD_MESSAGE, "E_BAD_MESSAGE", false, NONE,                                               \
-      "the bytes are not a message of this protocol; see docs/protocol.md")                        \
+      "the bytes are not a message of this protocol; see docs/internals/protocol.md")              \
     X(ERR_BAD_REQUEST, "E_BAD_REQUEST", false, NONE,                                               \
       "a field is missing or has a wrong value; the detail names it")                              \
     X(ERR_UNKNOWN_VERB, "E_UNKNOWN_VERB", false, NONE,                                             \

@@ -39,7 +39,7 @@ const struct option setup_options[] = {
            "the log"),
     OPTION(trace, OPTION_PATH, NULL, 0, 0,
            "directory for a trace file with one line of JSON for each step of the Raft core "
-           "(docs/testing.md)"),
+           "(docs/internals/testing.md)"),
     OPTION(found, OPTION_U64, "0", 0, UINT32_MAX, "set by the supervisor for --init"),
     OPTION(probe, OPTION_FLAG, "no", 0, 0,
            "set by the supervisor: only check whether a member is running"),

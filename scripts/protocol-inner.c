@@ -1,4 +1,4 @@
-/* protocol-inner.c - prints docs/protocol-inner.md from the message table: `make docs`. */
+/* protocol-inner.c - describes the message table in Markdown: `make protocol-inner`. */
 #include "protocol/message.h"
 
 #include <stdio.h>
@@ -30,9 +30,9 @@ int main(void)
 {
     printf("# Messages between processes\n\n"
            "This page lists every message that clients, the processes of a node and servers send.\n"
-           "[protocol.md](protocol.md) explains how clients use theirs, and the\n"
-           "[glossary](design.md#glossary) defines the terms. The page is generated from\n"
-           "`protocol/messages.def` by `make docs`; do not edit it.\n\n"
+           "[protocol.md](../docs/internals/protocol.md) explains how clients use theirs.\n"
+           "The [glossary](../docs/internals/design.md#glossary) defines the terms.\n"
+           "This page is generated from `protocol/messages.def`.\n\n"
            "Between the processes of a node, a message is a frame that contains a msgpack array:\n"
            "the number of the message, followed by its fields in the order of the table. Between\n"
            "servers, the array begins with the *peer head*: the protocol version, the cluster id\n"

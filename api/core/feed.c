@@ -1,4 +1,4 @@
-/* feed.c - a hash table of topics, and the frames that docs/protocol.md describes. */
+/* feed.c - a hash table of topics, and the frames that docs/internals/protocol.md describes. */
 #include "api/core/feed.h"
 
 #include "protocol/wire.h"

@@ -6,7 +6,7 @@
 
 #include "consensus/raft/core.h"
 
-/* Appends a msgpack array of maps (docs/protocol.md). */
+/* Appends a msgpack array of maps (docs/internals/protocol.md). */
 void member_status_pack(const struct raft *raft, struct bytes *out);
 
 /* Lends until the next step, for people, what the pending change waits for; empty: none is

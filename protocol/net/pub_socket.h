@@ -2,8 +2,8 @@
  * plain one and one with CURVE.
  *
  * Here a slow subscriber is cut off: when PUB_SOCKET_WAITING_MAX messages wait for it, it misses
- * the next ones, and notices that by itself (docs/protocol.md, section 6). What a topic means is
- * not known here. The client's side is sub_socket.h. */
+ * the next ones, and notices that by itself (docs/internals/protocol.md, section 6). What a topic
+ * means is not known here. The client's side is sub_socket.h. */
 #ifndef PROTOCOL_NET_PUB_SOCKET_H
 #define PROTOCOL_NET_PUB_SOCKET_H
 

@@ -108,7 +108,7 @@ static const struct field fields[] = {
 };
 
 static const char form_rule[] = "body: must be a msgpack map with scope, and start, end, drop or "
-                                "none of them (docs/protocol.md)";
+                                "none of them (docs/internals/protocol.md)";
 
 static enum err fail(enum err err, const char *sentence, const char **detail)
 {

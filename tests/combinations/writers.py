@@ -48,7 +48,7 @@ def answer_of(reply):
 
 
 class Protocol(Writer):
-    """Follows section 4 of docs/protocol.md."""
+    """Follows section 4 of docs/internals/protocol.md."""
 
     def request(self, write):
         body = {"changes": [fields(draft) for draft in write.drafts]}

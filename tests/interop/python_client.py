@@ -1,5 +1,5 @@
 #!/usr/bin/python3
-"""A client of changeagent in plain Python, written from docs/protocol.md alone.
+"""A client of changeagent in plain Python, written from docs/internals/protocol.md alone.
 
 usage: python_client.py ENDPOINT...   (one or more nodes of one cluster)
 
@@ -83,7 +83,7 @@ def put(nodes, changes, txid=None, born=None, **terms):
 
 
 def change_hash(previous, row):
-    """The change hash of docs/protocol.md."""
+    """The change hash of docs/internals/protocol.md."""
     def number(value):
         return struct.pack("<Q", value)
 
@@ -170,7 +170,7 @@ class Follower:
 def check_vectors():
     """The test vectors are what this client sends and understands."""
     top, lines = os.path.join(os.path.dirname(os.path.realpath(__file__)), "..", ".."), []
-    for path in ("docs/protocol.md", "tests/conformance/README.md"):
+    for path in ("docs/internals/protocol.md", "tests/conformance/README.md"):
         with open(os.path.join(top, path), encoding="utf-8") as file:
             lines += [line.split() for line in file if line.startswith("    ")]
     hexes = {line[0]: bytes.fromhex(line[1]) for line in lines

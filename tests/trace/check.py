@@ -7,7 +7,7 @@ Prints one line for each rule that is broken, `RULE: what (FILE:LINE)`, then a s
 if there was one. Nothing is believed because a core says so: what is durable is what storage has
 confirmed, what was acknowledged is what was sent, what is committed is what a majority has.
 
-The rules (I: RELIABILITY section 2 of the design, as in docs/testing.md):
+The rules (I: RELIABILITY section 2 of the design, as in docs/internals/testing.md):
   I1  one leader a term            I2  promises only of what is durable, one vote a term
   I3  commit by counting           I4  acknowledgements of storage: life, ticket, term
   I5  a follower's commit          I6  the log has no hole, and the committed prefix stays

@@ -191,6 +191,6 @@ export interface Status {
   readonly history: string;
   /** In words; empty: nothing. */
   readonly waitsFor: string;
-  /** All that docs/protocol.md lists, by the names there. */
+  /** All that docs/internals/protocol.md lists, by the names there. */
   readonly fields: Fields;
 }

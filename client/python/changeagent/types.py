@@ -186,4 +186,4 @@ class Status(NamedTuple):
     cluster: str
     history: str
     waits_for: str       # in words; empty: nothing
-    fields: Mapping[str, Any]  # all that docs/protocol.md lists, by the names there
+    fields: Mapping[str, Any]  # all that docs/internals/protocol.md lists, by the names there

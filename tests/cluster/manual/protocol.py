@@ -1,4 +1,4 @@
-"""The examples of docs/protocol.md, as printed, also with deletions, bursts and a trimmed log."""
+"""The examples of docs/internals/protocol.md, as printed, also with deletions, bursts and a trimmed log."""
 import contextlib
 import io
 import os
@@ -17,7 +17,7 @@ from kit.retention import trim_with_noise
 
 def example(section, node):
     """The Python code of a section, with the endpoint of the node."""
-    code = re.search(r"^## %d\. .*?^```python\n(.*?)^```" % section, read_text(ROOT, "docs", "protocol.md"),
+    code = re.search(r"^## %d\. .*?^```python\n(.*?)^```" % section, read_text(ROOT, "docs/internals/protocol.md"),
                      re.S | re.M).group(1)
     return code.replace("tcp://127.0.0.1:7600", node.places()["api"])
 

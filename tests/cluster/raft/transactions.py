@@ -86,7 +86,7 @@ def test_a_write_may_be_answered_before_it_is_committed(sandbox):
 
 def test_the_loop_on_the_protocol_page_loses_no_update(sandbox):
     cluster, _ = cluster_and_leader(sandbox)
-    loop = read_text(ROOT, "docs", "protocol.md").split("```python\ndef update(")[1].split("```")[0]
+    loop = read_text(ROOT, "docs", "internals", "protocol.md").split("```python\ndef update(")[1].split("```")[0]
 
     def count_up(node):
         names = {"os": os, "msgpack": msgpack,

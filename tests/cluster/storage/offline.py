@@ -151,7 +151,7 @@ def crc32c(data):
 
 
 def changes_of(dump):
-    """A binary dump, read as docs/protocol.md has it."""
+    """A binary dump, read as docs/internals/protocol.md has it."""
     at, changes, kinds = 0, [], b""
     while at < len(dump):
         mark, kind, size, body_crc, head_crc = struct.unpack_from("<3scIII", dump, at)

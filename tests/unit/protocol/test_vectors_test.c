@@ -26,7 +26,7 @@ static void read_vector(const char *path, const char *name, char *hex, size_t ca
 static void check_vector(const char *name, struct span bytes)
 {
     char wanted[4096] = "", got[4096];
-    read_vector("docs/protocol.md", name, wanted, sizeof wanted);
+    read_vector("docs/internals/protocol.md", name, wanted, sizeof wanted);
     read_vector("tests/conformance/README.md", name, wanted, sizeof wanted);
     CHECK(wanted[0] != 0 && 2 * bytes.size < sizeof got);
     hex_encode(bytes.data, bytes.size, got);
