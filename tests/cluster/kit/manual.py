@@ -8,7 +8,8 @@ from kit.harness import ROOT
 
 
 def blocks(page, language):
-    return re.findall(r"^```%s\n(.*?)^```" % language, read_text(ROOT, page), re.S | re.M)
+    """Returns the code of each block in this language, however the block is marked."""
+    return re.findall(r"^```%s(?: [^\n]*)?\n(.*?)^```" % language, read_text(ROOT, page), re.S | re.M)
 
 
 def compile_example(source, path, *flags):
