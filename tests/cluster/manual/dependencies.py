@@ -1,0 +1,21 @@
+"""docs/dependencies.md against the lists of packages in the source."""
+import glob
+import json
+import os
+import re
+
+from kit.files import read_text
+from kit.harness import ROOT, Sandbox, check
+
+
+def test_the_manual_names_every_dependency(sandbox: Sandbox) -> None:
+    debian = " ".join(re.findall(r"packages\+=\((.*?)\)", read_text(ROOT, "scripts/install-deps"), re.S)).split()
+    manifest = json.loads(read_text(ROOT, "package.json"))
+    npm = [name for kind in ("dependencies", "devDependencies", "optionalDependencies") for name in manifest[kind]]
+    benchmarks = [name for path in glob.glob(os.path.join(ROOT, "tests/bench/*.py"))
+                  for name in re.findall(r'need_program\("(.+?)"\)', read_text(path))]
+    check(debian and npm and benchmarks, "one of the lists of packages was not found")
+
+    page = read_text(ROOT, "docs/dependencies.md")
+    missing = sorted({name for name in debian + npm + benchmarks if "`%s`" % name not in page})
+    check(not missing, "docs/dependencies.md does not name %s" % ", ".join(missing))
