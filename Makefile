@@ -8,7 +8,7 @@
 # make analyze      lint and type-check the files that scripts/analyze.skip does not list
 # make format       format the C files in place
 # make docs         generate the reference pages in docs/ from their tables
-# make docs-check   fail if those pages are out of date
+# make docs-check   fail if those pages, the list of errors or the list of pages are out of date
 # make protocol-inner  describe all messages between processes in build/protocol-inner.md
 # make clean        remove build/
 # make help         list the targets of daily work
@@ -144,7 +144,7 @@ include scripts/install.mk scripts/static.mk
 # is compiled once, and not by each program that a test starts.
 .PHONY: quick-programs test-programs unit-programs sanitized-programs
 test-programs: quick-programs node-sqlite rig-programs
-quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/gateway-pages node-library \
+quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library \
 	$(addprefix $(OUT)/tests/,cluster/load cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
 	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
 
@@ -182,18 +182,28 @@ help-all:
 $(OUT)/protocol-inner: $(OUT)/scripts/protocol-inner.o $(call objects,protocol) $(call objects,common)
 	$(LINK) $^ $(LIBS) -o $@
 
-$(OUT)/gateway-pages: $(OUT)/scripts/gateway-pages.o
+$(OUT)/table-pages: $(OUT)/scripts/table-pages.o
 	$(LINK) $^ -o $@
 
 protocol-inner: $(OUT)/protocol-inner
 	$< > build/protocol-inner.md
 
-docs: $(OUT)/gateway-pages
-	for page in metrics gateway-routes; do $(OUT)/gateway-pages $$page > docs/$$page.md; done
+GENERATED_PAGES := metrics gateway-routes settings
+$(OUT)/docs/%.md: $(OUT)/table-pages
+	@mkdir -p $(@D)
+	$< $* > $@
+$(OUT)/docs/settings.md: scripts/settings-page $(OUT)/table-pages $(PROGRAMS:%=$(OUT)/bin/%)
+	@mkdir -p $(@D)
+	$< $(OUT) > $@
 
-docs-check: protocol-inner $(OUT)/gateway-pages
-	@fail() { echo "docs/$$1.md is old: run make docs"; exit 1; }; \
-		for page in metrics gateway-routes; do $(OUT)/gateway-pages $$page | cmp -s - docs/$$page.md || fail $$page; done
+docs: $(GENERATED_PAGES:%=$(OUT)/docs/%.md)
+	cp $^ docs/
+	@tests/manual/contents
+
+docs-check: protocol-inner $(GENERATED_PAGES:%=$(OUT)/docs/%.md)
+	@for page in $(GENERATED_PAGES); do \
+		cmp -s $(OUT)/docs/$$page.md docs/$$page.md || { echo "docs/$$page.md is old: run make docs"; exit 1; }; done
+	@tests/manual/contents
 
 clean:
 	rm -rf build
@@ -209,3 +219,4 @@ tidy: all $(OUT)/libinternal.a
 
 -include $(shell find $(OUT) -name '*.d' 2>/dev/null)
 .SECONDARY:
+.DELETE_ON_ERROR:

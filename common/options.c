@@ -406,6 +406,37 @@ static enum err read_flag(const struct reader *reader, const char *flag, const c
     return ERR_NONE;
 }
 
+/* Prints the sentence of an option, and the range of a number. */
+static void print_meaning(const struct option *option)
+{
+    unsigned long long min = option->min, max = option->max;
+    fputs(option->sentence, stdout);
+    if (option->kind != OPTION_U64 && option->kind != OPTION_MB)
+        return;
+    if (max > UINT32_MAX)
+        printf(" (at least %llu)", min);
+    else
+        printf(" (%llu to %llu)", min, max);
+}
+
+static void print_section_help(const struct reader *reader)
+{
+    for (const struct option *const *table = reader->tables; *table != NULL; table++) {
+        if ((*table)->name == NULL || strcmp((*table)->section, "node") == 0)
+            continue;
+        printf("  %s\n", (*table)->section);
+        for (const struct option *option = *table; option->name != NULL; option++) {
+            if (option->sentence == NULL || strstr(option->sentence, "set by ") != NULL)
+                continue;
+            printf("      %-17s ", option->name);
+            print_meaning(option);
+            if (option->preset != NULL)
+                printf(" [default %s]", option->preset);
+            putchar('\n');
+        }
+    }
+}
+
 static void print_help(const struct reader *reader, const char *about)
 {
     printf("%s - %s\n\n", reader->program, about);
@@ -422,9 +453,10 @@ static void print_help(const struct reader *reader, const char *about)
             for (; option->name[i] != '\0' && i + 1 < sizeof flag; i++)
                 flag[i] = option->name[i] == '_' ? '-' : option->name[i];
             flag[i] = '\0';
-            printf("  --%-19s %s [%s/%s%s%s]\n", flag, option->sentence, option->section,
-                   option->name, option->preset ? ", default " : "",
-                   option->preset ? option->preset : "");
+            printf("  --%-19s ", flag);
+            print_meaning(option);
+            printf(" [%s/%s%s%s]\n", option->section, option->name,
+                   option->preset ? ", default " : "", option->preset ? option->preset : "");
         }
     }
 }
@@ -459,6 +491,11 @@ enum err options_read(const struct option *const *tables, const char *program, c
         struct flag flag = next_flag(argc, argv, &at);
         if (strcmp(flag.name, "--help") == 0) {
             print_help(&reader, about);
+            *done = true;
+            return ERR_NONE;
+        }
+        if (strcmp(flag.name, "--help-section") == 0) { /* for changeagentd --help */
+            print_section_help(&reader);
             *done = true;
             return ERR_NONE;
         }

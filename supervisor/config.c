@@ -11,21 +11,18 @@
 #include <unistd.h>
 
 static const char about[] =
-    "supervisor of one node: starts storage, consensus, discovery and api, and restarts them "
-    "if they fail\n  changeagentd --data DIR              runs a single node on loopback "
-    "addresses\n"
+    "runs the processes of one node, and restarts them if they fail\n"
+    "  changeagentd --data DIR              runs a single node on loopback addresses\n"
     "  changeagentd --config FILE           runs a node with this configuration file\n"
-    "  changeagentd --data DIR --show-key   prints node id and public key; creates them if "
+    "  changeagentd … --join ENDPOINT       joins the cluster of the node at tcp://HOST:PORT\n"
+    "  changeagentd … --init                creates a cluster with one node, then exits\n"
+    "  changeagentd … --show-key            prints node id and public key; creates them if "
     "missing\n"
-    "  changeagentd … --new-key             with its usual flags: gives a stopped node the key in "
-    "its "
-    "credentials\n"
-    "  changeagentd --data DIR --init       creates a cluster with one node, then exits\n"
-    "  changeagentd --data DIR --join tcp://HOST:PORT   joins the cluster of this node\n"
-    "  changeagentd … --restore-only BACKUP   with its usual flags: restores an empty node, then "
-    "exits\n"
-    "      --unless-restored                  succeeds without a change if that was already done\n"
-    "  changeagentd … --restore BACKUP        deprecated: like both flags, but then runs the node";
+    "  changeagentd … --new-key             gives a stopped node the key in its credentials\n"
+    "  changeagentd … --restore-only BACKUP restores an empty node, then exits\n"
+    "      --unless-restored                succeeds without a change if that was already done\n"
+    "  changeagentd … --restore BACKUP      deprecated: like both flags, but then runs the node\n"
+    "  … stands for the flags with which the node usually runs.";
 
 #define NODE(name, kind, preset, sentence) \
     {"node", #name, kind, offsetof(struct config, name), preset, 0, 0, sentence}
@@ -122,6 +119,7 @@ static int take_supervisor_flags(struct config *config, int argc, char **argv)
     for (int i = 0; i < argc; i++) {
         int before = i;
         note_server(config, argc, argv, i);
+        config->help = config->help || strcmp(argv[i], "--help") == 0;
         if (strcmp(argv[i], "--show-key") == 0)
             config->show_key = true;
         else if (strcmp(argv[i], "--new-key") == 0)
@@ -185,6 +183,22 @@ enum err config_read(struct config *config, int argc, char **argv)
     TRY(find_programs(config->bin_dir, sizeof config->bin_dir));
     if (!config->done && !config->show_key && !config->restore_only)
         options_log(tables, config);
+    return ERR_NONE;
+}
+
+enum err config_print_sections(const struct config *config, const char *const *names,
+                               uint32_t count)
+{
+    puts("\nOptions that are set only in the configuration file, by section:");
+    fflush(stdout);
+    for (uint32_t i = 0; i < count; i++) {
+        struct command command = {.config = config, .name = names[i], .checks = {"--help-section"}};
+        const char *words[COMMAND_WORDS_MAX];
+        int code = 0;
+        command_line_fill(&command, words);
+        if (access(words[0], X_OK) == 0) /* the gateway need not be installed */
+            TRY(command_line_run(&command, &code));
+    }
     return ERR_NONE;
 }
 

@@ -24,6 +24,7 @@ struct config {
     bool restore_only;                        /* exit after the restore */
     bool unless_restored;      /* with restore_only: a finished restore is not an error */
     bool rejoin;               /* a removed server joins again when it is restarted */
+    bool help;                 /* --help was given */
     bool new_key;              /* with show_key */
     bool show_key, init, done; /* done: after --help or --check-config there is nothing to start */
     char bin_dir[PATH_MAX];    /* directory of our own program and all others */
@@ -34,6 +35,11 @@ struct config {
  * ERR_CONFIG: stderr says what is wrong.
  * ERR_SYSTEM: the path of our own program is not known. */
 MUST_USE enum err config_read(struct config *config, int argc, char **argv);
+
+/* Completes --help: each of these programs prints the options of its section.
+ * ERR_SYSTEM: a program could not be run. */
+MUST_USE enum err config_print_sections(const struct config *config, const char *const *names,
+                                        uint32_t count);
 
 /* Without a name of its own, the node has that in its credentials, which is lent; empty: none. */
 void config_set_name(struct config *config, const char *name);

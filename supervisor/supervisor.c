@@ -371,6 +371,15 @@ static void close_all(struct supervisor *supervisor)
     identity_close(&supervisor->identity);
 }
 
+static enum err check_config(const struct supervisor *supervisor)
+{
+    const struct config *config = &supervisor->config;
+    enum err err = config_check_programs(config, names, supervisor->child_count);
+    if (options_have_section(config->file, names[VALIDATOR]))
+        TRY(config_check_programs(config, names + VALIDATOR, 1));
+    return err;
+}
+
 int supervisor_main(int argc, char **argv)
 {
     static struct supervisor supervisor; /* zeroed; too large for the stack of a main */
@@ -381,10 +390,12 @@ int supervisor_main(int argc, char **argv)
     enum err err = config_read(&supervisor.config, argc, argv);
     supervisor.child_count =
         options_have_section(supervisor.config.file, "gateway") ? VALIDATOR : GATEWAY;
-    if (err == ERR_NONE && supervisor.config.show_key)
+    if (err == ERR_NONE && supervisor.config.done && supervisor.config.help)
+        err = config_print_sections(&supervisor.config, names, CHILDREN);
+    else if (err == ERR_NONE && supervisor.config.show_key)
         err = key_command_run(&supervisor.config, &supervisor.identity);
     else if (err == ERR_NONE && supervisor.config.done && supervisor.config.bin_dir[0] != '\0')
-        err = config_check_programs(&supervisor.config, names, supervisor.child_count);
+        err = check_config(&supervisor);
     else if (err == ERR_NONE && !supervisor.config.done && supervisor.config.restore_only)
         err = restore_only(&supervisor.config, &supervisor.identity);
     bool runs = err == ERR_NONE && !supervisor.config.restore_only && !supervisor.config.show_key &&

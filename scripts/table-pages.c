@@ -1,20 +1,24 @@
-/* gateway-pages.c - prints docs/metrics.md or docs/gateway-routes.md from the tables of the
- * gateway; see `make docs`. */
+/* table-pages.c - prints docs/metrics.md, docs/gateway-routes.md or the cluster settings of
+ * docs/settings.md from their tables; see `make docs`. */
+#include "protocol/tables/settings.h"
+
+#include <inttypes.h>
 #include <stdio.h>
 #include <string.h>
 
-#define GAUGE     "gauge", ""
-#define COUNTER   "counter", "_total"
-#define HISTOGRAM "histogram", ""
+/* The end of the name, and the beginning of the description. */
+#define GAUGE     "", ""
+#define COUNTER   "_total", ""
+#define HISTOGRAM "", "histogram: "
 
-static void print_metric(const char *name, const char *type, const char *end, const char *sentence)
+static void print_metric(const char *name, const char *end, const char *type, const char *sentence)
 {
-    printf("| `changeagent_%s%s` | %s | %s |\n", name, end, type, sentence);
+    printf("| `changeagent_%s%s` | %s%s |\n", name, end, type, sentence);
 }
 
 static void print_section(const char *title, const char *text)
 {
-    printf("\n## %s\n%s\n\n| metric | type | meaning |\n|---|---|---|\n", title, text);
+    printf("\n## %s\n%s\n\n| metric | meaning |\n|---|---|\n", title, text);
 }
 
 #define PRINT(name, type, sentence, ...) print_metric(#name, type, sentence);
@@ -30,14 +34,13 @@ static void print_node_metrics(void)
     print_section(
         "Nodes", "Each configured endpoint has these, and so does each other member that the "
                  "gateway has reached at its `api` address.\nLabels: `node` and `endpoint`. A node "
-                 "that does not reply has only the first metric. A node of an earlier release "
-                 "lacks\nthose for disk space, sizes, durations and its certificate. Counters "
-                 "other than `changeagent_changes_total` start at 0\nwhen the node starts. The "
+                 "that does not reply has only the first metric. Counters other than\n"
+                 "`changeagent_changes_total` start at 0 when the node starts. The "
                  "histograms have 15 buckets, from 0.1 ms to 5 s.");
 #define NODE_METRIC    PRINT
 #define LATENCY_METRIC PRINT
 #include "gateway/handlers/metrics.def"
-    print_metric("process", "unknown", "",
+    print_metric("process", "", "untyped: ",
                  "the counters of `changeagent status`; labels `process` and `counter`");
     print_section(
         "Validators",
@@ -51,8 +54,10 @@ static void print_metrics(void)
 {
     puts("# Metrics\n\n"
          "The [gateway](gateway.md) serves these at `GET /metrics`, as OpenMetrics or as "
-         "Prometheus text 0.0.4.\n[monitoring.md](monitoring.md) explains how to collect them, and "
-         "describes the alerts and the dashboard.");
+         "Prometheus text 0.0.4.\n[monitoring.md](monitoring.md) explains how to collect them. A "
+         "name "
+         "that ends in `_total` is a counter, and the others are\ngauges unless the table says "
+         "otherwise.");
     print_node_metrics();
     print_section("Cluster", "These have no labels.");
 #define CLUSTER_METRIC PRINT
@@ -78,10 +83,10 @@ static void print_metrics(void)
 #include "gateway/handlers/metrics.def"
 }
 
-#define NONE  "no token"
-#define TERMS "permission for the data"
-#define KEYS  "`--read-keys`, or `--read '*'`"
-#define ALL   "`--read '*'`"
+#define NONE  "none"
+#define TERMS "data"
+#define KEYS  "keys"
+#define ALL   "all"
 
 /* What # and * stand for. */
 static void print_path(const char *path)
@@ -109,7 +114,10 @@ static void print_routes(void)
     puts("# Routes of the gateway\n\n"
          "KEY is the rest of the path, percent-encoded UTF-8. [gateway.md](gateway.md) has "
          "examples.\nThe routes under `/v1/` are in [consul.md](consul.md).\n\n"
-         "| route | a token needs | purpose |\n|---|---|---|");
+         "The column *permission* says what a token needs: *data* is the permission to read or "
+         "write the data in question,\n*keys* is `--read-keys` for these keys, and *all* is "
+         "`--read '*'`, which includes *keys*. With *none*, no token is needed.\n\n"
+         "| route | permission | purpose |\n|---|---|---|");
 #define ROUTE(name, method, path, right, params, sentence) \
     print_route(#method, path, right, sentence);
 #include "gateway/http/routes.def"
@@ -120,12 +128,31 @@ static void print_routes(void)
 #include "gateway/http/routes.def"
 }
 
+static void print_setting(const char *name, uint64_t preset, uint64_t min, uint64_t max,
+                          bool allows_zero, const char *sentence)
+{
+    printf("| `%s` | %" PRIu64 " | %s (%s", name, preset, sentence, allows_zero ? "0, or " : "");
+    if (max == SETTINGS_VALUE_MAX)
+        printf("%" PRIu64 " to 2^60) |\n", min);
+    else
+        printf("%" PRIu64 " to %" PRIu64 ") |\n", min, max);
+}
+
+static void print_settings(void)
+{
+#define SETTING(field, name, preset, min, max, zero, rule, sentence) \
+    print_setting(name, preset, min, max, zero, sentence);
+    SETTINGS_TABLE(SETTING)
+}
+
 int main(int argc, char **argv)
 {
     if (argc == 2 && strcmp(argv[1], "metrics") == 0)
         print_metrics();
     else if (argc == 2 && strcmp(argv[1], "gateway-routes") == 0)
         print_routes();
+    else if (argc == 2 && strcmp(argv[1], "cluster-settings") == 0)
+        print_settings();
     else
         return 2;
     return 0;
