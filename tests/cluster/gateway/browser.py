@@ -11,7 +11,7 @@ import sys
 from kit.changes import write
 from kit.files import read_text, write_file
 from kit.gateway import EVENTS, Gateway, new_token, token_flags
-from kit.harness import ROOT, Sandbox, check, wait_for
+from kit.harness import Sandbox, check, wait_for
 from kit.manual import blocks
 from kit.nodes import level_2
 from kit.retention import trim_with_noise
@@ -43,15 +43,20 @@ SCRIPT = """<script type="module">
 const token = "%s", show = change => console.log(`example %d: ${change._id}${change.delete ? " deleted" : ""};`);
 %s</script>
 """
+WATCH = """<script type="module">
+const show = flags => console.log(`flags: ${[...flags].join(" ")};`);
+%s</script>
+"""
 
 
 def start_nginx(sandbox, nginx, header):
-    printed = re.search(r"^    (location .*)$", read_text(ROOT, "docs", "gateway.md"), re.M).group(1)
+    printed, = blocks("docs/gateway.md", "nginx")
     write_file(os.path.join(sandbox.dir, "nginx.conf"),
                NGINX % {"authorization": header["Authorization"], "printed": printed})
     with open(os.path.join(sandbox.dir, "page.html"), "w") as file:
         token = header["Authorization"].split()[1]
-        file.write(PAGE + "".join(SCRIPT % (token, *example) for example in enumerate(blocks("docs/gateway.md", "js"))))
+        *streams, watch = blocks("docs/gateway.md", "js")
+        file.write(PAGE + "".join(SCRIPT % (token, *example) for example in enumerate(streams)) + WATCH % watch)
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
     wait_for("nginx", 10, lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
 
@@ -98,12 +103,21 @@ def wait_shown(sandbox, wanted):
         check(shown() == [str(one) for one in wanted], "example %d: %s" % (example, shown()))
 
 
+def check_watch(sandbox, node):
+    for change, shown in (({"key": "flags/a", "data": "1"}, "flags/a,1"),
+                          ({"key": "flags/b", "data": "2"}, "flags/a,1 flags/b,2"),
+                          ({"key": "flags/a", "delete": True}, "flags/b,2")):
+        write(node, change)
+        wait_for("the watch to show " + shown, 30,
+                 lambda: "flags: %s;" % shown in read_text(sandbox.dir, "browser.txt"))
+
+
 def stop_until_502(sandbox, gateway):
-    """Stops the gateway, and waits until both examples have had a 502 from nginx."""
+    """Stops the gateway, and waits until all examples have had a 502 from nginx."""
     before = read_text(sandbox.dir, "access.txt").count('" 502 ')
     gateway.process.terminate()
     gateway.process.wait(15)
-    wait_for("the 502", 10, lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 3)
+    wait_for("the 502", 10, lambda: read_text(sandbox.dir, "access.txt").count('" 502 ') >= before + 4)
 
 
 def check_examples(sandbox, node, gateway, wanted):
@@ -114,6 +128,7 @@ def check_examples(sandbox, node, gateway, wanted):
     wanted += range(last - 499, last + 1)
     wanted.append("%d deleted" % write(node, {"key": "k", "tags": ["app"], "delete": True}))
     wait_shown(sandbox, wanted)
+    check_watch(sandbox, node)
 
     stop_until_502(sandbox, gateway)
     wanted.append(write(node, APP))
@@ -134,7 +149,7 @@ def main(browser, nginx):
     sandbox, process = Sandbox("gateway_browser", False), None
     try:
         node = sandbox.cluster(1).nodes[0]
-        header, line = new_token("page", "--read", "app", "--read", "other", "--write", "*")
+        header, line = new_token("page", "--read", "app", "--read", "other", "--read-keys", "flags/", "--write", "*")
         gateway = Gateway(sandbox, [node], "--prefix", "/ca", "--plain", "yes", *token_flags(sandbox, line),
                           listen="127.0.0.1:7680")
         start_nginx(sandbox, nginx, header)

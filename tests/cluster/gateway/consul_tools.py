@@ -82,7 +82,7 @@ def moved(sandbox: Sandbox) -> Iterator[None]:
     """Runs the manual's commands with a new cluster. Their gateway serves until the end of the block."""
     consul("kv", "put", "app/color", "blue")
     os.environ["CHANGEAGENT_ENDPOINTS"] = endpoints_of(cluster_and_leader(sandbox)[0].nodes)
-    script, = blocks("docs/moving.md", "sh")
+    script, = (block for block in blocks("docs/moving.md", "sh") if block.startswith("consul "))
     with process_group(sandbox, "moving", "bash", "-eo", "pipefail", "-c", script) as shell:
         check(shell.wait(120) == 0, "the manual's commands failed: " + text_of("moving.log")[-2000:])
         os.environ["CONSUL_HTTP_ADDR"] = GATEWAY

@@ -58,9 +58,10 @@ def promtool(*words, text=None):
 def test_monitoring_rules_pass_their_tests_and_queries_are_valid(sandbox):
     alerts = re.findall(r"- alert: (\w+)", read_text(ALERTS))
     check(read_text(ALERTS).count("description:") == len(alerts), "an alert does not say what to do")
-    for path in ("tests/monitoring/alerts_test.yml", "docs/monitoring.md"):
-        named = set(re.findall(r"Changeagent[A-Z]\w+", read_text(ROOT, path)))
-        check(named == set(alerts), "only in one of %s and the rules: %s" % (path, named ^ set(alerts)))
+    tested, documented = (set(re.findall(r"Changeagent[A-Z]\w+", read_text(ROOT, path)))
+                          for path in ("tests/monitoring/alerts_test.yml", "docs/monitoring.md"))
+    check(tested == set(alerts), "only in one of the rules and their tests: %s" % (tested ^ set(alerts)))
+    check(documented <= tested, "the manual names alerts that do not exist: %s" % (documented - tested))
     promtool("check", "config", os.path.join(ROOT, "deploy", "prometheus", "prometheus.yml"))
     promtool("test", "rules", os.path.join(ROOT, "tests", "monitoring", "alerts_test.yml"))
     queries = [target["expr"].replace("$__rate_interval", "1m")

@@ -2,7 +2,6 @@
 import http.client
 import json
 import os
-import re
 import shutil
 import signal
 import subprocess
@@ -10,9 +9,9 @@ from typing import Any
 
 from kit.commands import CHANGEAGENT, execute
 from kit.consumers import report as report_directly
-from kit.files import read_text, write_file
+from kit.files import write_file
 from kit.gateway import JSON, Gateway, Tenant, call, new_token, node_and_gateway, put_keys, token_flags
-from kit.harness import ROOT, Sandbox, Skipped, check, tool, wait_for
+from kit.harness import Sandbox, Skipped, check, tool, wait_for
 from kit.manual import blocks
 from kit.nodes import wait_level
 from kit.shell import same
@@ -204,7 +203,7 @@ def test_gateway_takes_a_large_post_through_the_nginx_of_the_manual(sandbox: San
         raise Skipped("this needs nginx")
     _, gateway = node_and_gateway(sandbox, "--prefix", "/ca", "--plain", "yes")
     port, = tool.free_ports(1)
-    location, = re.findall(r"^    (location .*)$", read_text(ROOT, "docs", "gateway.md"), re.M)
+    location, = blocks("docs/gateway.md", "nginx")
     write_file(os.path.join(sandbox.dir, "nginx.conf"), NGINX % (port, location.replace("7680", str(gateway.port))))
     sandbox.run([nginx, "-p", sandbox.dir, "-c", "nginx.conf", "-e", "nginx.txt"], cwd=sandbox.dir)
     wait_for("nginx", 30, lambda: os.path.exists(os.path.join(sandbox.dir, "nginx.pid")))
