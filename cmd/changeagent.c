@@ -43,7 +43,9 @@ int main(int argc, char **argv)
     int code = EXIT_USAGE;
     reserve_standard_streams();
     first_process_catch_signals();
-    if (args_read(&args, argc - 1, argv + 1))
+    if (argc == 1)
+        help_print_daily();
+    else if (args_read(&args, argc - 1, argv + 1))
         code = args.help            ? help_print(args.verb, args.action)
                : args.shows_version ? verb_version(&args)
                                     : run_verb(&args);

@@ -1,6 +1,7 @@
 #include "cmd/changeagent/args.h"
 
 #include "common/endpoint.h"
+#include "cmd/changeagent/forms.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/suggest.h"
 #include "common/keys.h"
@@ -44,13 +45,22 @@ static enum unit unit_of(const struct verb_row *flag)
 static bool read_number(const struct args *args, const struct verb_row *flag, const char *text,
                         uint64_t *number)
 {
-    bool is_id = strcmp(flag->value, "ID") == 0;
     if (!quantity_parse(SPAN_TEXT(text), unit_of(flag), number))
-        return ARGS_REJECT(args, "%s takes %s, not '%s'", flag->name,
-                           is_id ? "the id of a change, such as 17" : unit_describe(unit_of(flag)),
+        return ARGS_REJECT(args, "%s takes %s, not '%s'", flag->name, unit_describe(unit_of(flag)),
                            text);
     if (flag->kind == ROW_COUNT && *number == 0)
         return ARGS_REJECT(args, "%s must be at least 1", flag->name);
+    return true;
+}
+
+/* 0s becomes 1 ms, because a field of 0 means that the flag was not given. */
+static bool read_duration(const struct args *args, const struct verb_row *flag, const char *text,
+                          uint64_t *ms)
+{
+    if (!quantity_parse_suffixed(SPAN_TEXT(text), UNIT_MS, ms) || *ms > INT64_MAX)
+        return ARGS_REJECT(args, "%s takes a duration such as 30s, 2m or 1d, not '%s'", flag->name,
+                           text);
+    *ms = max_u64(*ms, 1);
     return true;
 }
 
@@ -113,6 +123,11 @@ static bool set_value(struct args *args, const struct verb_row *flag, const char
     case ROW_NUMBER:
     case ROW_COUNT:
         return read_number(args, flag, value, at);
+    case ROW_DURATION:
+        return read_duration(args, flag, value, at);
+    case ROW_ARGUMENT:
+        args->argument_flag = flag;
+        return add(args, at, value);
     case ROW_LIST:
         return add(args, at, value);
     case ROW_TAGS:
@@ -155,9 +170,11 @@ static bool is_key(const char *word)
            keys_parse(SPAN_TEXT(word), key) == ERR_NONE;
 }
 
+/* A negative number or a time such as -1h is a word. */
 static bool is_flag(const struct reader *reader, const char *word)
 {
-    return !reader->flags_end && word[0] == '-' && word[1] != '\0' && !is_key(word);
+    return !reader->flags_end && word[0] == '-' && word[1] != '\0' &&
+           (word[1] < '0' || word[1] > '9') && !is_key(word);
 }
 
 /* The words before it say which verb it is for, if they have one. */
@@ -218,23 +235,23 @@ static bool read_words(struct args *args, int argc, char **argv)
 {
     struct reader reader = {.argv = argv, .argc = argc};
     struct argument argument;
-    const char *verb = NULL;
     while (has_argument(&reader)) {
         if (!next_argument(&reader, args, &argument))
             return false;
         if (argument.name_size > 0)
             continue;
-        if (verb == NULL) {
-            verb = argument.text;
-            args->verb = verb_find(verb);
+        if (args->verb == NULL) {
+            args->verb = verb_find(argument.text);
+            if (args->verb != NULL)
+                continue;
+            args->verb = verb_find_implied(argument.text);
             if (args->verb == NULL)
-                return refuse_verb(args, verb);
-        } else if (args->word_count == ARGS_WORDS_MAX) {
-            return ARGS_REJECT(args, "too many arguments; the limit is %d", ARGS_WORDS_MAX);
-        } else {
-            args->words[args->word_count++] = argument.text;
-            args->plain_words += !reader.flags_end;
+                return refuse_verb(args, argument.text);
         }
+        if (args->word_count == ARGS_WORDS_MAX)
+            return ARGS_REJECT(args, "too many arguments; the limit is %d", ARGS_WORDS_MAX);
+        args->words[args->word_count++] = argument.text;
+        args->plain_words += !reader.flags_end;
     }
     return true;
 }
@@ -299,14 +316,23 @@ static bool check_words(const struct args *args, uint32_t used)
 static bool check_command(const struct args *args, uint32_t used)
 {
     char actions[MESSAGE_MAX / 2];
-    if (args->verb == NULL)
-        return ARGS_REJECT(args, "a command is missing");
     if (args->action != NULL || verb_next_action(args->verb) == NULL)
         return check_words(args, used);
     list_actions(args->verb, actions, sizeof actions);
     if (args->word_count == 0)
         return ARGS_REJECT(args, "an action is missing; use one of: %s", actions);
     return ARGS_REJECT(args, "unknown action '%s'; use one of: %s", args->words[0], actions);
+}
+
+static bool read_command(struct args *args, uint32_t used)
+{
+    char wrong[FORMS_WRONG_MAX];
+    if (args->verb == NULL)
+        return ARGS_REJECT(args, "a command is missing");
+    if (!forms_insert_words(args, used, wrong))
+        return ARGS_REJECT(args, "%s", wrong);
+    return check_command(args, used) &&
+           (forms_set_flags(args, wrong) || ARGS_REJECT(args, "%s", wrong));
 }
 
 static bool read_output(struct args *args)
@@ -338,7 +364,7 @@ bool args_read(struct args *args, int argc, char **argv)
     if (args->verb != NULL)
         args->action = verb_find_action(args->verb, args->words, args->word_count, &used);
     return read_flags(args, argc, argv) &&
-           (args->help || args->shows_version || check_command(args, used)) && read_output(args) &&
+           (args->help || args->shows_version || read_command(args, used)) && read_output(args) &&
            read_endpoints(args);
 }
 

@@ -44,8 +44,8 @@ struct args {
         *changes;
     const char *server_key, *public_key, *key_file, *cluster_key, *from_dir, *also, *credentials;
     const char *ack, *prefix, *after, *format;
-    const char *since_time, *until_time, *at_time, *for_time, *hold, *keep, *scope;
-    uint64_t until, last, bytes, from, max_lag_ms, changes_s, bytes_s, operator;
+    const char *since_time, *until_time, *for_time, *hold, *keep, *scope;
+    uint64_t until, last, bytes, max_lag_ms, changes_s, bytes_s, operator;
     uint64_t timeout_ms, type, since, limit, block_ms, count;
     uint64_t outstanding, size, tag_per_put, seconds, warm, rate, connections, distinct_tags,
         deadline_ms, keys;
@@ -54,14 +54,19 @@ struct args {
     bool lines, now, follow, all, help, verbose, linearizable, assume_yes;
     bool reverse, headers_only, latest, removes, if_absent, raw, shows_version, new_key,
         from_checkpoint, oldest;
-    bool dry_run, has_retries, has_position;
+    bool dry_run, has_retries;
     bool awaits_hosts; /* an endpoint has its scheme: an unknown host may become known */
     bool has_keys;     /* or credentials; set by args_choose_ports */
     bool has_srv;      /* endpoints come from DNS; see srv_targets.h */
-    uint64_t retries, position, keep_count;
+    uint64_t retries, keep_count;
     const char *consumer, *url, *tag, *secret, *on_failure;
     const char *import_state;
     const char *at_point, *from_point, *to_point, *ttl, *authority;
+    const char *position, *message;
+    const char *since_point, *until_point; /* as given; see forms.h */
+    const struct verb_row *argument_flag;  /* the ARGUMENT flag that was given */
+    struct args_list argument_values;      /* its values; commands find them in `words` */
+    bool has_key_argument;                 /* `key` was given as the argument KEY|PREFIX/ */
     bool once, no_wait, in_parts;
     uint64_t check_timeout_ms;
     uint32_t default_timeout_ms; /* set by a command: see args_open */

@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = 32, POLL_MS = 100, NO_PIDFD_MS = 2 };
+enum { WORDS_MAX = ARGS_WORDS_MAX + 16, POLL_MS = 100, NO_PIDFD_MS = 2 };
 
 int exec_program(const char *name, const char *const argv[])
 {

@@ -3,6 +3,7 @@
 
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/time_parse.h"
 #include "protocol/log/client_limits.h"
 
 #include <stdio.h>
@@ -10,7 +11,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
-enum { FLAG_INDENT = 27, VERB_INDENT = 13, NARROWEST = 60 };
+enum { FLAG_INDENT = 27, VERB_INDENT = 13, NARROWEST = 60, WIDEST = 100 };
 
 /* The first verb of each group in the list of all. */
 static const struct {
@@ -26,16 +27,42 @@ static const struct {
 };
 
 const char help_start[] =
-    "  changeagent put '{\"color\":\"blue\"}' --key lamp/7      write a change\n"
+    "  changeagent put lamp/7 '{\"color\":\"blue\"}'            write a change\n"
     "  changeagent get lamp/7 --raw                         read the value of a key\n"
     "  changeagent follow                                   print all changes, then wait for more\n"
     "  changeagent doctor                                   check the cluster for problems\n";
 
+static const char daily[] =
+    "changeagent COMMAND [FLAGS] - write, read and follow a replicated log of changes\n"
+    "\n"
+    "Keys:\n"
+    "  put KEY VALUE             write a value\n"
+    "  get KEY                   read a value\n"
+    "  delete KEY                delete a key\n"
+    "  scan PREFIX               list the keys under a prefix\n"
+    "  watch PREFIX              print the keys under a prefix, then every change\n"
+    "  history KEY               list the changes of a key, newest first\n"
+    "The log:\n"
+    "  list --since -1h          list changes in the order of the log\n"
+    "  follow                    print all changes, then wait for more\n"
+    "Files:\n"
+    "  publish DIR PREFIX        make the keys under a prefix equal to a directory\n"
+    "  sync PREFIX DIR           keep a directory equal to the keys under a prefix\n"
+    "  rollback PREFIX --to -1h  return the keys under a prefix to an earlier point\n"
+    "The cluster:\n"
+    "  status                    show the state of a node\n"
+    "  doctor                    check the cluster for problems\n"
+    "\n"
+    "Name the nodes with -e HOST,HOST or CHANGEAGENT_ENDPOINTS; default 127.0.0.1.\n"
+    "changeagent --help lists all commands; changeagent help COMMAND explains one.\n";
+
 const char help_values[] =
     "Values:\n"
     "  MS, S   a duration such as 500ms, 5s or 1h30m; a bare number is in ms (MS) or s (S)\n"
-    "  TIME    a duration in whole seconds, with a unit: 90s, 12h, 7d\n"
-    "  BYTES   a size such as 4096, 64K or 50G; K, M, G and T are powers of 1024\n";
+    "  TIME    a duration with a unit, usually in whole seconds: 90s, 12h, 7d\n"
+    "  BYTES   a size such as 4096, 64K or 50G; K, M, G and T are powers of 1024\n"
+    "  T       a time: " TIME_PARSE_FORMS "\n"
+    "  ID|T    the id of a change, or a time\n";
 
 const char help_exit_codes[] =
     "Exit codes:\n"
@@ -51,14 +78,15 @@ const char help_exit_codes[] =
     "    9  follow: the command failed more often than --retries allows\n"
     "   10  a condition does not hold; nothing was written\n"
     "  113  verify, salvage: data is corrupt or missing\n"
-    "The codes of lock, rollout and publish --wait-for are explained in cli.md in the manual.\n";
+    "The codes of lock, publish, release, rollout and sync are explained in cli.md in the "
+    "manual.\n";
 
-/* Columns of the terminal; 0: stdout is none, or a very narrow one, and lines stay whole. */
+/* Returns the width of the text. A very narrow terminal has to break the lines itself. */
 static size_t columns(void)
 {
     struct winsize size;
     bool is_known = isatty(STDOUT_FILENO) && ioctl(STDOUT_FILENO, TIOCGWINSZ, &size) == 0;
-    return is_known && size.ws_col >= NARROWEST ? size.ws_col : 0;
+    return is_known && size.ws_col >= NARROWEST ? min_u64(size.ws_col, WIDEST) : WIDEST;
 }
 
 /* Prints a text that begins in column `indent`, broken between words where the terminal ends. */
@@ -67,12 +95,12 @@ static void print_wrapped(const char *text, size_t indent)
     size_t width = columns(), used = indent;
     while (*text != '\0') {
         size_t size = strcspn(text, " ");
-        if (width > 0 && used > indent && used + size >= width) {
+        if (used > indent && used + 1 + size >= width) {
             printf("\n%*s", (int)indent, "");
             used = indent;
         }
-        printf("%.*s%s", (int)size, text, text[size] != '\0' ? " " : "");
-        used += size + 1;
+        printf("%s%.*s", used > indent ? " " : "", (int)size, text);
+        used += size + (used > indent);
         text += size + (text[size] != '\0');
     }
     printf("\n");
@@ -112,11 +140,27 @@ static void print_flags(const struct verb_row *row, const char *title)
         }
 }
 
+/* A long example continues on the next line, before one of its flags. */
+static void print_example(const char *text)
+{
+    const char *margin = "    Example: ";
+    size_t room = WIDEST - strlen(margin);
+    const char *end = NULL;
+    if (strlen(text) > room)
+        for (const char *at = text; (at = strstr(at + 1, " --")) != NULL && at + 2 <= text + room;)
+            end = at;
+    if (end != NULL)
+        printf("%s%.*s \\\n%*s%s\n", margin, (int)(end - text), text, (int)strlen(margin) + 3, "",
+               end);
+    else
+        printf("%s%s\n", margin, text);
+}
+
 static void print_examples(const struct verb_row *row)
 {
     for (row++; verb_row_belongs(row); row++)
         if (row->kind == ROW_EXAMPLE)
-            printf("    Example: %s\n", row->sentence);
+            print_example(row->sentence);
 }
 
 /* A verb without actions, or one action. */
@@ -180,12 +224,20 @@ int help_print(const struct verb_row *verb, const struct verb_row *action)
     return print_flush() ? EXIT_OK : EXIT_SYSTEM;
 }
 
+void help_print_daily(void)
+{
+    printf("%s", daily);
+}
+
 int verb_help(const struct args *args)
 {
     uint32_t used;
     if (args->word_count == 0)
         return help_print(NULL, NULL);
     const struct verb_row *verb = verb_find(args->words[0]), *action = NULL;
+    const struct verb_row *implied = verb_find_implied(args->words[0]);
+    if (implied != NULL)
+        return help_print(implied, verb_find_action(implied, args->words, 1, &used));
     if (verb != NULL && args->word_count > 1)
         action = verb_find_action(verb, args->words + 1, args->word_count - 1, &used);
     if (verb == NULL || (args->word_count > 1 && action == NULL))

@@ -9,14 +9,13 @@ enum { WORD_MAX = 32 };
 
 /* Words that etcdctl, kubectl, nats, rpk, redis-cli and file systems use. */
 static const char *const other_words[][2] = {
-    {"add", "put"},        {"backup", "node backup"},
-    {"cat", "get --raw"},  {"consume", "follow"},
-    {"del", "delete"},     {"export", "dump"},
-    {"info", "status"},    {"ls", "list"},
-    {"members", "member"}, {"produce", "put"},
-    {"pub", "put"},        {"publish", "put"},
-    {"read", "list"},      {"remove", "delete"},
-    {"restore", "load"},   {"rm", "delete"},
+    {"add", "put"},        {"cat", "get --raw"},
+    {"consume", "follow"}, {"del", "delete"},
+    {"export", "dump"},    {"info", "status"},
+    {"ls", "list"},        {"members", "member"},
+    {"produce", "put"},    {"pub", "put"},
+    {"publish", "put"},    {"read", "list"},
+    {"remove", "delete"},  {"rm", "delete"},
     {"set", "put"},        {"snapshot", "node backup"},
     {"sub", "follow"},     {"subscribe", "follow"},
     {"tail", "follow"},    {"unset", "delete"},

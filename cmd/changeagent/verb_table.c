@@ -2,7 +2,6 @@
 
 #include "cmd/changeagent/args.h"
 #include "common/bytes.h"
-#include "common/time_parse.h"
 
 const struct verb_row verb_table[] = {
     {.kind = ROW_VERB, .name = ""},
@@ -31,6 +30,12 @@ const struct verb_row *verb_find(const char *name)
     while (verb != NULL && strcmp(verb->name, name) != 0)
         verb = verb_next(verb);
     return verb;
+}
+
+const struct verb_row *verb_find_implied(const char *action)
+{
+    bool is_of_node = strcmp(action, "backup") == 0 || strcmp(action, "restore") == 0;
+    return is_of_node ? verb_find("node") : NULL;
 }
 
 const struct verb_row *verb_next_action(const struct verb_row *row)

@@ -23,6 +23,8 @@ enum verb_row_kind {
     ROW_TAGS,
     ROW_TERMS,
     ROW_ENDPOINTS,
+    ROW_DURATION,
+    ROW_ARGUMENT,
 };
 
 struct verb_row {
@@ -46,6 +48,9 @@ static inline bool verb_row_belongs(const struct verb_row *row)
 
 /* The verb of this name; NULL: there is none. */
 const struct verb_row *verb_find(const char *name);
+
+/* Returns the verb whose action may be typed without it, as in `changeagent restore`, or NULL. */
+const struct verb_row *verb_find_implied(const char *action);
 
 /* The next verb; NULL: there is none. */
 const struct verb_row *verb_next(const struct verb_row *row);

@@ -37,9 +37,9 @@ void write_name_explain(const struct ca_result *result)
     enum err err = err_by_name(error->name, strlen(error->name));
     if (err == ERR_REJECTED)
         print_stderr("this attempt was rejected and the write is not in the log, but an earlier "
-                     "attempt with the same name may still be in flight");
+                     "attempt with the same write id may still be in flight");
     else if (err_is_request_error(err))
-        print_stderr("this attempt was rejected, but an earlier attempt with the same name may "
+        print_stderr("this attempt was rejected, but an earlier attempt with the same write id may "
                      "have taken effect");
     else if (error->code == CA_NO_LEADER)
         print_stderr("the write has not taken effect; to retry, repeat the put with --write %s",

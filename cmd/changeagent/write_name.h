@@ -5,7 +5,7 @@
 
 #include "client/changeagent.h"
 
-#define WRITE_NAME_FORM "the name of a write consists of 32 hex digits, a dot and a number"
+#define WRITE_NAME_FORM "a write id consists of 32 hex digits, a dot and a number"
 
 enum { WRITE_NAME_MAX = 32 + 1 + 20 + 1 }; /* with a NUL */
 

@@ -1,5 +1,6 @@
 /* node.c - the verbs leader and node: leadership, and operations on one node. */
 #include "client/private.h"
+#include "cmd/changeagent/backup_list.h"
 #include "cmd/changeagent/exec.h"
 #include "cmd/changeagent/admin/backup_series.h"
 #include "cmd/changeagent/admin/find_node.h"
@@ -10,9 +11,11 @@
 #include "cmd/changeagent/verbs.h"
 
 #include "common/clock.h"
+#include "common/err.h"
 
 #include <stdio.h>
 #include <string.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 enum { SEARCH_TIMEOUT_MS = 2000, POLL_MS = 50 };
@@ -119,11 +122,10 @@ static int is_ready(struct ca *ca, const struct args *args, int slot)
     return ready ? EXIT_OK : EXIT_REFUSED;
 }
 
-/* No node runs yet: the supervisor creates the cluster in the data directory, and exits. */
-static int init_node(const struct args *args)
+/* No node runs yet: the supervisor fills the data directory, and exits. `words` has room for
+ * --data, --config and NULL after the first `count`. */
+static int exec_supervisor(const struct args *args, const char **words, uint32_t count)
 {
-    const char *words[8] = {"--init"};
-    uint32_t count = 1;
     if (args->data == NULL && args->config == NULL)
         return args_usage(args, "--data is missing; give it, or give --config with a file that "
                                 "sets the data directory");
@@ -136,6 +138,45 @@ static int init_node(const struct args *args)
         words[count++] = args->config;
     }
     return exec_program("changeagentd", words);
+}
+
+static int init_node(const struct args *args)
+{
+    const char *words[8] = {"--init"};
+    return exec_supervisor(args, words, 1);
+}
+
+static int check_backup(const struct args *args, const char *path)
+{
+    SCOPED(backup_list) list = {0};
+    struct stat info;
+    if (stat(path, &info) == 0 && S_ISREG(info.st_mode))
+        return args_usage(args, "%s is a file, not a backup; for a dump, use changeagent load",
+                          path);
+    backup_list_open(&list, path);
+    if (list.count > 0)
+        return args_usage(args, "%s is a directory of backups; name one of them, such as %s", path,
+                          list.paths[list.count - 1]);
+    return EXIT_OK;
+}
+
+static int restore_node(const struct args *args)
+{
+    const char *words[ARGS_WORDS_MAX + 8] = {"--restore-only", args->words[1]};
+    uint32_t count = 2;
+    if (args->plain_words > 2)
+        return args_usage(args, "unexpected argument '%s'", args->words[2]);
+    if (check_backup(args, args->words[1]) != EXIT_OK)
+        return EXIT_USAGE;
+    if (args->credentials != NULL) {
+        words[count++] = "--credentials";
+        words[count++] = args->credentials;
+    }
+    for (uint32_t i = 2; i < args->word_count; i++)
+        words[count++] = args->words[i];
+    return args->word_count > 2 && args->data == NULL && args->config == NULL
+               ? exec_program("changeagentd", words)
+               : exec_supervisor(args, words, count);
 }
 
 /* The node must be stopped: storage changes its files. */
@@ -217,6 +258,8 @@ int verb_node(const struct args *args)
         return back_up(args);
     if (strcmp(args->action->name, "init") == 0)
         return init_node(args);
+    if (strcmp(args->action->name, "restore") == 0)
+        return restore_node(args);
     if (strcmp(args->action->name, "force-new-cluster") == 0)
         return force_new_cluster(args);
     if (args->word_count == 1 && args->endpoints.count != 1)

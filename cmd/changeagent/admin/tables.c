@@ -1,4 +1,5 @@
 /* tables.c - the verbs holder, rule, consumer and validator, and the output of the verb client. */
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
@@ -124,9 +125,18 @@ static int set_holder(struct ca *ca, const struct args *args)
     if (!duration_parse(for_time, &for_s))
         return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
                           for_time);
-    if (args->from == 0)
+    struct ca_point from = {0};
+    if (args->from_point == NULL)
         return args_usage(args, "--from is missing: the id of the first change still needed");
-    if (ca_holder_set(ca, args->words[1], args->from, for_s, NULL) != CA_OK)
+    if (!point_read(args, "--from", args->from_point, &from))
+        return EXIT_USAGE;
+    bool is_time = from.time != 0;
+    if (!is_time && from.id == 0)
+        return args_usage(args, "--from must be at least 1");
+    int exit = point_resolve(ca, &from);
+    if (exit != EXIT_OK)
+        return exit;
+    if (ca_holder_set(ca, args->words[1], from.id + is_time, for_s, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
     return list_holders(ca, args);
 }
@@ -399,18 +409,20 @@ static void warn_if_running(struct ca *ca, const char *name)
 
 static int set_consumer(struct ca *ca, const struct args *args)
 {
-    uint64_t hold_s = CA_UNCHANGED;
-    if (!args->has_position && args->for_time == NULL)
+    uint64_t hold_s = CA_UNCHANGED, position = CA_UNCHANGED;
+    if (args->position == NULL && args->for_time == NULL)
         return args_usage(args, "--position or --for is missing");
     if (args->for_time != NULL && strcmp(args->for_time, "0") == 0)
         hold_s = 0;
     else if (args->for_time != NULL && !duration_parse(args->for_time, &hold_s))
         return args_usage(args, "--for takes whole seconds, such as 90s, 1h or 2d, not '%s'",
                           args->for_time);
-    if (args->has_position)
+    int exit = point_find_id(ca, args, "--position", args->position, &position);
+    if (exit != EXIT_OK)
+        return exit;
+    if (args->position != NULL)
         warn_if_running(ca, args->words[1]);
-    if (ca_consumer_set(ca, args->words[1], args->has_position ? args->position : CA_UNCHANGED,
-                        hold_s, NULL) != CA_OK)
+    if (ca_consumer_set(ca, args->words[1], position, hold_s, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
     return show_consumers(ca, args, NULL);
 }

@@ -1,5 +1,6 @@
 #include "cmd/changeagent/data/change_line.h"
 
+#include "operations/row_header.h"
 #include "protocol/log/tag.h"
 #include "protocol/wire.h"
 
@@ -35,7 +36,7 @@ static bool fill_headers(struct change_line *line, struct ca_change *change)
                 return false;
             bytes_append_string(&line->headers, SPAN_OF(text[i]));
         }
-    line->pairs = bytes_zeroed(2 * (size_t)count + 1, sizeof *line->pairs);
+    line->pairs = bytes_zeroed(2 * ((size_t)count + 1), sizeof *line->pairs);
     const char *at = (const char *)line->headers.data;
     for (uint32_t i = 0; i < 2 * count; i++, at += strlen(at) + 1)
         line->pairs[i] = at;
@@ -72,17 +73,28 @@ static bool has_tag(const struct ca_change *change, const char *tag)
 }
 
 /* False: there are too many. */
-static bool add_tags(struct change_line *line, const struct change_line_tags *more,
+static bool add_tags(struct change_line *line, const struct change_line_extras *more,
                      struct ca_change *change)
 {
-    for (uint32_t i = 0; more != NULL && i < more->count; i++) {
-        if (has_tag(change, more->at[i]))
+    for (uint32_t i = 0; i < more->tag_count; i++) {
+        if (has_tag(change, more->tags[i]))
             continue;
         if (change->tag_count == CHANGE_TAGS_MAX)
             return false;
-        line->tags[change->tag_count++] = more->at[i];
+        line->tags[change->tag_count++] = more->tags[i];
     }
     return true;
+}
+
+/* fill_headers has left room for one more pair. */
+static void set_message(struct change_line *line, const char *message, struct ca_change *change)
+{
+    size_t at = 0;
+    while (at < change->headers.count && strcmp(line->pairs[2 * at], MESSAGE_HEADER) != 0)
+        at++;
+    line->pairs[2 * at] = MESSAGE_HEADER;
+    line->pairs[2 * at + 1] = message;
+    change->headers.count += at == change->headers.count;
 }
 
 /* What the cluster would refuse later. */
@@ -109,7 +121,7 @@ static bool measure(struct change_line *line, struct ca *ca, const struct ca_cha
 }
 
 bool change_line_open(struct change_line *line, struct ca *ca, struct span text,
-                      const struct change_line_tags *more, struct ca_change *change,
+                      const struct change_line_extras *more, struct ca_change *change,
                       char wrong[DUMP_PARSE_WRONG_MAX])
 {
     if (!dump_parse_open_new(&line->record, text, wrong))
@@ -128,6 +140,8 @@ bool change_line_open(struct change_line *line, struct ca *ca, struct span text,
                  CHANGE_TAGS_MAX);
         return false;
     }
+    if (more->message != NULL)
+        set_message(line, more->message, change);
     return check_tags(change, wrong) && measure(line, ca, change, wrong);
 }
 

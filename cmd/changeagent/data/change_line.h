@@ -17,16 +17,17 @@ struct change_line {
     size_t size; /* of the change in a put */
 };
 
-/* Tags that the change gets besides its own. */
-struct change_line_tags {
-    const char *const *at;
-    uint32_t count;
+/* What flags add to each change. */
+struct change_line_extras {
+    const char *const *tags;
+    uint32_t tag_count;
+    const char *message; /* replaces that of the line; may be NULL */
 };
 
-/* Fills the change, which points into `line` and the tags. The handle need not be connected.
+/* Fills the change, which points into `line` and `more`. The handle need not be connected.
  * False: `wrong` gets the reason. The caller closes the line in either case. */
 bool change_line_open(struct change_line *line, struct ca *ca, struct span text,
-                      const struct change_line_tags *more, struct ca_change *change,
+                      const struct change_line_extras *more, struct ca_change *change,
                       char wrong[DUMP_PARSE_WRONG_MAX]);
 void change_line_close(struct change_line *line);
 

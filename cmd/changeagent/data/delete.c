@@ -8,6 +8,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
 #include "common/json_out.h"
+#include "common/text.h"
 #include "operations/differences.h"
 #include "operations/doctor_rules.h"
 #include "protocol/log/change.h"
@@ -73,8 +74,15 @@ static int write_puts(struct deletion *deletion)
 
 static int delete_words(struct deletion *deletion)
 {
-    for (uint32_t i = 0; i < deletion->args->word_count; i++)
-        add_key(deletion, SPAN_TEXT(deletion->args->words[i]));
+    for (uint32_t i = 0; i < deletion->args->word_count; i++) {
+        const char *key = deletion->args->words[i];
+        if (span_ends_with(SPAN_TEXT(key), SPAN_TEXT("/")) &&
+            !args_list_has(&deletion->args->argument_values, key))
+            print_stderr("delete: warning: %s is taken as a single key; to delete the keys under "
+                         "it, use --prefix",
+                         key);
+        add_key(deletion, SPAN_TEXT(key));
+    }
     deletion->count_per_put = deletion->count;
     return write_puts(deletion);
 }

@@ -13,6 +13,9 @@ int follow_command_check(const struct args *args)
 {
     if (args->plain_words > 0)
         return args_usage(args, "write -- before the command: -- %s", args->words[0]);
+    if (args->word_count == 0 && args->has_key_argument && change_command_exists(args->key))
+        return args_usage(args, "write -- before the command: -- %s; for a key, write --key %s",
+                          args->key, args->key);
     if (args->word_count == 0)
         return args->has_retries ? args_usage(args, "--retries needs a command; add -- COMMAND")
                                  : EXIT_OK;

@@ -1,5 +1,5 @@
 /* get.c - the verb get: reads one change, by id or by key. */
-#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"

@@ -3,6 +3,7 @@
 #include "cmd/changeagent/data/import_input.h"
 #include "cmd/changeagent/data/import_resume.h"
 #include "cmd/changeagent/data/line_reader.h"
+#include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/digest.h"
@@ -27,7 +28,7 @@ struct import {
     struct line_reader reader;
     struct span held; /* a line that did not fit into the put before; empty: none */
     struct import_state state;
-    struct change_line_tags tags;
+    struct change_line_extras extras;
     struct ca_change changes[CHANGES_MAX];
     struct change_line lines[CHANGES_MAX];
     uint32_t count;
@@ -80,7 +81,7 @@ static int parse_line(struct import *import, struct span text)
 {
     char wrong[DUMP_PARSE_WRONG_MAX];
     struct change_line *line = &import->lines[import->count];
-    if (change_line_open(line, import->ca, text, &import->tags, &import->changes[import->count],
+    if (change_line_open(line, import->ca, text, &import->extras, &import->changes[import->count],
                          wrong))
         return EXIT_OK;
     change_line_close(line);
@@ -98,8 +99,8 @@ static int check_file(struct import *import, bool parse, char text[2 * DIGEST_SI
     struct span line;
     int code = EXIT_OK;
     digest_begin(&state, DIGEST_SIZE);
-    for (uint32_t i = 0; i < import->tags.count; i++)
-        digest_add(&state, SPAN(import->tags.at[i], strlen(import->tags.at[i]) + 1));
+    for (uint32_t i = 0; i < import->extras.tag_count; i++)
+        digest_add(&state, SPAN(import->extras.tags[i], strlen(import->extras.tags[i]) + 1));
     while (code == EXIT_OK && (code = next_line(import, &line)) == EXIT_OK && line.size > 0) {
         digest_add(&state, line);
         digest_add(&state, SPAN("\n", 1));
@@ -308,10 +309,12 @@ static void import_close(struct import *import)
 
 int verb_import(const struct args *args)
 {
+    if (!put_headers_check_message(args, args->message))
+        return EXIT_USAGE;
     struct import *import = bytes_zeroed(1, sizeof *import);
     import->args = args;
     import->path = strcmp(args->words[0], "-") == 0 ? "stdin" : args->words[0];
-    import->tags = (struct change_line_tags){args->tags.at, args->tags.count};
+    import->extras = (struct change_line_extras){args->tags.at, args->tags.count, args->message};
     int code = import_input_open(&import->input, args, args->words[0]);
     import->reader =
         (struct line_reader){.fd = import->input.fd, .size_max = CHANGE_LINE_MAX_BYTES};

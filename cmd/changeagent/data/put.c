@@ -15,6 +15,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <string.h>
+#include <sys/ioctl.h>
 #include <sys/types.h>
 #include <unistd.h>
 
@@ -134,6 +135,18 @@ static int put_together(struct ca *ca, const struct args *args, struct template 
     return print_flush() ? EXIT_OK : EXIT_SYSTEM;
 }
 
+/* Neither waits for stdin nor reads it, since it may belong to a loop around this command. Called
+ * after the write, so that the other end of a pipe has had time to start. */
+static void warn_of_ignored_stdin(const struct args *args)
+{
+    int size = 0;
+    bool has_word = args->word_count > 0 && strcmp(args->words[0], "-") != 0;
+    if (has_word && args->key == NULL && !isatty(STDIN_FILENO) &&
+        ioctl(STDIN_FILENO, FIONREAD, &size) == 0 && size > 0)
+        print_stderr("put: warning: stdin was ignored, and the argument was written as data "
+                     "without a key; to write stdin to a key, use: changeagent put KEY -");
+}
+
 static int put_one(struct ca *ca, const struct args *args, struct template *template)
 {
     SCOPED(bytes) data = {0};
@@ -141,7 +154,10 @@ static int put_one(struct ca *ca, const struct args *args, struct template *temp
     if (exit != EXIT_OK)
         return exit;
     template->change.data = (struct ca_bytes){data.data, data.size};
-    return put_together(ca, args, template, &template->change, 1);
+    exit = put_together(ca, args, template, &template->change, 1);
+    if (exit == EXIT_OK)
+        warn_of_ignored_stdin(args);
+    return exit;
 }
 
 static int put_all(struct ca *ca, const struct args *args, struct template *template)
@@ -180,7 +196,8 @@ static int check_flags(const struct args *args)
         return args_usage(args, "--outstanding needs --lines, and must be at most %d",
                           OUTSTANDING_MAX);
     if (args->lines && args->write != NULL)
-        return args_usage(args, "--write names a single write, so it cannot be used with --lines");
+        return args_usage(args,
+                          "--write identifies a single write, so it cannot be used with --lines");
     return EXIT_OK;
 }
 

@@ -23,7 +23,8 @@ static int add_line(struct ca *ca, const struct args *args, struct put_changes *
                           number, CHANGES_MAX);
     struct change_line *line = &changes->lines[changes->count];
     struct ca_change *change = &changes->at[changes->count++];
-    if (!change_line_open(line, ca, text, NULL, change, wrong))
+    const struct change_line_extras extras = {.message = args->message};
+    if (!change_line_open(line, ca, text, &extras, change, wrong))
         return args_usage(args, "%s line %llu: %s; nothing was written", name_of(args), number,
                           wrong);
     *total += change->data.size; /* bounds the memory; the library checks the exact size */

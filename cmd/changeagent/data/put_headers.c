@@ -2,8 +2,12 @@
 
 #include "common/bytes.h"
 #include "common/text.h"
+#include "common/utf8.h"
+#include "operations/row_header.h"
 
 #include <string.h>
+
+enum { MESSAGE_BYTES_MAX = 4096 };
 
 static bool is_given_twice(const struct put_headers *headers, uint32_t count)
 {
@@ -11,6 +15,14 @@ static bool is_given_twice(const struct put_headers *headers, uint32_t count)
         if (strcmp(headers->texts[i], headers->texts[count]) == 0)
             return true;
     return false;
+}
+
+bool put_headers_check_message(const struct args *args, const char *message)
+{
+    if (message == NULL ||
+        (strlen(message) <= MESSAGE_BYTES_MAX && utf8_is_valid(SPAN_TEXT(message))))
+        return true;
+    return ARGS_REJECT(args, "--message must be UTF-8 of at most %d bytes", MESSAGE_BYTES_MAX);
 }
 
 int put_headers_read(const struct args *args, struct put_headers *headers, struct ca_change *change)
@@ -22,13 +34,17 @@ int put_headers_read(const struct args *args, struct put_headers *headers, struc
         if (equals == NULL)
             return args_usage(args, "--header %s: write NAME=VALUE", text);
         *equals = 0;
-        if (is_given_twice(headers, i))
+        if (is_given_twice(headers, i) ||
+            (args->message != NULL && strcmp(text, MESSAGE_HEADER) == 0))
             return args_usage(args, "the header %s is given twice", text);
         headers->pairs[2 * i] = text;
         headers->pairs[2 * i + 1] = equals + 1;
     }
-    change->headers = (struct ca_headers){headers->pairs, args->headers.count};
-    return EXIT_OK;
+    uint32_t count = args->headers.count;
+    headers->pairs[2 * count] = MESSAGE_HEADER;
+    headers->pairs[2 * count + 1] = args->message;
+    change->headers = (struct ca_headers){headers->pairs, count + (args->message != NULL)};
+    return put_headers_check_message(args, args->message) ? EXIT_OK : EXIT_USAGE;
 }
 
 void put_headers_close(struct put_headers *headers)

@@ -1,4 +1,4 @@
-/* put_headers.h - the headers of --header, NAME=VALUE each. */
+/* put_headers.h - the headers of --header, NAME=VALUE each, and that of --message. */
 #ifndef CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
 #define CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
 
@@ -6,8 +6,11 @@
 
 struct put_headers {
     char *texts[ARGS_LIST_MAX]; /* copies, split at '=' */
-    const char *pairs[2 * ARGS_LIST_MAX];
+    const char *pairs[2 * (ARGS_LIST_MAX + 1)];
 };
+
+/* Checks the value of --message, which may be NULL. Returns false after reporting an error. */
+bool put_headers_check_message(const struct args *args, const char *message);
 
 /* Fills zeroed headers, to which `change` then points. Returns EXIT_OK, or the exit code of an
  * error that is reported. Close them in any case. */

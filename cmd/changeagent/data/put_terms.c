@@ -110,10 +110,10 @@ int put_terms_read(const struct args *args, struct put_terms *terms)
 {
     terms->options.expect = terms->expect;
     if (args->if_absent && (args->key == NULL || *args->key == '\0'))
-        return args_usage(args, "--if-absent needs --key");
+        return args_usage(args, "--if-absent needs KEY or --key");
     if (args->ttl != NULL && args->changes == NULL && (args->key == NULL || args->removes))
-        return args_usage(args,
-                          "--ttl needs a change that writes a key: give --key, and no --delete");
+        return args_usage(
+            args, "--ttl needs a change that writes a key: give KEY or --key, and no --delete");
     if (args->if_absent)
         terms->expect[terms->options.expect_count++].key = args->key;
     int code = read_conditions(args, "--if-key", &args->if_keys, terms);

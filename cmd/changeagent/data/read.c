@@ -1,11 +1,12 @@
 /* read.c - the verbs scan, list, count, head and status. */
 #include "client/private.h"
-#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/clock.h"
+#include "common/text.h"
 #include "common/time_parse.h"
 
 #include <stdio.h>
@@ -29,6 +30,17 @@ static bool read_time(const char *text, const char *flag, uint64_t *ns)
         return true;
     print_stderr("%s %s: %s", flag, text, wrong);
     return false;
+}
+
+/* A time in nanoseconds has 19 digits, so a shorter number is an id. */
+static bool read_page_end(const char *text, struct ca_query *query)
+{
+    uint64_t id;
+    if (text == NULL || strlen(text) >= 19 || !parse_u64(SPAN_TEXT(text), &id) || id == 0)
+        return read_time(text, "--at", &query->at_time);
+    query->until = query->until > 0 ? min_u64(query->until, id) : id;
+    query->last = true;
+    return true;
 }
 
 /* Of two such flags a server would ignore one. */
@@ -70,7 +82,7 @@ static bool query_of(const struct args *args, struct ca_query *query)
     };
     if (!read_time(args->since_time, "--since-time", &query->since_time) ||
         !read_time(args->until_time, "--until-time", &query->until_time) ||
-        !read_time(args->at_time, "--at", &query->at_time))
+        !read_page_end(args->at_point, query))
         return false;
     if (args->has_until && args->until == 0)
         query->until_time = 1; /* no change is that old; the id 0 would mean no end */

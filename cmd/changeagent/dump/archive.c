@@ -4,6 +4,7 @@
 #include "client/private.h"
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_writer.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
@@ -220,7 +221,10 @@ static int run(struct archive *archive, const struct args *args)
         return refuse(
             "--since needs an empty directory; this archive continues after its last change",
             archive->directory.path);
-    int code = resume_last_file(archive);
+    int code =
+        archive->directory.count > 0
+            ? resume_last_file(archive)
+            : point_find_id(archive->ca, args, "--since", args->since_time, &archive->writer.since);
     if (code != EXIT_OK)
         return code;
     code = catch_up(archive);

@@ -1,5 +1,6 @@
 /* dump.c - the verb dump: writes every change up to the present head, as lines or binary. */
 #include "cmd/changeagent/dump/dump_writer.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
@@ -23,10 +24,12 @@ static void report(const struct dump_writer *writer)
 }
 
 /* After an error the dump gets no end block, but what was written is made durable. */
-static int run(struct ca *ca, struct dump_writer *writer)
+static int run(struct ca *ca, const struct args *args, struct dump_writer *writer)
 {
     struct ca_head head;
-    int code = args_head(ca, true, &head);
+    int code = point_find_id(ca, args, "--since", args->since_time, &writer->since);
+    if (code == EXIT_OK)
+        code = args_head(ca, true, &head);
     if (code == EXIT_OK)
         code = dump_writer_check(writer, ca, &head);
     if (code != EXIT_OK)
@@ -50,7 +53,7 @@ int verb_dump(const struct args *args)
     struct dump_writer writer = {.verb = "dump", .file = stdout, .since = args->since};
     struct ca *ca = NULL;
     int code = EXIT_OK;
-    if (args->file != NULL && args->has_since)
+    if (args->file != NULL && args->since_point != NULL)
         return args_usage(
             args,
             "--file continues after the last change in the file; with --since, redirect stdout");
@@ -61,7 +64,7 @@ int verb_dump(const struct args *args)
     if (writer.format == NULL)
         writer.format = &dump_format_lines;
     if (code == EXIT_OK)
-        code = args_open(args, NULL, &ca) == CA_OK ? run(ca, &writer) : EXIT_USAGE;
+        code = args_open(args, NULL, &ca) == CA_OK ? run(ca, args, &writer) : EXIT_USAGE;
     ca_close(ca);
     dump_writer_close(&writer);
     return code;

@@ -1,5 +1,6 @@
 /* offline.c - the verbs verify and salvage. Dumps are handled here; for the files of a node and for
  * backups, changeagent-storage is executed. */
+#include "cmd/changeagent/backup_list.h"
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_salvage.h"
 #include "cmd/changeagent/dump/dump_verify.h"
@@ -9,9 +10,11 @@
 
 #include <errno.h>
 #include <limits.h>
+#include <signal.h>
 #include <stdio.h>
 #include <string.h>
 #include <sys/stat.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 static int exec_storage(const char *verb, const char *path, const char *word)
@@ -35,13 +38,46 @@ static bool has_manifest(const char *directory)
     return access(path, F_OK) == 0;
 }
 
+static int verify_in_child(const char *backup)
+{
+    int status;
+    printf("%s:\n", backup);
+    fflush(stdout);
+    pid_t pid = fork();
+    if (pid == 0)
+        _exit(exec_storage("snapshot", backup, NULL));
+    if (pid > 0 && waitpid(pid, &status, 0) == pid)
+        return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SYSTEM;
+    print_stderr("verify: %s: %s", backup, strerror(errno));
+    return EXIT_SYSTEM;
+}
+
+/* Continues after a failure. Corruption takes precedence over other exit codes. */
+static int verify_backups(const struct backup_list *backups)
+{
+    int exit = EXIT_OK;
+    size_t intact = 0;
+    (void)signal(SIGCHLD, SIG_DFL);
+    for (size_t i = 0; i < backups->count; i++) {
+        int code = verify_in_child(backups->paths[i]);
+        intact += code == EXIT_OK;
+        exit = exit == EXIT_OK || code == EXIT_DAMAGED ? code : exit;
+    }
+    printf("%zu of %zu backups are intact\n", intact, backups->count);
+    return exit;
+}
+
 static int verify_directory(const char *path)
 {
     SCOPED(archive_dir) archive;
+    SCOPED(backup_list) backups = {0};
     if (!archive_dir_open(&archive, "verify", path))
         return EXIT_USAGE;
     if (archive.count > 0)
         return dump_verify_archive(&archive);
+    backup_list_open(&backups, path);
+    if (backups.count > 0)
+        return verify_backups(&backups);
     return exec_storage(has_manifest(path) ? "snapshot" : "verify", path, NULL);
 }
 

@@ -1,5 +1,5 @@
 /* diff.c - the verb diff: shows how the keys under a prefix differ between two points. */
-#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/keys/print_difference.h"
 #include "cmd/changeagent/verbs.h"
 
@@ -23,8 +23,11 @@ static enum ca_code print_all(struct differences *differences, const struct args
 
 int verb_diff(const struct args *args)
 {
-    struct differences differences = {.prefix = args->words[0]};
+    struct differences differences = {.prefix = args->key != NULL ? args->key : args->words[0],
+                                      .is_key = args->key != NULL};
     const struct ca_options options = {.linearizable = args->to_point == NULL};
+    if (args->key != NULL && args->word_count > 0)
+        return args_usage(args, "give either a prefix or --key, not both");
     if (args->from_point == NULL)
         return args_usage(args, "--from is missing: give a change id or a time, such as -1d");
     if (!point_read(args, "--from", args->from_point, &differences.from.point) ||

@@ -236,9 +236,10 @@ static int print_history(struct history *history)
     const char *prefix = history->args->prefix;
     if (prefix != NULL)
         return finish(history, print_puts(history, prefix), "prefix", prefix);
-    const char *name = history->args->words[0];
+    const char *key = history->args->key, *name = key != NULL ? key : history->args->words[0];
     enum ca_code code = print_changes(history, name);
-    bool may_be_prefix = code == CA_OK && name[0] != '\0' && name[strlen(name) - 1] == '/';
+    bool may_be_prefix =
+        code == CA_OK && key == NULL && span_ends_with(SPAN_TEXT(name), SPAN_TEXT("/"));
     if (may_be_prefix && history->count == 0)
         return finish(history, print_puts(history, name), "prefix", name);
     int status = finish(history, code, "key", name);
@@ -261,8 +262,8 @@ int verb_history(const struct args *args)
     history = {.args = args,
                .table.alignment = "rlr",
                .limit = args->limit > 0 ? args->limit : UINT64_MAX};
-    if ((args->prefix != NULL) == (args->word_count > 0)) {
-        print_stderr("history: give a KEY, a PREFIX/ or --prefix, but only one of them");
+    if ((args->prefix != NULL) + (args->key != NULL) + (args->word_count > 0) != 1) {
+        print_stderr("history: give a KEY, a PREFIX/, --key or --prefix, but only one of them");
         return EXIT_USAGE;
     }
     if (args->authority != NULL && !writer_names_read_authority(&history.names, args->authority))

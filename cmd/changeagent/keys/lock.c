@@ -3,6 +3,7 @@
  * When to write and when to stop the command is decided in lease.h, and enforced in guard.h. */
 #include "client/private.h"
 #include "cmd/changeagent/data/change_command.h"
+#include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/data/put_terms.h"
 #include "cmd/changeagent/keys/guard.h"
 #include "cmd/changeagent/print_text.h"
@@ -22,6 +23,7 @@ enum {
     PATIENCE_MAX_MS = 1500,
     TICK_MS = 1000,
     RECHECK_MS = 30000, /* a waiting client tries again even if it has seen no deletion */
+    GRACE_MS = 2000,    /* for the reply to the last attempt, after --wait has passed */
     EXIT_SIGNAL = 128,  /* plus the number of the signal, as in a shell */
 };
 
@@ -30,6 +32,9 @@ struct lock {
     const char *key;
     char holder[300]; /* the data of the key: HOST:PID */
     uint64_t ttl_s;
+    uint64_t wait_end_ms; /* of --wait; UINT64_MAX: no limit */
+    struct put_headers headers;
+    struct ca_change template;
     struct ca *ca;
     struct lease lease;
     struct ca_result result; /* of the last write */
@@ -95,7 +100,7 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
     struct ca_follow *follow = NULL;
     uint64_t start_ms = clock_now_ms(), end_ms = start_ms + TICK_MS;
     enum ca_code code = ca_follow_open_keys(lock->ca, &options, &filter, &follow);
-    while (lock->signal == 0 && clock_now_ms() < end_ms) {
+    while (lock->signal == 0 && clock_now_ms() < min_u64(end_ms, lock->wait_end_ms)) {
         const struct ca_row *row = NULL;
         if (code == CA_OK || code == CA_AGAIN)
             code = ca_follow_next(follow, 0, &row);
@@ -104,7 +109,7 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
         if (code != CA_AGAIN) /* after an error, the log may be trimmed, or closed to us */
             end_ms = start_ms + (code == CA_OK ? RECHECK_MS : TICK_MS);
         if (code != CA_OK)
-            wait_until(lock, end_ms);
+            wait_until(lock, min_u64(end_ms, lock->wait_end_ms));
     }
     ca_follow_close(follow);
 }
@@ -117,11 +122,9 @@ static enum ca_code begin_write(struct lock *lock, bool removes)
     const struct ca_expect expect = {.key = lock->key, .id = lock->lease.id};
     const struct ca_put_options options = {.expect = &expect, .expect_count = 1};
     const struct ca_key_options key_options = {.ttl_s = removes ? 0 : lock->ttl_s};
-    const struct ca_change change = {.key = lock->key,
-                                     .removes = removes,
-                                     .tags = lock->args->tags.at,
-                                     .tag_count = lock->args->tags.count,
-                                     .data = {lock->holder, removes ? 0 : strlen(lock->holder)}};
+    struct ca_change change = lock->template;
+    change.removes = removes;
+    change.data = (struct ca_bytes){lock->holder, removes ? 0 : strlen(lock->holder)};
     const struct ca_write *name = lock->lease.is_unknown ? &lock->result.write : NULL;
     lock->removes = removes;
     lease_sent(&lock->lease, clock_now_ms());
@@ -167,9 +170,13 @@ static enum ca_code keep_writing(struct lock *lock)
 static int acquire(struct lock *lock)
 {
     const struct ca_error *error = &lock->result.error;
-    bool waits = !lock->args->no_wait;
     while (lock->signal == 0 && !lease_may_start(&lock->lease, clock_now_ms())) {
+        if (clock_now_ms() > lock->wait_end_ms && clock_now_ms() - lock->wait_end_ms > GRACE_MS) {
+            print_stderr("lock: no node has granted %s within --wait", lock->key);
+            return EXIT_TIMEOUT;
+        }
         enum ca_code code = keep_writing(lock);
+        bool waits = !lock->args->no_wait && clock_now_ms() < lock->wait_end_ms;
         if (code == CA_OK || code == CA_AGAIN || (code == CA_CONFLICT && error->current == 0))
             continue;
         if (code == CA_CONFLICT && !waits) {
@@ -274,6 +281,13 @@ static int read_arguments(const struct args *args, struct lock *lock)
     if (!change_command_exists(args->words[1]))
         return args_usage(args, "%s: there is no such command, or it cannot be run",
                           args->words[1]);
+    if (args->no_wait && args->block_ms > 0)
+        return args_usage(args, "give either --wait or --no-wait, not both");
+    lock->wait_end_ms = args->block_ms > 0 ? clock_now_ms() + args->block_ms : UINT64_MAX;
+    lock->template =
+        (struct ca_change){.key = lock->key, .tags = args->tags.at, .tag_count = args->tags.count};
+    if (put_headers_read(args, &lock->headers, &lock->template) != EXIT_OK)
+        return EXIT_USAGE;
     (void)gethostname(host, sizeof host - 1);
     snprintf(lock->holder, sizeof lock->holder, "%s:%d", host, (int)getpid());
     return put_terms_read_ttl(args, &lock->ttl_s);
@@ -304,5 +318,6 @@ int verb_lock(const struct args *args)
         exit = EXIT_TIMEOUT;
     }
     ca_close(lock.ca);
+    put_headers_close(&lock.headers);
     return exit;
 }

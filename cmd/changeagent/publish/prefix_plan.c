@@ -1,5 +1,6 @@
 #include "cmd/changeagent/publish/prefix_plan.h"
 
+#include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/marker_hint.h"
@@ -14,7 +15,7 @@
 #include <errno.h>
 #include <inttypes.h>
 
-enum { MESSAGE_BYTES_MAX = 4096, WAIT_DEFAULT_S = 120 };
+enum { WAIT_DEFAULT_S = 120 };
 
 static const char *command_of(const struct prefix_plan *plan)
 {
@@ -197,10 +198,8 @@ static int rehearse_large(struct prefix_plan *plan)
 int prefix_plan_read_flags(struct prefix_plan *plan)
 {
     const struct rollout_args *rollout = plan->rollout;
-    struct span message = SPAN_TEXT(plan->flags->message != NULL ? plan->flags->message : "");
-    if (message.size > MESSAGE_BYTES_MAX || !utf8_is_valid(message))
-        return args_usage(plan->args, "--message must be UTF-8 of at most %d bytes",
-                          MESSAGE_BYTES_MAX);
+    if (!put_headers_check_message(plan->args, plan->flags->message))
+        return EXIT_USAGE;
     if (plan->flags->is_large && plan->flags->in_parts)
         return args_usage(plan->args, "give either --large or --in-parts");
     if (plan->flags->is_large && !span_ends_with(SPAN_TEXT(plan->prefix), SPAN_TEXT("/")))

@@ -2,6 +2,7 @@
  *
  * All files are read before the first put, so a file that cannot be published leaves the prefix
  * untouched. */
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/file_row.h"
@@ -11,6 +12,8 @@
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/publish/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/clock.h"
+#include "common/time_parse.h"
 #include "common/json_out.h"
 #include "common/progress.h"
 #include "common/text.h"
@@ -33,6 +36,7 @@ struct publish {
     struct rollout_args rollout; /* without the flags that only --stages uses */
     struct release_plan release; /* the flags of --stages, and the fingerprint */
     struct cursor base;          /* of --base; the history is 0 if that is only an id */
+    uint64_t base_ns;            /* if --base is a time */
     bool is_base_forgotten;      /* the cluster no longer knows all deletions after it */
     uint64_t new_count;          /* files without a key */
     struct source_tree tree;
@@ -61,11 +65,22 @@ static bool is_needed(const void *owner, struct span key)
 static bool read_base(struct publish *publish)
 {
     const char *text = publish->flags->base;
+    char wrong[TIME_PARSE_WRONG_MAX];
     if (text == NULL || parse_u64(SPAN_TEXT(text), &publish->base.id) ||
-        (cursor_parse(SPAN_TEXT(text), &publish->base) == ERR_NONE && publish->base.history != 0))
+        (cursor_parse(SPAN_TEXT(text), &publish->base) == ERR_NONE && publish->base.history != 0) ||
+        time_parse(text, clock_wall_ns(NULL), &publish->base_ns, wrong))
         return true;
-    return ARGS_REJECT(publish->args, "--base takes a cursor or the id of a change, not '%s'",
-                       text);
+    return ARGS_REJECT(publish->args,
+                       "--base takes a cursor, the id of a change or a time, not '%s'", text);
+}
+
+/* Later changes than publish->plan.id are left to the condition of the put. */
+static int find_base(struct publish *publish)
+{
+    struct ca_point point = {.time = publish->base_ns};
+    int exit = point_resolve(publish->plan.ca, &point);
+    publish->base = (struct cursor){.id = min_u64(point.id, publish->plan.id)};
+    return exit;
 }
 
 static int report_newer_change(const struct publish *publish, uint64_t id, bool removes,
@@ -407,7 +422,9 @@ static int prepare(struct publish *publish)
     publish->large = (struct large_files){
         .plan = &publish->plan, .tree = &publish->tree, .flags = publish->flags};
     file_row_encode_headers(&publish->deletion_headers, false, false, publish->flags->plan.message);
-    int exit = publish->flags->base != NULL ? check_base(publish) : EXIT_OK;
+    int exit = publish->base_ns != 0 ? find_base(publish) : EXIT_OK;
+    if (exit == EXIT_OK && publish->flags->base != NULL)
+        exit = check_base(publish);
     if (exit == EXIT_OK)
         exit = plan_keys(publish);
     if (exit == EXIT_OK && publish->flags->plan.is_large)

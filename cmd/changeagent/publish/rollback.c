@@ -1,7 +1,7 @@
 /* rollback.c - the command rollback: restores the keys under a prefix to an earlier point. */
 #include "operations/rollback.h"
 #include "cmd/changeagent/confirm.h"
-#include "cmd/changeagent/data/point.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/prefix_plan.h"

@@ -30,7 +30,8 @@ def check_served(client, name):
 
 def test_the_manual_lists_each_limit_with_its_default(sandbox):
     rows = re.findall(r"^\| `(\w+)` \| (\d+)", read_text(ROOT, "docs", "limits.md"), re.M)
-    known = re.findall(r"^    (\w+) .*; default (\d+)$", cli("help", "authority", "sign"), re.M)
+    unwrapped = re.sub(r"\n {27}", " ", cli("help", "authority", "sign"))
+    known = re.findall(r"^    (\w+) .*; default (\d+)$", unwrapped, re.M)
     check(known and sorted(rows) == sorted(known), "the manual differs: %r" % (set(rows) ^ set(known)))
 
 

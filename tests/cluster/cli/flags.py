@@ -34,7 +34,7 @@ WORDS = {
     "consumer set": ["c", "--position", "1"],
     "holder set": ["h", "--from", "1"], "rule set": ["r", "--keep", "1d"], "client set": ["c", "--public-key", KEY],
     "node force-new-cluster": ["--data", "."], "node ready": NOBODY, "node catchup": NOBODY,
-    "write outcome": ["0" * 32 + ".1"], "write abort": ["0" * 32 + ".1"],
+    "node restore": ["none"], "write outcome": ["0" * 32 + ".1"], "write abort": ["0" * 32 + ".1"],
     "bench": ["--seconds", "1", "--warm", "0", "--rate", "40", "--tags", "1", "--distinct-tags", "4", "-o", "json"],
 }
 WORDS_WITH = {
@@ -52,9 +52,11 @@ VALUES = {"ID": "1", "MS": "20", "N": "3", "S": "2", "BYTES": "9", "0|1": "1", "
           "LEVEL": "all", "T": "2000-01-01", "TIME": "2h", "ID|T": "1", "PREFIX=ID": "k9=0",
           "C": "CURSOR", "FORMAT": "binary", "Z85": KEY, "PATH": "DUMP", "DIR": "/", "FILE": "/"}
 VALUES_OF = {"put --write": "%032x.1" % 7, "put --outstanding": "1", "dump --file": "NEW", "import --tag": "more",
+             "list --wait": "20ms", "node ready --wait": "20ms", "node catchup --wait": "20ms",
              "bench --rate": "4", "bench --pids": "1", "bench --warm": "1"}
 # These need more than a node. Their own tests show what they do.
-ELSEWHERE = ("member --block", "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
+ELSEWHERE = ("member --block", "member --wait", "node backup --wait", "delete --key",
+             "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "delete --prefix", "delete --dry-run", "delete --yes", "delete --in-parts", "checkpoint", "authority",
              "node backup --keep", "validator", "watch", "history", "diff", "rollback", "lock", "sync",
              "publish", "rollout", "release")
@@ -153,7 +155,7 @@ class Runner:
 def is_endless(words):
     gets_nothing = "--now" in words or "--no-tag" in words
     return words[0] == "follow" and ("-n" not in words and "--count" not in words or gets_nothing) or \
-        "--follow" in words or "catchup" in words and "--block" not in words
+        "--follow" in words or "catchup" in words and "--block" not in words and "--wait" not in words
 
 
 def differ(one, other):

@@ -67,7 +67,7 @@ def check_command(endpoint, last):
     check(told["count"] == last - 10 and told["exact"] and told["last_id"] == last and told["bytes"] > 0, "%r" % told)
     check(run().stdout.startswith("%d changes, " % last), "count: %r" % run().stdout)
     check(json.loads(run("-o", "json", "--tag", "never").stdout)["count"] == 0, "a tag without a change")
-    for words, code in ((("word",), 2), (("--limit", "5"), 2), (("--since", "x"), 2), (("--since", str(last + 1)), 1),
+    for words, code in ((("two", "words"), 2), (("--limit", "5"), 2), (("--since", "x"), 2), (("--since", str(last + 1)), 1),
                         (("--tag", ""), 2)):
         done = run(*words, "--timeout", "600000")  # it must not wait for this
         check(done.returncode == code and done.stderr != "", "count %s: %r" % (words, done))

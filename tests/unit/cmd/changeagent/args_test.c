@@ -5,6 +5,7 @@
 #include "tests/kit/test.h"
 
 #include <fcntl.h>
+#include <stdio.h>
 #include <unistd.h>
 
 /* Two keys as CURVE makes them; both may begin as a flag does. */
@@ -126,11 +127,110 @@ TEST(a_flag_of_two_commands_sets_only_the_field_of_the_one_that_runs)
     args_close(&args);
 }
 
+/* ---- alternative forms ----------------------------------------------------------------------- */
+
+static void describe_text(struct bytes *text, const char *name, const char *value)
+{
+    if (value == NULL)
+        return;
+    bytes_append_span(text, SPAN_TEXT(name));
+    bytes_append_span(text, SPAN_TEXT(value));
+}
+
+static void describe_number(struct bytes *text, const char *name, bool is_given, uint64_t value)
+{
+    char digits[24];
+    (void)snprintf(digits, sizeof digits, "%llu", (unsigned long long)value);
+    describe_text(text, name, is_given ? digits : NULL);
+}
+
+/* Compares what a command is given with `expected`: its words, and then some of its flags. */
+static bool means(const char *expected, const char *const *words)
+{
+    struct args args;
+    struct bytes text = {0};
+    CHECK(read_words(&args, words));
+    describe_text(&text, "", args.verb->name);
+    for (uint32_t i = 0; args.words[i] != NULL; i++)
+        describe_text(&text, i == args.plain_words ? " -- " : " ", args.words[i]);
+    describe_text(&text, " key=", args.key);
+    describe_text(&text, " prefix=", args.prefix);
+    describe_number(&text, " since=", args.has_since, args.since);
+    describe_number(&text, " until=", args.has_until, args.until);
+    describe_text(&text, " since_time=", args.since_time);
+    describe_text(&text, " until_time=", args.until_time);
+    describe_number(&text, " wait=", args.block_ms > 0, args.block_ms);
+    bool is_same = span_equal(bytes_span(&text), SPAN_TEXT(expected));
+    bytes_close(&text);
+    args_close(&args);
+    return is_same;
+}
+
+#define MEANS(expected, ...) means(expected, (const char *const[]){__VA_ARGS__, NULL})
+
+TEST(a_single_argument_of_put_is_data_and_the_first_of_two_is_the_key)
+{
+    CHECK(MEANS("put a/x", "put", "a/x"));
+    CHECK(MEANS("put v key=k", "put", "v", "--key", "k") && MEANS("put v key=k", "put", "k", "v"));
+    CHECK(MEANS("put - key=k", "put", "k", "-") && MEANS("put -5 key=k", "put", "k", "-5"));
+    CHECK(MEANS("put -- -v key=k", "put", "k", "--", "-v"));
+    CHECK(MEANS("put key=k", "put", "k", "--file", "f") && MEANS("put -", "put", "-", "--lines"));
+    CHECK(!ACCEPTS("put", "a", "b", "--key", "k") && !ACCEPTS("put", "a", "b", "c"));
+}
+
+TEST(a_filter_may_be_an_argument)
+{
+    CHECK(MEANS("list prefix=a/", "list", "a/") && MEANS("count key=a", "count", "a"));
+    CHECK(MEANS("follow -- cat prefix=a/", "follow", "a/", "--", "cat"));
+    CHECK(MEANS("follow -- a/", "follow", "--", "a/"));
+    CHECK(MEANS("list key=a/", "list", "--key", "a/") && MEANS("scan a", "scan", "a"));
+    CHECK(!ACCEPTS("list", "a/", "--prefix", "b/") && !ACCEPTS("count", "a", "b"));
+    CHECK(!ACCEPTS("list", "100") && !ACCEPTS("list", "-1h") && !ACCEPTS("list", ""));
+}
+
+TEST(a_key_or_prefix_may_be_a_flag)
+{
+    CHECK(MEANS("watch a/", "watch", "--prefix", "a/") && MEANS("diff ", "diff", "--prefix", ""));
+    CHECK(MEANS("rollback a/", "rollback", "--prefix", "a/"));
+    CHECK(MEANS("sync a/ dir", "sync", "dir", "--prefix", "a/"));
+    CHECK(MEANS("publish dir a/", "publish", "--prefix", "a/", "dir"));
+    CHECK(MEANS("release status a/", "release", "--prefix", "a/", "status"));
+    CHECK(MEANS("lock k -- true", "lock", "--key", "k", "--", "true"));
+    CHECK(MEANS("delete b c a", "delete", "a", "-k", "b", "-k", "c"));
+    CHECK(MEANS("delete prefix=a/", "delete", "--prefix", "a/"));
+    CHECK(!ACCEPTS("watch", "a/", "--prefix", "b/") && !ACCEPTS("publish", "--prefix", "a/"));
+    CHECK(!ACCEPTS("release", "--prefix", "a/") && !ACCEPTS("lock", "--key", "k"));
+}
+
+TEST(digits_are_an_id_and_anything_else_is_a_time)
+{
+    CHECK(MEANS("list since=0 until=9", "list", "--since", "0", "--until", "9"));
+    CHECK(MEANS("count since_time=-1h until_time=now", "count", "--since", "-1h", "--until=now"));
+    CHECK(MEANS("list since=3 since_time=-1h", "list", "--since", "3", "--since-time", "-1h"));
+    CHECK(MEANS("load until=1797970000", "load", "--until", "1797970000"));
+    CHECK(!ACCEPTS("list", "--since", "-1h", "--since-time", "-2h"));
+    CHECK(!ACCEPTS("list", "--since", "1h") && !ACCEPTS("dump", "--since", "yesterday"));
+}
+
+TEST(wait_needs_a_unit_and_block_does_not)
+{
+    CHECK(MEANS("list wait=2000", "list", "--wait", "2s"));
+    CHECK(MEANS("list wait=2", "list", "--block", "2") && !ACCEPTS("list", "--wait", "2"));
+    CHECK(MEANS("member cancel wait=1", "member", "cancel", "--wait", "0s"));
+}
+
+TEST(backup_and_restore_are_actions_of_node)
+{
+    CHECK(MEANS("node backup dir", "backup", "dir", "--keep", "3"));
+    CHECK(MEANS("node restore dir", "restore", "dir", "--data", "d"));
+}
+
 /* ---- the whole table ------------------------------------------------------------------------- */
 
 static const char *sample_of(const struct verb_row *flag)
 {
     return flag->kind == ROW_ENDPOINTS                           ? "tcp://127.0.0.1:1"
+           : flag->kind == ROW_DURATION                          ? "1s"
            : strcmp(flag->name, "--output") == 0                 ? "json"
            : flag->kind >= ROW_NUMBER && flag->kind <= ROW_COUNT ? "1"
                                                                  : "x";

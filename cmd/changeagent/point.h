@@ -1,0 +1,20 @@
+/* point.h - a point in the past as it is typed: a change id or a time. */
+#ifndef CMD_CHANGEAGENT_POINT_H
+#define CMD_CHANGEAGENT_POINT_H
+
+#include "cmd/changeagent/args.h"
+
+/* Reads the value of a flag into a zeroed point, unless `text` is NULL. Digits are always an id.
+ * Returns false after reporting an error on stderr. */
+bool point_read(const struct args *args, const char *flag, const char *text,
+                struct ca_point *point);
+
+/* Replaces a time by the id of the last change before it, which is 0 if there is none. Returns
+ * EXIT_OK, or the exit code of an error that it has reported. */
+int point_resolve(struct ca *ca, struct ca_point *point);
+
+/* Both steps: sets `id` from the value of a flag, unless `text` is NULL. */
+int point_find_id(struct ca *ca, const struct args *args, const char *flag, const char *text,
+                  uint64_t *id);
+
+#endif
