@@ -102,7 +102,7 @@ def test_consumers_start_from_a_private_bucket_of_minio(sandbox):
 @long_only
 def test_the_bucket_policy_of_the_manual_separates_tenants_in_minio(sandbox):
     node = start(sandbox)
-    policy = re.search(r"^```json\n(.*?)^```", read_text(ROOT, "docs/s3.md"), re.S | re.M).group(1)
+    policy = re.search(r"^```json [^\n]*\n(.*?)^```", read_text(ROOT, "docs/s3.md"), re.S | re.M).group(1)
     status, body = request("PUT", BUCKET + "?policy=", "--data-binary", policy)
     check(status == 204, "MinIO rejects the policy: " + body)
     keys = {statement["Sid"]: credentials_for(statement) for statement in json.loads(policy)["Statement"]}

@@ -11,7 +11,7 @@ from kit.checkpoints import Maker, listed
 from kit.commands import execute
 from kit.consumers import wait_position
 from kit.files import directory_in, text_of
-from kit.harness import ROOT, check, put_map, tool, wait_for
+from kit.harness import check, put_map, tool, wait_for
 from kit.manual import blocks, compile_example
 from kit.nodes import one_node
 from kit.retention import trim_past
@@ -135,7 +135,7 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
     lamps.burst(50)
     maker.must()
     printed = [os.path.join(sandbox.dir, name) for name in ("python.out", "c.out")]
-    python = blocks("docs/checkpoints.md", "python")[0]
+    python = blocks("docs/internals/checkpoint-client.md", "python")[0]
     python = python.replace('len(state), "keys at", cursor', "sorted(state.items())")
     programs = []
     for argv, path in zip(([sys.executable, "-c", python], [build_c_example(sandbox)]), printed):
@@ -164,10 +164,10 @@ def test_the_examples_on_the_checkpoints_page_outlive_a_trim(sandbox):
         program.send_signal(signal.SIGCONT)
     wait_for("the state after a trim", 30, have_state, every=0.05)
 
-    page = text_of(os.path.join(ROOT, "docs", "checkpoints.md"))
-    for command in re.findall(r"^    (changeagent checkpoint .*?)  ", page, re.M):
+    page = blocks("docs/checkpoints.md", "sh")[0]
+    for command in re.findall(r"^changeagent .*", page, re.M):
         done = shell(sandbox, node, command)
         check(done.returncode == 0, "%s: %s" % (command, done.stderr))
-    query = re.search(r'^    sqlite3 s.sqlite "(.*)"', page, re.M).group(1)
+    query = re.search(r'^sqlite3 s.sqlite "(.*)"', page, re.M).group(1)
     rows = dict(sqlite3.connect(os.path.join(sandbox.dir, "s.sqlite")).execute(query))
     check(rows == lamps.state, "%r" % rows)

@@ -25,7 +25,7 @@ def commands(text):
 
 
 def block(text, start):
-    return re.search(r"^```\w*\n(%s.*?)^```" % re.escape(start), text, re.S | re.M).group(1)
+    return re.search(r"^```[^\n]*\n(%s.*?)^```" % re.escape(start), text, re.S | re.M).group(1)
 
 
 class Site:
@@ -117,7 +117,7 @@ def nginx_store(site, text):
 def make_checkpoints(site, text, store, url):
     """Runs the printed commands with the printed configuration, on a log with deletions, a burst and trims."""
     here, api = site.sandbox.dir, site.places()["api"]
-    site.run(commands(text)[0])
+    site.run(block(text, "changeagent authority"))
     config = block(text, "checkpointer\n").replace("/etc/changeagent", here + "/ca").replace("/var/lib", here)
     write_file("checkpointer.zpl",
                config.replace("/srv/checkpoints", store).replace("https://files.example.com/cp", url))
@@ -157,7 +157,7 @@ def test_the_checkpointer_of_the_manual_with_a_directory(sandbox):
     os.mkdir(store)
     make_checkpoints(site, text, store, "file://" + store)
     config = re.sub(r"    (store|url) = .*\n", "", read_text("checkpointer.zpl"))
-    write_file("checkpointer.zpl", config + block(text, "    store"))
+    write_file("checkpointer.zpl", config + block(read_text(ROOT, "docs/s3.md"), "    store"))
     site.run("AWS_ACCESS_KEY_ID=a AWS_SECRET_ACCESS_KEY=b "
              "changeagent-checkpointer --config checkpointer.zpl --check-config")
 

@@ -55,17 +55,20 @@ def test_the_recipe_for_debians_nginx_directory(sandbox):
     node = enter_machine(sandbox, "nginx")
     for path in "/run", "/var/log/nginx", "/var/lib/nginx":
         output_of("mount", "-t", "tmpfs", "tmpfs", path)
-    publish, sync, mistake, correction = recipe("nginx")
+    publish, sync = recipe("nginx")
+    publish_again = publish.splitlines()[-1] + " --wait-for 'edge.*'"
     nginx = sandbox.run(["nginx", "-g", "daemon off;"], stderr="nginx.log")
     try:
         wait_for("nginx", 60, lambda: text_of("/run/nginx.pid"))
         run(publish)
         start(sandbox, sync)
         wait_for("the report", 60, lambda: any(row["position"] for row in expect(node, "consumer_page")["consumers"]))
-        said = run(mistake, code=1)
+        write_file("nginx/conf.d/hello.conf", "server { lisen 8080; return 200 hello; }\n")
+        said = run(publish_again, code=1)
         check('unknown directive "lisen"' in said, said)
         check(not os.path.exists("/etc/nginx/conf.d/hello.conf"), "the mistake is live")
-        run(correction)
+        write_file("nginx/conf.d/hello.conf", "server { listen 8080; return 200 hello; }\n")
+        run(publish_again)
         wait_for("the new server", 60, lambda: fetch("http://127.0.0.1:8080/") == b"hello")
     finally:
         nginx.terminate()
