@@ -12,9 +12,9 @@
  * is up, and it takes effect at most once. A read shows at least what this handle has seen before,
  * on whichever node.
  *
- * The library is a guest in your program: it returns every failure, has no global state, handles no
- * signals and prints nothing. One thread at a time may use a handle. What is given to you, you
- * close; what is lent is valid until the named moment. Functions for operators are in operate.h. */
+ * The library is a guest in your program: it returns every failure, handles no signals and prints
+ * nothing. One thread at a time may use a handle. What is given to you, you close; what is lent is
+ * valid until the named moment. Functions for operators are in operate.h. */
 #ifndef CHANGEAGENT_H
 #define CHANGEAGENT_H
 

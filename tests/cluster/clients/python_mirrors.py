@@ -4,7 +4,6 @@ import contextlib
 import os
 import queue
 import random
-import re
 import socket
 import sys
 import threading
@@ -13,9 +12,10 @@ import urllib.error
 import urllib.request
 
 from kit.backups import restore_in_place
-from kit.files import read_bytes, read_text, write_file
-from kit.harness import ROOT, ask_until, check, long_only, run_tool, wait_for
+from kit.files import read_bytes, write_file
+from kit.harness import ask_until, check, long_only, run_tool, wait_for
 from kit.machine import need_program
+from kit.manual import blocks
 from kit.python_library import LIBRARY, Server, changeagent, collect_warnings, raised, run_program
 
 Change = changeagent.Change
@@ -336,8 +336,7 @@ class FlagService:
     """The example of the manual as it is written, under gunicorn. A hook adds the worker's pid to each response."""
 
     def __init__(self, sandbox, api, *flags):
-        source = next(text for text in re.findall(r"^```python\n(.*?)^```$", read_text(ROOT, "docs", "python.md"),
-                                                  re.M | re.S) if "start_response" in text)
+        source = next(text for text in blocks("docs/python.md", "python") if "start_response" in text)
         check(len(source.splitlines()) == 5, "the service does not have five lines")
         hook = ("import os\ndef post_worker_init(worker):\n    app = worker.wsgi\n"
                 "    worker.wsgi = lambda *arguments: [*app(*arguments), b' %d' % os.getpid()]\n")

@@ -8,8 +8,9 @@ import urllib.request
 
 from kit.changes import must_put
 from kit.checkpoints import Maker
-from kit.files import directory_in, read_text, write_file
+from kit.files import directory_in, write_file
 from kit.harness import ROOT, check, put_map, read_json, status, tool, wait_for
+from kit.manual import blocks
 from kit.node_library import need_sqlite, plain_node
 from kit.nodes import wait_level
 
@@ -23,7 +24,7 @@ class Examples:
         self.port = tool.free_ports(1)[0]
         os.mkdir(os.path.join(sandbox.dir, "node_modules"))
         os.symlink(ROOT, os.path.join(sandbox.dir, "node_modules", "changeagent"))
-        texts = re.findall(r"^```js\n(.*?)^```$", read_text(ROOT, "docs", "node.md"), re.M | re.S)
+        texts = blocks("docs/node.md", "js")
         for name, text in zip(("read", "flags", "watch", "follow", "checkpoint", "outcome"), texts, strict=True):
             write_file(os.path.join(sandbox.dir, name + ".mjs"),
                        re.sub(r"tcp://10\.0\.0\.\d:7600", self.api, text).replace("8080", str(self.port)))
