@@ -33,12 +33,13 @@ def large_file(bench: Bench) -> None:
     count_bytes_from([int(node.rsplit(":", 1)[1])])
     bench.argv = [CHANGEAGENT, "-e", bench.endpoints[0]]
     publish_mb = publish_peak_mb(bench, source)
+    before = bytes_sent()
     sync = bench.sandbox.run([CHANGEAGENT, "-e", node, "sync", "file/", live], stderr=str(bench.dir / "sync.txt"))
 
     def wait_size() -> None:
         harness.wait_for("the file", 1200, lambda: (live / "db").exists() and (live / "db").stat().st_size == len(data))
     wait_size()
-    whole, sent = bytes_sent(), []
+    whole, sent = bytes_sent() - before, []
     for fraction in range(1, ROUNDS + 1):
         at, before = len(data) * fraction // (ROUNDS + 1), bytes_sent()
         data = data[:at] + b"an inserted line\n" + data[at:]
