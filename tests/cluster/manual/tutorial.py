@@ -19,11 +19,11 @@ READS = re.compile(r"curl |changeagent (get|history|status|doctor) ")
 def steps_of(page):
     """The language, the code and the expected output of each example."""
     steps = []
-    for language, code in re.findall(r"^```(\w*)[^\n]*\n(.*?)^```", read_text(ROOT, page), re.S | re.M):
+    for language, mark, code in re.findall(r"^```(\w*)([^\n]*)\n(.*?)^```", read_text(ROOT, page), re.S | re.M):
         check(language in ("sh", "python", "text", "mermaid"), "%s has a block that is not run: %s" % (page, code))
         if language == "text":
             steps[-1][2] += code
-        elif language != "mermaid":
+        elif language != "mermaid" and mark != " fragment":
             steps.append([language, code, ""])
     return steps
 
