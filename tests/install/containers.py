@@ -10,7 +10,7 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 PACKAGES = os.path.join(ROOT, "build", "packages")
 CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
-TOOLS = "systemd-sysv,dbus,sudo,procps,curl,postgresql"
+TOOLS = "systemd-sysv,dbus,sudo,procps,curl,nginx,postgresql"
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin", "HOME": "/root", "DEBIAN_FRONTEND": "noninteractive"}
 
 

@@ -1,5 +1,6 @@
 """Installs, runs, upgrades and removes the packages of build/packages/ on three clean Debian systems, with the commands
-of docs/install.md. Each system is a systemd-nspawn container with systemd as PID 1, in a network without a way out.
+of docs/install.md and docs/backup.md. Each system is a systemd-nspawn container with systemd as PID 1, in a network
+without a way out.
 
 The steps depend on each other, so the first failure ends the run. The last line is `N passed, N failed`."""
 import contextlib
@@ -16,9 +17,9 @@ SERVICES = ["changeagent", "changeagent-gateway", "changeagent-checkpointer", "c
             "changeagent-sync@edge"]
 
 
-def manual(words):
-    """The one block of commands in docs/install.md that contains these words."""
-    blocks = re.findall(r"^```sh\n(.*?)^```", read(os.path.join(ROOT, "docs", "install.md")), re.S | re.M)
+def manual(words, page="install.md"):
+    """The one block of commands on the page that contains these words."""
+    blocks = re.findall(r"^```sh[^\n]*\n(.*?)^```", read(os.path.join(ROOT, "docs", page)), re.S | re.M)
     block, = (text for text in blocks if words in text)
     return block
 
@@ -46,7 +47,6 @@ def check_services_work(n1, value):
     n1.run("""sudo -u postgres psql shop -c "INSERT INTO changeagent.outbox (key, data) VALUES ('nginx/a', '%s')" """
            % value)
     n1.wait_until("grep -x %s /etc/nginx/live/a" % value)
-    n1.wait_until("grep -x %s /run/reloaded" % value)
     n1.wait_until("curl -fsS http://127.0.0.1:7680/keys/nginx/a | grep -x " + value)
 
 
@@ -94,20 +94,46 @@ def three_servers_form_a_cluster_with_credentials(n1, n2, n3):
         machine.wait_until("changeagent node ready")
         check(machine.run("ps -o uid= -C changeagentd").strip() == machine.run("id -u changeagent").strip(),
               "the node does not run as its user")
-    members = n1.run(manual("export CHANGEAGENT_"))
+    members = n1.wait_until(manual("export CHANGEAGENT_"))
     check(all("10.0.0.%d" % number in members for number in (1, 2, 3)), members)
-    n3.wait_until("changeagent get lamp/7 --raw | grep -x on")
+
+
+def a_bad_release_reaches_one_machine_of_the_fleet(n1, n2, n3):
+    """The three servers are also the machines."""
+    n1.run(manual("client edge"))
+    for machine in (n1, n2, n3):
+        shutil.copy(n1.home + "/ca/edge.cred", machine.home)
+        machine.run(manual("enable --now changeagent-sync@edge"))
+    n1.run(as_operator(manual("mkdir site").replace("--expect 5", "--expect 3")))
+    done = n1.shell(as_operator(manual("--stages")))
+    check(done.returncode == 1 and "error: 500" in done.stdout + done.stderr, done.stdout + done.stderr)
+    for machine in (n1, n2, n3):
+        machine.wait_until("curl -fsS localhost:8080 | grep -x hello")
+    reached = [machine.name for machine in (n1, n2, n3) if '" 500 ' in machine.run("cat /var/log/nginx/access.log")]
+    check(len(reached) == 1, "the release has reached %s" % reached)
+
+
+def a_backup_is_restored(n1, n2, n3):
+    n1.run(as_operator(manual("verify monday", "backup.md") + "cp -r monday /var/tmp/"))
+    n1.run(as_operator("changeagent put 'server { listen 8080; return 200 lost; }' --key nginx/hello.conf"))
+    n3.wait_until("curl -fsS localhost:8080 | grep -x lost")
+    for machine in (n1, n2, n3):
+        machine.run(manual("systemctl stop", "backup.md"))
+    n1.run(manual("--restore-only /var/tmp", "backup.md"))
+    n1.run(as_operator(manual("resend", "backup.md")))
+    for machine in (n2, n3):
+        machine.run("systemctl start changeagent")
+    n1.wait_until(as_operator("changeagent member list | grep -c voter | grep -x 3"))
+    for machine in (n1, n2, n3):
+        machine.wait_until("curl -fsS localhost:8080 | grep -x hello")
 
 
 def the_other_services_run_from_their_sample_files(n1, n2, n3):
-    n1.run(manual("client gateway") + "cp ca/{gateway,checkpointer,outbox,edge}.cred .")
+    n1.run(manual("client gateway") + "cp ca/{gateway,checkpointer,outbox}.cred .")
     n1.run("pg_createcluster --start $(ls /usr/lib/postgresql) main && sudo -u postgres createdb shop")
-    # In place of nginx, a service that records what it finds when it is reloaded.
-    with open(n1.root + "/etc/systemd/system/nginx.service", "w", encoding="utf-8") as file:
-        file.write("[Service]\nExecStart=sleep infinity\nExecReload=-cp /etc/nginx/live/a /run/reloaded\n")
-    n1.run("mkdir /etc/nginx && systemctl daemon-reload && systemctl start nginx")
-    for service in SERVICES[1:]:
-        n1.run(manual("enable --now " + service))
+    n1.run(manual("--schema") + manual("/srv/checkpoints"))
+    for name in "gateway", "checkpointer", "outbox":
+        n1.run(manual("name=gateway").replace("name=gateway", "name=" + name))
     check_services_work(n1, "first")
     for pid in main_pids(n1)[:-1]:  # systemd skips a sandbox that it cannot set up
         n1.run("findmnt --task %d -n -o VFS-OPTIONS / | grep ^ro" % pid)
@@ -182,6 +208,7 @@ def a_node_runs_when_installed_from_source(n1, n2, n3):
 
 STEPS = [the_packages_install_and_start_nothing, the_manual_is_where_the_man_pages_say,
          the_sample_without_credentials_works, three_servers_form_a_cluster_with_credentials,
+         a_bad_release_reaches_one_machine_of_the_fleet, a_backup_is_restored,
          the_other_services_run_from_their_sample_files,
          a_server_returns_after_a_reboot, an_upgrade_restarts_the_running_services, the_programs_of_the_image_work,
          removal_leaves_no_process, purging_disables_the_services_and_keeps_the_data,

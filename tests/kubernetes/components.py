@@ -92,7 +92,7 @@ def back_up(release, job):
 
 def restore_by_the_manual(release, backup):
     manual = pathlib.Path(ROOT, "docs", "kubernetes.md").read_text()
-    commands = re.search(r"^### Restore$.*?^```sh$(.*?)^```", manual, re.S | re.M)[1]
+    commands = re.search(r"^### Restore$.*?^```sh [^\n]*(.*?)^```", manual, re.S | re.M)[1]
     commands = re.sub(r"\d{8}T\d{6}Z", backup, commands).replace("changeagent", release.name)
     run("sh", "-ec", re.sub(r"(helm|kubectl) (?=\w)", r"\1 --namespace %s " % release.namespace, commands), cwd=ROOT)
 

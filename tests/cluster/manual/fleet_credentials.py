@@ -43,7 +43,7 @@ def wait_for_files(hosts: list[str], pattern: str, expected: str) -> None:
 
 def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     section = read_text(ROOT, "docs/credentials.md").split("## A fleet\n")[1].split("\n## ")[0]
-    make_key, sign, follow, renew = re.findall(r"^```sh\n(.*?)^```", section, re.S | re.M)
+    make_key, sign, follow, renew = re.findall(r"^```sh [^\n]*\n(.*?)^```", section, re.S | re.M)
     os.chdir(sandbox.dir)
     set_day(0)
     os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], LD_PRELOAD=SHIM, CLOCK_FILE=os.path.abspath("clock"))

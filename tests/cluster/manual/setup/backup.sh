@@ -1,0 +1,1 @@
+changeagent put on --key lamp/7
