@@ -19,9 +19,10 @@ NGINX = """daemon off; master_process off; user root; pid {dir}/nginx.pid; error
 http {{ access_log off; client_body_temp_path {dir}/body; server {{ listen 127.0.0.1:8080; {location} }} }}"""
 
 
-def commands(text):
-    """The indented commands, without the remarks next to them."""
-    return [re.split(r"  +", line)[0] for line in re.findall(r"^ {4,}(changeagentd? .*)$", text, re.M)]
+def commands(page):
+    """The commands in the blocks that name this test, without the remarks next to them."""
+    found = re.findall(r"^```sh test=\S+/credentials.py\n(.*?)^```", read_text(ROOT, page), re.S | re.M)
+    return [re.split(r"  +", line)[0] for line in re.sub(r"\\\n *", "", "".join(found)).splitlines()]
 
 
 def block(text, start):
@@ -34,13 +35,13 @@ class Site:
     def __init__(self, sandbox):
         isolate()
         ip("address", "add", "10.0.0.1/32", "dev", "lo")
-        self.sandbox, self.server, self.printed = sandbox, None, commands(read_text(ROOT, "docs/credentials.md"))
+        self.sandbox, self.server, self.printed = sandbox, None, commands("docs/credentials.md")
         os.chdir(sandbox.dir)
         os.environ.update(PATH=tool.BIN + ":" + os.environ["PATH"], CHANGEAGENT_ENDPOINTS="10.0.0.1:7603",
                           CHANGEAGENT_CREDENTIALS="ca/operator.cred", HOME=sandbox.dir, no_proxy="*")
         self.run(self.take("authority new ca"))
         self.run(self.take("sign ca server n4"))
-        self.command = self.take("changeagentd").split(" --server 10.0.0.2")[0].replace("DIR", "data")
+        self.command = commands("docs/deployment.md")[0].split(" --server 10.0.0.2")[0].replace("/var/lib/", "")
         self.start("ca")
 
     def places(self):
@@ -62,7 +63,7 @@ class Site:
         if self.server:
             self.server.terminate()
             self.server.wait(timeout=30)
-        self.server = self.spawn(self.command.replace("FILE", folder + "/n4.cred"), "server.log")
+        self.server = self.spawn(self.command.replace("/etc/changeagent/server", folder + "/n4"), "server.log")
         wait_for("the server", 30, lambda: (ask(self.places()["api"], "status") or {}).get("ready"), every=0.05)
 
 
@@ -81,15 +82,12 @@ def test_the_commands_on_the_page_of_credentials(sandbox):
     check(key[:20] in shown, "the revoked key %s is not shown: %s" % (key, shown))
     site.run(sign)
 
-    for _ in range(2):
-        site.run(site.take("sign ca client web"))
+    site.run(site.take("sign ca client web"))
     web = "changeagent --credentials ca/web.cred "
     wait_level(site)
     site.run(web + "put up --key services/web/3")
     check("synced" in site.run(web + "watch flags/ --once -o ndjson"), "it cannot watch its prefix")
     check("--read-keys" in site.run(web + "watch coke/ --once", code=1), "the error does not name the flag")
-    site.run(site.take("validator set flags"))
-    site.run(site.take("rule set --prefix"))
 
     trim_with_noise(site, write(site, {"key": "coke/a", "tags": ["coke/a"], "data": "kept"}))
     site.run(site.take("authority new ca2"))
