@@ -123,7 +123,7 @@ def a_backup_is_restored(n1, n2, n3):
     n1.run(as_operator(manual("resend", "backup.md")))
     for machine in (n2, n3):
         machine.run("systemctl start changeagent")
-    n1.wait_until(as_operator("changeagent member list | grep -c voter | grep -x 3"))
+    n1.wait_until(as_operator("changeagent member list | grep -cE 'voter +voter' | grep -x 3"))
     for machine in (n1, n2, n3):
         machine.wait_until("curl -fsS localhost:8080 | grep -x hello")
 

@@ -1,5 +1,6 @@
 """The clusters without credentials of docs/deployment.md, as printed, in a network of their own."""
 import os
+import re
 
 from kit.commands import execute
 from kit.files import write_file
@@ -41,8 +42,8 @@ def start(sandbox: Sandbox, number: int, config: str) -> None:
 
 
 def wait_for_voters() -> None:
-    wait_for("three voters", 60, lambda: execute("changeagent", "member", "list").stdout.count(" voter ") == 3,
-             every=0.1)
+    wait_for("three voters", 60, every=0.1,
+             ask=lambda: len(re.findall("voter +voter", execute("changeagent", "member", "list").stdout)) == 3)
 
 
 def test_the_manual_grows_a_cluster_that_has_clients_with_keys(sandbox: Sandbox) -> None:
