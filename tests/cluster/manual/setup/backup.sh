@@ -1,1 +1,2 @@
+# shellcheck shell=bash
 changeagent put on --key lamp/7
