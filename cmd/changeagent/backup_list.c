@@ -21,24 +21,30 @@ static bool may_be_backup(const char *path)
     return contains(path, "MANIFEST") || errno == EACCES || contains(path, "state.db");
 }
 
+static int compare_paths(const void *one, const void *other)
+{
+    return strcmp(*(char *const *)one, *(char *const *)other);
+}
+
 void backup_list_open(struct backup_list *list, const char *path)
 {
-    struct dirent **entries;
-    if (may_be_backup(path) || contains(path, "identity"))
+    struct bytes paths = {0};
+    DIR *entries = may_be_backup(path) || contains(path, "identity") ? NULL : opendir(path);
+    if (entries == NULL)
         return;
-    int count = scandir(path, &entries, NULL, alphasort);
-    if (count < 0)
-        return;
-    list->paths = (char **)bytes_zeroed((size_t)count + 1, sizeof *list->paths);
-    for (int i = 0; i < count; i++) {
+    for (const struct dirent *entry; (entry = readdir(entries)) != NULL;) {
         char child[PATH_MAX];
-        const char *name = entries[i]->d_name;
+        const char *name = entry->d_name;
         path_join(child, sizeof child, path, name);
-        if (*name != '.' && strcmp(name, "lost+found") != 0 && may_be_backup(child))
-            list->paths[list->count++] = string_copy(child);
-        free(entries[i]);
+        if (*name == '.' || strcmp(name, "lost+found") == 0 || !may_be_backup(child))
+            continue;
+        char *copy = string_copy(child);
+        bytes_append(&paths, (const void *)&copy, sizeof copy);
     }
-    free((void *)entries);
+    closedir(entries);
+    *list = (struct backup_list){(char **)paths.data, paths.size / sizeof *list->paths};
+    if (list->count > 1)
+        qsort((void *)list->paths, list->count, sizeof *list->paths, compare_paths);
 }
 
 void backup_list_close(struct backup_list *list)

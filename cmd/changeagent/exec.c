@@ -61,7 +61,7 @@ int exec_child(const char *const argv[], char **variables, bool (*prepare)(const
         return errno;
     *pid = fork();
     if (*pid == 0) {
-        error = prepare(owner) ? become_command(words, variables) : errno;
+        error = prepare == NULL || prepare(owner) ? become_command(words, variables) : errno;
         _exit(write(failure[1], &error, sizeof error) < 0 ? 126 : 127);
     }
     if (*pid < 0)

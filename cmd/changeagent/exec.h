@@ -14,8 +14,8 @@
 int exec_program(const char *name, const char *const argv[]);
 
 /* Starts a command, searched in PATH, with no blocked signals and the default actions of SIGTERM
- * and SIGPIPE. The child first calls `prepare`, which returns false with errno set. If `variables`
- * is NULL, it keeps its environment. Returns 0, or an errno. */
+ * and SIGPIPE. The child first calls `prepare`, if given, which returns false with errno set. If
+ * `variables` is NULL, it keeps its environment. Returns 0, or an errno. */
 int exec_child(const char *const argv[], char **variables, bool (*prepare)(const void *owner),
                const void *owner, pid_t *pid);
 

@@ -7,6 +7,7 @@
 #include "cmd/changeagent/exec.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/program_path.h"
 
 #include <errno.h>
 #include <limits.h>
@@ -40,15 +41,19 @@ static bool has_manifest(const char *directory)
 
 static int verify_in_child(const char *backup)
 {
+    char program[PROGRAM_PATH_MAX];
+    pid_t pid = 0;
     int status;
     printf("%s:\n", backup);
     fflush(stdout);
-    pid_t pid = fork();
-    if (pid == 0)
-        _exit(exec_storage("snapshot", backup, NULL));
-    if (pid > 0 && waitpid(pid, &status, 0) == pid)
+    int error = program_path("changeagent-storage", program) != ERR_NONE
+                    ? errno
+                    : exec_child((const char *const[]){program, "snapshot", backup, NULL}, NULL,
+                                 NULL, NULL, &pid);
+    if (error == 0 && waitpid(pid, &status, 0) == pid)
         return WIFEXITED(status) ? WEXITSTATUS(status) : EXIT_SYSTEM;
-    print_stderr("verify: %s: %s", backup, strerror(errno));
+    print_stderr("verify: changeagent-storage, which is part of the server, cannot be run: %s",
+                 strerror(error != 0 ? error : errno));
     return EXIT_SYSTEM;
 }
 
