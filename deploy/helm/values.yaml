@@ -1,4 +1,4 @@
-# The name of the StatefulSet, the Service and the Secret, of at most 30 characters. Default: the name of the release.
+# The name of the StatefulSet, the Service and the Secret. Default: the name of the release.
 name: ""
 
 # The image that `make image` builds, as your nodes pull it.
@@ -6,7 +6,7 @@ image: changeagent
 imagePullPolicy: ""
 imagePullSecrets: []
 
-# The number of servers, at most 9. See docs/kubernetes.md before you reduce it.
+# The number of servers. See docs/kubernetes.md before you reduce it.
 replicas: 3
 
 # An upgrade that restarts the servers is rejected while a pod is not ready. To force it, set this to the revision that
@@ -31,7 +31,6 @@ resources:
   requests: {cpu: 250m, memory: 512Mi}
 
 # Servers are spread over nodes and zones. `ScheduleAnyway` is a preference, and `DoNotSchedule` a requirement.
-# For zones, the requirement needs the label topology.kubernetes.io/zone on every node.
 spread:
   nodes: ScheduleAnyway
   zones: ScheduleAnyway
