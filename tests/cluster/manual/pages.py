@@ -61,8 +61,7 @@ class Block(NamedTuple):
 
 
 def user_pages() -> list[str]:
-    exceptions = text_of(os.path.join(TESTS, "manual/exceptions.txt")).split()
-    return [page for page in ["README.md", *sorted(glob.glob("docs/*.md", root_dir=ROOT))] if page not in exceptions]
+    return ["README.md", *sorted(glob.glob("docs/*.md", root_dir=ROOT))]
 
 
 def name_of(page: str) -> str:
