@@ -180,7 +180,7 @@ def recover_by_the_manual(sandbox: Sandbox, until: int) -> None:
     text = MANUAL.read_text().split("### Restore to a point in time")[1]
     ports = tool.free_ports(3)
     text = re.sub(r":770(\d)", lambda found: ":%d" % ports[int(found[1])], text)
-    text = re.sub(r"--until-time \S+", "--until %d" % until, text)
+    text = re.sub(r"--until \S+", "--until %d" % until, text)
     config, script = re.findall(r"```[^\n]*\n(.*?)```", text, re.S)[:2]
     pathlib.Path(sandbox.dir, "temporary.conf").write_text(config)
     execute("/bin/sh", "-ec", "trap 'kill $! || :; wait' EXIT\n" + script, cwd=sandbox.dir, env={"PATH": tool.BIN},
