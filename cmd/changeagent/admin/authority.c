@@ -91,14 +91,6 @@ static void warn_about_prefixes(const struct args_list *list)
                          list->at[i], list->at[i]);
 }
 
-static void explain_key_flags(const struct args *args)
-{
-    warn_about_prefixes(&args->read_keys);
-    warn_about_prefixes(&args->write_keys);
-    print_stderr("note: --read-keys and --write-keys need upgraded nodes; a node of an earlier "
-                 "release rejects the whole certificate");
-}
-
 static bool set_limits(const struct args *args, struct client_limits *limits)
 {
     const char *reason;
@@ -510,8 +502,10 @@ static int run_sign(const struct args *args)
     }
     if (code == EXIT_OK)
         code = write_batch(&signing);
-    if (code == EXIT_OK && has_key_flags(args))
-        explain_key_flags(args);
+    if (code == EXIT_OK) {
+        warn_about_prefixes(&args->read_keys);
+        warn_about_prefixes(&args->write_keys);
+    }
     authority_close(&authority);
     authority_close(&also);
     return code;

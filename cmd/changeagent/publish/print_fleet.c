@@ -1,7 +1,6 @@
 #include "cmd/changeagent/publish/print_fleet.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_name.h"
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/publish/rollout_causes.h"
@@ -12,12 +11,15 @@
 
 enum { ROWS_MAX = 5 }; /* for each state */
 
-static void print_summary(const struct fleet *fleet, FILE *file)
+void print_fleet_summary(const struct fleet *fleet, FILE *file)
 {
     const struct rollout *rollout = &fleet->rollout;
     uint64_t have = rollout->counts[ROLLOUT_HAS], behind = rollout->counts[ROLLOUT_BEHIND];
-    fprintf(file, "%" PRIu64 " of %" PRIu64 " %s change %" PRIu64, have, rollout_total(rollout),
-            have == 1 ? "has" : "have", fleet->change);
+    if (rollout_total(rollout) == 0)
+        fprintf(file, "no consumer was found for change %" PRIu64, fleet->change);
+    else
+        fprintf(file, "%" PRIu64 " of %" PRIu64 " %s change %" PRIu64, have, rollout_total(rollout),
+                have == 1 ? "has" : "have", fleet->change);
     if (behind > 0)
         fprintf(file, "; %" PRIu64 " %s behind", behind, behind == 1 ? "is" : "are");
     if (fleet->rejected > 0)
@@ -89,7 +91,7 @@ static void print_others(const struct fleet *fleet, FILE *file)
 
 static void print_table(const struct fleet *fleet, FILE *file)
 {
-    print_summary(fleet, file);
+    print_fleet_summary(fleet, file);
     print_consumers(fleet, ROLLOUT_FAILED, file);
     print_consumers(fleet, ROLLOUT_BEHIND, file);
     print_others(fleet, file);

@@ -7,6 +7,9 @@
 
 #include <stdio.h>
 
+/* Prints one line with the number of consumers in each state. */
+void print_fleet_summary(const struct fleet *fleet, FILE *file);
+
 /* A table has a summary, the first few consumers that have failed or are behind, and at its end
  * the most frequent causes. JSON has all consumers. */
 void print_fleet(const struct fleet *fleet, FILE *file, enum output output);

@@ -29,6 +29,14 @@ void print_release_progress(struct progress *progress, const struct release_plan
     progress_show(progress, tally.passed, tally.total, what);
 }
 
+void print_release_call(const struct release_plan *plan, const struct release *answers)
+{
+    struct release_tally tally = release_rules_tally(plan, answers->reports, answers->report_count);
+    print_stderr("release: waiting up to %" PRIu64 " s for machines that run sync --health and fit "
+                 "the stages; ready so far: %" PRIu64 ", expected: %" PRIu64,
+                 plan->wait_s, tally.passed, max_u64(plan->expect, 1));
+}
+
 /* ---- steps ----------------------------------------------------------------------------------- */
 
 static void print_machines_not_passed(const struct release_plan *plan,

@@ -10,6 +10,9 @@
 void print_release_progress(struct progress *progress, const struct release_plan *plan,
                             const struct release *answers);
 
+/* Says on stderr how many machines have answered a call that takes long. */
+void print_release_call(const struct release_plan *plan, const struct release *answers);
+
 /* Says on stderr that `next` was written. If it follows this publisher's plan `previous`, the
  * machines that have not passed that one are named first. */
 void print_release_step(const struct release_plan *previous, const struct release_plan *next,

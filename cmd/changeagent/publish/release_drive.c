@@ -9,6 +9,7 @@
 #include "common/clock.h"
 
 enum { PAUSE_MIN_MS = 10, PAUSE_MAX_MS = 1000, OUTAGE_MAX_MS = 120000, HISTORY_ROWS = 200 };
+enum { EXPLAIN_AFTER_MS = RELEASE_QUIET_MS + 1000 }; /* a call that succeeds has usually ended */
 
 struct driver {
     struct prefix_plan *target;
@@ -19,7 +20,7 @@ struct driver {
     struct progress progress;
     uint64_t reached_ms; /* when the facts were last read */
     uint32_t rounds;     /* how often */
-    bool has_promoted;
+    bool has_promoted, has_explained_call;
     uint32_t put_count; /* of the promotion */
 };
 
@@ -103,6 +104,18 @@ static void pause_briefly(const struct driver *driver)
     uint64_t until_ms = now_ms + min_u64(PAUSE_MIN_MS + age_ms / 10, PAUSE_MAX_MS);
     for (; now_ms < until_ms; now_ms = clock_now_ms())
         ca_poll(driver->target->ca, (uint32_t)(until_ms - now_ms));
+}
+
+static void show_progress(struct driver *driver)
+{
+    const struct release_run *run = driver->run;
+    if (run->plan.state == RELEASE_CALLING && !driver->has_explained_call &&
+        clock_now_ms() >= run->since_ms + EXPLAIN_AFTER_MS) {
+        progress_wipe(&driver->progress);
+        print_release_call(&run->plan, &driver->seen);
+        driver->has_explained_call = true;
+    }
+    print_release_progress(&driver->progress, &run->plan, &driver->seen);
 }
 
 static int give_up(const struct driver *driver, const struct ca_error *error)
@@ -311,7 +324,7 @@ int release_drive(struct prefix_plan *target, struct release_run *run)
             return conclude(&driver);
         if (driver.action.step == RELEASE_WAIT) {
             if (facts.plan_change == run->change)
-                print_release_progress(&driver.progress, &run->plan, &driver.seen);
+                show_progress(&driver);
             pause_briefly(&driver);
         } else {
             exit = perform(&driver);

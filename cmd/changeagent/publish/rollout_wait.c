@@ -12,7 +12,7 @@
 
 #include <inttypes.h>
 
-enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000 };
+enum { PAUSE_MIN_MS = 20, PAUSE_MAX_MS = 1000, EXPLAIN_AFTER_MS = 5000 };
 
 static const int exit_codes[] = {[ROLLOUT_COMPLETE] = EXIT_OK,
                                  [ROLLOUT_INCOMPLETE] = EXIT_TIMEOUT,
@@ -96,8 +96,8 @@ static void print_unconfirmed(const struct rollout_wait *wait)
 {
     if (wait->writer != NULL)
         print_stderr("%s: the rollout is not confirmed, but change %" PRIu64
-                     " remains in the cluster; follow it with changeagent rollout",
-                     wait->writer, wait->change);
+                     " remains in the cluster; follow it with changeagent rollout %" PRIu64,
+                     wait->writer, wait->change, wait->change);
 }
 
 static int report(const struct rollout_wait *wait, const struct fleet *fleet, struct ca *ca,
@@ -125,6 +125,13 @@ static int report_error(const struct rollout_wait *wait, const struct ca_error *
     return strcmp(error->name, err_name(ERR_AHEAD)) == 0 ? EXIT_USAGE : exit;
 }
 
+/* A long wait without any output looks as if the command hung. */
+static void explain_wait(const struct rollout_wait *wait, const struct fleet *fleet)
+{
+    fprintf(stderr, "waiting up to %" PRIu64 " s for the consumers; so far, ", wait->wait_s);
+    print_fleet_summary(fleet, stderr);
+}
+
 /* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
  * noticed quickly. */
 static void pause_before_retry(struct ca *ca, uint64_t begin_ms, uint64_t end_ms)
@@ -149,7 +156,7 @@ bool rollout_wait_read_flags(struct rollout_wait *wait, const struct args *args,
 int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file, enum output output)
 {
     uint64_t begin_ms = clock_now_ms(), end_ms = begin_ms + wait->wait_s * 1000;
-    for (;;) {
+    for (bool has_explained = false;;) {
         SCOPED(fleet)
         fleet = {.change = wait->change,
                  .prefix = wait->prefix,
@@ -162,6 +169,10 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
             return report(wait, &fleet, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
             return report_error(wait, ca_last_error(ca));
+        if (code == CA_OK && !has_explained && clock_now_ms() >= begin_ms + EXPLAIN_AFTER_MS) {
+            explain_wait(wait, &fleet);
+            has_explained = true;
+        }
         pause_before_retry(ca, begin_ms, end_ms);
     }
 }

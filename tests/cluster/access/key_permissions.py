@@ -92,8 +92,7 @@ def test_sign_checks_and_keeps_key_prefixes(sandbox):
         check("key prefix" in cli(*words, "--read-keys", prefix, code=2), "%r is accepted" % prefix)
     cli("authority", "sign", folder, "operator", "root", "--read-keys", "a/", code=2)
     done = execute(CHANGEAGENT, *words, "--read-keys", "flags", "--write-keys", "jobs/", code=0)
-    check("'flags' does not end in /" in done.stderr and "jobs/" not in done.stderr and "upgraded" in done.stderr,
-          done.stderr)
+    check("'flags' does not end in /" in done.stderr and len(done.stderr.splitlines()) == 1, done.stderr)
     cli(*words, "--read", "a")
     shown = json.loads(cli("key", "show", path, "-o", "json"))
     check((shown["read"], shown["read_keys"], shown["write_keys"]) == (["a"], ["flags"], ["jobs/"]), "%r" % shown)

@@ -68,6 +68,30 @@ def test_rollout_exit_codes(sandbox):
     check("rollback" not in shell.err, "it suggests a rollback although nothing has failed")
 
 
+def test_rollout_of_a_prefix_follows_its_last_change(sandbox):
+    shell = Shell(sandbox)
+    old, change, _ = shell.put("t/a", "1"), shell.put("t/a", "2"), shell.put("other", "3")
+    report(shell.node, "edge.a", prefix="t/", position=change)
+    report(shell.node, "db.1", prefix="u/", position=old)
+    check(shell.run("rollout", "t/").startswith("1 of 1 has change 2\nnot counted: db.1"), "another change was chosen")
+    report(shell.node, "edge.b", prefix="t/", position=old, failure="check: bad", failed_at=change)
+    shell.run("rollout", "t/", code=1)
+    shell.fails(3, "no change under v/", "rollout", "v/")
+    shell.fails(2, "not both", "rollout", "t/", "--prefix", "t/")
+
+
+def test_a_long_wait_says_what_it_waits_for(sandbox):
+    shell = Shell(sandbox)
+    source = write_files(sandbox.dir + "/source", {"a": "1"})
+    waits = [(["t/", "--wait-for", "edge.*"], "so far, no consumer was found for change"),
+             (["u/", "--stages", "100%"], "ready so far: 0, expected: 5")]
+    for number, (words, _) in enumerate(waits):
+        with open("%s/%d.log" % (sandbox.dir, number), "wb") as log:
+            sandbox.run([*shell.argv, "publish", source, *words, "--expect", "5", "--wait", "1h"], stdout=log, stderr=log)
+    for number, (_, text) in enumerate(waits):
+        wait_for(text, 60, lambda: text in Path(sandbox.dir, "%d.log" % number).read_text())
+
+
 def test_publish_and_its_wait_need_only_permissions_for_the_prefix(sandbox):
     node = Node(sandbox)
     cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "t/", "--write-keys", "t/")
