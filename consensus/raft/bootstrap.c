@@ -288,8 +288,12 @@ void bootstrap_waits_for(const struct raft *raft, char *text, size_t size)
     uint32_t listed = listed_count(raft);
     size_t used = 0;
     text[0] = 0;
-    if (!raft->has_note && listed != raft->expect)
-        used += (size_t)snprintf(text, size, "a new cluster with %u voters, %u are listed",
+    if (!raft->has_note && listed < raft->expect)
+        used += (size_t)snprintf(
+            text, size, "a new cluster with %u voters, not all of which have been found yet",
+            raft->expect);
+    else if (!raft->has_note && listed > raft->expect)
+        used += (size_t)snprintf(text, size, "a new cluster with %u voters, but %u are listed",
                                  raft->expect, listed);
     for (uint32_t i = 0; i < raft->peers.count && used < size; i++) {
         const struct peer *peer = &raft->peers.at[i];

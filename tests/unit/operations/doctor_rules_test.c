@@ -121,7 +121,7 @@ TEST(each_fault_of_a_node_is_found)
     CHECK(finds(DOCTOR_BAD, "its clock"));
     wait_for(1, "a leader: a majority of 3 voters must be up");
     CHECK(finds(DOCTOR_BAD, "has no contact with the leader"));
-    wait_for(1, "a new cluster with 3 voters, 1 are listed");
+    wait_for(1, "a new cluster with 3 voters, not all of which have been found yet");
     strcpy(nodes[1].status.role, "founding");
     CHECK(finds(DOCTOR_BAD, "a new cluster with 3 voters"));
     wait_for(1, "the leader's snapshot: 3 % of 9 MB received");

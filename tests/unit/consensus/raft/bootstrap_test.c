@@ -272,7 +272,10 @@ TEST(the_list_must_be_whole_before_anything_is_founded)
     kit.raft->expect = 4;
     met(&kit, SLOT_2, false, false);
     met(&kit, SLOT_3, false, false);
-    CHECK(kit_out(&kit, MESSAGE_BALLOT, 0) == NULL && waits_for(&kit, "with 4 voters, 3 are"));
+    CHECK(kit_out(&kit, MESSAGE_BALLOT, 0) == NULL && waits_for(&kit, "4 voters, not all of"));
+    kit.raft->expect = 2;
+    CHECK(waits_for(&kit, "with 2 voters, but 3 are listed"));
+    kit.raft->expect = 4;
     hint(&kit, 4, "");
     CHECK(waits_for(&kit, "key 04040404") && waits_for(&kit, "did not answer"));
     kit_close(&kit);
