@@ -4,10 +4,14 @@
 #include "common/log_output.h"
 
 #include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
 #include <time.h>
 #include <unistd.h>
 
 static const char *const names[] = {"error", "warn", "info", "debug"};
+static const char *const priorities[] = {"<3>", "<4>", "<6>", "<7>"}; /* sd-daemon(3) */
+static bool has_journal;
 static const char *process_name = "-";
 static enum log_level level_max = LOG_INFO;
 
@@ -91,10 +95,24 @@ enum err log_parse_level(const char *prefix, const char *text, enum log_level *l
     return ERR_CONFIG;
 }
 
+/* systemd names the device and the inode of its stream, because stderr may have been redirected. */
+static bool is_journal(int fd)
+{
+    const char *stream = getenv("JOURNAL_STREAM");
+    struct stat info;
+    char own[48];
+    if (stream == NULL || fstat(fd, &info) != 0)
+        return false;
+    snprintf(own, sizeof own, "%llu:%llu", (unsigned long long)info.st_dev,
+             (unsigned long long)info.st_ino);
+    return strcmp(stream, own) == 0;
+}
+
 void log_open(const char *process, enum log_level level)
 {
     process_name = process;
     level_max = level;
+    has_journal = is_journal(STDERR_FILENO);
     log_output_open(STDERR_FILENO);
 }
 
@@ -102,6 +120,7 @@ static bool write_line(enum log_level level, const char *event, const struct kv 
 {
     struct line line;
     line.size = 0;
+    put_text(&line, has_journal ? priorities[level] : "");
     put_time(&line);
     put_text(&line, names[level]);
     put_text(&line, " process=");

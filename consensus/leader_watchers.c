@@ -44,6 +44,13 @@ static void log_role(const struct raft_status *status)
              kv_text("leader", leader), kv_text("waits_for", status->waits_for));
 }
 
+/* Without another line, the log would end with what a new leader was waiting for. */
+static bool has_leader_recovered(const struct raft_status *status, const struct raft_status *sent)
+{
+    return strcmp(status->role_name, "leader") == 0 && sent->waits_for[0] != '\0' &&
+           status->waits_for[0] == '\0';
+}
+
 /* The api holds back old states from watches meanwhile, so it must know before they are applied. */
 static bool lacks_entries(const struct raft_status *status)
 {
@@ -57,7 +64,7 @@ bool leader_watchers_update(struct leader_watchers *watchers, struct link *link,
     if (!report_differs(status, sent) && lacks_entries(status) == lacks_entries(sent))
         return false;
     if (status->role != sent->role || status->role_name != sent->role_name ||
-        status->leader != sent->leader)
+        status->leader != sent->leader || has_leader_recovered(status, sent))
         log_role(status);
     send_status(watchers, link, status);
     return true;

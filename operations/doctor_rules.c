@@ -55,6 +55,7 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
         const char *name = name_of(facts, member);
         if (strcmp(member->role, "none") == 0)
             continue;
+        const char *address = name != member->api ? member->api : "";
         bool votes = strcmp(member->role, "voter") == 0;
         voters += votes;
         down += votes && is_down(facts, member);
@@ -63,8 +64,9 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
                                 "start the node; if its data is lost, start it with an empty data "
                                 "directory (without credentials, add --join); if the machine is "
                                 "permanently lost, remove it with `changeagent member remove`",
-                                "the leader has not heard from it for %llu s",
-                                (unsigned long long)member->silent_ms / 1000);
+                                "the leader has not heard from it for %llu s%s%.120s",
+                                (unsigned long long)member->silent_ms / 1000,
+                                address[0] != '\0' ? "; its address is " : "", address);
         else if (!facts->finds_endpoints && !is_listed(facts, member) && member->api[0] != '\0')
             doctor_findings_add(
                 findings, DOCTOR_WARN, name,

@@ -70,7 +70,7 @@ void wait_log_end(struct ca *ca)
     if (ca->wait_log.logged) {
         snprintf(text, sizeof text, "%llu s",
                  (unsigned long long)(clock_now_ms() - ca->wait_log.since_ms) / 1000);
-        client_log(ca, "goes on after", text);
+        client_log(ca, "continues after", text);
     }
     ca->wait_log = (struct wait_log){0};
 }

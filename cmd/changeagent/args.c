@@ -352,8 +352,9 @@ static bool read_endpoints(struct args *args)
     const char *given = getenv("CHANGEAGENT_ENDPOINTS");
     if (args->endpoints.count > 0)
         return true;
+    args->has_default_endpoint = given == NULL || *given == '\0';
     return add_endpoints(args, &args->endpoints,
-                         given != NULL && *given != '\0' ? given : "tcp://127.0.0.1");
+                         args->has_default_endpoint ? "tcp://127.0.0.1" : given);
 }
 
 bool args_read(struct args *args, int argc, char **argv)

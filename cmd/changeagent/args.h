@@ -55,9 +55,10 @@ struct args {
     bool reverse, headers_only, latest, removes, if_absent, raw, shows_version, new_key,
         from_checkpoint, oldest;
     bool dry_run, has_retries;
-    bool awaits_hosts; /* an endpoint has its scheme: an unknown host may become known */
-    bool has_keys;     /* or credentials; set by args_choose_ports */
-    bool has_srv;      /* endpoints come from DNS; see srv_targets.h */
+    bool awaits_hosts;         /* an endpoint has its scheme: an unknown host may become known */
+    bool has_keys;             /* or credentials; set by args_choose_ports */
+    bool has_default_endpoint; /* neither the flag nor the variable was given */
+    bool has_srv;              /* endpoints come from DNS; see srv_targets.h */
     uint64_t retries, keep_count;
     const char *consumer, *url, *tag, *secret, *on_failure;
     const char *import_state;

@@ -26,7 +26,7 @@ static void print_log_line(void *owner, const char *line)
 
 static bool is_about_waiting(const char *line)
 {
-    return strncmp(line, "waits: ", 7) == 0 || strncmp(line, "goes on", 7) == 0;
+    return strncmp(line, "waits: ", 7) == 0 || strncmp(line, "continues after", 15) == 0;
 }
 
 /* Why a checkpoint is not loaded, that a consumer name is shared, and that data is stale, corrupt

@@ -147,7 +147,7 @@ static void on_down(void *owner)
 {
     struct peer_link_peer *peer = owner;
     channel_queue_close(&peer->queue);
-    log_info("peer_disconnected", kv_text("endpoint", peer->endpoint));
+    log_warn("peer_disconnected", kv_text("endpoint", peer->endpoint));
     peer->link->handlers->down(peer->link->owner, slot_of(peer));
 }
 

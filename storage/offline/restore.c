@@ -16,6 +16,7 @@
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <glob.h>
 #include <inttypes.h>
 #include <signal.h>
 #include <stdio.h>
@@ -170,6 +171,32 @@ static enum err refuse_snapshot(const struct restore *restore, enum err err)
                              : "see the log lines above";
     return refuse(err == ERR_NOT_FOUND ? ERR_CONFIG : err, what, restore->snapshot.directory,
                   advice);
+}
+
+/* Names two mistakes that would otherwise look like an unfinished backup or a failing disk. */
+static enum err check_path(const char *directory)
+{
+    char path[PATH_BYTES_MAX];
+    glob_t found = {0};
+    int fd = open(path_join(path, sizeof path, directory, "MANIFEST"), O_RDONLY | O_CLOEXEC);
+    if (fd >= 0) {
+        close(fd);
+        return ERR_NONE;
+    }
+    if (errno == EACCES)
+        return refuse(ERR_CONFIG, "this user may not read it", directory,
+                      "give the backup to the node's user with chown -R, and check the permissions "
+                      "of the directories above it");
+    bool has_backups =
+        glob(path_join(path, sizeof path, directory, "[0-9]*Z/MANIFEST"), 0, NULL, &found) == 0;
+    if (has_backups) {
+        const char *newest = found.gl_pathv[found.gl_pathc - 1];
+        snprintf(path, sizeof path, "name one of them; the newest is %.*s",
+                 (int)(strrchr(newest, '/') - newest), newest);
+    }
+    globfree(&found);
+    return has_backups ? refuse(ERR_CONFIG, "it is a directory of backups", directory, path)
+                       : ERR_NONE;
 }
 
 static enum err receive_slice(struct restore *restore, struct bytes *data)
@@ -342,6 +369,7 @@ static enum err run(struct restore *restore, const char *directory)
     bool has_data = file_path_exists(restore->data_dir, "/ballot.db");
     if (restore->stage == STAGE_DONE && has_data)
         return accept_finished(restore, directory);
+    TRY(check_path(directory));
     err = snapshot_dir_open(&restore->snapshot, directory);
     if (err != ERR_NONE)
         return refuse_snapshot(restore, err);

@@ -88,6 +88,7 @@ int verb_doctor(const struct args *args)
     int exit = EXIT_USAGE;
     visit->facts.nodes = visit->nodes;
     visit->facts.count = args->endpoints.count;
+    visit->facts.finds_endpoints = args->has_default_endpoint; /* there is no list to complete */
     if (open_handles(args, visit)) {
         ask_all(visit);
         doctor_judge(&visit->facts, &visit->findings);

@@ -39,9 +39,14 @@ static bool find_or_report(struct ca *ca, const struct args *args, const char *w
         ca_poll(ca, POLL_MS);
     if (found)
         return true;
-    print_stderr("no node at these endpoints has the name or id '%s'; changeagent status "
-                 "--all shows names and ids",
-                 word);
+    if (target->silent != NULL)
+        print_stderr("'%s' may be down: %s does not reply, and no node that replies has this name "
+                     "or id; see changeagent doctor",
+                     word, target->silent);
+    else
+        print_stderr("no node at these endpoints has the name or id '%s'; changeagent status "
+                     "--all shows names and ids",
+                     word);
     return false;
 }
 

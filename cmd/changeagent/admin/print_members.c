@@ -6,7 +6,6 @@
 #include "operations/doctor_rules.h"
 
 #include <inttypes.h>
-#include <unistd.h>
 
 static void write_member(struct json_out *json, const struct ca_member *m)
 {
@@ -57,6 +56,11 @@ static void write_members(const struct ca_members *members, enum output output)
     json_out_print(&json);
 }
 
+static bool is_down(const struct ca_member *m)
+{
+    return m->has_progress && m->silent_ms > DOCTOR_SILENT_MS && strcmp(m->role, "none") != 0;
+}
+
 /* The table has only the beginning of a key, which is enough to distinguish members. */
 static void add_member(struct grid *table, const struct ca_member *m)
 {
@@ -71,20 +75,7 @@ static void add_member(struct grid *table, const struct ca_member *m)
     grid_text(table, m->api[0] != '\0' ? m->api : "-");
     grid_format(table, "%.8s…", m->key);
     grid_format(table, "%.1f", m->has_progress ? (double)m->silent_ms / 1000 : 0.0);
-    grid_remark(table, "%s", m->leader ? "leads" : "");
-}
-
-/* STATE does not show that a member is down. */
-static void warn_about_silent_members(const struct ca_members *members)
-{
-    fflush(stdout);
-    for (uint32_t i = 0; i < members->count; i++) {
-        const struct ca_member *m = &members->at[i];
-        if (m->has_progress && !m->leader && m->silent_ms > DOCTOR_SILENT_MS &&
-            strcmp(m->role, "none") != 0)
-            print_stderr("%s may be down: the leader has not heard from it for %" PRIu64 " s",
-                         m->name[0] != '\0' ? m->name : m->node, m->silent_ms / 1000);
-    }
+    grid_remark(table, "%s", m->leader ? "leads" : is_down(m) ? "down" : "");
 }
 
 void print_members(const struct ca_members *members, enum output output)
@@ -102,6 +93,4 @@ void print_members(const struct ca_members *members, enum output output)
     if (members->stale)
         grid_remark(&table, "no leader is known, so this list may be out of date");
     grid_flush(&table);
-    if (isatty(STDERR_FILENO))
-        warn_about_silent_members(members);
 }

@@ -226,6 +226,8 @@ static int status_of_all(struct ca *ca, const struct args *args)
         ca_status_close(&status);
     }
     print_statuses_end(args->output, true);
+    if (exit != EXIT_OK && args->output == OUTPUT_TABLE && print_flush())
+        print_stderr("status: not every node has given its status; changeagent doctor says why");
     return exit;
 }
 
@@ -236,7 +238,8 @@ static int status_of_one(struct ca *ca, const struct args *args)
     if (ca_status(ca, single ? 0 : -1, &status) != CA_OK)
         return args_fail(ca_last_error(ca));
     print_statuses_begin(args->output, false);
-    print_status(single ? node_list_endpoint(ca, 0) : "", &status, args->output, false);
+    print_status(node_list_endpoint(ca, single ? 0 : node_list_current(ca)), &status, args->output,
+                 false);
     print_statuses_end(args->output, false);
     ca_status_close(&status);
     return EXIT_OK;

@@ -70,15 +70,24 @@ static void print_members_gone(const struct release_plan *plan, const struct rel
     }
 }
 
+static bool adds_members(const struct release_plan *plan)
+{
+    for (size_t i = 0; i < plan->member_count; i++)
+        if (plan->members[i].stage == plan->stage)
+            return true;
+    return false;
+}
+
 static void print_stage(const struct release_plan *plan)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
     struct span text = stages[plan->stage - 1].text;
     uint64_t members = release_rules_tally(plan, NULL, 0).total;
-    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s, with a bake of %" PRIu64 " s",
+    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s, with a bake of %" PRIu64 " s%s",
                  plan->stage, count, (int)text.size, (const char *)text.data, members,
-                 members == 1 ? "machine" : "machines", release_plan_bake_s(plan));
+                 members == 1 ? "machine" : "machines", release_plan_bake_s(plan),
+                 adds_members(plan) ? "" : "; this stage adds no machine");
 }
 
 /* Machines that are still baking when a release is cut short are not at fault. */

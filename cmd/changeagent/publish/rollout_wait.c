@@ -6,6 +6,7 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/time_parse.h"
+#include "operations/put_history.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
@@ -69,12 +70,26 @@ static void warn_of_older_cluster(struct ca *ca)
                          "servers");
 }
 
-static void print_next_step(const struct rollout_wait *wait, const struct fleet *fleet)
+static void advise_rollback(const struct rollout_wait *wait, struct ca *ca)
+{
+    SCOPED(put_history) history = {.ca = ca, .prefix = wait->prefix, .before = wait->change + 1};
+    struct put_summary put;
+    if (wait->prefix != NULL && put_history_next(&history, &put) == CA_OK && put.count > 0 &&
+        put.first_id > 1)
+        print_stderr("if the change is wrong, publish a correction, or run: changeagent rollback "
+                     "%s --to %" PRIu64,
+                     wait->prefix, put.first_id - 1);
+    else
+        print_stderr("if the change is wrong, publish a correction, or use changeagent rollback");
+}
+
+static void print_next_step(const struct rollout_wait *wait, const struct fleet *fleet,
+                            struct ca *ca)
 {
     const char *pattern = wait->pattern != NULL ? wait->pattern : "*";
     enum rollout_result result = rollout_result(&fleet->rollout);
     if (result == ROLLOUT_HAS_FAILURES)
-        print_stderr("if the change is wrong, publish a correction, or use changeagent rollback");
+        advise_rollback(wait, ca);
     else if (fleet->rejected > 0)
         print_stderr("correct the certificates or names, and restart these consumers; if they are "
                      "retired, use changeagent consumer remove");
@@ -113,7 +128,7 @@ static int report(const struct rollout_wait *wait, const struct fleet *fleet, st
     print_fleet(fleet, file, output);
     fflush(file);
     if (result != ROLLOUT_COMPLETE)
-        print_next_step(wait, fleet);
+        print_next_step(wait, fleet, ca);
     return exit_codes[result];
 }
 

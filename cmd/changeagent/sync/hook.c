@@ -31,6 +31,7 @@ struct process {
     char id[U64_DIGITS_MAX + 1];
     pid_t parent, pid;
     int read_fd, write_fd;
+    bool is_in_line; /* its output so far does not end in a newline */
     struct output_summary output;
 };
 
@@ -110,6 +111,7 @@ static void copy_output(struct process *process)
         return;
     output_summary_add(&process->output, SPAN(buffer, (size_t)size));
     (void)file_write_all(STDERR_FILENO, SPAN(buffer, (size_t)size));
+    process->is_in_line = buffer[size - 1] != '\n';
 }
 
 static bool is_interrupted(const struct process *process)
@@ -149,6 +151,8 @@ static void finish_output(struct process *process)
     pid_t pid;
     copy_output(process);
     copy_output(process);
+    if (process->is_in_line)
+        (void)file_write_all(STDERR_FILENO, SPAN_TEXT("\n"));
     if (process->read_fd > 0)
         (void)exec_child(argv, NULL, prepare_cat, process, &pid);
 }

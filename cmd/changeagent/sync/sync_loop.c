@@ -52,6 +52,7 @@ struct sync_loop {
     uint64_t held_id;     /* of the last one that was */
     uint64_t held_ms;     /* since when the node has been at held_id; 0: nothing is held back */
     uint64_t hold_began_ms;
+    uint64_t history; /* of the last cursor that was seen; 0: none yet */
     struct marker_hold marker;
     bool is_synced;     /* this watch has had a synced event */
     bool is_current;    /* and it was not stale */
@@ -467,10 +468,25 @@ static bool is_behind_marker(struct sync_loop *loop, const struct ca_watch_event
     return true;
 }
 
+/* Without an explanation, a restore looks like a step backwards. `text` may be empty. */
+static void note_history(struct sync_loop *loop, const char *text)
+{
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
+        return;
+    if (loop->history != 0 && loop->history != cursor.history)
+        print_stderr("sync: the cluster was restored, and may have returned to an earlier state");
+    loop->history = cursor.history;
+}
+
 static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_synced = event->kind == CA_WATCH_SYNCED;
     enum err err = ERR_NONE;
+    if (loop->history == 0)
+        note_history(loop, loop->copy.cursor);
+    if (is_synced)
+        note_history(loop, event->cursor);
     if (event->kind == CA_WATCH_RESET)
         loop->has_announced = false;
     if (is_synced && (holds_back(loop, event) || (has_copy(loop) && is_behind_marker(loop, event))))
@@ -492,7 +508,8 @@ static int watch_failed(const struct sync_loop *loop)
     const struct ca_error *error = ca_last_error(loop->options->ca);
     int exit = args_fail(error);
     if (strcmp(error->name, "E_HISTORY") == 0 || strcmp(error->name, "E_AHEAD") == 0)
-        print_stderr("sync: check the endpoints; to start over with this cluster, remove %s",
+        print_stderr("sync: check the endpoints. If all nodes have lost their data, restore a "
+                     "backup. To start over with this cluster, remove %s",
                      loop->options->copy.path);
     return exit;
 }

@@ -114,6 +114,11 @@ def test_a_release_leaves_out_machines_that_are_new_offline_or_unhealthy(sandbox
     check_reloads(fleet, "v1 v2", "v1 v2")
 
 
+def test_a_stage_that_adds_no_machine_says_so(sandbox: Sandbox) -> None:
+    said = start_fleet(sandbox, ["edge.canary"]).publish(V2, "--stages", "1,100%", "--bake", "0s").stderr
+    check(["adds no machine" in line for line in said.splitlines() if ": stage " in line] == [False, True], said)
+
+
 def test_a_release_without_its_publisher_waits_for_resume_abort_or_expiry(sandbox: Sandbox) -> None:
     fleet = start_fleet(sandbox)
     kill_publisher_at_canary(fleet, "v2")

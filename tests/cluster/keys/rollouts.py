@@ -75,7 +75,7 @@ def test_rollout_of_a_prefix_follows_its_last_change(sandbox):
     report(shell.node, "db.1", prefix="u/", position=old)
     check(shell.run("rollout", "t/").startswith("1 of 1 has change 2\nnot counted: db.1"), "another change was chosen")
     report(shell.node, "edge.b", prefix="t/", position=old, failure="check: bad", failed_at=change)
-    shell.run("rollout", "t/", code=1)
+    shell.fails(1, "changeagent rollback t/ --to %s\n" % old, "rollout", "t/")
     shell.fails(3, "no change under v/", "rollout", "v/")
     shell.fails(2, "not both", "rollout", "t/", "--prefix", "t/")
 
@@ -87,7 +87,8 @@ def test_a_long_wait_says_what_it_waits_for(sandbox):
              (["u/", "--stages", "100%"], "ready so far: 0, expected: 5")]
     for number, (words, _) in enumerate(waits):
         with open("%s/%d.log" % (sandbox.dir, number), "wb") as log:
-            sandbox.run([*shell.argv, "publish", source, *words, "--expect", "5", "--wait", "1h"], stdout=log, stderr=log)
+            sandbox.run([*shell.argv, "publish", source, *words, "--expect", "5", "--wait", "1h"],
+                        stdout=log, stderr=log)
     for number, (_, text) in enumerate(waits):
         wait_for(text, 60, lambda: text in Path(sandbox.dir, "%d.log" % number).read_text())
 

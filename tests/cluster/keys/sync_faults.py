@@ -186,7 +186,9 @@ def test_sync_catches_up_after_a_trim_and_a_restore(sandbox):
         check(target.files() == files_at(model), "the state is gone while the cluster is down")
         target.stop()
         target.node = new
+        check("was restored" not in text_of(target.log), "a trim was taken for a restore")
         target.start().wait_files(before)
+        check(text_of(target.log).count("was restored") == 1, text_of(target.log))
     check(os.stat(os.path.join(targets[0].path, "stays")).st_ino == inode, "an unchanged file was copied")
 
 

@@ -54,7 +54,7 @@ def test_sync_writes_the_tables_of_a_checkpoint(sandbox):
     target.once("--reload", "true", code=2)
 
     target.node = node_and_model(sandbox)[1]
-    check("start over" in target.once(code=1, prefix="other"), "another cluster is accepted")
+    check("restore a backup. To start over" in target.once(code=1, prefix="other"), "another cluster is accepted")
     os.unlink(target.path)
     query(target.path, "CREATE TABLE mine (a)")
     check("not created by sync" in target.once(code=1), "a foreign database is accepted")

@@ -14,7 +14,7 @@ def test_the_commands_of_the_page_about_staged_releases(sandbox: Sandbox) -> Non
     sync, publish, release = blocks("docs/releases.md", "sh")
     status, resume, promote, abort = release.splitlines()
     for name in "systemctl", "curl":
-        (write_files(home / "bin", {name: b"#!/bin/sh\n"}) / name).chmod(0o755)
+        (write_files(home / "bin", {name: b"#!/bin/sh\nprintf unfinished\n"}) / name).chmod(0o755)
     os.chdir(home)
     os.environ.update(PATH="%s:%s/bin:%s" % (tool.BIN, home, os.environ["PATH"]), HOSTNAME="canary-1",
                       CHANGEAGENT_ENDPOINTS=fleet.endpoint)
@@ -36,3 +36,4 @@ def test_the_commands_of_the_page_about_staged_releases(sandbox: Sandbox) -> Non
     check(fleet.value("web/a") == b"2", "the prefix lacks the change")
     check((publisher.wait(60), resumer.wait(60)) == (0, 0), "the earlier publishers missed the promotion")
     check("already promoted" in execute("sh", "-ec", abort, code=10).stderr, "abort does not explain itself")
+    check("unfinished\nunfinished\n" in text_of(home / "sync.log"), "the output of two commands is on one line")

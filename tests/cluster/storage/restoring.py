@@ -90,8 +90,8 @@ def test_what_is_no_backup_is_refused(sandbox):
     check(backup(first, directory)[0] == 0, "no backup")
     node = make_node(cluster, "r1")
 
-    def refused(argument, code, *words):
-        got, said = run([CHANGEAGENTD, "--config", node.config, "--restore", argument])
+    def refused(argument, code, *words, wrapper=()):
+        got, said = run([*wrapper, CHANGEAGENTD, "--config", node.config, "--restore", argument])
         check(got == code and all(word in said for word in words), "%s: %d %s" % (argument, got, said[-1200:]))
         check(not os.path.exists(os.path.join(node.data, "ballot.db")), "%s left a node behind" % argument)
 
@@ -101,6 +101,13 @@ def test_what_is_no_backup_is_refused(sandbox):
     refused("/nowhere", 100, "restore_refused", "MANIFEST")
     refused(empty, 100, "restore_refused", "never finished")
     refused(first.data, 100, "restore_refused", "MANIFEST")
+    series = os.path.join(sandbox.dir, "series")
+    for name in "20260101T000000Z", "20260102T000000Z":
+        shutil.copytree(directory, os.path.join(series, name))
+    refused(series, 100, "directory of backups", "the newest is %s/20260102T000000Z" % series)
+    os.chmod(series + "/20260101T000000Z/MANIFEST", 0)
+    refused(series + "/20260101T000000Z", 100, "may not read it",
+            wrapper=["setpriv", "--bounding-set=-dac_override,-dac_read_search"] if os.geteuid() == 0 else [])
     half = os.path.join(sandbox.dir, "half")
     shutil.copytree(directory, half)
     segment = os.path.join(half, "log", sorted(os.listdir(os.path.join(half, "log")))[0])

@@ -324,7 +324,9 @@ TEST(the_verdict_quotes_the_worst_finding)
     CHECK(has_verdict("The cluster is healthy."));
     facts.silent_ms = 2000;
     nodes[0].status.drained = true;
-    CHECK(has_verdict("n3: the leader has not heard from it for 3 s (and 2 more findings)"));
+    snprintf(members.at[2].api, sizeof members.at[2].api, "tcp://c:1");
+    CHECK(has_verdict("n3: the leader has not heard from it for 3 s; its address is tcp://c:1 (and "
+                      "2 more findings)"));
     nodes[2].code = CA_TIMEOUT;
     CHECK(has_verdict("n3 does not reply (and 3 more findings)"));
 }

@@ -150,26 +150,15 @@ TEST(an_incarnation_above_2_to_63_is_no_negative_number)
                                 "\"incarnation_text\":\"18446744073709551615\"") != NULL);
 }
 
-TEST(a_terminal_is_warned_about_a_silent_member)
+TEST(a_silent_member_is_marked_as_down)
 {
     struct ca_members members = {.count = 2,
                                  .at = {{.name = "n1", .has_progress = true, .silent_ms = 100},
                                         {.name = "n2", .has_progress = true, .silent_ms = 9000}}};
-    char shown[200] = "";
-    int master = posix_openpt(O_RDWR | O_NOCTTY), before = dup(STDERR_FILENO);
-    CHECK(master >= 0 && unlockpt(master) == 0);
-    int slave = open(ptsname(master), O_RDWR | O_NOCTTY);
-    dup2(slave, STDERR_FILENO);
     capture_begin();
     print_members(&members, OUTPUT_TABLE);
-    dup2(before, STDERR_FILENO);
-    close(before);
-    close(slave);
-    CHECK(strstr(capture_end(), "may be down") == NULL);
-    for (size_t used = 0; read(master, shown + used, sizeof shown - 1 - used) > 0;)
-        used = strlen(shown);
-    close(master);
-    CHECK(strstr(shown, "n2 may be down") != NULL && strstr(shown, "n1") == NULL);
+    const char *table = capture_end();
+    CHECK(strstr(table, "n2") != NULL && strstr(table, "down") > strstr(table, "n2"));
 }
 
 TEST_MAIN()
