@@ -36,7 +36,7 @@ static void print_snapshot(const struct snapshot_dir *snapshot)
            manifest->index, manifest->term);
     printf("last id %" PRIu64 "\n", manifest->last_id);
     print_hex("chain", manifest->change_hash, HASH_SIZE);
-    printf("%" PRIu32 " files, %" PRIu64 " bytes: intact\n", manifest->count, snapshot->size);
+    printf("%" PRIu32 " files, %" PRIu64 " bytes: whole\n", manifest->count, snapshot->size);
 }
 
 int verify_snapshot_main(int argc, char **argv)

@@ -293,20 +293,6 @@ static int receive_from_any(struct backup *backup, struct ca *ca, const struct a
     return code;
 }
 
-static void print_result(const struct backup *backup, const char *directory)
-{
-    static const char mark[] = "\nlast-id ";
-    const char *text = (const char *)backup->manifest.data, *end = text + backup->manifest.size;
-    const char *id = memmem(text, backup->manifest.size, mark, strlen(mark));
-    const char *line_end = id != NULL ? memchr(id + 1, '\n', (size_t)(end - id - 1)) : NULL;
-    uint64_t last_id;
-    printf("%s: %" PRIu64 " bytes", directory, backup->done);
-    if (line_end != NULL &&
-        parse_u64(SPAN(id + strlen(mark), (size_t)(line_end - id) - strlen(mark)), &last_id))
-        printf(", up to change %" PRIu64, last_id);
-    putchar('\n');
-}
-
 int node_backup(struct ca *ca, const struct args *args, int slot, const char *directory,
                 const char *draft)
 {
@@ -319,7 +305,8 @@ int node_backup(struct ca *ca, const struct args *args, int slot, const char *di
         code = EXIT_SYSTEM;
     }
     if (code == EXIT_OK)
-        print_result(&backup, directory);
+        printf("%s: %" PRIu64 " bytes, up to log index %" PRIu64 "\n", directory, backup.done,
+               backup.first.index);
     if (backup.done == 0)
         remove_directories(&backup);
     backup_close(&backup);
