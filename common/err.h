@@ -30,7 +30,7 @@
     X(ERR_NO_LEADER, "E_NO_LEADER", true, NONE, "no leader is known; send again")                  \
     X(ERR_NOT_LEADER, "E_NOT_LEADER", true, NONE, "this node is not the leader; ask the leader")   \
     X(ERR_NOT_READY, "E_NOT_READY", true, NONE,                                                    \
-      "the node is starting; send again or ask another node")                                      \
+      "the node is starting or stopping; send again or ask another node")                          \
     X(ERR_NO_QUORUM, "E_NO_QUORUM", true, NONE,                                                    \
       "no majority confirmed the newest state in time; send again or ask another node")            \
     X(ERR_BEHIND, "E_BEHIND", true, NONE, "this node lags behind; send again or ask another node") \
