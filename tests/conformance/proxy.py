@@ -7,6 +7,7 @@ A fault is a map with what it meets and what it does:
   after   so many messages pass first;  count  so many are met, then no more
   share   each is met with this probability
   lacks   only requests without this field
+  prefix  only requests for this prefix of keys
   topic   only topics of the stream that begin with this
   do      drop; delay (ms); duplicate (after ms); garble (no msgpack any more); set (fields, and ms); refuse (fields
           of `failed`, without asking the node); cut (the connections of that node end); kill (the node)
@@ -50,6 +51,8 @@ class Faults:
             for rule in self.rules:
                 if rule["on"] not in names or ("lacks" in rule and fields.get(rule["lacks"])) or \
                         not topic.startswith(rule.get("topic", "").encode()):
+                    continue
+                if "prefix" in rule and fields.get("prefix") not in (rule["prefix"], rule["prefix"].encode()):
                     continue
                 if rule.get("node") == "first":
                     rule["node"] = node

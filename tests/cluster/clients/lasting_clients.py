@@ -157,7 +157,8 @@ def test_lasting_clients_wait_for_a_node_to_repair_its_data(sandbox):
     check(len(clients.having("E_CORRUPT")) == 7, "only these say why they wait: %r" % clients.having("E_CORRUPT"))
 
     streams = Clients(sandbox)
-    streams.stream("gateway watch", endpoints(["watch_keys"], after=1), "/watch?prefix=app/")
+    # The gateway also watches the sessions of Consul's API.
+    streams.stream("gateway watch", endpoints(["watch_keys"], after=1, prefix="app/"), "/watch?prefix=app/")
     streams.wait("the end")
 
     others, archive = Clients(sandbox), Path(sandbox.dir, "archive")
