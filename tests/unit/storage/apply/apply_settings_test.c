@@ -69,6 +69,21 @@ TEST(a_higher_feature_level_stops_the_node)
     bench_close(&bench);
 }
 
+TEST(only_the_ttls_of_changes_after_their_level_count)
+{
+    struct bench bench;
+    bench_open(&bench, 1);
+    CHECK(run(&bench, kit_bootstrap(&bench.kit)) == ERR_NONE);
+    put(&bench, 1, 3, "a", "x");
+    CHECK(bench.apply.at.ttl_from_id == 0);
+    CHECK(set(&bench, 2, "cluster.feature_level", SETTINGS_LEVEL_KEYS) == ERR_NONE);
+    CHECK(bench.apply.at.ttl_from_id == 4);
+    put(&bench, 3, 1, "a", "x");
+    CHECK(set(&bench, 4, "cluster.feature_level", SETTINGS_FEATURE_LEVEL) == ERR_NONE);
+    CHECK(bench.apply.at.ttl_from_id == 4);
+    bench_close(&bench);
+}
+
 static enum err cut(struct bench *bench, uint64_t first_id, uint64_t keep_index,
                     uint64_t settings_index)
 {
