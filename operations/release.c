@@ -125,6 +125,22 @@ static void write_stages(const struct release_plan *plan, struct json_out *json)
     json_out_end(json, ']');
 }
 
+void release_write_machines(const struct release *release, struct json_out *json)
+{
+    json_out_begin(json, "machines", '[');
+    for (size_t i = 0; i < release->report_count; i++) {
+        const struct release_report *report = &release->reports[i];
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "name", report->name);
+        json_out_string(json, "state", release_machine_state(release, report));
+        json_out_number(json, "stage", release_plan_stage_of(&release->plan, report->name));
+        if (report->failure != NULL)
+            json_out_string(json, "failure", report->failure);
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
 void release_write_status(const struct release *release, struct json_out *json)
 {
     const struct release_plan *plan = &release->plan;
@@ -137,18 +153,7 @@ void release_write_status(const struct release *release, struct json_out *json)
     json_out_time(json, "written", "written_time", release->written_ns);
     json_out_number(json, "bake_s", release_plan_bake_s(plan));
     write_stages(plan, json);
-    json_out_begin(json, "machines", '[');
-    for (size_t i = 0; i < release->report_count; i++) {
-        const struct release_report *report = &release->reports[i];
-        json_out_begin(json, NULL, '{');
-        json_out_string(json, "name", report->name);
-        json_out_string(json, "state", release_machine_state(release, report));
-        json_out_number(json, "stage", release_plan_stage_of(plan, report->name));
-        if (report->failure != NULL)
-            json_out_string(json, "failure", report->failure);
-        json_out_end(json, '}');
-    }
-    json_out_end(json, ']');
+    release_write_machines(release, json);
 }
 
 enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct release_plan *plan,

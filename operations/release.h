@@ -40,8 +40,11 @@ const char *release_state(const struct release *release);
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 
+/* Writes machines (`name`, `state`, `stage`, `failure`) into an object that is open. */
+void release_write_machines(const struct release *release, struct json_out *json);
+
 /* Writes id, state, stage, reason, passed, base, written, written_time, bake_s, stages (`stage`,
- * `machines`) and machines (`name`, `state`, `stage`, `failure`) into an object that is open. */
+ * `machines`) and machines into an object that is open. */
 void release_write_status(const struct release *release, struct json_out *json);
 
 /* Calls `visit` for each change of the body, in bounded memory. `visit` may be NULL, and the change

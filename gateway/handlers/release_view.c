@@ -44,22 +44,6 @@ static void write_stages(struct json_out *json, const struct release_plan *plan)
     json_out_end(json, ']');
 }
 
-static void write_machines(struct json_out *json, const struct release *release)
-{
-    json_out_begin(json, "machines", '[');
-    for (size_t i = 0; i < release->report_count; i++) {
-        const struct release_report *report = &release->reports[i];
-        json_out_begin(json, NULL, '{');
-        json_out_string(json, "name", report->name);
-        json_out_string(json, "state", release_machine_state(release, report));
-        json_out_number(json, "stage", release_plan_stage_of(&release->plan, report->name));
-        if (report->failure != NULL)
-            json_out_string(json, "failure", report->failure);
-        json_out_end(json, '}');
-    }
-    json_out_end(json, ']');
-}
-
 static void write_release(struct json_out *json, const struct release *release, uint64_t now_ns)
 {
     struct unfinished publish = {0};
@@ -69,7 +53,7 @@ static void write_release(struct json_out *json, const struct release *release, 
     json_out_string(json, "reason", release->plan.reason);
     json_out_number(json, "bakeS", release->plan.bake_s);
     write_stages(json, &release->plan);
-    write_machines(json, release);
+    release_write_machines(release, json);
 }
 
 static bool read_status(struct http_request *request, struct reader *reader)
