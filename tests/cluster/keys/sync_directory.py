@@ -192,7 +192,9 @@ def test_sync_reports_a_failed_check_and_a_position_only_after_the_reload(sandbo
     wait_report(good, None)
     put_files(model, node, {"a": b"bad", "b": b"new"})
     wait_report(good, "check: bad line in a")
-    check(target.files() == {"a": b"good"} and len(target.versions()) == 1, "a bad version is left")
+    check(target.files() == {"a": b"good"}, "the bad version is live")
+    # Each retry builds the bad version again for its check.
+    wait_for("the removal of the bad version", 60, lambda: len(target.versions()) == 1)
     touch(sandbox, "broken")
     last = put_files(model, node, {"a": b"good again"})
     wait_report(good, "reload: exit code 1")
