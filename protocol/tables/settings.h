@@ -23,8 +23,9 @@
  * Level 6: a condition on a prefix covers any number of keys, tags can be forgotten, and a snapshot
  * may have the table of storage/state/tombstones.h.
  * Level 7: consumers can expire, and rejected reports are recorded (consumer_reports.h). The names
- * of writers are stored. */
-#define SETTINGS_FEATURE_LEVEL 7
+ * of writers are stored.
+ * Level 8: a condition can name the history of its id, and a put can have more conditions. */
+#define SETTINGS_FEATURE_LEVEL 8
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -39,6 +40,7 @@ enum {
     SETTINGS_LEVEL_TOMBSTONES = 6,
     SETTINGS_LEVEL_FLEETS = 7,
     SETTINGS_LEVEL_WRITER_NAMES = 7,
+    SETTINGS_LEVEL_CONDITION_CURSORS = 8,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 

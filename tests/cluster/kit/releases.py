@@ -9,7 +9,8 @@ from kit.harness import ROOT, Skipped, tool, wait_leader
 OLDER = os.path.join(ROOT, "build", "older")
 PREVIOUS = os.path.join(ROOT, "build", "previous")
 LEVEL5 = os.path.join(ROOT, "build", "level5")
-LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5}
+LEVEL7 = os.path.join(ROOT, "build", "level7")
+LEVELS = {OLDER: 1, PREVIOUS: 2, LEVEL5: 5, LEVEL7: 7}
 LEVEL = int(re.search(r"#define SETTINGS_FEATURE_LEVEL (\d+)", read_text(ROOT, "protocol/tables/settings.h"))[1])
 
 
