@@ -1,11 +1,14 @@
 """What the gateway of an earlier release has issued is still valid after the upgrade."""
+import itertools
 import json
 
+from kit.consul import Consul
+from kit.fixtures import fixtures, record_of, start_at_its_time, unpack
 from kit.gateway import (EVENTS, JSON, Gateway, ids_of, ids_until_live, last_event_id, new_token, read_until, send,
                          token_flags)
 from kit.harness import check, wait_for, wait_leader
-from kit.nodes import feature_level, restart_node
-from kit.releases import LEVEL, LEVEL5, LEVELS, PREVIOUS, older_programs, start_with
+from kit.nodes import feature_level, one_node, restart_node, wait_level
+from kit.releases import LEVEL, LEVEL5, LEVEL7, LEVELS, PREVIOUS, older_programs, start_with
 
 
 def issue(gateway, token, name):
@@ -57,3 +60,38 @@ def test_gateway_accepts_what_the_previous_release_has_issued(sandbox):
 
 def test_gateway_accepts_what_the_release_of_level_5_has_issued(sandbox):
     upgrade_gateway(sandbox, LEVEL5)
+
+
+def test_gateway_accepts_what_the_release_of_level_7_has_issued(sandbox):
+    upgrade_gateway(sandbox, LEVEL7)
+
+
+def hand_over(holder, session, other):
+    """Checks that the lock excludes a session of the other gateway until that gateway has destroyed its holder."""
+    waiting = other.session(TTL="1h")
+    check(other.get("service/leader")["Session"] == session, "the lock has lost its holder")
+    check(not other.put("service/leader?acquire=" + waiting, "second"), "the lock has two holders")
+    for consul in holder, other:
+        check(consul.json("PUT", "session/renew/" + session)[0]["Name"] == "holder", "the session was not renewed")
+    other.json("PUT", "session/destroy/" + session)
+    check(other.put("service/leader?acquire=" + waiting, "second"), "the lock was not freed")
+    check(holder.get("service/leader")["Session"] == waiting, "the first gateway does not see the new holder")
+    other.json("PUT", "session/destroy/" + waiting)
+
+
+def test_the_consul_lock_of_every_release_is_still_held(sandbox):
+    for archive in fixtures("trial"):
+        record, node = record_of(archive), unpack(sandbox, archive)[1]
+        start_at_its_time(node, record)
+        consul = Consul(Gateway(sandbox, [wait_level(wait_leader([node]), LEVEL)]))
+        hand_over(consul, record["session"], consul)
+
+
+def test_gateways_of_this_release_and_level_7_share_a_consul_lock(sandbox):
+    for programs in itertools.permutations((older_programs(LEVEL7), None)):
+        node = wait_level(one_node(sandbox), LEVEL)
+        holder, other = (Consul(Gateway(sandbox, [node], name="gateway%d" % number, programs=each))
+                         for number, each in enumerate(programs))
+        session = holder.session(TTL="1h", LockDelay="0s", Name="holder")
+        check(holder.put("service/leader?acquire=" + session, "first"), "the lock was not taken")
+        hand_over(holder, session, other)

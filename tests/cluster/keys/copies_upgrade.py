@@ -10,7 +10,7 @@ from kit.harness import ROOT, Sandbox, check, tool, wait_for, wait_leader
 from kit.keys import Model, trim, try_put
 from kit.node_library import need_library
 from kit.nodes import feature_level, wait_level
-from kit.releases import LEVEL, LEVEL5, older_node
+from kit.releases import LEVEL, LEVEL5, LEVEL7, older_node
 from kit.sync import PREFIX, files_at, put_files
 
 
@@ -24,16 +24,16 @@ def roll_out(copies: Copies, model: Model, node: tool.Node, files: dict[str, byt
     wait_reports(node, id)
 
 
-def start_level_5(sandbox: Sandbox) -> tuple[tool.Node, Model, list[str]]:
+def start_release(sandbox: Sandbox, release: str) -> tuple[tool.Node, Model, list[str]]:
     need_library()
-    node = older_node(sandbox, LEVEL5)
+    node = older_node(sandbox, release)
     wait_level(node)
     return node, Model(), [node.places()["api"]]
 
 
-def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
-    node, model, endpoints = start_level_5(sandbox)
-    copies = Copies(sandbox, LEVEL5, endpoints)
+def follow_upgrade_trim_and_restore(sandbox: Sandbox, release: str) -> None:
+    node, model, endpoints = start_release(sandbox, release)
+    copies = Copies(sandbox, release, endpoints)
     roll_out(copies, model, node, {"a": b"1", "b": b"2" * 3000, "c": b"3"})
     node.stop()
     node.start()
@@ -44,7 +44,7 @@ def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox)
     saved_id, saved = put_files(model, node, {"e": b"5"}), os.path.join(sandbox.dir, "backup")
     trim(node)
     check(backup(node, saved)[0] == 0, "the backup failed")
-    copies = Copies(sandbox, LEVEL5, endpoints)
+    copies = Copies(sandbox, release, endpoints)
     roll_out(copies, model, node, {"b": None, "lost": b"6"})
     node.stop()
     shutil.rmtree(node.data)
@@ -55,12 +55,28 @@ def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox)
     roll_out(copies, model, node, {"f": b"7"})
 
 
-def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
-    node, model, endpoints = start_level_5(sandbox)
-    for checkout, files in ((LEVEL5, {"a": b"1", "b": b"2" * 3000}), (ROOT, {"a": None, "c": b"3"})):
+def test_earlier_copies_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
+    follow_upgrade_trim_and_restore(sandbox, LEVEL5)
+
+
+def test_copies_of_level_7_follow_an_upgrade_a_trim_and_a_restore(sandbox: Sandbox) -> None:
+    follow_upgrade_trim_and_restore(sandbox, LEVEL7)
+
+
+def upgrade_copies_first(sandbox: Sandbox, release: str) -> None:
+    node, model, endpoints = start_release(sandbox, release)
+    for checkout, files in ((release, {"a": b"1", "b": b"2" * 3000}), (ROOT, {"a": None, "c": b"3"})):
         copies = Copies(sandbox, checkout, endpoints)
         roll_out(copies, model, node, files)
         copies.stop()
+
+
+def test_copies_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
+    upgrade_copies_first(sandbox, LEVEL5)
+
+
+def test_copies_of_level_7_are_upgraded_before_their_servers(sandbox: Sandbox) -> None:
+    upgrade_copies_first(sandbox, LEVEL7)
 
 
 def test_the_copies_of_every_release_open_and_continue(sandbox: Sandbox) -> None:

@@ -1,13 +1,16 @@
-"""What the programs of the release with feature level 5 see of staged releases and large trees."""
+"""Staged releases and large trees with the programs and the files of earlier releases."""
 import json
 import os
+import signal
 
+from kit.commands import CHANGEAGENT
 from kit.copies import Copies
 from kit.files import text_of
-from kit.harness import Sandbox, check, wait_for
+from kit.fixtures import extract, fixtures, record_of, start_at_its_time, unpack
+from kit.harness import Sandbox, check, wait_for, wait_leader
 from kit.node_library import need_library
-from kit.releases import LEVEL5, older_programs, run_older
-from kit.stages import HOOK, staged, start_fleet, version
+from kit.releases import LEVEL5, LEVEL7, older_programs, run_older
+from kit.stages import HOOK, Fleet, staged, start_fleet, version
 
 
 def test_earlier_readers_see_only_promoted_versions(sandbox: Sandbox) -> None:
@@ -61,3 +64,43 @@ def test_an_earlier_sync_never_switches_to_part_of_a_large_publish(sandbox: Sand
     whole.check_reloads("v1", "v2")
     wait_for("the subdirectory", 60, lambda: (below / "0").read_bytes() == b"v2\n")
     check(len(os.listdir(below)) == sum(name.startswith("d0/") for name in large), "the subdirectory is incomplete")
+
+
+def test_the_open_release_of_every_release_is_finished(sandbox: Sandbox) -> None:
+    """The canary was killed during its trial, so it reverts, even without a cluster, and fails its stage."""
+    for archive in fixtures("trial"):
+        for action, code in ("abort", 0), ("promote", 1):
+            node = unpack(sandbox, archive)[1]
+            os.remove(os.path.join(extract(sandbox, archive, "trial"), "events"))
+            fleet = Fleet(sandbox, node, "trial")
+            canary = fleet.add("edge.canary")
+            check(canary.files() == version("v2"), "the fixture is not in a trial")
+            canary.start().wait_live(version("v1"))
+            start_at_its_time(node, record_of(archive))
+            wait_leader([node])
+            said = fleet.release(action, code=code).stderr
+            check(code == 0 or "edge.canary failed" in said, said)
+            fleet.publish(version("v3"), *staged(1))
+            canary.check_reloads("v1", "v3")
+            fleet.check_published("v1", "v3")
+            canary.end(signal.SIGTERM)
+            node.stop()
+
+
+def test_machines_and_publishers_of_level_7_take_part_in_releases(sandbox: Sandbox) -> None:
+    earlier = os.path.join(older_programs(LEVEL7), "changeagent")
+    fleet = start_fleet(sandbox, ["new.canary", "new.b"])
+    for name in "old.canary", "old.b":
+        machine = fleet.add(name)
+        machine.program = earlier
+        machine.start().check_reloads("v1")
+    for fleet.program, name in (CHANGEAGENT, "v2"), (earlier, "v3"):
+        fleet.publish(version("bad-" + name, "fails-health"), *staged(4), code=1)
+        fleet.publish(version(name), *staged(4))
+        for machine in fleet.machines:
+            machine.wait_live(version(name))
+            check("canary" in machine.name or "bad-" + name not in machine.noted("reload"), machine.name + " got it")
+    fleet.publish(version("v4"), *staged(4), "--no-promote")
+    fleet.program = CHANGEAGENT
+    fleet.release("promote")
+    fleet.check_published("v1", "v2", "v3", "v4")

@@ -48,13 +48,14 @@ class Machine:
         self.fleet, self.name, self.home = fleet, name, home or fleet.home / name
         self.connection, self.has_health, self.after_reload = fleet.machine_connection, True, ""
         self.process: Optional[subprocess.Popen[bytes]] = None
-        self.home.mkdir(parents=True)
+        self.program = CHANGEAGENT
+        self.home.mkdir(parents=True, exist_ok=True)
 
     def start(self) -> "Machine":
         fleet, log = self.fleet, self.fleet.home / (self.name + ".log")
         health = ["--health", HOOK % "health", "--health-interval", fleet.interval] if self.has_health else []
         self.process = fleet.sandbox.run(
-            [CHANGEAGENT, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
+            [self.program, "sync", fleet.prefix, "live", "--consumer", self.name, "--check", HOOK % "check",
              "--reload", HOOK % "reload" + self.after_reload, *health, *self.connection],
             cwd=self.home, stdin=subprocess.DEVNULL, stdout=log, stderr=log,
             env={"PATH": "/usr/bin:/bin", "MACHINE": self.name, "EVENTS": str(fleet.home / "events")})
@@ -102,7 +103,8 @@ class Fleet:
         self.machine_connection = ["--endpoints", self.endpoint]
         self.plan_key, self.marker_key = ".release/%s/plan" % self.prefix, self.prefix + "/incomplete"
         self.machines: list[Machine] = []
-        self.home.mkdir()
+        self.program = CHANGEAGENT
+        self.home.mkdir(exist_ok=True)
 
     def add(self, name: str, home: Optional[pathlib.Path] = None) -> Machine:
         self.machines.append(Machine(self, name, home))
@@ -118,7 +120,7 @@ class Fleet:
         return ["publish", str(write_files(source, files)), self.prefix, "--delete"]
 
     def run(self, *words: str, code: Optional[int] = 0) -> subprocess.CompletedProcess[str]:
-        return execute(CHANGEAGENT, *words, "--endpoints", self.endpoint, *self.credentials, code=code)
+        return execute(self.program, *words, "--endpoints", self.endpoint, *self.credentials, code=code)
 
     def publish(self, files: Files, *flags: str, code: Optional[int] = 0) -> subprocess.CompletedProcess[str]:
         return self.run(*self.publish_words(files), *flags, code=code)
@@ -127,7 +129,7 @@ class Fleet:
         return self.run("release", action, self.prefix, *flags, code=code)
 
     def start_publisher(self, files: Files, *flags: str, gate: Optional[Gate] = None) -> subprocess.Popen[bytes]:
-        argv = [CHANGEAGENT, *self.publish_words(files), *flags, *self.credentials,
+        argv = [self.program, *self.publish_words(files), *flags, *self.credentials,
                 "--endpoints", gate.endpoint if gate else self.endpoint]
         (log := self.home / "publisher.log").write_text("")
         return self.sandbox.run(argv, stdin=subprocess.DEVNULL, stdout=log, stderr=log)

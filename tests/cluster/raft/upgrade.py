@@ -12,7 +12,7 @@ from kit.files import write_file
 from kit.harness import ROOT, ask_until, check, dump, run_tool, status, tool, wait_for, wait_leader
 from kit.keys import Model, scan_at, trim, try_put
 from kit.nodes import cluster_and_leader, feature_level
-from kit.releases import LEVEL, LEVEL5, LEVELS, OLDER, PREVIOUS, older_programs, run_older, start_with
+from kit.releases import LEVEL, LEVEL5, LEVEL7, LEVELS, OLDER, PREVIOUS, older_programs, run_older, start_with
 import msgpack
 
 
@@ -85,6 +85,10 @@ def test_a_cluster_of_level_5_is_upgraded_node_by_node(sandbox):
     upgrade_node_by_node(sandbox, LEVEL5)
 
 
+def test_a_cluster_of_level_7_is_upgraded_node_by_node(sandbox):
+    upgrade_node_by_node(sandbox, LEVEL7)
+
+
 def raise_level_under_load(sandbox, release):
     """The cluster begins with both releases, at the highest level that both know."""
     cluster = sandbox.cluster(start=False)
@@ -110,15 +114,19 @@ def test_the_feature_level_rises_under_load_when_level_5_is_gone(sandbox):
     raise_level_under_load(sandbox, LEVEL5)
 
 
-def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
+def test_the_feature_level_rises_under_load_when_level_7_is_gone(sandbox):
+    raise_level_under_load(sandbox, LEVEL7)
+
+
+def exchange_snapshots(sandbox, release):
     """Each has a sealed segment, a trimmed beginning, tags, deleted keys and values that are only in the log."""
-    for sender, receiver in itertools.permutations((older_programs(LEVEL5), tool.BIN)):
+    for sender, receiver in itertools.permutations((older_programs(release), tool.BIN)):
         options = {"catchup_entries": 16, "catchup_rate": 0}  # with a rate, a log that grows fast is sent as entries
         cluster, model = sandbox.cluster(extra={"consensus": options}, start=False), Model()
         *others, late = cluster.nodes
         start_with(sender, others)
         start_with(receiver, [late])
-        wait_for("feature level 5", 30, lambda: feature_level(late) == 5)
+        wait_for("the level of that release", 30, lambda: feature_level(late) == LEVELS[release])
         late.stop()
         leader = wait_leader(others)
         for number in range(100):
@@ -138,6 +146,14 @@ def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
         late.stop()
         execute(os.path.join(receiver, "changeagent"), "verify", late.data, code=0)
         cluster.kill_all()
+
+
+def test_snapshots_go_both_ways_between_this_release_and_level_5(sandbox):
+    exchange_snapshots(sandbox, LEVEL5)
+
+
+def test_snapshots_go_both_ways_between_this_release_and_level_7(sandbox):
+    exchange_snapshots(sandbox, LEVEL7)
 
 
 def use_older_clients(sandbox, release):
@@ -176,7 +192,7 @@ def build_older_program(sandbox, release):
     program = os.path.join(sandbox.dir, "load")
     libraries = ["-lczmq", "-lzmq", "-lsodium", "-lsqlite3", "-lm"]
     subprocess.run(["gcc", "-std=gnu17", "-D_GNU_SOURCE", "-I", ROOT, "-pthread", "-o", program,
-                    os.path.join(release, "tests", "cluster", "load.c"),
+                    os.path.join(release, "tests", "cluster", "kit/load.c" if LEVELS[release] > 5 else "load.c"),
                     os.path.join(ROOT, "build", "plain", "libinternal.a"), *libraries], check=True)
     today, harness.LOAD = harness.LOAD, program
     try:
