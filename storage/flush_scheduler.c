@@ -24,6 +24,13 @@ static uint32_t waiting_files(const struct flush_scheduler *scheduler)
            segment_purge_backlog(scheduler->segments, scheduler->writer);
 }
 
+/* The indexes of unsealed segments are in memory, so writes must not outrun the sealer. */
+static bool waits_for_index(const struct flush_scheduler *scheduler)
+{
+    return index_job_is_running(&scheduler->segments->job) &&
+           segment_set_count_unindexed(scheduler->segments) >= MAINTENANCE_UNSEALED_LIMIT;
+}
+
 static enum flush_action next_action(const struct flush_scheduler *scheduler, uint64_t now_ms)
 {
     struct flush_facts facts = state_writer_facts(scheduler->writer, scheduler->segments, now_ms);
@@ -83,7 +90,7 @@ enum err flush_scheduler_work(struct flush_scheduler *scheduler, bool *worked)
     *worked = false;
     if (scheduler->writer->lost)
         return snapshot_service_work(scheduler->snapshots, now_ms, worked);
-    if (state_writer_is_busy(scheduler->writer))
+    if (state_writer_is_busy(scheduler->writer) || waits_for_index(scheduler))
         return ERR_NONE;
     enum flush_action action = next_action(scheduler, now_ms);
     if (action == FLUSH_ACTION_STEP || action == FLUSH_ACTION_STEP_OR_FLUSH)

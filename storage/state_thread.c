@@ -149,6 +149,8 @@ static enum err on_item(struct state_thread *thread, struct work_item *item)
         return snapshot_service_on_refused(&thread->snapshots, (enum err)item->index);
     case WORK_FLUSHED:
         return flush_scheduler_end_job(&thread->scheduler);
+    case WORK_INDEXED:
+        return index_job_end(&thread->segments.job);
     case WORK_STOP:
         loop_stop(&thread->loop, EXIT_DONE);
         break;
@@ -418,6 +420,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
                        0); /* it loads while segments are opened */
     TRY(state_writer_open_segments(&thread->writer, &thread->segments, context->found));
     applied_times_add(&thread->removals.applied, clock_now_ms(), thread->segments.last_id);
+    thread->segments.job.state_queue = &context->queues->state;
     thread->writer.past.base.low_bytes = context->disk_low_bytes;
     maintenance_open(&thread->maintenance, context->disk_low_bytes);
     thread->snapshots = (struct snapshot_service){.context = context,
@@ -447,6 +450,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
 static int finish(struct state_thread *thread, int code)
 {
     worker_join(&thread->writer.job.worker);
+    index_job_cancel(&thread->segments.job);
     if (code != EXIT_DONE)
         return code;
     enum err err = state_writer_is_busy(&thread->writer)

@@ -349,27 +349,29 @@ void index_summary_close(struct index_summary *summary)
     *summary = (struct index_summary){0};
 }
 
-enum err index_file_write(const char *segment_path, const struct segment_index *index,
-                          struct index_summary *summary)
+enum err index_file_write_draft(const char *segment_path, const struct segment_index *index,
+                                struct index_summary *summary)
 {
-    char path[PATH_MAX], temporary[PATH_MAX];
-    SCOPED(key_summary) keys = {0};
+    char temporary[PATH_MAX];
+    key_summary_close(&summary->keys);
     fill_summary(summary, index);
-    TRY(index_path(segment_path, ".index", path));
     TRY(index_path(segment_path, ".index.tmp", temporary));
     TRY(remove_temporary(segment_path));
-    enum err err = write_file(temporary, index, summary, &keys);
-    if (err != ERR_NONE) {
+    enum err err = write_file(temporary, index, summary, &summary->keys);
+    if (err != ERR_NONE)
         (void)!remove_temporary(segment_path);
-        return err;
-    }
+    return err;
+}
+
+enum err index_file_commit_draft(const char *segment_path)
+{
+    char path[PATH_MAX], temporary[PATH_MAX];
+    TRY(index_path(segment_path, ".index", path));
+    TRY(index_path(segment_path, ".index.tmp", temporary));
     if (rename(temporary, path) != 0) {
         log_error("index_rename_failed", kv_text("path", path), kv_text("os", strerror(errno)));
         return ERR_IO;
     }
-    key_summary_close(&summary->keys);
-    summary->keys = keys; /* only now does the file have what it describes */
-    keys = (struct key_summary){0};
     return store_sync_parent(path);
 }
 

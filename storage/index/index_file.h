@@ -29,10 +29,14 @@ struct index_summary {
 
 void index_summary_close(struct index_summary *summary);
 
-/* Writes SEGMENT_PATH.index. The caller sets the log indexes and the digest of the summary; the
- * rest is filled in here. ERR_IO, ERR_NOSPACE. */
-MUST_USE enum err index_file_write(const char *segment_path, const struct segment_index *index,
-                                   struct index_summary *summary);
+/* Writes the file under its temporary name. The caller sets the log indexes and the digest of the
+ * summary; the rest is filled in here. ERR_IO, ERR_NOSPACE. */
+MUST_USE enum err index_file_write_draft(const char *segment_path,
+                                         const struct segment_index *index,
+                                         struct index_summary *summary);
+
+/* Renames that file to SEGMENT_PATH.index, and syncs the directory. ERR_IO. */
+MUST_USE enum err index_file_commit_draft(const char *segment_path);
 
 /* Bytes and runs in one row, so that it fits on a page. */
 enum {

@@ -143,6 +143,7 @@ enum err segment_set_open(struct segment_set *segments, const struct recovered *
 
 void segment_set_close(struct segment_set *segments)
 {
+    assert(!index_job_is_running(&segments->job));
     for (uint32_t slot = 0; slot < segments->count; slot++)
         free_handle(segments->handles[slot]);
     bytes_free(segments->handles);
@@ -166,6 +167,7 @@ void segment_set_remove(struct segment_set *segments, const char *path)
         bool is_it = same_file(newest->path, path);
         if (!is_it && newest->first <= segments->applied)
             return;
+        assert(!index_job_is_running(&segments->job) || segments->job.handle != newest);
         free_handle(newest);
         segments->count--;
         if (segments->count > 0)
@@ -391,10 +393,11 @@ bool segment_set_is_complete(const struct segment_set *segments,
     return handle->last != UINT64_MAX && handle->last <= segments->applied;
 }
 
-void segment_set_mark_indexed(struct segment_handle *handle)
+void segment_set_mark_indexed(struct segment_handle *handle, struct segment_index *unused)
 {
     handle->indexed = true;
-    free_index(&handle->index);
+    *unused = *handle->index;
+    bytes_free(handle->index), handle->index = NULL;
 }
 
 void segment_set_drop_memory_indexes(struct segment_set *segments)

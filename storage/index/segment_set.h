@@ -13,7 +13,7 @@
 #define STORAGE_INDEX_SEGMENT_SET_H
 
 #include "storage/index/index_lookup.h"
-#include "storage/index/index_file.h"
+#include "storage/index/index_job.h"
 #include "storage/log/recovered.h"
 
 enum { SEGMENT_SET_INDEXES_MAX = 128, SEGMENT_SET_READERS_MAX = 128 };
@@ -49,6 +49,7 @@ struct segment_set {
     uint64_t dropped;   /* counter: segments that were removed */
     uint64_t changed;   /* counter: segments that were found damaged or were replaced */
     uint64_t reindexed; /* counter: corrupt .index files that were replaced */
+    struct index_job job;
 };
 
 /* Takes the segments that recovery found. A damaged .index file is ignored; the sealer writes a new
@@ -156,7 +157,8 @@ void segment_set_drop_memory_indexes(struct segment_set *segments);
 struct segment_index *segment_set_memory_index(struct segment_set *segments,
                                                struct segment_handle *handle);
 
-/* The .index file is written and `summary` is set: frees the index in memory. */
-void segment_set_mark_indexed(struct segment_handle *handle);
+/* The .index file is written and `summary` is set: moves the index in memory to `unused`, which the
+ * caller closes. */
+void segment_set_mark_indexed(struct segment_handle *handle, struct segment_index *unused);
 
 #endif

@@ -40,6 +40,9 @@ enum work_kind {
     /* from the flush thread to the state thread */
     WORK_FLUSHED, /* its job has run */
 
+    /* from the index thread to the state thread */
+    WORK_INDEXED, /* its job has run */
+
     /* to all */
     WORK_STOP,
 };

@@ -9,19 +9,39 @@
 /* Reads wait during a step, so it is followed by a pause that is this many times as long. */
 enum { PAUSE_FACTOR = 4 };
 
-static enum err rebuild(struct segment_set *segments, struct segment_handle *handle,
-                        struct state *state)
+/* The state thread's connection to state.db is in use meanwhile. */
+static enum err rebuild(struct index_job *job)
 {
+    const struct index_repair *repair = job->owner;
+    SCOPED(state) state = {0};
+    TRY(state_open_reader(&state, repair->state_path));
+    TRY(index_rebuild_segment(job->handle, &state, &job->index));
+    return index_job_write(job, &job->index, &job->handle->summary.file);
+}
+
+static enum err finish_rebuild(struct index_job *job, enum err err)
+{
+    struct index_repair *repair = job->owner;
+    if (err == ERR_NONE)
+        err = index_job_commit(job);
+    if (err != ERR_NONE) {
+        log_error("index_not_repaired", kv_text("path", job->handle->path), kv_err(err));
+        return err == ERR_IO || err == ERR_NOMEM ? err : ERR_NONE;
+    }
+    log_info("index_repaired", kv_text("path", job->handle->path));
+    repair->segments->reindexed++;
+    return ERR_NONE;
+}
+
+static enum err start_rebuild(struct index_repair *repair, struct segment_set *segments,
+                              struct segment_handle *handle, const struct state *state)
+{
+    static const struct index_task task = {rebuild, finish_rebuild};
     log_error("index_damaged", kv_text("path", handle->path));
     handle->index_damaged = false;
-    enum err err = index_rebuild_file(handle, state);
-    if (err != ERR_NONE) {
-        log_error("index_not_repaired", kv_text("path", handle->path), kv_err(err));
-        return err;
-    }
-    log_info("index_repaired", kv_text("path", handle->path));
-    segments->reindexed++;
-    return ERR_NONE;
+    repair->segments = segments;
+    repair->state_path = state->store.path;
+    return index_job_start(&segments->job, &task, handle, repair);
 }
 
 static enum err save_runs(const struct segment_set *segments, struct segment_handle *handle,
@@ -60,7 +80,7 @@ enum err index_repair_step(struct index_repair *repair, struct segment_set *segm
                            struct segment_handle *handle, struct state *state)
 {
     uint64_t begin_ms = clock_now_ms();
-    enum err err = handle->index_damaged ? rebuild(segments, handle, state)
+    enum err err = handle->index_damaged ? start_rebuild(repair, segments, handle, state)
                                          : save_runs(segments, handle, &state->store);
     uint64_t end_ms = clock_now_ms();
     repair->not_before_ms = end_ms + PAUSE_FACTOR * (end_ms - begin_ms);

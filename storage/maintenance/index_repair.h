@@ -8,6 +8,9 @@
 
 struct index_repair {
     uint64_t not_before_ms;
+    /* for the index job: */
+    struct segment_set *segments;
+    const char *state_path;
 };
 
 /* Returns the segment that needs a step now, or NULL. */

@@ -39,19 +39,39 @@ static enum err read_keys(struct key_reindex *reindex, struct segment_set *segme
     return ERR_NONE;
 }
 
-static enum err write_index(struct key_reindex *reindex, struct segment_handle *handle)
+static enum err retry_later(struct key_reindex *reindex, const struct segment_handle *handle,
+                            uint64_t now_ms, enum err err)
 {
-    SCOPED(segment_index) index = {0};
-    if (!disk_space_is_free(handle->path, FREE_BYTES_MIN))
+    if (err != ERR_CORRUPT && err != ERR_NOSPACE && err != ERR_NOT_FOUND)
+        return err;
+    log_warn("keys_not_indexed", kv_text("path", handle->path), kv_err(err));
+    key_reindex_close(reindex);
+    reindex->not_before_ms = now_ms + RETRY_MS;
+    return ERR_NONE;
+}
+
+static enum err write_index(struct index_job *job)
+{
+    struct key_reindex *reindex = job->owner;
+    if (!disk_space_is_free(job->handle->path, FREE_BYTES_MIN))
         return ERR_NOSPACE;
-    segment_set_release(handle);
-    TRY(index_file_load(handle->path, &index));
-    index.keys = reindex->keys;
-    index.lacks_keys = false;
-    *reindex = (struct key_reindex){0};
-    handle->bytes = 0;
-    TRY(index_file_write(handle->path, &index, &handle->summary));
-    log_info("keys_indexed", kv_text("path", handle->path), kv_u64("keys", index.keys.names.count));
+    TRY(index_file_load(job->handle->path, &job->index));
+    job->index.keys = reindex->keys;
+    job->index.lacks_keys = false;
+    reindex->keys = (struct segment_keys){0};
+    reindex->key_count = job->index.keys.names.count;
+    return index_job_write(job, &job->index, &job->handle->summary.file);
+}
+
+static enum err finish_index(struct index_job *job, enum err err)
+{
+    struct key_reindex *reindex = job->owner;
+    if (err != ERR_NONE)
+        return retry_later(reindex, job->handle, job->began_ms, err);
+    TRY(index_job_commit(job));
+    log_info("keys_indexed", kv_text("path", job->handle->path),
+             kv_u64("keys", reindex->key_count));
+    key_reindex_close(reindex);
     return ERR_NONE;
 }
 
@@ -71,6 +91,7 @@ bool key_reindex_due(const struct key_reindex *reindex, const struct segment_set
 enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segments,
                           uint64_t now_ms)
 {
+    static const struct index_task task = {write_index, finish_index};
     struct segment_handle *handle = find_incomplete(segments);
     if (handle == NULL || handle->first != reindex->first_index)
         key_reindex_close(reindex);
@@ -79,13 +100,7 @@ enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segme
     if (reindex->first_index == 0)
         *reindex =
             (struct key_reindex){.first_index = handle->first, .next_id = handle->summary.first_id};
-    enum err err = reindex->next_id < handle->summary.next_id
-                       ? read_keys(reindex, segments, &handle->summary)
-                       : write_index(reindex, handle);
-    if (err != ERR_CORRUPT && err != ERR_NOSPACE && err != ERR_NOT_FOUND)
-        return err;
-    log_warn("keys_not_indexed", kv_text("path", handle->path), kv_err(err));
-    key_reindex_close(reindex);
-    reindex->not_before_ms = now_ms + RETRY_MS;
-    return ERR_NONE;
+    if (reindex->next_id < handle->summary.next_id)
+        return retry_later(reindex, handle, now_ms, read_keys(reindex, segments, &handle->summary));
+    return index_job_start(&segments->job, &task, handle, reindex);
 }

@@ -11,6 +11,7 @@ struct key_reindex {
     uint64_t first_index; /* of the segment that is being read; 0: none */
     uint64_t next_id;
     struct segment_keys keys;
+    uint32_t key_count; /* of the file that is being written */
     uint64_t not_before_ms;
 };
 
@@ -19,8 +20,8 @@ void key_reindex_close(struct key_reindex *reindex);
 bool key_reindex_due(const struct key_reindex *reindex, const struct segment_set *segments,
                      uint64_t now_ms);
 
-/* Reads some changes, or writes the file. After corruption or on a full disk it tries again later.
- * Returns ERR_IO. */
+/* Reads some changes, or starts the job that writes the file. After corruption or on a full disk it
+ * tries again later. Returns ERR_IO. */
 MUST_USE enum err key_reindex_step(struct key_reindex *reindex, struct segment_set *segments,
                                    uint64_t now_ms);
 

@@ -33,17 +33,23 @@ void maintenance_close(struct maintenance *maintenance)
     key_reindex_close(&maintenance->reindex);
 }
 
+static enum err copy_index(struct index_job *job)
+{
+    TRY(index_file_load(job->handle->path, &job->index));
+    return index_job_write(job, &job->index, &job->handle->summary.file);
+}
+
+static enum err replace_index(struct index_job *job, enum err err)
+{
+    return err == ERR_NONE ? index_job_commit(job) : err == ERR_NOSPACE ? ERR_NONE : err;
+}
+
 /* Writes the .index again from its intact parts. On a full disk the old one stays until the next
  * check. */
-static enum err rewrite_index(struct segment_handle *handle)
+static enum err rewrite_index(struct segment_set *segments, struct segment_handle *handle)
 {
-    struct segment_index index = {0};
-    segment_set_release(handle);
-    enum err err = index_file_load(handle->path, &index);
-    if (err == ERR_NONE)
-        err = index_file_write(handle->path, &index, &handle->summary);
-    segment_index_close(&index);
-    return err == ERR_NOSPACE ? ERR_NONE : err;
+    static const struct index_task task = {copy_index, replace_index};
+    return index_job_start(&segments->job, &task, handle, NULL);
 }
 
 /* A sealed segment and its index are repaired while the node runs. For other damage, the next
@@ -64,11 +70,11 @@ static enum err handle_damage(enum scrub_damage damage, struct segment_set *segm
     case SCRUB_TIMES_DAMAGED:
         log_error("index_times_damaged", kv_text("path", handle->path));
         segments->reindexed++;
-        return rewrite_index(handle);
+        return rewrite_index(segments, handle);
     case SCRUB_KEYS_DAMAGED:
         log_error("index_keys_damaged", kv_text("path", handle->path));
         segments->reindexed++;
-        return rewrite_index(handle);
+        return rewrite_index(segments, handle);
     case SCRUB_LOG_DAMAGED:
         log_error("log_damaged", kv_text("path", handle->path), kv_u64("first", handle->first));
         return ERR_IO;
@@ -140,7 +146,9 @@ enum err maintenance_work(struct maintenance *maintenance, struct segment_set *s
                           struct state_writer *writer, uint64_t now_ms, bool *worked)
 {
     struct segment_handle *handle = index_repair_next(&maintenance->indexes, segments, now_ms);
-    *worked = true;
+    *worked = !index_job_is_running(&segments->job);
+    if (!*worked)
+        return ERR_NONE;
     if (handle != NULL)
         return index_repair_step(&maintenance->indexes, segments, handle, &writer->state);
     if (trimmed_tags_due(&writer->trimmed, segments))

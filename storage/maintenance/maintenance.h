@@ -1,7 +1,8 @@
 /* maintenance.h - background work of the state thread: it seals full segments, deletes those that
  * were cut, checks all stored bytes again and again, and repairs damaged segments.
  *
- * Each call is one short step, so that reads are served in between. Nothing is sent from here: see
+ * Each call is one short step, so that reads are served in between. Work on a whole index is left
+ * to an index job, and no step runs until that has ended. Nothing is sent from here: see
  * state_thread.c. */
 #ifndef STORAGE_MAINTENANCE_MAINTENANCE_H
 #define STORAGE_MAINTENANCE_MAINTENANCE_H
@@ -28,6 +29,8 @@ enum {
 
 /* Above these the work is urgent. */
 enum { MAINTENANCE_UNSEALED_MAX = 1 };
+/* With this many segments to seal, writes wait for the index job. */
+enum { MAINTENANCE_UNSEALED_LIMIT = 3 };
 #define MAINTENANCE_QUEUE_BYTES_MAX ((size_t)4 << 20)
 
 /* True: this thread must not yield the processor. `files` wait to be sealed, and `bytes` in the

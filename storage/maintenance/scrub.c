@@ -56,41 +56,47 @@ static enum err begin_segment(struct scrub *scrub, struct segment_handle *handle
     return file_digest_begin(&scrub->digest, handle->path, handle->summary.file.size);
 }
 
-static enum err check_index(const struct segment_handle *handle, enum scrub_damage *damage)
+static enum err check_index(struct index_job *job)
 {
-    struct segment_index index = {0};
-    SCOPED(index_summary) summary = {0};
-    enum err err = index_file_load(handle->path, &index);
+    struct scrub *scrub = job->owner;
+    enum err err = index_file_load(job->handle->path, &job->index);
     if (err == ERR_NONE)
-        err = index_summary_read(handle->path, &summary);
-    bool has_corrupt_keys = index_file_has_corrupt_keys(&summary, &index);
-    segment_index_close(&index);
+        err = index_summary_read(job->handle->path, &job->draft);
     if (err == ERR_NOMEM)
         return err;
     if (err != ERR_NONE) /* a corrupt header or schema can cause any error */
-        *damage = SCRUB_INDEX_DAMAGED;
-    else if (summary.times_damaged)
-        *damage = SCRUB_TIMES_DAMAGED;
-    else if (has_corrupt_keys)
-        *damage = SCRUB_KEYS_DAMAGED;
+        scrub->index_damage = SCRUB_INDEX_DAMAGED;
+    else if (job->draft.times_damaged)
+        scrub->index_damage = SCRUB_TIMES_DAMAGED;
+    else if (index_file_has_corrupt_keys(&job->draft, &job->index))
+        scrub->index_damage = SCRUB_KEYS_DAMAGED;
+    else
+        scrub->index_damage = SCRUB_NO_DAMAGE;
     return ERR_NONE;
 }
 
-static enum err check_file(struct scrub *scrub, struct segment_handle *handle,
-                           enum scrub_damage *damage)
+static enum err leave_sealed(struct scrub *scrub, struct segment_handle *handle,
+                             enum scrub_damage found, enum scrub_damage *damage)
 {
+    *damage = found;
+    handle->runs_saved = false;
+    leave_segment(scrub, handle);
+    return ERR_NONE;
+}
+
+static enum err check_file(struct scrub *scrub, struct segment_set *segments,
+                           struct segment_handle *handle, enum scrub_damage *damage)
+{
+    static const struct index_task task = {.work = check_index};
     struct digest found;
     bool done;
     TRY(file_digest_step(&scrub->digest, &found, &done));
     if (!done)
         return ERR_NONE;
     if (!digest_equal(&found, &handle->summary.file))
-        *damage = SCRUB_SEGMENT_DAMAGED;
-    else
-        TRY(check_index(handle, damage));
-    handle->runs_saved = false;
-    leave_segment(scrub, handle);
-    return ERR_NONE;
+        return leave_sealed(scrub, handle, SCRUB_SEGMENT_DAMAGED, damage);
+    scrub->phase = SCRUB_INDEX_FILE;
+    return index_job_start(&segments->job, &task, handle, scrub);
 }
 
 /* Only rows that are applied: later ones may still be replaced. */
@@ -132,7 +138,9 @@ static enum err check_log(struct scrub *scrub, struct segment_set *segments,
     *found = handle;
     switch (scrub->phase) {
     case SCRUB_SEALED_FILE:
-        return check_file(scrub, handle, damage);
+        return check_file(scrub, segments, handle, damage);
+    case SCRUB_INDEX_FILE:
+        return leave_sealed(scrub, handle, scrub->index_damage, damage);
     case SCRUB_LOG_ROWS:
         return check_rows(scrub, segments, handle, damage);
     default:

@@ -29,6 +29,7 @@ enum scrub_damage {
 enum scrub_phase {
     SCRUB_NEXT_SEGMENT,
     SCRUB_SEALED_FILE, /* the digest of a sealed segment */
+    SCRUB_INDEX_FILE,  /* an index job checks its .index file */
     SCRUB_LOG_ROWS,    /* the rows of an unsealed one */
     SCRUB_STATE_ROWS,
 };
@@ -39,6 +40,7 @@ struct scrub {
     uint64_t index;      /* next row of an unsealed segment */
     struct bytes rows;
     struct file_digest digest;
+    enum scrub_damage index_damage; /* what the index job has found */
     struct state_check state;
     uint64_t due_ms;
     uint32_t urgent_passes;  /* passes left to do without pauses */

@@ -22,21 +22,29 @@ static enum err leave_wal(struct sealer *sealer, struct segment_handle *handle, 
     return ERR_NONE;
 }
 
-static enum err write_index(struct sealer *sealer, struct segment_set *segments,
-                            struct segment_handle *handle)
+static enum err write_index(struct index_job *job)
 {
-    handle->summary.first_index = handle->first;
-    handle->summary.last_index = handle->last;
-    TRY(index_file_write(handle->path, segment_set_memory_index(segments, handle),
-                         &handle->summary));
-    segment_set_mark_indexed(handle);
-    bytes_trim_heap();
+    return index_job_write(job, job->handle->index, &job->handle->summary.file);
+}
+
+static enum err finish_index(struct index_job *job, enum err err)
+{
+    static const struct index_task free_index = {0};
+    struct sealer *sealer = job->owner;
+    struct segment_handle *handle = job->handle;
+    if (err == ERR_NOSPACE) {
+        sealer->not_before_ms = job->began_ms + SEALER_FULL_MS;
+        return ERR_NONE;
+    }
+    TRY(err);
+    TRY(index_job_commit(job));
+    segment_set_mark_indexed(handle, &job->index);
     sealer->handle = NULL;
     sealer->sealed++;
     log_info("segment_sealed", kv_text("path", handle->path), kv_u64("first", handle->first),
              kv_u64("last", handle->last),
              kv_u64("changes", handle->summary.next_id - handle->summary.first_id));
-    return ERR_NONE;
+    return index_job_start(job, &free_index, handle, NULL);
 }
 
 void sealer_close(struct sealer *sealer)
@@ -67,6 +75,7 @@ bool sealer_due(const struct sealer *sealer, struct segment_set *segments, uint6
 
 static enum err step(struct sealer *sealer, struct segment_set *segments, uint64_t now_ms)
 {
+    static const struct index_task task = {write_index, finish_index};
     if (sealer->handle == NULL)
         sealer->handle = segment_set_first_unindexed(segments);
     struct segment_handle *handle = sealer->handle;
@@ -80,7 +89,8 @@ static enum err step(struct sealer *sealer, struct segment_set *segments, uint64
     if (!done)
         return ERR_NONE;
     file_digest_close(&sealer->digest);
-    return write_index(sealer, segments, handle);
+    segment_set_memory_index(segments, handle); /* a segment without changes has none yet */
+    return index_job_start(&segments->job, &task, handle, sealer);
 }
 
 enum err sealer_step(struct sealer *sealer, struct segment_set *segments, uint64_t now_ms)

@@ -1,7 +1,7 @@
 /* sealer.h - seals full segments: a segment leaves WAL mode, gets a digest and an .index file.
  *
  * One segment at a time, the oldest first, and only when all of its entries are durable in
- * state.db. Each step is short enough for a read to wait for it. */
+ * state.db. Each step is short enough for a read to wait for it; an index job writes the file. */
 #ifndef STORAGE_MAINTENANCE_SEALER_H
 #define STORAGE_MAINTENANCE_SEALER_H
 

@@ -251,20 +251,39 @@ static enum err replace_file(struct segment_repair *repair, struct segment_handl
     return rename(repair->copy_path, handle->path) == 0 ? ERR_NONE : ERR_IO;
 }
 
-static enum err replace(struct segment_repair *repair, struct segment_handle *handle)
+/* The .index file has the digest of the segment file, so it is replaced too. */
+static enum err write_index(struct index_job *job)
 {
-    SCOPED(segment_index) index = {0};
+    const struct segment_repair *repair = job->owner;
+    if (index_file_load(job->handle->path, &job->index) != ERR_NONE)
+        return ERR_CORRUPT;
+    return index_job_write(job, &job->index, &repair->summary.file);
+}
+
+static enum err replace(struct index_job *job, enum err err)
+{
+    struct segment_repair *repair = job->owner;
+    struct segment_handle *handle = job->handle;
+    if (err != ERR_NONE && err != ERR_CORRUPT)
+        return check_full(repair, repair->active_ms, err);
     TRY(replace_file(repair, handle));
     handle->summary.file = repair->summary.file;
-    handle->index_damaged = index_file_load(handle->path, &index) != ERR_NONE;
-    if (handle->index_damaged)
-        return ERR_NONE;
-    return index_file_write(handle->path, &index, &handle->summary); /* syncs the directory */
+    handle->index_damaged = err == ERR_CORRUPT;
+    if (!handle->index_damaged)
+        TRY(index_job_commit(job)); /* syncs the directory */
+    handle->damaged = false;
+    repair->segments->changed++;
+    handle->bytes = 0;
+    repair->repaired++;
+    log_info("segment_mended", kv_text("path", handle->path), kv_u64("given", repair->received));
+    reset(repair);
+    return ERR_NONE;
 }
 
 static enum err finish(struct segment_repair *repair, struct segment_set *segments,
                        struct segment_handle *handle, uint64_t now_ms)
 {
+    static const struct index_task task = {write_index, replace};
     bool follows, done;
     if (repair->copy != NULL) {
         TRY(check_end(repair, segments, &follows));
@@ -280,19 +299,15 @@ static enum err finish(struct segment_repair *repair, struct segment_set *segmen
     TRY(file_digest_step(&repair->digest, &repair->summary.file, &done));
     if (!done)
         return ERR_NONE;
-    TRY(replace(repair, handle));
-    handle->damaged = false;
-    segments->changed++;
-    handle->bytes = 0;
-    repair->repaired++;
-    log_info("segment_mended", kv_text("path", handle->path), kv_u64("given", repair->received));
-    reset(repair);
-    return ERR_NONE;
+    repair->segments = segments;
+    return index_job_start(&segments->job, &task, handle, repair);
 }
 
 bool segment_repair_due(const struct segment_repair *repair, const struct segment_set *segments,
                         uint64_t now_ms)
 {
+    if (index_job_is_running(&segments->job))
+        return false;
     if (repair->path == NULL)
         return now_ms >= repair->not_before_ms && find_damaged(repair, segments) != NULL;
     return !repair->needs_entries || current_segment(repair, segments) == NULL ||

@@ -17,8 +17,9 @@ enum {
 };
 
 struct segment_repair {
-    char *path;           /* of the damaged segment; NULL: none is under repair */
-    struct segment *copy; /* the new file while it is filled */
+    struct segment_set *segments; /* while an index job finishes the repair */
+    char *path;                   /* of the damaged segment; NULL: none is under repair */
+    struct segment *copy;         /* the new file while it is filled */
     char *copy_path;
     uint64_t first, last, next; /* log indexes; `next` is the next entry to add */
     uint8_t hash[HASH_SIZE];    /* log hash at next - 1 */

@@ -218,9 +218,10 @@ static void set_end(struct segment_set *segments, uint64_t id, const uint8_t has
 }
 
 /* A set of its own keeps the attempt apart from the segments that are being served. */
-static enum err rebuild_file(struct segment_handle *handle, struct state *state, enum method method)
+static enum err rebuild_segment(const struct segment_handle *handle, struct state *state,
+                                enum method method, struct segment_index *index)
 {
-    struct index_summary *summary = &handle->summary;
+    const struct index_summary *summary = &handle->summary;
     SCOPED(segment_set) single = {0};
     SCOPED(index_rebuild)
     rebuild = {
@@ -234,9 +235,9 @@ static enum err rebuild_file(struct segment_handle *handle, struct state *state,
         TRY(add_sealed(&rebuild, copy, copy->last));
     if (!ends_at(&single, summary->next_id - 1, summary->last_hash))
         return ERR_CORRUPT;
-    segment_set_release(handle);
-    handle->bytes = 0;
-    return index_file_write(handle->path, segment_set_memory_index(&single, copy), summary);
+    segment_set_memory_index(&single, copy);
+    segment_set_mark_indexed(copy, index);
+    return ERR_NONE;
 }
 
 /* ---- all segments ---------------------------------------------------------------------------- */
@@ -338,10 +339,11 @@ enum err index_rebuild(struct segment_set *segments, struct state *state,
     return err;
 }
 
-enum err index_rebuild_file(struct segment_handle *handle, struct state *state)
+enum err index_rebuild_segment(const struct segment_handle *handle, struct state *state,
+                               struct segment_index *index)
 {
     enum err err = ERR_CORRUPT;
     for (enum method method = 0; method < METHOD_COUNT && err == ERR_CORRUPT; method++)
-        err = rebuild_file(handle, state, method);
+        err = rebuild_segment(handle, state, method, index);
     return err;
 }

@@ -17,8 +17,9 @@
 MUST_USE enum err index_rebuild(struct segment_set *segments, struct state *state,
                                 const struct apply_mark *at, const struct past_base *base);
 
-/* Replaces the corrupt .index file of an intact segment, whose summary is in memory. Returns
- * ERR_CORRUPT if it cannot be rebuilt, ERR_NOSPACE or ERR_IO; the old file then stays. */
-MUST_USE enum err index_rebuild_file(struct segment_handle *handle, struct state *state);
+/* Builds the index of an intact segment whose .index file is corrupt, and whose summary is in
+ * memory. Returns ERR_CORRUPT if it cannot be rebuilt, or ERR_IO. */
+MUST_USE enum err index_rebuild_segment(const struct segment_handle *handle, struct state *state,
+                                        struct segment_index *index);
 
 #endif

@@ -2,8 +2,9 @@
 
 #include "storage/file/columns.h"
 
-/* Tags below one path that a proof reads. With more, it gives up rather than stall other reads. */
-enum { PATH_TAGS_MAX = 1 << 19 };
+/* Tags that a proof reads for all its terms. With more, it gives up rather than stall other reads.
+ */
+enum { PROOF_TAGS_MAX = 1 << 19 };
 
 static uint32_t row_crc(struct span key, uint64_t id)
 {
@@ -102,10 +103,11 @@ static enum err shorten_range(struct trimmed_tags *trimmed, struct store *store,
 
 /* `rows` has the tags from that of the term on, in order. */
 static enum err check_rows(struct store *store, sqlite3_stmt *rows, struct span term,
-                           uint64_t since, bool *is_clear)
+                           uint64_t since, uint32_t *budget, bool *is_clear)
 {
     *is_clear = false;
-    for (uint32_t count = 0; count < PATH_TAGS_MAX; count++) {
+    while (*budget > 0) {
+        --*budget;
         bool found;
         TRY(store_step(store, rows, &found));
         struct span tag = found ? column_blob(rows, 0) : (struct span){0};
@@ -121,7 +123,7 @@ static enum err check_rows(struct store *store, sqlite3_stmt *rows, struct span 
 
 /* Counts the terms that no trimmed change above `since` has. */
 static enum err count_clear(struct store *store, const struct texts *terms, uint64_t since,
-                            uint32_t *count)
+                            uint32_t *budget, uint32_t *count)
 {
     sqlite3_stmt *rows = NULL;
     enum err err = store_prepare(
@@ -131,7 +133,7 @@ static enum err count_clear(struct store *store, const struct texts *terms, uint
         struct span path;
         bool is_clear;
         bind_blob(rows, 1, filter_is_prefix(terms->at[i], &path) ? path : terms->at[i]);
-        err = check_rows(store, rows, terms->at[i], since, &is_clear);
+        err = check_rows(store, rows, terms->at[i], since, budget, &is_clear);
         *count += is_clear;
         sqlite3_reset(rows);
     }
@@ -211,12 +213,12 @@ enum err trimmed_tags_prove(const struct trimmed_tags *trimmed, struct store *st
                             const struct filter *filter, uint64_t since, uint64_t *clear_to)
 {
     const struct texts required = own_terms(filter);
-    uint32_t any, all;
+    uint32_t any, all, budget = PROOF_TAGS_MAX;
     *clear_to = since;
     if (since + 1 < trimmed->from || since + 1 >= trimmed->to)
         return ERR_NONE;
-    TRY(count_clear(store, filter->any, since, &any));
-    TRY(count_clear(store, &required, since, &all));
+    TRY(count_clear(store, filter->any, since, &budget, &any));
+    TRY(count_clear(store, &required, since, &budget, &all));
     if ((any > 0 && any == filter->any->count) || all > 0)
         *clear_to = trimmed->to - 1;
     return ERR_NONE;

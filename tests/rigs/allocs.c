@@ -6,7 +6,6 @@
  * marks, a state and an index. The n-th allocation fails in it, for every n, until a life passes
  * without reaching n. Clean is: it ends with a code that says why, the next start finds all that
  * was promised, and the node may vote. Linked with --wrap=malloc, calloc, realloc. */
-#include "common/clock.h"
 #include "common/log.h"
 #include "common/service.h"
 #include "storage/log/journal.h"
@@ -14,6 +13,7 @@
 #include "storage/recovery/recovery.h"
 #include "storage/state/state.h"
 #include "tests/kit/storage_kit.h"
+#include "tests/kit/index_kit.h"
 
 #include <sys/wait.h>
 #include <unistd.h>
@@ -155,7 +155,7 @@ static enum err write_index(const char *dir)
         segment_index_add_change(&index, 1000, zeros);
         segment_index_add_tag(&index, SPAN_TEXT("t"), 0);
     }
-    enum err err = index_file_write(path, &index, &summary);
+    enum err err = kit_write_index(path, &index, &summary);
     segment_index_close(&index);
     index_summary_close(&summary);
     return err;

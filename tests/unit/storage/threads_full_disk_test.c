@@ -4,6 +4,7 @@
 
 #include "tests/kit/disk_kit.h"
 #include "storage/state/state_writer.h"
+#include "tests/kit/index_kit.h"
 
 enum { DISK_MIB = 64, PUTS = 3000 };
 
@@ -45,10 +46,10 @@ static void write_index_without_room(const struct kit_threads *threads, const ch
     SCOPED(index_summary) seal = {0};
     CHECK(index_summary_read(path, &seal) == ERR_NONE && index_file_load(path, &index) == ERR_NONE);
     kit_fill_disk(threads->directory, 0);
-    CHECK(index_file_write(path, &index, &seal) == ERR_NOSPACE);
+    CHECK(kit_write_index(path, &index, &seal) == ERR_NOSPACE);
     CHECK(!is_there(path, ".index.tmp") && is_there(path, ".index"));
     kit_free_disk(threads->directory);
-    CHECK(index_file_write(path, &index, &seal) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &seal) == ERR_NONE);
     segment_index_close(&index);
 }
 

@@ -4,6 +4,7 @@
 
 #include "storage/index/change_reader.h"
 #include "tests/kit/test.h"
+#include "tests/kit/index_kit.h"
 
 enum { ROWS_MAX = 4000 };
 
@@ -264,7 +265,7 @@ TEST(a_file_without_times_is_as_good)
         segment_set_release(handle);
         segment_index_close(&index);
         CHECK(index_file_load(handle->path, &index) == ERR_NONE);
-        CHECK(index_file_write(handle->path, &index, &handle->summary) == ERR_NONE);
+        CHECK(kit_write_index(handle->path, &index, &handle->summary) == ERR_NONE);
     }
     segment_index_close(&index);
     node_close(&node);
@@ -308,7 +309,7 @@ static void seal_synthetic(const char *path, uint64_t count, int more, struct in
     }
     memset(bytes_reserve(&index.times, 8), 0, 8);
     index.times.size += (size_t)(8 * more);
-    CHECK(index_file_write(path, &index, &summary) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &summary) == ERR_NONE);
     CHECK(index_summary_read(path, read) == ERR_NONE);
     segment_index_close(&index);
     index_summary_close(&summary);

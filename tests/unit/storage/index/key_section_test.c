@@ -2,6 +2,7 @@
 #include "storage/index/index_lookup.h"
 #include "storage/index/index_reader.h"
 #include "tests/kit/test.h"
+#include "tests/kit/index_kit.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -63,7 +64,7 @@ TEST(memory_and_file_find_what_a_scan_finds)
         segment_keys_add(&index.keys, key_of(offset, text), offset);
     }
     check_filters(&(struct index_lookup){.memory = &index});
-    CHECK(index_file_write(path, &index, &summary) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &summary) == ERR_NONE);
     CHECK(index_reader_open(&reader, path, &summary) == ERR_NONE);
     check_filters(&(struct index_lookup){.file = &reader});
     for (uint32_t offset = 0; offset < CHANGES; offset += 7) {

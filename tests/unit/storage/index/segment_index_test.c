@@ -2,6 +2,7 @@
  */
 #include "tests/kit/node_kit.h"
 #include "tests/kit/test.h"
+#include "tests/kit/index_kit.h"
 
 /* Every id that bears the tag, by a walk with a limit nothing exceeds. */
 static uint32_t all_of(struct node *node, const char *tag, uint64_t *ids)
@@ -34,7 +35,7 @@ static void check_runs(const uint32_t *sizes, uint32_t size_count, uint32_t reco
         for (uint32_t i = 0; i < size; i++)
             segment_index_add_change(&index, 0, zeros);
     }
-    CHECK(index_file_write(path, &index, &summary) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &summary) == ERR_NONE);
     CHECK(index_reader_open(&read, path, &summary) == ERR_NONE);
     uint64_t count = index.next_id - index.first_id;
     for (uint64_t i = 0; i < 2 * count; i++) {

@@ -3,6 +3,7 @@
 #include "storage/file/file_digest.h"
 #include "storage/index/index_file.h"
 #include "tests/kit/journal_kit.h"
+#include "tests/kit/index_kit.h"
 
 #include <fcntl.h>
 
@@ -177,7 +178,7 @@ static void write_index(const char *path)
     struct segment_index index = {0};
     segment_index_open(&index, 1, zeros);
     CHECK(file_digest_of(path, DIGEST_SIZE, &seal.file, NULL) == ERR_NONE);
-    CHECK(index_file_write(path, &index, &seal) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &seal) == ERR_NONE);
     segment_index_close(&index);
 }
 

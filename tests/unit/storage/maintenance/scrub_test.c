@@ -8,6 +8,7 @@
 #include "storage/index/index_file.h"
 #include "storage/file/small_file.h"
 #include "tests/kit/keys_kit.h"
+#include "tests/kit/index_kit.h"
 
 #include <sys/stat.h>
 
@@ -65,7 +66,7 @@ static void make_earlier(const char *path)
     CHECK(index_file_load(path, &index) == ERR_NONE);
     CHECK(file_digest_of(path, HASH_SIZE, &seal.file, NULL) == ERR_NONE);
     bytes_clear(&seal.bloom);
-    CHECK(index_file_write(path, &index, &seal) == ERR_NONE);
+    CHECK(kit_write_index(path, &index, &seal) == ERR_NONE);
     segment_index_close(&index);
     snprintf(index_path, sizeof index_path, "%s.index", path);
     CHECK(sqlite3_open(index_path, &db) == SQLITE_OK);

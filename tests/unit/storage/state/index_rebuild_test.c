@@ -57,8 +57,10 @@ static void check_recovery(uint32_t part, struct span file)
     CHECK(file_replace(index_of(part), file, 0600, FILE_NO_SYNC) == ERR_NONE);
     CHECK(restart(&node) == ERR_NONE);
     struct segment_handle *handle = node.segments.handles[part];
-    if (handle->indexed && !span_equal(read_rows(), bytes_span(&all_rows)))
-        CHECK(index_rebuild_file(handle, &node.state) == ERR_NONE);
+    handle->index_damaged = handle->indexed && !span_equal(read_rows(), bytes_span(&all_rows));
+    if (handle->index_damaged)
+        CHECK(index_repair_step(&(struct index_repair){0}, &node.segments, handle, &node.state) ==
+              ERR_NONE);
     CHECK(span_equal(read_rows(), bytes_span(&all_rows)));
 }
 
@@ -115,7 +117,9 @@ TEST(an_index_that_cannot_be_rebuilt_is_kept)
 {
     open_old_node(2);
     CHECK(truncate(index_of(1), 2L * PAGE) == 0);
-    CHECK(index_rebuild_file(node.segments.handles[1], &node.state) == ERR_CORRUPT);
+    SCOPED(segment_index) index = {0};
+    CHECK(index_rebuild_segment(node.segments.handles[1], &node.state, &index) == ERR_CORRUPT);
+    node.segments.handles[1]->index_damaged = true;
     repair_all();
     CHECK(access(index_of(1), F_OK) == 0);
     CHECK(ask(&node, (struct message_read){.since = 200, .limit = 3}, NULL)->count == 3);

@@ -1,0 +1,60 @@
+/* index_job.h - work on the whole index of one segment, in a thread of its own.
+ *
+ * An index can have millions of tags or keys. Writing, checking or freeing it then takes seconds,
+ * during which the state thread must continue to serve reads. One job runs at a time. Until it has
+ * ended, the state thread does not change or remove its segment. */
+#ifndef STORAGE_INDEX_INDEX_JOB_H
+#define STORAGE_INDEX_INDEX_JOB_H
+
+#include "common/worker.h"
+#include "storage/index/index_file.h"
+
+struct segment_handle;
+struct index_job;
+
+struct index_task {
+    /* Runs in the job's thread, and may be NULL. It can read the segment's path, summary and index
+     * in memory, but writes only to the job and to fields of the owner that nothing else uses. */
+    enum err (*work)(struct index_job *job);
+    /* Runs in the state thread with the result of `work`, and may be NULL. It can start a job. */
+    enum err (*finish)(struct index_job *job, enum err err);
+};
+
+/* A zeroed job is idle, and runs its tasks in the calling thread. */
+struct index_job {
+    struct queue *state_queue;     /* receives WORK_INDEXED when `work` has returned */
+    const struct index_task *task; /* NULL while the job is idle */
+    struct segment_handle *handle;
+    void *owner;
+    struct segment_index index; /* for `work`; it is freed in the job's thread */
+    struct index_summary draft; /* of the file that index_job_write has written */
+    struct worker worker;
+    uint64_t began_ms;
+    enum err err;
+};
+
+static inline bool index_job_is_running(const struct index_job *job)
+{
+    return job->task != NULL;
+}
+
+/* The job must be idle. Without a queue, or if no thread can be started, the whole task is done
+ * before this returns, and the result is that of `finish`. */
+MUST_USE enum err index_job_start(struct index_job *job, const struct index_task *task,
+                                  struct segment_handle *handle, void *owner);
+
+/* Waits for the running job, if there is one, and returns the result of its `finish`. */
+MUST_USE enum err index_job_end(struct index_job *job);
+
+/* Waits for the running job, if there is one, and discards its result. */
+void index_job_cancel(struct index_job *job);
+
+/* For `work`: writes the draft of an .index file for a segment file that has this digest. Returns
+ * ERR_NOSPACE or ERR_IO. */
+MUST_USE enum err index_job_write(struct index_job *job, const struct segment_index *index,
+                                  const struct digest *file);
+
+/* For `finish`: makes the draft the segment's .index file and summary. Returns ERR_IO. */
+MUST_USE enum err index_job_commit(struct index_job *job);
+
+#endif

@@ -1,0 +1,43 @@
+"""A node serves reads while it writes an .index file with very many tags."""
+import glob
+import os
+
+from kit.changes import write
+from kit.disks import sealed_files
+from kit.harness import ask, check, log_of, wait_for, wait_leader
+from kit.keys import expect
+from kit.nodes import one_node
+
+
+def check_reads_during_draft(node, event):
+    def drafts():
+        return glob.glob(os.path.join(node.data, "log", "*.index.tmp"))
+    wait_for("the draft of an index", 60, drafts, every=0.005)
+    expect(node, "get", key="small")
+    check(drafts(), "a read waited until the index was written")
+    wait_for(event, 60, lambda: event in log_of(node), every=0.1)
+
+
+def test_reads_continue_while_an_index_is_written_and_rebuilt(sandbox):
+    node = one_node(sandbox)
+    write(node, {"key": "small", "data": "x"})
+    for put in range(sandbox.times(6, 20)):
+        write(node, *({"data": "", "tags": ["%d/%d/%d" % (tag, change, put) for tag in range(64)]}
+                      for change in range(1024)))
+    for _ in range(17):
+        write(node, *[{"data": bytes(1000000)}] * 4)
+    check_reads_during_draft(node, "segment_sealed")
+
+    index = sealed_files(node)[0] + ".index"
+    node.stop()
+    with open(index, "r+b") as file:
+        quarter = os.path.getsize(index) // 4
+        file.seek(2 * quarter)
+        file.write(bytes(quarter))
+    node.start()
+    wait_leader([node], 60)
+    for tag in range(64):  # a read that meets the corruption starts the scrub
+        if "error" in (ask(node.places()["api"], "list", 20, tags=["%d/7/0" % tag]) or {}):
+            break
+    check_reads_during_draft(node, "index_repaired")
+    check(len(expect(node, "list", tags=["5/7/0"])["changes"]) == 1, "the rebuilt index lacks a tag")
