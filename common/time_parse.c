@@ -286,6 +286,21 @@ bool time_parse(const char *text, uint64_t now_ns, uint64_t *ns, char wrong[TIME
     return fine;
 }
 
+bool time_is_relative(const char *text)
+{
+    const uint64_t now_ns = UINT64_C(1) << 62;
+    char wrong[TIME_PARSE_WRONG_MAX];
+    uint64_t earlier, later;
+    return text != NULL && time_parse(text, now_ns, &earlier, wrong) &&
+           time_parse(text, now_ns + 1000000000, &later, wrong) && earlier != later;
+}
+
+uint64_t time_present_ns(uint64_t local_ns, uint64_t cluster_ns)
+{
+    uint64_t apart_ns = local_ns > cluster_ns ? local_ns - cluster_ns : cluster_ns - local_ns;
+    return apart_ns > UINT64_C(2000000000) ? cluster_ns : local_ns;
+}
+
 bool duration_parse(const char *text, uint64_t *seconds)
 {
     uint64_t ns;

@@ -16,6 +16,13 @@
 enum { TIME_PARSE_WRONG_MAX = 160 };
 bool time_parse(const char *text, uint64_t now_ns, uint64_t *ns, char wrong[TIME_PARSE_WRONG_MAX]);
 
+/* Returns true if `text` is a time that depends on the present, such as "now" or "-2h". */
+bool time_is_relative(const char *text);
+
+/* Returns the present for relative times: the local clock, unless it differs from the cluster's
+ * time by more than a slow reply can explain. */
+uint64_t time_present_ns(uint64_t local_ns, uint64_t cluster_ns);
+
 /* Gives the seconds of a duration: 90s, 1h30m, 2d. False: it is not one, it is 0, or it has a
  * fraction of a second. */
 bool duration_parse(const char *text, uint64_t *seconds);

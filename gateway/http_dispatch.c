@@ -1,6 +1,5 @@
 #include "gateway/http_dispatch.h"
 
-#include "common/clock.h"
 #include "common/text.h"
 #include "gateway/admission.h"
 #include "gateway/consul/agent.h"
@@ -381,7 +380,7 @@ static bool read_params(struct http_request *request)
     if (request->is_consul)
         return consul_wire_begin(request);
     enum err err = params_read(&request->params, request->route, request->path, request->query,
-                               clock_wall_ns(NULL), wrong);
+                               put_thread_present_ns(&request->gateway->puts), wrong);
     if (err != ERR_NONE)
         http_reply_error(&request->reply, HTTP_BAD_REQUEST, err, "%s", wrong);
     return err == ERR_NONE;

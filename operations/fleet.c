@@ -1,6 +1,5 @@
 #include "operations/fleet.h"
 
-#include "common/clock.h"
 #include "common/text.h"
 #include "operations/release_plan.h"
 
@@ -34,11 +33,11 @@ const struct ca_consumer_info *fleet_other(const struct fleet *fleet, size_t slo
     return consumer_at(&fleet->others, slot);
 }
 
-static void count(struct fleet *fleet)
+static void count(struct fleet *fleet, struct ca *ca)
 {
     const struct ca_consumer_page *all = &fleet->list.all;
     /* Log time stands still while nothing is written. */
-    fleet->now_ns = max_u64(all->now, clock_wall_ns(NULL));
+    fleet->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
         if (release_plan_is_watched(info->prefix) ||
@@ -58,7 +57,7 @@ enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern)
 {
     enum ca_code code = consumer_list_read(&fleet->list, ca, pattern, fleet->change);
     if (code == CA_OK)
-        count(fleet);
+        count(fleet, ca);
     return code;
 }
 
@@ -76,7 +75,7 @@ enum ca_code fleet_open_at_head(struct fleet *fleet, struct ca *ca, const char *
         code = consumer_list_read(&fleet->list, ca, pattern, 0);
     }
     if (code == CA_OK)
-        count(fleet);
+        count(fleet, ca);
     return code;
 }
 

@@ -18,6 +18,16 @@ static struct span owner_of(struct api *api, const struct frontend_route *route)
     return client == NULL || client->is_operator ? (struct span){0} : client_name(client);
 }
 
+/* Log time stands still while nothing is written, so names expire by the time that the leader
+ * reports. A node that is cut off or behind cannot tell that a name has been silent. */
+static uint64_t expiry_time(const struct api *api)
+{
+    const struct node_state *state = &api->state;
+    bool is_current = state->synced && state->leader != 0 && state->log_now != 0 &&
+                      state->applied_index >= state->leader_commit;
+    return is_current ? log_time_now(api) : 0;
+}
+
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message)
 {
     const struct certificate *limits = requesters_limits(api, &pending->route);
@@ -33,6 +43,7 @@ void consumers_fill_query(struct api *api, struct pending_read *pending, struct 
         .owner = owner_of(api, &pending->route),
         .reads_all_keys = limits == NULL || limits->read.all,
         .applied_index = api->state.applied_index,
+        .now = expiry_time(api),
     };
     if (limits != NULL)
         read->prefixes = limits->read_keys.list;

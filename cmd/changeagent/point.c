@@ -1,8 +1,31 @@
 #include "cmd/changeagent/point.h"
 
+#include "client/operate.h"
 #include "common/clock.h"
 #include "common/text.h"
-#include "common/time_parse.h"
+
+/* If the cluster does not answer, the command's own request will report that. */
+static uint64_t present_ns(const struct args *args)
+{
+    enum { TIMEOUT_MS = 5000 };
+    struct args briefly = *args;
+    struct ca_head head;
+    struct ca *ca;
+    briefly.timeout_ms = args->timeout_ms > 0 ? min_u64(args->timeout_ms, TIMEOUT_MS) : TIMEOUT_MS;
+    if (args_open(&briefly, NULL, &ca) != CA_OK)
+        return clock_wall_ns(NULL);
+    bool has_answered = ca_head(ca, &head) == CA_OK;
+    uint64_t local_ns = clock_wall_ns(NULL), cluster_ns = has_answered ? ca_log_time(ca) : local_ns;
+    ca_close(ca);
+    return time_present_ns(local_ns, cluster_ns);
+}
+
+bool point_parse_time(const struct args *args, const char *text, uint64_t *ns,
+                      char wrong[TIME_PARSE_WRONG_MAX])
+{
+    uint64_t now_ns = time_is_relative(text) ? present_ns(args) : clock_wall_ns(NULL);
+    return time_parse(text, now_ns, ns, wrong);
+}
 
 bool point_read(const struct args *args, const char *flag, const char *text, struct ca_point *point)
 {
@@ -11,7 +34,7 @@ bool point_read(const struct args *args, const char *flag, const char *text, str
         return true;
     bool is_id = text[strspn(text, "0123456789")] == '\0';
     if (is_id ? parse_u64(SPAN_TEXT(text), &point->id)
-              : time_parse(text, clock_wall_ns(NULL), &point->time, wrong))
+              : point_parse_time(args, text, &point->time, wrong))
         return true;
     return ARGS_REJECT(args, "%s takes the id of a change or a time, not '%s': %s", flag, text,
                        wrong);

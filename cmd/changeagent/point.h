@@ -3,6 +3,12 @@
 #define CMD_CHANGEAGENT_POINT_H
 
 #include "cmd/changeagent/args.h"
+#include "common/time_parse.h"
+
+/* Like time_parse. For a relative time, it asks the cluster what time it is, because the clock of
+ * this machine may be wrong. */
+bool point_parse_time(const struct args *args, const char *text, uint64_t *ns,
+                      char wrong[TIME_PARSE_WRONG_MAX]);
 
 /* Reads the value of a flag into a zeroed point, unless `text` is NULL. Digits are always an id.
  * Returns false after reporting an error on stderr. */

@@ -4,6 +4,7 @@
 #include "client/operate.h"
 #include "client/private.h"
 #include "common/clock.h"
+#include "common/time_parse.h"
 #include "operations/doctor_rules.h"
 #include "protocol/tables/settings.h"
 
@@ -121,6 +122,8 @@ static void finish_puts(struct put_thread *thread, struct ca *ca)
     }
 }
 
+static const uint64_t MS_NS = 1000000;
+
 static int run(void *self)
 {
     struct put_thread *thread = self;
@@ -139,6 +142,8 @@ static int run(void *self)
         take_puts(thread, ca);
         uint32_t did = ca_poll(ca, 0);
         finish_puts(thread, ca);
+        __atomic_store_n(&thread->log_time_offset_ns, ca_log_time(ca) - clock_now_ms() * MS_NS,
+                         __ATOMIC_RELAXED);
         uint32_t wait_ms = ca_wait_ms(ca);
         if (did == 0 && !fair_queue_is_ready(&thread->turns))
             poll(fds, COUNT_OF(fds), (int)(wait_ms < WAIT_MAX_MS ? wait_ms : WAIT_MAX_MS));
@@ -170,4 +175,12 @@ void put_thread_submit(struct put_thread *thread, struct put *put)
     put->turn.bytes = put->body.size;
     put->turn.owner = put;
     queue_push_now(&thread->queue, put, put->body.size);
+}
+
+uint64_t put_thread_present_ns(const struct put_thread *thread)
+{
+    uint64_t offset_ns = __atomic_load_n(&thread->log_time_offset_ns, __ATOMIC_RELAXED);
+    uint64_t local_ns = clock_wall_ns(NULL);
+    return offset_ns == 0 ? local_ns
+                          : time_present_ns(local_ns, clock_now_ms() * MS_NS + offset_ns);
 }

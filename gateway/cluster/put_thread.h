@@ -36,12 +36,17 @@ struct put_thread {
     struct key_turns key_turns;   /* for writers that read a key before they submit their put */
     struct key_turns guess_turns; /* of the clients whose plans read keys together */
     const struct cluster_access *access;
-    bool stops;    /* atomic */
+    uint64_t log_time_offset_ns; /* atomic: log time less the monotonic clock; 0: not known */
+    bool stops;                  /* atomic */
     bool inherits; /* the cluster has the feature level at which deletions inherit tags */
 };
 
 MUST_USE enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access);
 void put_thread_close(struct put_thread *thread);
 void put_thread_submit(struct put_thread *thread, struct put *put);
+
+/* The present for relative times (time_present_ns). This thread knows the cluster's time, because
+ * it is always connected. Any thread may ask. */
+uint64_t put_thread_present_ns(const struct put_thread *thread);
 
 #endif

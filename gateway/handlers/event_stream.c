@@ -230,7 +230,7 @@ static void set_start(struct http_request *request)
     else if (params_is_relative(params, PARAM_SINCE_TIME))
         add_time(request->stream, params->number[PARAM_SINCE_TIME]);
     else if (starts_at_end(params))
-        request->stream->start_time = clock_wall_ns(NULL);
+        request->stream->start_time = put_thread_present_ns(&request->gateway->puts);
 }
 
 static void wake(void *owner)

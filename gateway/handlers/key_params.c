@@ -1,8 +1,8 @@
 #include "gateway/handlers/key_params.h"
 
-#include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "gateway/cluster/gateway.h"
 #include "protocol/log/cursor.h"
 
 bool key_params_reject(struct http_request *request, enum param_name name, const char *reason)
@@ -67,7 +67,8 @@ bool key_params_read_point(struct http_request *request, enum param_name name,
     if (text == NULL)
         return true;
     if (text[strspn(text, "0123456789")] != '\0')
-        return time_parse(text, clock_wall_ns(NULL), &point->time, reason) ||
+        return time_parse(text, put_thread_present_ns(&request->gateway->puts), &point->time,
+                          reason) ||
                key_params_reject(request, name, reason);
     return (parse_u64(SPAN_TEXT(text), &point->id) && point->id <= INT64_MAX) ||
            key_params_reject(request, name, "is too large for the id of a change");

@@ -231,12 +231,7 @@ enum err params_read(struct params *params, const struct route *route, struct sp
 
 bool params_is_relative(const struct params *params, enum param_name name)
 {
-    const uint64_t now_ns = UINT64_C(1) << 62;
-    const char *text = (const char *)params->text[name].data;
-    char reason[TIME_PARSE_WRONG_MAX];
-    uint64_t earlier, later;
-    return text != NULL && time_parse(text, now_ns, &earlier, reason) &&
-           time_parse(text, now_ns + 1000000000, &later, reason) && earlier != later;
+    return time_is_relative((const char *)params->text[name].data);
 }
 
 void params_remove(struct params *params, enum param_name name)

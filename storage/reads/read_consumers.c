@@ -1,6 +1,5 @@
 #include "storage/reads/read_consumers.h"
 
-#include "common/clock.h"
 #include "protocol/log/terms.h"
 #include "protocol/tables/consumer_expiry.h"
 #include "protocol/tables/consumer_listing.h"
@@ -125,8 +124,7 @@ static enum err list(struct listing *listing)
     if (listing->service->writer->lost || request->change > buffer->at.last_id)
         return ERR_BEHIND;
     const struct consumer_set *set = apply_tables_consumers(&buffer->tables, &copy);
-    /* Log time stands still while nothing is written. */
-    listing->expiry = (struct consumer_expiry){max_u64(buffer->at.ts, clock_wall_ns(NULL)),
+    listing->expiry = (struct consumer_expiry){max_u64(buffer->at.ts, request->now),
                                                buffer->at.history, &buffer->tables.revocations};
     if (!request->is_unpaged)
         return fill_page(listing, set);

@@ -2,9 +2,9 @@
 #include "client/checkpoint.h"
 #include "cmd/changeagent/data/follow_command.h"
 #include "cmd/changeagent/data/follow_error.h"
+#include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
-#include "common/clock.h"
 #include "common/json_out.h"
 #include "common/time_parse.h"
 #include "operations/consumer_list.h"
@@ -111,7 +111,7 @@ static int find_start(struct ca *ca, const struct args *args, struct ca_follow_o
     char wrong[TIME_PARSE_WRONG_MAX];
     if (args->since_time == NULL)
         return EXIT_OK;
-    if (!time_parse(args->since_time, clock_wall_ns(NULL), &query.since_time, wrong))
+    if (!point_parse_time(args, args->since_time, &query.since_time, wrong))
         return args_usage(args, "--since-time %s: %s", args->since_time, wrong);
     for (bool found = false; !found;) {
         struct ca_page_info info;

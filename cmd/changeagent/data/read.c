@@ -5,7 +5,6 @@
 #include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
-#include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
 
@@ -23,21 +22,22 @@ static uint32_t at_most(uint64_t number, uint32_t max)
     return number < max ? (uint32_t)number : max;
 }
 
-static bool read_time(const char *text, const char *flag, uint64_t *ns)
+static bool read_time(const struct args *args, const char *text, const char *flag, uint64_t *ns)
 {
     char wrong[TIME_PARSE_WRONG_MAX];
-    if (text == NULL || time_parse(text, clock_wall_ns(NULL), ns, wrong))
+    if (text == NULL || point_parse_time(args, text, ns, wrong))
         return true;
     print_stderr("%s %s: %s", flag, text, wrong);
     return false;
 }
 
 /* A time in nanoseconds has 19 digits, so a shorter number is an id. */
-static bool read_page_end(const char *text, struct ca_query *query)
+static bool read_page_end(const struct args *args, struct ca_query *query)
 {
+    const char *text = args->at_point;
     uint64_t id;
     if (text == NULL || strlen(text) >= 19 || !parse_u64(SPAN_TEXT(text), &id) || id == 0)
-        return read_time(text, "--at", &query->at_time);
+        return read_time(args, text, "--at", &query->at_time);
     query->until = query->until > 0 ? min_u64(query->until, id) : id;
     query->last = true;
     return true;
@@ -80,9 +80,9 @@ static bool query_of(const struct args *args, struct ca_query *query)
         .headers_only = args->headers_only,
         .latest = args->latest,
     };
-    if (!read_time(args->since_time, "--since-time", &query->since_time) ||
-        !read_time(args->until_time, "--until-time", &query->until_time) ||
-        !read_page_end(args->at_point, query))
+    if (!read_time(args, args->since_time, "--since-time", &query->since_time) ||
+        !read_time(args, args->until_time, "--until-time", &query->until_time) ||
+        !read_page_end(args, query))
         return false;
     if (args->has_until && args->until == 0)
         query->until_time = 1; /* no change is that old; the id 0 would mean no end */

@@ -12,7 +12,6 @@
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/publish/renewal_check.h"
 #include "cmd/changeagent/verbs.h"
-#include "common/clock.h"
 #include "common/time_parse.h"
 #include "common/json_out.h"
 #include "common/progress.h"
@@ -68,7 +67,7 @@ static bool read_base(struct publish *publish)
     char wrong[TIME_PARSE_WRONG_MAX];
     if (text == NULL || parse_u64(SPAN_TEXT(text), &publish->base.id) ||
         (cursor_parse(SPAN_TEXT(text), &publish->base) == ERR_NONE && publish->base.history != 0) ||
-        time_parse(text, clock_wall_ns(NULL), &publish->base_ns, wrong))
+        point_parse_time(publish->args, text, &publish->base_ns, wrong))
         return true;
     return ARGS_REJECT(publish->args,
                        "--base takes a cursor, the id of a change or a time, not '%s'", text);

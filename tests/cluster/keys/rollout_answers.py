@@ -118,7 +118,7 @@ def test_names_do_not_expire_while_the_cluster_is_down(sandbox: Sandbox) -> None
     restart(10000)
     check(names() == ["edge.running", "other"], "after another restart: %r" % names())
     set_clock(node, 14000)
-    check(names() == ["other"], "the name does not expire any more")
+    wait_for("the name to expire", 20, lambda: names() == ["other"], every=0.1)
 
 
 def test_a_tenant_neither_clears_nor_removes_the_rows_of_another(sandbox: Sandbox) -> None:
