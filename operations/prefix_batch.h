@@ -7,7 +7,7 @@
 #include "operations/prefix_check.h"
 #include "operations/prefix_put.h"
 
-enum { PREFIX_ATTEMPTS_MAX = 30 }; /* of a put that only keys with a TTL keep from succeeding */
+enum { PREFIX_ATTEMPTS_MAX = 30 }; /* of a put that only locks keep from succeeding */
 
 /* Set the first five members, and zero the rest. It must not be moved afterwards. */
 struct prefix_batch {
@@ -42,7 +42,7 @@ void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *r
 
 /* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
  * `needs`. After CA_CONFLICT in `result`, the verdict says why; PREFIX_UNCHANGED then means that
- * keys with a TTL were written during every attempt. */
+ * locks were written during every attempt. */
 enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
                                        uint64_t base, const struct prefix_needs *needs,
                                        struct ca_result *result);

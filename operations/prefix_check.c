@@ -2,21 +2,30 @@
 
 #include "client/private.h"
 #include "common/text.h"
-#include "operations/row_header.h"
+#include "operations/row_lock.h"
 
 enum { LAG_WAIT_MS = 100, LAG_TRIES_MAX = 100 };
 
-/* Returns false if the key was permanent at `id`, or if that is not known. */
-static bool was_absent_or_expiring(struct ca *ca, struct span key, uint64_t id)
+/* Returns false if the key was an ordinary key at `id`, or if that is not known. */
+static bool was_absent_or_lock(struct ca *ca, struct span key, uint64_t id)
 {
     char name[CHANGE_KEY_MAX + 1];
     struct ca_page *page = NULL;
     if (!span_to_string(name, sizeof name, key))
         return false;
     enum ca_code code = ca_get_key_at(ca, name, &(struct ca_point){.id = id}, &page);
-    bool result = code == CA_NOT_FOUND || (code == CA_OK && row_has_ttl(ca_page_row(page, 0)));
+    bool result = code == CA_NOT_FOUND || (code == CA_OK && row_is_lock(ca_page_row(page, 0)));
     ca_page_close(page);
     return result;
+}
+
+/* Returns true if the change takes, renews or releases a lock. */
+static bool is_locking(struct ca *ca, const struct ca_row *row, uint64_t base)
+{
+    if (!row->removes && row_is_lock(row))
+        return true;
+    return (row->removes || row_lock_was_acquired(row)) &&
+           was_absent_or_lock(ca, SPAN_OF(row->key), base);
 }
 
 /* Returns the first change of the page that counts, or NULL. */
@@ -28,8 +37,7 @@ static const struct ca_row *find_change(struct ca *ca, const struct ca_page *pag
         struct span key = SPAN_OF(row->key);
         if (span_equal(key, ignored))
             continue;
-        if (needs == NULL || needs->needs(needs->owner, key) ||
-            !(row->removes ? was_absent_or_expiring(ca, key, base) : row_has_ttl(row)))
+        if (needs == NULL || needs->needs(needs->owner, key) || !is_locking(ca, row, base))
             return row;
     }
     return NULL;

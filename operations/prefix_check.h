@@ -26,7 +26,7 @@ struct prefix_check {
     char key[CHANGE_KEY_MAX + 1];
 };
 
-/* Keys with a TTL belong to running programs, which write them all the time. With this struct, a
+/* Locks (row_lock.h) belong to running programs, which write them all the time. With this struct, a
  * check ignores that such a key was written, has expired or was released, unless the caller `needs`
  * the key to be unchanged. */
 struct prefix_needs {

@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "operations/differences.h"
 #include "operations/prefix_batch.h"
+#include "operations/row_lock.h"
 
 #include <stdio.h>
 
@@ -300,8 +301,8 @@ void prefix_write_run(const struct prefix_write *write, struct prefix_outcome *o
         write_hint(write, true);
 }
 
-enum ca_code prefix_write_read_markers(struct ca *ca, const char *prefix, uint64_t id,
-                                       struct prefix_markers *markers)
+enum ca_code prefix_write_read_keys(struct ca *ca, const char *prefix, uint64_t id,
+                                    struct prefix_markers *markers, struct string_table *locks)
 {
     SCOPED(differences) keys = {.ca = ca, .prefix = prefix, .from.point.id = id};
     for (;; keys.from.next++) {
@@ -310,5 +311,7 @@ enum ca_code prefix_write_read_markers(struct ca *ca, const char *prefix, uint64
         if (row == NULL)
             return code;
         prefix_markers_note(markers, SPAN_OF(row->key), row->id, SPAN_OF(row->data));
+        if (row_is_lock(row))
+            string_table_add(locks, SPAN_OF(row->key));
     }
 }

@@ -50,9 +50,9 @@ void prefix_write_rehearse(const struct prefix_write *write, struct ca_result *r
  */
 void prefix_write_run(const struct prefix_write *write, struct prefix_outcome *outcome);
 
-/* Notes the markers under a prefix at `id` in opened `markers`, for a caller that does not read the
- * prefix anyway. Returns an error of ca_scan_at. */
-enum ca_code prefix_write_read_markers(struct ca *ca, const char *prefix, uint64_t id,
-                                       struct prefix_markers *markers);
+/* Reads a prefix at `id`, for a caller that does not do so anyway. Notes its markers in opened
+ * `markers`, and adds the keys of its locks to `locks`. Returns an error of ca_scan_at. */
+enum ca_code prefix_write_read_keys(struct ca *ca, const char *prefix, uint64_t id,
+                                    struct prefix_markers *markers, struct string_table *locks);
 
 #endif

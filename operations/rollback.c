@@ -4,6 +4,7 @@
 #include "operations/prefix_marker.h"
 #include "operations/prefix_put.h"
 #include "operations/row_header.h"
+#include "operations/row_lock.h"
 #include "protocol/wire.h"
 
 #include <inttypes.h>
@@ -16,7 +17,7 @@ static enum ca_code keep_mark(const struct differences *differences, struct diff
     if (difference->to == NULL || row_is_private(difference->to))
         return CA_OK;
     if (difference->from == NULL)
-        return row_has_ttl(difference->to)
+        return row_is_lock(difference->to)
                    ? CA_OK
                    : past_mark_of_file(differences->ca, differences->prefix, difference->key,
                                        &difference->keeps_mark);
@@ -25,6 +26,21 @@ static enum ca_code keep_mark(const struct differences *differences, struct diff
         difference->parts =
             differences_compare_except(difference->from, difference->to, PRIVATE_HEADER);
     return CA_OK;
+}
+
+/* A key that a session has released is an ordinary key. It gets its earlier value, but not the
+ * session. */
+static enum rollback_action choose_action(const struct difference *difference)
+{
+    const struct ca_row *from = difference->from, *to = difference->to;
+    if (difference->parts == 0 || prefix_marker_is_key(difference->key))
+        return ROLLBACK_KEEP;
+    if (row_is_lock(from))
+        return ROLLBACK_SKIP;
+    if (from == NULL || row_lock_of(to) != ROW_LOCK_SESSION)
+        return row_is_lock(to) ? ROLLBACK_SKIP : ROLLBACK_RESTORE;
+    return differences_compare_except(from, to, ROW_LOCK_SESSION_HEADER) != 0 ? ROLLBACK_RESTORE
+                                                                              : ROLLBACK_KEEP;
 }
 
 static uint32_t add_header(struct bytes *pairs, struct span name, struct span value)
@@ -45,6 +61,7 @@ static bool encode_headers(const struct difference *difference, const char *poin
         rest = difference->to->headers;
     while (ca_header_next(&rest, &name, &value))
         if (!span_is(SPAN_OF(name), ROLLBACK_HEADER) &&
+            !span_is(SPAN_OF(name), ROW_LOCK_SESSION_HEADER) &&
             !(message != NULL && span_is(SPAN_OF(name), MESSAGE_HEADER)) &&
             !(difference->keeps_mark && span_is(SPAN_OF(name), PRIVATE_HEADER)))
             count += add_header(&pairs, SPAN_OF(name), SPAN_OF(value));
@@ -83,15 +100,9 @@ enum ca_code rollback_next(struct differences *differences, struct difference *d
     enum ca_code code = differences_next_key(differences, difference);
     if (code == CA_OK)
         code = keep_mark(differences, difference);
-    if (code != CA_OK)
-        return code;
-    if (difference->parts == 0 || prefix_marker_is_key(difference->key))
-        *action = ROLLBACK_KEEP;
-    else if (row_has_ttl(difference->from) || row_has_ttl(difference->to))
-        *action = ROLLBACK_SKIP;
-    else
-        *action = ROLLBACK_RESTORE;
-    return CA_OK;
+    if (code == CA_OK)
+        *action = choose_action(difference);
+    return code;
 }
 
 /* A value without room for more headers is still restored. */

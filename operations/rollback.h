@@ -9,7 +9,7 @@
 
 enum rollback_action {
     ROLLBACK_KEEP,    /* the key is the same at both points */
-    ROLLBACK_SKIP,    /* it has a TTL at one of them, so it belongs to a running program */
+    ROLLBACK_SKIP,    /* it is a lock (row_lock.h), or restoring it would bring one back */
     ROLLBACK_RESTORE, /* it gets the state `difference->to` */
 };
 

@@ -10,7 +10,7 @@
 #include "operations/prefix_put.h"
 #include "operations/release.h"
 #include "operations/rollback.h"
-#include "operations/row_header.h"
+#include "operations/row_lock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -24,7 +24,7 @@ struct plan {
     uint64_t key_id; /* of a single key at the base, or 0 */
     uint64_t begin_ms;
     bool is_preview;
-    bool had_keys;                 /* without a TTL, at the earlier point */
+    bool had_keys;                 /* other than locks, at the earlier point */
     struct json_out json, skipped; /* of a preview */
     struct version_names names;
     enum err err; /* with `wrong`: why the rollback is not possible */
@@ -113,7 +113,8 @@ static enum ca_code collect(struct plan *plan)
     while (code == CA_OK && plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
-        plan->had_keys |= difference.to != NULL && !row_has_ttl(difference.to);
+        plan->had_keys |=
+            difference.to != NULL && (action == ROLLBACK_RESTORE || !row_is_lock(difference.to));
         if (prefix_marker_is_key(difference.key))
             check_marker(plan, &difference);
         else if (action == ROLLBACK_RESTORE)

@@ -11,10 +11,13 @@
 #include "common/text.h"
 #include "operations/differences.h"
 #include "operations/doctor_rules.h"
+#include "operations/row_lock.h"
 #include "protocol/log/change.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+enum { LOCKS_SHOWN = 10 };
 
 struct deletion {
     const struct args *args;
@@ -23,7 +26,7 @@ struct deletion {
     struct put_terms terms;
     struct ca_change template;
     struct bytes keys; /* each ends with a NUL */
-    size_t count, count_per_put;
+    size_t count, count_per_put, lock_count;
 };
 
 static void add_key(struct deletion *deletion, struct span key)
@@ -89,7 +92,15 @@ static int delete_words(struct deletion *deletion)
 
 /* ---- a prefix -------------------------------------------------------------------------------- */
 
-/* Collects the keys, and makes the put conditional on the point at which they were read. */
+static void keep_lock(struct deletion *deletion, const struct ca_row *row)
+{
+    if (++deletion->lock_count <= LOCKS_SHOWN)
+        print_stderr("delete: keeping %.*s, because %s; to delete it anyway, give its name",
+                     (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
+}
+
+/* Collects the keys other than locks, and makes the put conditional on the point at which they were
+ * read. */
 static int read_keys(struct deletion *deletion)
 {
     SCOPED(differences) state = {.ca = deletion->ca, .prefix = deletion->args->prefix};
@@ -102,6 +113,10 @@ static int read_keys(struct deletion *deletion)
     for (; differences_peek(&state, &state.from, &row) == CA_OK; state.from.next++) {
         if (row == NULL)
             return EXIT_OK;
+        if (row_is_lock(row)) {
+            keep_lock(deletion, row);
+            continue;
+        }
         if (memchr(row->key.data, '\0', row->key.size) != NULL) {
             print_stderr("delete: nothing was deleted, because the key of change %" PRIu64
                          " contains a NUL byte; delete that key with a client library first",
@@ -152,8 +167,12 @@ static int delete_prefix(struct deletion *deletion)
         exit = choose_put_size(deletion);
     if (exit != EXIT_OK)
         return exit;
+    if (deletion->lock_count > LOCKS_SHOWN)
+        print_stderr("delete: keeping %zu more locks or keys with a TTL",
+                     deletion->lock_count - LOCKS_SHOWN);
     if (deletion->count == 0) {
-        print_stderr("delete: there are no keys under %s", args->prefix);
+        print_stderr("delete: there are no %skeys under %s",
+                     deletion->lock_count > 0 ? "other " : "", args->prefix);
         return EXIT_OK;
     }
     FILE *file = confirm_plan_file(&args->confirm);

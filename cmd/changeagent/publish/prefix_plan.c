@@ -72,9 +72,10 @@ static void report_conflict(const struct prefix_plan *plan, enum prefix_verdict 
                      "since the diff was read; run the command again",
                      command_of(plan));
     else if (verdict == PREFIX_UNCHANGED)
-        print_stderr("%s: the put was not written, because keys with a TTL under %s changed during "
-                     "every attempt; run the command again, or move them to another prefix",
-                     command_of(plan), plan->prefix);
+        print_stderr(
+            "%s: the put was not written, because locks or keys with a TTL under %s changed "
+            "during every attempt; run the command again, or move them to another prefix",
+            command_of(plan), plan->prefix);
     else
         print_stderr("%s: the put was not written, because a key under %s changed after the diff "
                      "was read; run the command again",

@@ -20,6 +20,7 @@
 #include "common/utf8.h"
 #include "operations/past_marks.h"
 #include "operations/row_header.h"
+#include "operations/row_lock.h"
 #include "operations/split_file.h"
 #include "protocol/log/conditions.h"
 #include "protocol/tables/settings.h"
@@ -52,7 +53,7 @@ struct publish {
     struct progress progress;
 };
 
-/* A change of any other key with a TTL does not affect what publish does. */
+/* A change of any other lock does not affect what publish does. */
 static bool is_needed(const void *owner, struct span key)
 {
     const struct publish *publish = owner;
@@ -222,13 +223,32 @@ static const char *find_hazard(const struct publish *publish, const struct sourc
     return NULL;
 }
 
+/* A key with a TTL whose value is that of the file is no lock, and the write makes it permanent. */
+static bool breaks_lock(const struct ca_row *current, unsigned parts)
+{
+    enum row_lock lock = row_lock_of(current);
+    return lock != ROW_LOCK_NONE && (lock == ROW_LOCK_TTL ? parts & DIFFERENCE_DATA : parts) != 0;
+}
+
+static void report_lock(struct publish *publish, const struct source_file *file,
+                        const struct ca_row *current)
+{
+    if (++publish->bad_count <= KEYS_SHOWN)
+        print_stderr("publish: cannot publish %s: its key is kept, because %s; if no program holds "
+                     "it, delete the key first",
+                     file->path, row_lock_reason(current));
+}
+
 static enum ca_code plan_file(struct publish *publish, const struct source_file *file,
                               const struct ca_row *current)
 {
     SCOPED(file_row) row = {0};
     bool is_private;
-    if (large_files_take_file(&publish->large, file, current))
+    if (large_files_take_file(&publish->large, file, current)) {
+        if (row_is_lock(current))
+            report_lock(publish, file, current);
         return CA_OK;
+    }
     enum ca_code code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
@@ -239,6 +259,8 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     if (fault != NULL) {
         if (++publish->bad_count <= KEYS_SHOWN)
             print_stderr("publish: cannot publish %s: %s", file->path, fault);
+    } else if (breaks_lock(current, row.parts)) {
+        report_lock(publish, file, current);
     } else if (row.parts != 0) {
         const struct difference difference = {
             .key = SPAN_TEXT(file->key), .from = current, .to = &row.row, .parts = row.parts};
@@ -313,7 +335,7 @@ static void report_remaining_key(struct publish *publish, const struct ca_row *r
 {
     struct span key = SPAN_OF(row->key), name = split_file_name(key, strlen(publish->prefix));
     size_t conflict_size = source_tree_find_conflict(&publish->tree, key);
-    bool has_ttl = row_has_ttl(row), is_split = name.size < key.size;
+    bool is_lock = row_is_lock(row), is_split = name.size < key.size;
     if (is_reported(publish, name))
         return;
     if (conflict_size > 0) {
@@ -323,10 +345,10 @@ static void report_remaining_key(struct publish *publish, const struct ca_row *r
                          (int)conflict_size, (const char *)key.data,
                          is_split ? "keys under" : "key", (int)name.size, (const char *)name.data,
                          is_split ? "//" : "", is_spared ? "" : ", or give --delete");
-    } else if ((has_ttl || !is_spared) && ++publish->kept_count <= KEYS_SHOWN) {
-        print_stderr("publish: keeping %.*s, which has no file%s", (int)name.size,
-                     (const char *)name.data,
-                     has_ttl ? ", because it has a TTL" : "; --delete would delete it");
+    } else if ((is_lock || !is_spared) && ++publish->kept_count <= KEYS_SHOWN) {
+        print_stderr("publish: keeping %.*s, which has no file%s%s", (int)name.size,
+                     (const char *)name.data, is_lock ? ", because " : "; --delete would delete it",
+                     is_lock ? row_lock_reason(row) : "");
     }
 }
 
@@ -337,7 +359,7 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
     if (prefix_markers_note(&publish->plan.markers, key, row->id, SPAN_OF(row->data)) ||
         large_files_take_key(&publish->large, row))
         return;
-    bool is_spared = row_has_ttl(row) || key_matches(publish, &publish->flags->excluded, key);
+    bool is_spared = row_is_lock(row) || key_matches(publish, &publish->flags->excluded, key);
     if (publish->flags->deletes_missing && !is_spared) {
         struct difference deletion = {.key = key, .from = row, .parts = DIFFERENCE_DATA};
         deletion.keeps_mark = key_matches(publish, &publish->flags->private_files, key);
@@ -362,7 +384,7 @@ static int plan_keys(struct publish *publish)
                         ? -1
                         : span_compare(SPAN_OF(row->key), SPAN_TEXT(tree->files[next].key));
         if (order <= 0 && publish->flags->base != NULL && row->id > publish->base.id &&
-            (order == 0 || !row_has_ttl(row)))
+            (order == 0 || !row_is_lock(row)))
             return report_newer_change(publish, row->id, false, SPAN_OF(row->key));
         if (order <= 0)
             release_fingerprint_add(&publish->release.fingerprint, row->id);

@@ -1,5 +1,6 @@
 #include "cmd/changeagent/publish/release_promotion.h"
 
+#include "cmd/changeagent/print_text.h"
 #include "cmd/changeagent/publish/marker_hint.h"
 #include "common/clock.h"
 #include "common/progress.h"
@@ -127,18 +128,33 @@ void release_promotion_rehearse(const struct release_promotion *promotion,
     progress_wipe(&progress);
 }
 
-static void collect(void *changes, const struct change *change)
+struct body {
+    struct string_table locks; /* keys that are left out */
+    struct prefix_changes changes;
+};
+
+static void body_close(struct body *body)
 {
-    prefix_changes_add(changes, change);
+    string_table_close(&body->locks);
+    prefix_changes_close(&body->changes);
+}
+
+static void collect(void *owner, const struct change *change)
+{
+    struct body *body = owner;
+    if (string_table_find(&body->locks, change->key) == STRING_TABLE_NONE)
+        prefix_changes_add(&body->changes, change);
+    else
+        print_stderr("release: keeping %.*s, because it is a lock", (int)change->key.size,
+                     (const char *)change->key.data);
 }
 
 static bool read_changes(struct release_promotion *promotion, const struct release_plan *plan,
-                         struct prefix_changes *changes, struct prefix_outcome *outcome)
+                         struct body *body, struct prefix_outcome *outcome)
 {
     const struct prefix_plan *target = promotion->target;
     bool is_complete;
-    if (release_read_body(target->ca, target->prefix, plan, collect, changes, &is_complete) !=
-        CA_OK) {
+    if (release_read_body(target->ca, target->prefix, plan, collect, body, &is_complete) != CA_OK) {
         fail(outcome, target->ca);
         return false;
     }
@@ -151,7 +167,7 @@ static void write_body(struct release_promotion *promotion, const struct release
                        const struct prefix_write *terms, struct prefix_outcome *outcome)
 {
     struct prefix_plan *target = promotion->target;
-    SCOPED(prefix_changes) changes = {0};
+    SCOPED(body) body = {0};
     SCOPED(prefix_markers) markers = {0};
     struct progress progress = {0};
     char tree[PREFIX_MARKER_TREE_SIZE];
@@ -159,13 +175,16 @@ static void write_body(struct release_promotion *promotion, const struct release
     *outcome = (struct prefix_outcome){0};
     hex_encode(plan->tree, HASH_SIZE, tree);
     prefix_markers_open(&markers, target->prefix);
-    if (!read_changes(promotion, plan, &changes, outcome))
-        return;
-    if (plan->is_large &&
-        prefix_write_read_markers(target->ca, target->prefix, write.base, &markers) != CA_OK) {
+    if (plan->is_large && prefix_write_read_keys(target->ca, target->prefix, write.base, &markers,
+                                                 &body.locks) != CA_OK) {
         fail(outcome, target->ca);
         return;
     }
+    /* A new promotion fails if a lock was taken after the diff. An interrupted one must finish. */
+    if (write.extra != NULL)
+        string_table_clear(&body.locks);
+    if (!read_changes(promotion, plan, &body, outcome))
+        return;
     /* Someone else has finished or replaced the interrupted promotion in the meantime. */
     if (prefix_markers_find_foreign(&markers, tree) != STRING_TABLE_NONE ||
         (write.extra == NULL && !markers.entries[0].found.has_base)) {
@@ -175,7 +194,7 @@ static void write_body(struct release_promotion *promotion, const struct release
     write.ca = target->ca;
     write.prefix = target->prefix;
     write.limits = &target->batch.limits;
-    write.changes = &changes;
+    write.changes = &body.changes;
     write.is_large = plan->is_large;
     write.tree = tree;
     write.markers = &markers;

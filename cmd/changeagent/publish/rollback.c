@@ -8,6 +8,7 @@
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/verbs.h"
 #include "operations/row_header.h"
+#include "operations/row_lock.h"
 
 #include <inttypes.h>
 
@@ -20,7 +21,7 @@ struct rollback {
     uint64_t skipped_count;
     struct prefix_marker
         unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
-    bool leaves_a_key; /* that has no TTL */
+    bool leaves_a_key; /* that is no lock */
 };
 
 /* ---- planning -------------------------------------------------------------------------------- */
@@ -29,11 +30,14 @@ static void plan_key(struct rollback *rollback, const struct difference *differe
                      enum rollback_action action)
 {
     const struct ca_row *left = action == ROLLBACK_RESTORE ? difference->to : difference->from;
-    if (left != NULL && !row_has_ttl(left))
+    if (left != NULL && (action == ROLLBACK_RESTORE || !row_is_lock(left)))
         rollback->leaves_a_key = true;
     if (action == ROLLBACK_SKIP && ++rollback->skipped_count <= SKIPPED_KEYS_SHOWN)
-        print_stderr("rollback: skipping a key with a TTL: %.*s", (int)difference->key.size,
-                     (const char *)difference->key.data);
+        print_stderr("rollback: skipping %s: %.*s",
+                     row_has_ttl(difference->from) || row_has_ttl(difference->to)
+                         ? "a key with a TTL"
+                         : "a Consul lock",
+                     (int)difference->key.size, (const char *)difference->key.data);
     if (action != ROLLBACK_RESTORE)
         return;
     SCOPED(bytes) headers = {0};
@@ -80,7 +84,7 @@ static int plan_keys(struct rollback *rollback)
         else
             plan_key(rollback, &difference, action);
     if (rollback->skipped_count > SKIPPED_KEYS_SHOWN)
-        print_stderr("rollback: skipping %" PRIu64 " more keys with a TTL",
+        print_stderr("rollback: skipping %" PRIu64 " more locks or keys with a TTL",
                      rollback->skipped_count - SKIPPED_KEYS_SHOWN);
     return code == CA_AGAIN ? check_point(rollback) : args_fail(ca_last_error(differences->ca));
 }

@@ -23,7 +23,7 @@ function differenceList(differences, points, signal) {
 function preview(parent, scope, plan, { signal, previewAgain }) {
   const { to, base, history, differences = [], skipped = [] } = plan;
   const problem = h("div"), skippedKeys = skipped.length > 0 &&
-    notice("warn", `${count(skipped.length, "key")} with a TTL will be left alone`, h("p.mono", skipped.map(shownName).join(", ")));
+    notice("warn", `${count(skipped.length, "key")} with a TTL or a lock will be left alone`, h("p.mono", skipped.map(shownName).join(", ")));
   if (plan.count === 0) return [notice("good", `Nothing to roll back: no key would change by returning to change ${to}.`), skippedKeys];
 
   const message = input("message", "", { placeholder: "Why you are rolling back" });

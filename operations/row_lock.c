@@ -1,0 +1,37 @@
+#include "operations/row_lock.h"
+
+#include "operations/row_header.h"
+
+/* Consul's clients give these flags to the key that lists the holders of a semaphore. No session
+ * holds that key, but without it the semaphore admits a second set of holders. */
+#define SEMAPHORE_FLAGS "16210313421097356768"
+
+enum row_lock row_lock_of(const struct ca_row *row)
+{
+    if (row == NULL)
+        return ROW_LOCK_NONE;
+    if (row_has_ttl(row))
+        return ROW_LOCK_TTL;
+    if (span_is(row_header(row, "flags"), SEMAPHORE_FLAGS))
+        return ROW_LOCK_SEMAPHORE;
+    if (span_starts_with(SPAN_OF(row->key), SPAN_TEXT("_consul/")))
+        return ROW_LOCK_SESSION_STATE;
+    return row_header(row, ROW_LOCK_SESSION_HEADER).size > 0 ? ROW_LOCK_SESSION : ROW_LOCK_NONE;
+}
+
+const char *row_lock_reason(const struct ca_row *row)
+{
+    static const char *const reasons[] = {
+        [ROW_LOCK_NONE] = "it was a lock",
+        [ROW_LOCK_TTL] = "it has a TTL, as a lock does",
+        [ROW_LOCK_SEMAPHORE] = "it is the lock of a Consul semaphore",
+        [ROW_LOCK_SESSION_STATE] = "it records Consul's sessions and locks",
+        [ROW_LOCK_SESSION] = "it is locked by a Consul session",
+    };
+    return reasons[row_lock_of(row)];
+}
+
+bool row_lock_was_acquired(const struct ca_row *row)
+{
+    return row_header(row, "consul-locks").size > 0;
+}
