@@ -142,7 +142,7 @@ def test_consul_clients_see_no_keys_of_releases_and_sessions(sandbox: Sandbox) -
         return {json.loads(line)["key"] for line in command(node, "scan", "--all", "-o", "ndjson").splitlines()}
     node, consul = start(sandbox)
     consul.put("web/a?acquire=" + consul.session(), "old")
-    open_release(sandbox, node, consul.gateway, "web/", {"b": "new", "c": "new"})
+    open_release(sandbox, node, consul.gateway, "app/", {"a": "new", "b": "new"})
     hidden = stored_keys() - {"web/a"}
     check({".release", "_consul"} <= {key.partition("/")[0] for key in hidden}, "the keys are %r" % hidden)
 
