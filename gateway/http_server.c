@@ -1,5 +1,6 @@
 #include "gateway/http_server.h"
 
+#include "common/clock.h"
 #include "common/log.h"
 #include "common/text.h"
 #include "gateway/admission.h"
@@ -18,7 +19,6 @@
 #include <sys/socket.h>
 
 enum {
-    IDLE_S = 30,                  /* without progress */
     CONNECTION_MEMORY = 48 << 10, /* for headers of the allowed size, and a little more */
     SPARE_CONNECTIONS = 64,       /* above the capacity, to tell clients of it */
     CLOSING_CONNECTIONS = 64,     /* shut down, but not yet closed by libmicrohttpd */
@@ -143,6 +143,7 @@ static void *on_uri(void *owner, const char *uri, struct MHD_Connection *connect
     request->connection = connection;
     request->socket =
         MHD_get_connection_info(connection, MHD_CONNECTION_INFO_SOCKET_CONTEXT)->socket_context;
+    keep_alive_remove(&request->loop->keep_alive, &request->socket->keep_alive);
     request->uri = string_copy(uri);
     __atomic_add_fetch(&server->active, 1, __ATOMIC_RELAXED);
     gateway_count(&server->gateway->counters.requests, 1);
@@ -160,6 +161,8 @@ static void on_completed(void *owner, struct MHD_Connection *connection, void **
         http_loop_unwatch(&server->gateway->loop, request);
     if (request->skips_body && code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
         http_loop_linger(&server->gateway->loop, request);
+    if (code == MHD_REQUEST_TERMINATED_COMPLETED_OK)
+        keep_alive_add(&request->loop->keep_alive, &request->socket->keep_alive, clock_now_ms());
     if (request->on_end != NULL)
         request->on_end(request);
     event_stream_close(request);
@@ -264,12 +267,15 @@ static void on_connection(void *owner, struct MHD_Connection *connection, void *
     struct gateway *gateway = ((struct http_server *)owner)->gateway;
     if (code != MHD_CONNECTION_NOTIFY_STARTED) {
         gateway_count(&gateway->counters.connections, UINT64_MAX);
-        http_clients_remove(&gateway->clients, *context);
-        bytes_free(*context);
+        struct http_connection *closed = *context;
+        keep_alive_remove(&gateway->loop.keep_alive, &closed->keep_alive);
+        http_clients_remove(&gateway->clients, closed);
+        bytes_free(closed);
         return;
     }
     struct http_connection *socket = *context = bytes_zeroed(1, sizeof *socket);
     socket->fd = MHD_get_connection_info(connection, MHD_CONNECTION_INFO_CONNECTION_FD)->connect_fd;
+    socket->keep_alive.connection = connection;
     gateway_count(&gateway->counters.connections, 1);
     make_room(gateway);
     http_clients_assign(&gateway->clients, socket, client_id_of_address(connection));
@@ -319,7 +325,7 @@ enum err http_server_open(struct http_server *server, struct gateway *gateway,
                          MHD_OPTION_EXTERNAL_LOGGER, log_message, NULL,                  /* */
                          MHD_OPTION_LISTEN_SOCKET, fd,                                   /* */
                          MHD_OPTION_CONNECTION_LIMIT, limit,                             /* */
-                         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)IDLE_S,                /* */
+                         MHD_OPTION_CONNECTION_TIMEOUT, (unsigned)KEEP_ALIVE_TIMEOUT_S,  /* */
                          MHD_OPTION_CONNECTION_MEMORY_LIMIT, (size_t)CONNECTION_MEMORY,  /* */
                          MHD_OPTION_URI_LOG_CALLBACK, on_uri, server,                    /* */
                          MHD_OPTION_UNESCAPE_CALLBACK, keep_encoded, NULL,               /* */

@@ -8,6 +8,7 @@
 
 #include "common/hash_table.h"
 #include "gateway/http/http_limits.h"
+#include "gateway/http/keep_alive.h"
 
 /* Zeroed, it belongs to no client. The caller owns the memory. */
 struct http_connection {
@@ -15,6 +16,7 @@ struct http_connection {
     struct http_connection *older, *newer; /* among the idle ones of its client */
     bool is_busy;
     int fd;
+    struct keep_alive_item keep_alive;
 };
 
 struct http_client {

@@ -66,6 +66,18 @@ static void resume_all(struct http_loop *loop)
     }
 }
 
+/* A timeout that is set after 0 starts again. */
+static void restart_timeouts(struct http_loop *loop)
+{
+    struct MHD_Connection *connection;
+    uint64_t now_ms = clock_now_ms();
+    while ((connection = keep_alive_next(&loop->keep_alive, now_ms)) != NULL) {
+        MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT, 0U);
+        MHD_set_connection_option(connection, MHD_CONNECTION_OPTION_TIMEOUT,
+                                  (unsigned)KEEP_ALIVE_TIMEOUT_S);
+    }
+}
+
 static int wait_ms(struct http_loop *loop)
 {
     MHD_UNSIGNED_LONG_LONG due_ms;
@@ -91,6 +103,7 @@ static int run(void *self)
         if (poll(fds, count, wait_ms(loop)) > 0 && fds[0].revents != 0)
             report_hangups(loop);
         resume_all(loop);
+        restart_timeouts(loop);
         MHD_run(loop->daemon); /* never waits */
         lingering_drain(&loop->lingering);
     }

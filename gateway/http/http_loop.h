@@ -8,6 +8,7 @@
 
 #include "common/cpu_budget.h"
 #include "common/worker.h"
+#include "gateway/http/keep_alive.h"
 #include "gateway/http/lingering.h"
 
 struct MHD_Daemon;
@@ -17,6 +18,7 @@ struct http_loop {
     struct MHD_Daemon *daemon; /* NULL: not open */
     struct worker worker;
     struct lingering lingering;
+    struct keep_alive keep_alive;
     struct queue resumed;         /* requests that other threads have given back */
     struct http_request *delayed; /* suspended until their due_us, the earliest first */
     /* Requests that are resumed in a later pass, because their token has many at once. */
