@@ -191,7 +191,7 @@ struct ca_expect {
 /* All zero: as without options. */
 struct ca_put_options {
     const struct ca_expect *expect; /* all of them must hold */
-    uint32_t expect_count;          /* at most 64 */
+    uint32_t expect_count;          /* at most 1024; 64 below feature level 8 */
     uint32_t deadline_ms; /* done within this time, or never; below the time-out, at most 60000 */
     enum ca_ack ack;
 };
@@ -216,8 +216,8 @@ struct ca_key_options {
     /* The keys that the put writes are deleted after this many seconds, at most 315360000, unless
      * they are written again. Every change needs a key. 0: they do not expire. */
     uint64_t ttl_s;
-    /* These count as conditions after those in ca_put_options, for error.unmet and for the limit of
-     * 64. Below feature level 6, the prefixes may contain at most 20000 keys (E_LIMIT). */
+    /* These count as conditions after those in ca_put_options, for error.unmet and for its limit.
+     * At most 128. Below feature level 6, the prefixes may contain at most 20000 keys (E_LIMIT). */
     const struct ca_expect_prefix *expect;
     uint32_t expect_count;
     char spare[CA_SPARE];
@@ -229,6 +229,17 @@ enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options,
                          const struct ca_key_options *key_options, const struct ca_change *changes,
                          size_t count, struct ca_result *result);
+
+/* Like ca_put_keys, with conditions that also detect a restore, after which ids are used again.
+ * `cursors` has an item for each condition, first those of `options`. Unless an item is NULL, it
+ * takes the place of the condition's id, and the condition fails if the log no longer contains that
+ * position. Cursors come from ca_page_cursor, ca_head, a watch or a result. Returns CA_USAGE for a
+ * text that is no cursor, and CA_REFUSED with E_UNSUPPORTED below feature level 8. */
+enum ca_code ca_put_cursors(struct ca *ca, const struct ca_write *write,
+                            const struct ca_put_options *options,
+                            const struct ca_key_options *key_options, const char *const *cursors,
+                            const struct ca_change *changes, size_t count,
+                            struct ca_result *result);
 
 /* Pipelined: copies the changes and returns at once. The result comes from ca_next, with `token`.
  * Without `spread`, these puts take effect in the order in which they began: when a node refuses
@@ -251,6 +262,13 @@ enum ca_code ca_put_begin_keys(struct ca *ca, const struct ca_write *write,
                                const struct ca_key_options *key_options,
                                const struct ca_change *changes, size_t count, void *token,
                                uint64_t *number);
+
+/* The same with the cursors of ca_put_cursors. */
+enum ca_code ca_put_begin_cursors(struct ca *ca, const struct ca_write *write,
+                                  const struct ca_put_options *options,
+                                  const struct ca_key_options *key_options,
+                                  const char *const *cursors, const struct ca_change *changes,
+                                  size_t count, void *token, uint64_t *number);
 
 /* The same for changes that are already encoded, by ca_body_encode or as in
  * docs/internals/protocol.md. */
@@ -387,6 +405,11 @@ uint32_t ca_page_count(const struct ca_page *page);
 /* Lends a row until the page is closed; NULL: there are not so many. */
 const struct ca_row *ca_page_row(const struct ca_page *page, uint32_t slot);
 void ca_page_info(const struct ca_page *page, struct ca_page_info *info);
+
+/* Returns the cursor for a condition of ca_put_cursors, which is borrowed from the page. After
+ * ca_get or ca_get_key it is that of the change, and after ca_scan that of info.last_id, without a
+ * hash. For other pages it is empty. */
+const char *ca_page_cursor(const struct ca_page *page);
 
 /* The newest change of the log, as one node knows it. */
 struct ca_head {

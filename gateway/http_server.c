@@ -68,6 +68,7 @@ static void add_headers(struct MHD_Response *response, const struct http_reply *
         add_consul_headers(response, &reply->consul);
     add_header(response, "Content-Type", reply->type[0] != '\0' ? reply->type : usual_type);
     add_header(response, "ETag", reply->etag);
+    add_header(response, "Changeagent-Cursor", reply->cursor);
     add_header(response, "Allow", reply->allow);
     add_header(response, "Location",
                reply->location.size > 0 ? (const char *)reply->location.data : "");

@@ -64,6 +64,11 @@ enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limit
     return code;
 }
 
+uint64_t prefix_batch_history(const struct change_limits *limits, uint64_t history)
+{
+    return limits->feature_level >= SETTINGS_LEVEL_CONDITION_CURSORS ? history : 0;
+}
+
 bool prefix_batch_add(struct prefix_batch *batch, const struct change *change)
 {
     uint32_t key_size = (uint32_t)change->key.size;
@@ -97,7 +102,7 @@ const char *prefix_batch_check(const struct prefix_batch *batch)
         SCOPED(bytes) body = {0};
         const char *detail;
         uint32_t count;
-        prefix_put_encode(&batch->parts[i], 0, &body);
+        prefix_put_encode(&batch->parts[i], 0, 0, &body);
         if (change_body_check(bytes_span(&body), CHANGE_PUT, &batch->limits, &count, &detail) !=
             ERR_NONE)
             return detail;
@@ -119,18 +124,19 @@ void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *r
 }
 
 enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
-                                       uint64_t base, const struct prefix_needs *needs,
-                                       struct ca_result *result)
+                                       uint64_t base, uint64_t history,
+                                       const struct prefix_needs *needs, struct ca_result *result)
 {
     enum prefix_verdict verdict = PREFIX_UNCHANGED;
     for (uint32_t i = 0; verdict == PREFIX_UNCHANGED && i < PREFIX_ATTEMPTS_MAX; i++) {
         SCOPED(bytes) body = {0};
-        prefix_put_encode(&batch->parts[part], base, &body);
+        prefix_put_encode(&batch->parts[part], base, prefix_batch_history(&batch->limits, history),
+                          &body);
         prefix_batch_send_body(batch->ca, &body, result);
         if (result->error.code != CA_CONFLICT)
             break;
-        verdict =
-            prefix_check_advance(batch->ca, batch->prefix, &base, result->error.current, needs);
+        verdict = prefix_check_advance(batch->ca, batch->prefix, &base, history,
+                                       result->error.current, needs);
     }
     return verdict;
 }

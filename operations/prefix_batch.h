@@ -28,6 +28,9 @@ struct prefix_batch {
 /* Reads the limits that a node applies to a new put. Returns an error of ca_settings. */
 enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limits);
 
+/* Returns `history` if a cluster with these limits accepts it in a condition, and otherwise 0. */
+uint64_t prefix_batch_history(const struct change_limits *limits, uint64_t history);
+
 /* Copies the change. Returns false if its put exceeds the limits; it is still counted. */
 bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
 bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
@@ -41,11 +44,11 @@ const char *prefix_batch_check(const struct prefix_batch *batch);
 void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
 
 /* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
- * `needs`. After CA_CONFLICT in `result`, the verdict says why; PREFIX_UNCHANGED then means that
- * locks were written during every attempt. */
+ * `needs`, or a restore has discarded `base` of `history`. After CA_CONFLICT in `result`, the
+ * verdict says why; PREFIX_UNCHANGED then means that locks were written during every attempt. */
 enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
-                                       uint64_t base, const struct prefix_needs *needs,
-                                       struct ca_result *result);
+                                       uint64_t base, uint64_t history,
+                                       const struct prefix_needs *needs, struct ca_result *result);
 void prefix_batch_close(struct prefix_batch *batch);
 
 /* Sends the body of a put, and waits for its result. */

@@ -91,20 +91,18 @@ enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const st
     return CA_OK;
 }
 
-enum prefix_verdict prefix_check_conflict(struct ca *ca, const char *prefix, uint64_t id,
-                                          uint64_t current)
-{
-    return prefix_check_advance(ca, prefix, &id, current, NULL);
-}
-
 enum prefix_verdict prefix_check_advance(struct ca *ca, const char *prefix, uint64_t *id,
-                                         uint64_t current, const struct prefix_needs *needs)
+                                         uint64_t history, uint64_t current,
+                                         const struct prefix_needs *needs)
 {
     struct ca_head head;
     struct cursor until;
     struct prefix_check check;
-    if (current <= *id || ca_head(ca, &head) != CA_OK ||
-        cursor_parse(SPAN_TEXT(head.cursor), &until) != ERR_NONE)
+    if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &until) != ERR_NONE)
+        return PREFIX_UNKNOWN;
+    if (history != 0 && history != until.history)
+        return PREFIX_RESTORED;
+    if (current <= *id)
         return PREFIX_UNKNOWN;
     memset(until.hash, 0, sizeof until.hash);
     struct cursor base = until;

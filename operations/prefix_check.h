@@ -1,6 +1,6 @@
 /* prefix_check.h - finds out whether a prefix has changed after a position in the log.
  *
- * The condition of a put knows no histories, and it fails if a later deletion under any prefix has
+ * The condition of a put also fails after a restore, or if a later deletion under any prefix has
  * been forgotten. A watch from the same position can tell these cases from a real change. */
 #ifndef OPERATIONS_PREFIX_CHECK_H
 #define OPERATIONS_PREFIX_CHECK_H
@@ -45,13 +45,11 @@ enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const st
                                      const struct cursor *head, const struct prefix_needs *needs,
                                      struct span ignored, struct prefix_check *check);
 
-/* Examines a condition on `prefix` and `id` that has failed with this `current`. After
- * PREFIX_UNCHANGED, a condition with `current` as its id is equivalent. */
-enum prefix_verdict prefix_check_conflict(struct ca *ca, const char *prefix, uint64_t id,
-                                          uint64_t current);
-
-/* The same with `needs`. After PREFIX_UNCHANGED, `*id` is the id for the next attempt. */
+/* Examines a condition on `prefix`, `*id` and `history` that has failed with this `current`. The
+ * history may be 0, and `needs` NULL. After PREFIX_UNCHANGED, `*id` is the id for the next attempt.
+ */
 enum prefix_verdict prefix_check_advance(struct ca *ca, const char *prefix, uint64_t *id,
-                                         uint64_t current, const struct prefix_needs *needs);
+                                         uint64_t history, uint64_t current,
+                                         const struct prefix_needs *needs);
 
 #endif

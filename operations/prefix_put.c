@@ -22,11 +22,12 @@ void prefix_put_change(const struct prefix_put *put, const struct difference *di
 }
 
 /* Encodes what precedes the changes. */
-static void begin_body(struct bytes *body, const struct prefix_put *put, uint64_t base)
+static void begin_body(struct bytes *body, const struct prefix_put *put, uint64_t base,
+                       uint64_t history)
 {
     SCOPED(bytes) expect = {0};
     const struct condition unchanged = {
-        .is_prefix = !put->is_key, .name = SPAN_TEXT(put->prefix), .id = base};
+        .is_prefix = !put->is_key, .name = SPAN_TEXT(put->prefix), .id = base, .history = history};
     conditions_encode_begin(&expect, 1);
     conditions_encode(&expect, &unchanged);
     const struct change_terms terms = {.expect = bytes_span(&expect)};
@@ -67,13 +68,14 @@ bool prefix_put_has_room(const struct prefix_put *put, const struct change *chan
 uint64_t prefix_put_size(const struct prefix_put *put)
 {
     SCOPED(bytes) start = {0};
-    begin_body(&start, put, UINT64_MAX);
+    begin_body(&start, put, UINT64_MAX, UINT64_MAX);
     return start.size + put->changes_size;
 }
 
-void prefix_put_encode(const struct prefix_put *put, uint64_t base, struct bytes *body)
+void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
+                       struct bytes *body)
 {
-    begin_body(body, put, base);
+    begin_body(body, put, base, history);
     bytes_append_span(body, bytes_span(&put->changes));
 }
 
@@ -82,7 +84,7 @@ void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *bod
 {
     struct prefix_put on_key = *put;
     on_key.is_key = true;
-    prefix_put_encode(&on_key, INT64_MAX, body);
+    prefix_put_encode(&on_key, INT64_MAX, 0, body);
 }
 
 void prefix_put_close(struct prefix_put *put)

@@ -33,13 +33,14 @@ void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 bool prefix_put_fits(const struct prefix_put *put);
 bool prefix_put_has_room(const struct prefix_put *put, const struct change *change);
 
-/* Returns the size of the body, with the longest encoding of the id in its condition. */
+/* Returns the size of the body, with the longest encoding of its condition. */
 uint64_t prefix_put_size(const struct prefix_put *put);
 
 /* Appends the body of a put that fits. It takes effect unless a key under the prefix has changed
  * after `base`. With `is_key`, `base` must be the newest change of the key, or 0 if it is absent.
- */
-void prefix_put_encode(const struct prefix_put *put, uint64_t base, struct bytes *body);
+ * `history` is as in struct condition. */
+void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
+                       struct bytes *body);
 
 /* Appends the body with a condition that cannot hold. */
 void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body);

@@ -131,7 +131,10 @@ static void send_conditional(struct writer *writer, const struct condition *mark
         conditions[count++] = *marker;
     if (since != NULL)
         conditions[count++] =
-            (struct condition){.is_prefix = true, .name = SPAN_TEXT(write->prefix), .id = *since};
+            (struct condition){.is_prefix = true,
+                               .name = SPAN_TEXT(write->prefix),
+                               .id = *since,
+                               .history = prefix_batch_history(write->limits, write->history)};
     outcome->verdict = PREFIX_UNCHANGED;
     for (uint32_t i = 0; outcome->verdict == PREFIX_UNCHANGED && i < PREFIX_ATTEMPTS_MAX; i++) {
         send_on(writer, conditions, count);
@@ -142,7 +145,7 @@ static void send_conditional(struct writer *writer, const struct condition *mark
             since == NULL || error->unmet != count
                 ? PREFIX_CHANGED
                 : prefix_check_advance(write->ca, write->prefix, &conditions[count - 1].id,
-                                       error->current, write->needs);
+                                       write->history, error->current, write->needs);
     }
 }
 

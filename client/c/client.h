@@ -73,6 +73,7 @@ struct client_request {
     client_request_done *done;
     void *owner; /* for `done` */
     struct ca_result result;
+    uint64_t reply_history; /* of the node that has answered */
 };
 
 struct node {
@@ -85,6 +86,7 @@ struct node {
     uint32_t hello_repeats;           /* since the last answer */
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
+    uint64_t history; /* from the reply to hello; 0: unknown */
 };
 
 struct request_queue {
@@ -140,6 +142,8 @@ struct ca {
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
     bool needs_log_now;           /* a new hello */
     char cluster[36], history[20];
+    uint64_t reply_history; /* of the node that answered the last client_call */
+    uint64_t feature_level, feature_level_history, feature_level_due_ms; /* condition_history.h */
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
     struct ca_watch *watches;
@@ -297,10 +301,10 @@ enum ca_code client_check_filter(struct ca *ca, const struct ca_key_filter *filt
 
 /* ---- put_encode.c ---------------------------------------------------------------------------- */
 
-/* Appends the body of a put; both options may be NULL. CA_USAGE, CA_NOMEM. */
+/* Appends the body of a put; both options and `cursors` may be NULL. CA_USAGE, CA_NOMEM. */
 enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
-                        const struct ca_key_options *key_options, const struct ca_change *changes,
-                        size_t count, struct bytes *out);
+                        const struct ca_key_options *key_options, const char *const *cursors,
+                        const struct ca_change *changes, size_t count, struct bytes *out);
 
 /* Writes the deadline into a body that was encoded with one. */
 void put_set_deadline(struct bytes *body, uint64_t deadline);
@@ -344,6 +348,8 @@ MUST_USE enum err page_open_taking(struct span rows, struct bytes *buffer, struc
 uint64_t page_cpu_us(const struct ca_page *page);
 void page_set_info(struct ca_page *page, const struct message_list_is *reply);
 void page_set_scan_info(struct ca_page *page, const struct message_scan_is *reply);
+/* For the page of the last client_call, if that has succeeded. Returns `code`. */
+enum ca_code page_set_cursor(const struct ca *ca, struct ca_page *page, enum ca_code code);
 void page_set_history_info(struct ca_page *page, const struct message_key_history_is *reply);
 
 static inline bool client_is_long_poll(const struct message *request)

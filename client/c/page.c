@@ -3,6 +3,7 @@
 
 #include "common/text.h"
 #include "protocol/log/change.h"
+#include "protocol/log/cursor.h"
 #include "protocol/wire.h"
 
 #include <stdlib.h>
@@ -15,6 +16,7 @@ struct ca_page {
     uint64_t cpu_us;
     struct ca_page_info info;
     char next[CLIENT_TEXT_MAX], prev[CLIENT_TEXT_MAX], next_key[CHANGE_KEY_MAX + 1];
+    char cursor[CURSOR_TEXT_MAX];
 };
 
 static void fill_row(struct ca_row *row, const struct change *change, struct ca_bytes *tags)
@@ -137,6 +139,23 @@ void page_set_scan_info(struct ca_page *page, const struct message_scan_is *repl
                                        .next_key_size = size};
 }
 
+/* Only the page of a scan has a last_id. */
+enum ca_code page_set_cursor(const struct ca *ca, struct ca_page *page, enum ca_code code)
+{
+    struct cursor cursor = {.history = ca->reply_history};
+    if (code != CA_OK || cursor.history == 0 ||
+        !hex_decode(SPAN_TEXT(ca->cluster), cursor.cluster, sizeof cursor.cluster))
+        return code;
+    cursor.id = page->info.last_id;
+    if (cursor.id == 0 && page->count == 1) {
+        cursor.id = page->rows[0].id;
+        if (page->rows[0].hash.size == sizeof cursor.hash)
+            memcpy(cursor.hash, page->rows[0].hash.data, sizeof cursor.hash);
+    }
+    cursor_print(&cursor, page->cursor);
+    return code;
+}
+
 void page_set_history_info(struct ca_page *page, const struct message_key_history_is *reply)
 {
     page->cpu_us = reply->cpu_us;
@@ -170,6 +189,11 @@ const struct ca_row *ca_page_row(const struct ca_page *page, uint32_t slot)
 void ca_page_info(const struct ca_page *page, struct ca_page_info *info)
 {
     *info = page->info;
+}
+
+const char *ca_page_cursor(const struct ca_page *page)
+{
+    return page->cursor;
 }
 
 /* The first call also skips the start of the msgpack map. */

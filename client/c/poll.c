@@ -346,6 +346,7 @@ struct call {
 static void call_done(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct call *call = request->owner;
+    ca->reply_history = request->reply_history;
     call->done = true;
     call->code = CA_OK;
     if (reply == NULL) {

@@ -63,8 +63,15 @@ static enum ca_code set_options(struct ca *ca, const struct ca_put_options *opti
 }
 
 /* An older server only says that the body has a field that it does not know. */
-static const char *upgrade_advice(const struct ca_key_options *options)
+static const char *upgrade_advice(const struct ca_put_options *put_options,
+                                  const struct ca_key_options *options, const char *const *cursors)
 {
+    uint64_t count = (uint64_t)(put_options != NULL ? put_options->expect_count : 0) +
+                     (options != NULL ? options->expect_count : 0);
+    for (uint64_t i = 0; cursors != NULL && i < count; i++)
+        if (cursors[i] != NULL)
+            return "a condition with a cursor needs cluster.feature_level 8; upgrade all servers, "
+                   "or give an id";
     if (options != NULL && options->ttl_s > 0)
         return "a TTL needs cluster.feature_level 4; upgrade all servers";
     if (options != NULL && options->expect_count > 0)
@@ -75,16 +82,16 @@ static const char *upgrade_advice(const struct ca_key_options *options)
 static enum ca_code open_changes(struct ca *ca, const struct ca_write *write,
                                  const struct ca_put_options *options,
                                  const struct ca_key_options *key_options,
-                                 const struct ca_change *changes, size_t count,
-                                 struct client_request **gives)
+                                 const char *const *cursors, const struct ca_change *changes,
+                                 size_t count, struct client_request **gives)
 {
     enum ca_code code = put_open(ca, write, gives);
     if (code != CA_OK)
         return code;
-    (*gives)->unsupported = upgrade_advice(key_options);
+    (*gives)->unsupported = upgrade_advice(options, key_options, cursors);
     code = options != NULL ? set_options(ca, options, *gives) : CA_OK;
     if (code == CA_OK)
-        code = put_encode(ca, options, key_options, changes, count, &(*gives)->buffer);
+        code = put_encode(ca, options, key_options, cursors, changes, count, &(*gives)->buffer);
     if (code != CA_OK) {
         requests_close(ca, *gives);
         return code;
@@ -159,14 +166,23 @@ enum ca_code put_wait(struct ca *ca, struct client_request *request, enum ca_cod
     return code == CA_OK ? CA_OK : client_fail_as(ca, &call.result->error);
 }
 
+enum ca_code ca_put_cursors(struct ca *ca, const struct ca_write *write,
+                            const struct ca_put_options *options,
+                            const struct ca_key_options *key_options, const char *const *cursors,
+                            const struct ca_change *changes, size_t count, struct ca_result *result)
+{
+    struct client_request *request;
+    enum ca_code code =
+        open_changes(ca, write, options, key_options, cursors, changes, count, &request);
+    return put_wait(ca, request, code, result);
+}
+
 enum ca_code ca_put_keys(struct ca *ca, const struct ca_write *write,
                          const struct ca_put_options *options,
                          const struct ca_key_options *key_options, const struct ca_change *changes,
                          size_t count, struct ca_result *result)
 {
-    struct client_request *request;
-    enum ca_code code = open_changes(ca, write, options, key_options, changes, count, &request);
-    return put_wait(ca, request, code, result);
+    return ca_put_cursors(ca, write, options, key_options, NULL, changes, count, result);
 }
 
 enum ca_code ca_put_with(struct ca *ca, const struct ca_write *write,
@@ -282,17 +298,28 @@ static enum ca_code start_put(struct ca *ca, struct client_request *request, voi
     return CA_OK;
 }
 
+enum ca_code ca_put_begin_cursors(struct ca *ca, const struct ca_write *write,
+                                  const struct ca_put_options *options,
+                                  const struct ca_key_options *key_options,
+                                  const char *const *cursors, const struct ca_change *changes,
+                                  size_t count, void *token, uint64_t *number)
+{
+    struct client_request *request;
+    if (ca->outstanding >= ca->options.outstanding)
+        return CA_AGAIN;
+    enum ca_code code =
+        open_changes(ca, write, options, key_options, cursors, changes, count, &request);
+    return code == CA_OK ? start_put(ca, request, token, number) : code;
+}
+
 enum ca_code ca_put_begin_keys(struct ca *ca, const struct ca_write *write,
                                const struct ca_put_options *options,
                                const struct ca_key_options *key_options,
                                const struct ca_change *changes, size_t count, void *token,
                                uint64_t *number)
 {
-    struct client_request *request;
-    if (ca->outstanding >= ca->options.outstanding)
-        return CA_AGAIN;
-    enum ca_code code = open_changes(ca, write, options, key_options, changes, count, &request);
-    return code == CA_OK ? start_put(ca, request, token, number) : code;
+    return ca_put_begin_cursors(ca, write, options, key_options, NULL, changes, count, token,
+                                number);
 }
 
 enum ca_code ca_put_begin_with(struct ca *ca, const struct ca_write *write,

@@ -73,33 +73,46 @@ static bool encode_change(const struct ca_change *change, uint64_t ttl_s, struct
     return true;
 }
 
-/* What is wrong with a condition is found when the whole body is checked. */
-static bool encode_expect(const struct ca_put_options *options, struct bytes *out)
+/* What else is wrong with a condition is found when the whole body is checked. */
+static enum ca_code encode_condition(struct ca *ca, struct condition *condition, const char *cursor,
+                                     struct bytes *out)
+{
+    if (cursor != NULL &&
+        (!condition_parse_position(SPAN_TEXT(cursor), condition) || condition->history == 0))
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "the cursor of a condition is not valid");
+    conditions_encode(out, condition);
+    return CA_OK;
+}
+
+static enum ca_code encode_expect(struct ca *ca, const struct ca_put_options *options,
+                                  const char *const *cursors, struct bytes *out)
 {
     for (uint32_t i = 0; i < options->expect_count; i++) {
         const struct ca_expect *expect = &options->expect[i];
         const char *name = expect->key != NULL ? expect->key : expect->tag;
         if (expect->key != NULL && expect->tag != NULL)
-            return false;
-        const struct condition condition = {
+            return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                               "a condition can name a key or a tag, but not both");
+        struct condition condition = {
             .is_tag = expect->tag != NULL, .name = client_text(name), .id = expect->id};
-        conditions_encode(out, &condition);
+        if (encode_condition(ca, &condition, cursors != NULL ? cursors[i] : NULL, out) != CA_OK)
+            return CA_USAGE;
     }
-    return true;
+    return CA_OK;
 }
 
 static enum ca_code encode_prefixes(struct ca *ca, const struct ca_key_options *options,
-                                    struct bytes *out)
+                                    const char *const *cursors, struct bytes *out)
 {
     for (uint32_t i = 0; i < options->expect_count; i++) {
         const struct ca_expect_prefix *expect = &options->expect[i];
-        const struct condition condition = {
+        struct condition condition = {
             .is_prefix = true, .name = client_text(expect->prefix), .id = expect->id};
         if (condition.name.size == 0)
             return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "the prefix of a condition is empty");
-        if (client_check_prefix(ca, expect->prefix) != CA_OK)
+        if (client_check_prefix(ca, expect->prefix) != CA_OK ||
+            encode_condition(ca, &condition, cursors != NULL ? cursors[i] : NULL, out) != CA_OK)
             return CA_USAGE;
-        conditions_encode(out, &condition);
     }
     return CA_OK;
 }
@@ -138,7 +151,8 @@ void put_set_deadline(struct bytes *body, uint64_t deadline)
 }
 
 static enum ca_code encode_terms(struct ca *ca, const struct ca_put_options *options,
-                                 const struct ca_key_options *key_options, struct bytes *expect,
+                                 const struct ca_key_options *key_options,
+                                 const char *const *cursors, struct bytes *expect,
                                  struct change_terms *terms)
 {
     uint64_t conditions = (uint64_t)options->expect_count + key_options->expect_count;
@@ -150,19 +164,19 @@ static enum ca_code encode_terms(struct ca *ca, const struct ca_put_options *opt
     if (conditions == 0)
         return CA_OK;
     if (conditions > CONDITIONS_MAX)
-        return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put can have at most 64 conditions");
+        return client_fail(ca, CA_USAGE, ERR_LIMIT, "a put can have at most 1024 conditions");
     conditions_encode_begin(expect, (uint32_t)conditions);
-    if (!encode_expect(options, expect))
-        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
-                           "a condition can name a key or a tag, but not both");
-    enum ca_code code = encode_prefixes(ca, key_options, expect);
+    enum ca_code code = encode_expect(ca, options, cursors, expect);
+    if (code == CA_OK)
+        code = encode_prefixes(ca, key_options,
+                               cursors != NULL ? cursors + options->expect_count : NULL, expect);
     terms->expect = bytes_span(expect);
     return expect->failed ? client_no_memory(ca) : code;
 }
 
 enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
-                        const struct ca_key_options *key_options, const struct ca_change *changes,
-                        size_t count, struct bytes *out)
+                        const struct ca_key_options *key_options, const char *const *cursors,
+                        const struct ca_change *changes, size_t count, struct bytes *out)
 {
     static const struct ca_put_options no_options;
     static const struct ca_key_options no_key_options;
@@ -176,7 +190,7 @@ enum ca_code put_encode(struct ca *ca, const struct ca_put_options *options,
     const char *reason = ttl_s > 0 ? check_ttl(ttl_s, changes, count) : NULL;
     if (reason != NULL)
         return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, reason);
-    enum ca_code code = encode_terms(ca, options, key_options, &expect, &terms);
+    enum ca_code code = encode_terms(ca, options, key_options, cursors, &expect, &terms);
     if (code != CA_OK)
         return code;
     change_body_begin_on(out, &terms, (uint32_t)count);
@@ -193,7 +207,7 @@ enum ca_code put_check(struct ca *ca, struct span body, enum change_form form)
     uint32_t count;
     struct change_limits limits = change_limits_default;
     limits.conditional = limits.data_apart = true; /* the server says what its cluster can do */
-    limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CHANGE_LEVEL_KEYS;
+    limits.feature_level = form == CHANGE_IMPORT ? UINT64_MAX : CONDITIONS_LEVEL_CURSORS;
     enum err err = change_body_check(body, form, &limits, &count, &detail);
     if (err == ERR_LIMIT && limit_text(body, &limits, text))
         detail = text;
@@ -205,7 +219,7 @@ enum ca_code ca_body_encode(struct ca *ca, const struct ca_change *changes, size
 {
     SCOPED(bytes) out = {.soft = true};
     *body = NULL;
-    enum ca_code code = put_encode(ca, NULL, NULL, changes, count, &out);
+    enum ca_code code = put_encode(ca, NULL, NULL, NULL, changes, count, &out);
     if (code == CA_OK)
         code = put_check(ca, bytes_span(&out), CHANGE_PUT);
     if (code != CA_OK)

@@ -28,7 +28,8 @@ enum ca_code ca_get(struct ca *ca, uint64_t id, struct ca_page **page)
     request->message.get.id = id;
     request->message.get.min_id = ca->seen;
     request->message.get.consistency = client_consistency(ca, &request->message.get.max_lag_ms);
-    return client_call(ca, request, copy_get, page);
+    enum ca_code code = client_call(ca, request, copy_get, page);
+    return page_set_cursor(ca, *page, code);
 }
 
 static bool is_key(const char *key)
@@ -47,7 +48,8 @@ enum ca_code ca_get_key(struct ca *ca, const char *key, struct ca_page **page)
     request->message.get.key = SPAN_TEXT(key);
     request->message.get.min_id = ca->seen;
     request->message.get.consistency = client_consistency(ca, &request->message.get.max_lag_ms);
-    return client_call(ca, request, copy_get, page);
+    enum ca_code code = client_call(ca, request, copy_get, page);
+    return page_set_cursor(ca, *page, code);
 }
 
 void client_add_cpu_time(struct ca *ca, const struct ca_page *page)
@@ -90,7 +92,8 @@ enum ca_code ca_scan(struct ca *ca, const struct ca_scan *scan, struct ca_page *
     request->message.scan.min_id = ca->seen;
     request->message.scan.consistency = client_consistency(ca, &request->message.scan.max_lag_ms);
     request->message.scan.limit_us = ca->read_limit_us;
-    return client_read_page(ca, request, copy_scan, page);
+    enum ca_code code = client_read_page(ca, request, copy_scan, page);
+    return page_set_cursor(ca, *page, code);
 }
 
 static enum err copy_list(void *into, const struct message *reply)

@@ -8,6 +8,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
+#include "protocol/log/cursor.h"
 
 #include <stdio.h>
 
@@ -106,6 +107,7 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     }
     if (cluster[0] != 0)
         memcpy(ca->cluster, cluster, sizeof cluster);
+    (void)cursor_parse_history(hello->history, &node->history);
     if (hello->history.size > 0)
         note_history(ca, hello->history);
     if (hello->change_bytes_max > 0)
@@ -378,6 +380,7 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         on_failed(ca, request, send, &reply.failed);
     } else if (reply.type == request->message.type + 1 && !accept_push(ca, request, send, &reply)) {
         attempt_on_reply(&request->attempt);
+        request->reply_history = ca->nodes[slot].history;
         requests_finish(ca, request, &reply);
     }
 }

@@ -237,6 +237,8 @@ void print_page(const struct ca_page *page, enum output output)
     json_out_number(&json, "scanned_to", info.scanned_to);
     json_out_string(&json, "next", info.next);
     json_out_string(&json, "prev", info.prev);
+    if (*ca_page_cursor(page) != '\0')
+        json_out_string(&json, "cursor", ca_page_cursor(page));
     json_out_end(&json, '}');
     json_out_print(&json);
 }

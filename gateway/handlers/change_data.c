@@ -1,5 +1,6 @@
 #include "gateway/handlers/change_data.h"
 
+#include "common/text.h"
 #include "gateway/http/preconditions.h"
 #include "protocol/export/change_json.h"
 
@@ -44,4 +45,10 @@ void change_data_write(struct http_request *request, const struct ca_row *row)
         reply->status = HTTP_NOT_MODIFIED;
     else
         bytes_append_span(&reply->body, data);
+}
+
+void change_data_set_cursor(struct http_request *request, const struct ca_page *page)
+{
+    span_to_string(request->reply.cursor, CURSOR_TEXT_MAX, SPAN_TEXT(ca_page_cursor(page)));
+    rights_hide_hash(request->rights, request->reply.cursor);
 }

@@ -9,4 +9,7 @@ bool change_data_allow(struct http_request *request, const struct change *change
 
 void change_data_write(struct http_request *request, const struct ca_row *row);
 
+/* Gives the reply the cursor of the key that was read, if the page has one. */
+void change_data_set_cursor(struct http_request *request, const struct ca_page *page);
+
 #endif

@@ -17,6 +17,14 @@ enum { PARSED_AT_ONCE = 64 << 10, IDEMPOTENCY_KEY_MAX = 128, CONDITION_TRIES_MAX
 /* ---- the result -------------------------------------------------------------------------------
  */
 
+static bool has_cursor(const struct params *params)
+{
+    const char *prefix = params_string(params, PARAM_IF_PREFIX);
+    const char *key = params_string(params, PARAM_IF_KEY);
+    return (prefix != NULL && strchr(strrchr(prefix, '='), '.') != NULL) ||
+           (key != NULL && strchr(key, '.') != NULL);
+}
+
 /* An older node only says that the body has a field that it does not know. A POST has no fields
  * that it could mean other than these two. */
 static void explain_unsupported(const struct http_request *request, struct ca_error *error)
@@ -24,7 +32,13 @@ static void explain_unsupported(const struct http_request *request, struct ca_er
     const struct params *params = &request->params;
     bool needs_level = params_has(params, PARAM_TTL) || params_has(params, PARAM_IF_PREFIX) ||
                        request->route->name == ROUTE_changes_write;
-    if (needs_level && strcmp(error->name, err_name(ERR_UNSUPPORTED)) == 0)
+    if (strcmp(error->name, err_name(ERR_UNSUPPORTED)) != 0)
+        return;
+    if (has_cursor(params))
+        snprintf(error->detail, sizeof error->detail,
+                 "a condition with a cursor needs cluster.feature_level 8; upgrade all "
+                 "servers, or send only an id");
+    else if (needs_level)
         snprintf(error->detail, sizeof error->detail,
                  "a TTL and if-prefix need cluster.feature_level 4; upgrade all servers");
 }
@@ -35,8 +49,8 @@ static void explain_conflict(const struct http_request *request, struct ca_error
     if (error->code == CA_CONFLICT && params_has(&request->params, PARAM_IF_PREFIX))
         snprintf(error->detail, sizeof error->detail,
                  "a condition of the write does not hold; if-prefix also fails if its id is older "
-                 "than the deletions that the cluster remembers; read the keys again, and send the "
-                 "lastId of that reply");
+                 "than the deletions that the cluster remembers, or its cursor was lost in a "
+                 "restore; read the keys again, and send the cursor or lastId of that reply");
 }
 
 static void write_result(struct http_request *request, struct ca_result *result)
@@ -158,9 +172,9 @@ static enum err read_if_prefix(const struct http_request *request, struct condit
     const char *text = (const char *)request->params.text[PARAM_IF_PREFIX].data;
     const char *equals = strrchr(text, '=');
     if (equals == NULL || equals == text || equals - text > CHANGE_KEY_MAX ||
-        !parse_u64(SPAN_TEXT(equals + 1), &condition->id)) {
+        !condition_parse_position(SPAN_TEXT(equals + 1), condition)) {
         snprintf(wrong, ENCODE_WRONG_MAX,
-                 "if-prefix: must be a prefix of 1 to %d bytes and the id of a change, as in "
+                 "if-prefix: must be a prefix of 1 to %d bytes and an id or cursor, as in "
                  "flags/=17",
                  CHANGE_KEY_MAX);
         return ERR_BAD_REQUEST;
@@ -312,10 +326,18 @@ static enum err encode_key(const struct http_request *request, struct put *put,
         .ctype = type != NULL && !removes ? SPAN_TEXT(type) : (struct span){0},
         .data = removes ? (struct span){0} : bytes_span(&request->body),
     };
-    const struct condition of_key = {.name = change.key, .id = put->expected};
+    struct condition of_key = {.name = change.key, .id = put->expected};
+    bool has_if_key = params_has(&request->params, PARAM_IF_KEY);
     struct encode_options options;
-    TRY(read_options(request, is_conditional(&conditions) ? &of_key : NULL, &expect, &options,
-                     wrong));
+    if (has_if_key && (is_conditional(&conditions) ||
+                       !condition_parse_position(request->params.text[PARAM_IF_KEY], &of_key))) {
+        snprintf(wrong, ENCODE_WRONG_MAX,
+                 "if-key: must be the header Changeagent-Cursor of a read, or an id, and cannot be "
+                 "combined with If-Match or If-None-Match");
+        return ERR_BAD_REQUEST;
+    }
+    TRY(read_options(request, has_if_key || is_conditional(&conditions) ? &of_key : NULL, &expect,
+                     &options, wrong));
     bytes_clear(&put->body);
     return change_encode_one(&change, &options, &put->body, wrong);
 }

@@ -79,7 +79,7 @@ void cors_add_headers(const struct http_request *request, struct MHD_Response *r
         response, "Access-Control-Expose-Headers",
         request->is_consul
             ? "Retry-After, X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact"
-            : "ETag, Retry-After, Changeagent-Stale");
+            : "ETag, Retry-After, Changeagent-Stale, Changeagent-Cursor");
     if (request->reply.status != HTTP_NO_CONTENT)
         return;
     MHD_add_response_header(response, "Access-Control-Allow-Methods", "GET, POST, PUT, DELETE");

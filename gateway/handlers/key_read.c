@@ -47,6 +47,8 @@ static void write_keys(struct http_request *request, const struct ca_page *page,
     if (params_has(&request->params, PARAM_AT)) {
         json_out_number(&json, "at", point->id);
         json_out_string(&json, "history", point->history);
+    } else if (*ca_page_cursor(page) != '\0') {
+        json_out_string(&json, "cursor", ca_page_cursor(page));
     }
     json_out_end_line(&json, '}');
 }
@@ -92,8 +94,10 @@ static bool read_key(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     const struct ca_row *row = ca_page_row(page, 0);
     cluster_access_change(row, &change);
-    if (rights_read_keys(request->rights, params->key) || change_data_allow(request, &change))
+    if (rights_read_keys(request->rights, params->key) || change_data_allow(request, &change)) {
         change_data_write(request, row);
+        change_data_set_cursor(request, page);
+    }
     ca_page_close(page);
     return true;
 }

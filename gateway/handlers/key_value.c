@@ -1,6 +1,7 @@
 #include "gateway/handlers/key_value.h"
 
 #include "gateway/cluster/read_job.h"
+#include "gateway/handlers/change_data.h"
 #include "gateway/handlers/change_encode_json.h"
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/key_params.h"
@@ -33,8 +34,9 @@ static enum ca_code find_current(struct ca *ca, const char *key, struct ca_page 
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
-static void write_value(struct http_request *request, struct ca *ca, const struct ca_row *row)
+static void write_value(struct http_request *request, struct ca *ca, const struct ca_page *page)
 {
+    const struct ca_row *row = page != NULL ? ca_page_row(page, 0) : NULL;
     struct json_out json = {.to = &request->reply.body};
     struct version_names names = {.cache.ca = ca, .rights = request->rights};
     struct change change;
@@ -51,6 +53,7 @@ static void write_value(struct http_request *request, struct ca *ca, const struc
     version_json_fields(&json, row, &names);
     json_out_data(&json, "data_text", "data_base64", change.data);
     json_out_end_line(&json, '}');
+    change_data_set_cursor(request, page);
 }
 
 static bool read_value(struct http_request *request, struct reader *reader)
@@ -63,7 +66,7 @@ static bool read_value(struct http_request *request, struct reader *reader)
         (params_has(params, PARAM_ID) ? find_version(ca, key, params->number[PARAM_ID], &page)
                                       : find_current(ca, key, &page)) != CA_OK)
         return read_job_fail(request, reader, ca);
-    write_value(request, ca, page != NULL ? ca_page_row(page, 0) : NULL);
+    write_value(request, ca, page);
     ca_page_close(page);
     return true;
 }
@@ -74,6 +77,16 @@ enum http_next key_value_read_start(struct http_request *request)
 }
 
 /* ---- writing --------------------------------------------------------------------------------- */
+
+/* Returns false if `if-key` is given, and is not the position of `base`. */
+static bool read_condition(const struct params *params, struct condition *condition)
+{
+    uint64_t base = params->number[PARAM_BASE];
+    *condition = (struct condition){.name = params->text[PARAM_KEY], .id = base};
+    return !params_has(params, PARAM_IF_KEY) ||
+           (condition_parse_position(params->text[PARAM_IF_KEY], condition) &&
+            condition->id == base);
+}
 
 /* `base` is NULL for a new key and for a deletion. */
 static enum err encode_edit(const struct http_request *request, const struct ca_row *base,
@@ -102,9 +115,10 @@ static enum err encode_edit(const struct http_request *request, const struct ca_
         .headers = old.headers,
         .data = removes ? (struct span){0} : bytes_span(&request->body),
     };
+    struct condition unchanged;
+    (void)read_condition(params, &unchanged);
     conditions_encode_begin(&expect, 1);
-    conditions_encode(&expect,
-                      &(struct condition){.name = change.key, .id = params->number[PARAM_BASE]});
+    conditions_encode(&expect, &unchanged);
     const struct encode_options options = {.rights = request->rights,
                                            .expect = bytes_span(&expect),
                                            .message = &params->text[PARAM_MESSAGE],
@@ -185,6 +199,8 @@ enum http_next key_value_write_start(struct http_request *request)
 {
     if (request->route->name == ROUTE_value_delete && request->params.number[PARAM_BASE] == 0)
         key_params_reject(request, PARAM_BASE, "must be `_id` of the version that is deleted");
+    else if (!read_condition(&request->params, &(struct condition){0}))
+        key_params_reject(request, PARAM_IF_KEY, "must be the cursor of the version in `base`");
     else if (allow_key(request))
         return read_job_submit_linearizable(request, edit);
     return HTTP_REPLY;

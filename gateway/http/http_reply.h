@@ -9,6 +9,7 @@
 #include "common/err.h"
 #include "common/json_out.h"
 #include "protocol/log/change.h"
+#include "protocol/log/cursor.h"
 
 enum http_status {
     HTTP_OK = 200,
@@ -56,6 +57,7 @@ struct http_reply {
     struct http_shared_body *shared; /* NULL, or the body, and `body` is empty */
     char type[CHANGE_CTYPE_MAX + 1]; /* of the body; empty: application/json */
     char etag[32], allow[64];        /* empty: none */
+    char cursor[CURSOR_TEXT_MAX];    /* of the key that was read; empty: none */
     struct bytes location;           /* a string; empty: none */
     bool is_page;                    /* of our own: may load our script and style */
     bool is_stale;                   /* it was read from a node that knew it may lag */

@@ -120,7 +120,7 @@ uint64_t change_body_hash(struct span body, bool conditional)
 /* Checks the terms. `is_put`: the changes are new ones. ERR_BAD_REQUEST, ERR_LIMIT,
  * ERR_UNSUPPORTED. */
 static enum err change_parts_check(const struct change_parts *parts, bool is_put,
-                                   bool knows_prefixes, const char **detail)
+                                   uint64_t feature_level, const char **detail)
 {
     uint32_t count;
     if (parts->terms.deadline == 0 && parts->terms.expect.size == 0)
@@ -128,7 +128,7 @@ static enum err change_parts_check(const struct change_parts *parts, bool is_put
     if (!is_put)
         return fail(ERR_BAD_REQUEST, detail, "deadline, expect: allowed only with new changes");
     return parts->terms.expect.size > 0
-               ? conditions_check(parts->terms.expect, knows_prefixes, &count, detail)
+               ? conditions_check(parts->terms.expect, feature_level, &count, detail)
                : ERR_NONE;
 }
 
@@ -404,8 +404,8 @@ static struct result check_body(struct span body, enum change_form form,
     struct result result = {.detail = NULL};
     result.err = change_parts_find(body, limits, &parts, &result.detail);
     if (result.err == ERR_NONE)
-        result.err = change_parts_check(&parts, form == CHANGE_PUT,
-                                        limits->feature_level >= CHANGE_LEVEL_KEYS, &result.detail);
+        result.err =
+            change_parts_check(&parts, form == CHANGE_PUT, limits->feature_level, &result.detail);
     if (result.err != ERR_NONE)
         return result;
     if (parts.terms.inherit.size > 0 && !limits->inherited)

@@ -3,6 +3,9 @@
 #include "protocol/log/conditions.h"
 #include "storage/apply/apply_tags.h"
 
+_Static_assert((int)CONDITIONS_LEVEL_CURSORS == (int)SETTINGS_LEVEL_CONDITION_CURSORS,
+               "both name one level");
+
 /* ---- a key or a tag -------------------------------------------------------------------------- */
 
 /* Finds the id of the newest change; it is 0 if there is none, or if the key is deleted. */
@@ -81,13 +84,26 @@ static enum err find_newest_in_prefix(struct apply *apply, const struct apply_so
 
 /* ---- the put --------------------------------------------------------------------------------- */
 
+/* Returns true if the id means the change that the client has read. Only the last restore is known,
+ * so an id from before an earlier one does not count. */
+static bool is_in_history(const struct apply_mark *at, const struct condition *condition)
+{
+    return condition->history == 0 || condition->history == at->history ||
+           (condition->history == at->parent && condition->id <= at->fork_id);
+}
+
 static enum err check_condition(struct apply *apply, const struct apply_source *source,
                                 const struct condition *condition, struct prefix_walk *walk,
                                 enum err *unmet, uint64_t *found)
 {
+    bool is_known = is_in_history(&apply->at, condition);
     if (!condition->is_prefix) {
         TRY(find_newest(apply, source, condition, found));
-        *unmet = *found == condition->id ? ERR_NONE : ERR_PRECONDITION;
+        *unmet = is_known && *found == condition->id ? ERR_NONE : ERR_PRECONDITION;
+        return ERR_NONE;
+    }
+    if (!is_known) { /* `found` stays 0, so that no client tries again with a later id */
+        *unmet = ERR_PRECONDITION;
         return ERR_NONE;
     }
     if (apply->at.settings.feature_level < SETTINGS_LEVEL_LARGE_PREFIXES)

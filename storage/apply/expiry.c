@@ -55,7 +55,7 @@ void expiry_batch_add(struct expiry_batch *batch, const struct change *change, u
         .has_key = true, .removes = true, .key = change->key, .tags = change->tags};
     conditions_encode(&batch->conditions, &(struct condition){.name = change->key, .id = id});
     change_body_add(&batch->changes, &deletion);
-    if (++batch->count == CONDITIONS_MAX)
+    if (++batch->count == CONDITIONS_ANY_LEVEL_MAX)
         expiry_batch_finish(batch);
 }
 

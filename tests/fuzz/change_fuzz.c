@@ -20,7 +20,7 @@ static void try_conditions(struct span expect)
     uint32_t count, walked = 0;
     if (expect.size == 0)
         return;
-    enum err err = conditions_check(expect, true, &count, &detail);
+    enum err err = conditions_check(expect, CONDITIONS_LEVEL_CURSORS, &count, &detail);
     assert(err == ERR_NONE && count > 0 && count <= CONDITIONS_MAX);
     for (conditions_begin(&walk, expect); conditions_next(&walk, &condition); walked++)
         assert(condition.name.size > 0 && condition.name.size <= CHANGE_KEY_MAX);

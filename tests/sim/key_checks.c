@@ -17,6 +17,7 @@ static const char *const event_names[KEY_EVENT_COUNT] = {
     [KEY_PREFIX_CHANGED] = "prefix_changed",
     [KEY_LEVEL_TOO_LOW] = "level_too_low",
     [KEY_TAGS_STALE] = "tags_stale",
+    [KEY_OTHER_HISTORY] = "other_history",
     [KEY_FORGOTTEN] = "forgotten",
     [KEY_EXPIRED] = "expired",
     [KEY_RENEWED_IN_TIME] = "renewed_in_time",
@@ -35,15 +36,18 @@ static bool is_expiry(const struct entry *entry)
 
 /* ---- conditions ------------------------------------------------------------------------------ */
 
-static bool needs_key_level(const struct change_terms *terms)
+static uint64_t needed_level(const struct change_terms *terms)
 {
     struct conditions_walk walk;
     struct condition condition;
+    uint64_t level = terms->feature_level;
     conditions_begin(&walk, terms->expect);
     while (conditions_next(&walk, &condition))
-        if (condition.is_prefix)
-            return true;
-    return terms->feature_level == SETTINGS_LEVEL_KEYS;
+        if (condition.history != 0)
+            level = max_u64(level, SETTINGS_LEVEL_CONDITION_CURSORS);
+        else if (condition.is_prefix)
+            level = max_u64(level, SETTINGS_LEVEL_KEYS);
+    return level;
 }
 
 static struct verdict judge_key(const struct key_model *model, const struct condition *condition)
@@ -76,6 +80,19 @@ static struct verdict judge_prefix(struct world *world, const struct condition *
     return (struct verdict){current <= condition->id ? ERR_NONE : ERR_PRECONDITION, current};
 }
 
+/* The simulator restores nothing, so any other history is that of another cluster. */
+static struct verdict judge_condition(struct world *world, const struct condition *condition,
+                                      uint64_t *key_count)
+{
+    struct key_model *model = &world->keys;
+    if (condition->history == 0 || condition->history == model->history)
+        return condition->is_prefix ? judge_prefix(world, condition, key_count)
+                                    : judge_key(model, condition);
+    model->events[KEY_OTHER_HISTORY]++;
+    return (struct verdict){ERR_PRECONDITION,
+                            condition->is_prefix ? 0 : judge_key(model, condition).current};
+}
+
 static struct verdict judge_conditions(struct world *world, struct span expect)
 {
     struct verdict verdict = {ERR_NONE, 0};
@@ -84,8 +101,7 @@ static struct verdict judge_conditions(struct world *world, struct span expect)
     uint64_t key_count = 0;
     conditions_begin(&walk, expect);
     while (verdict.err == ERR_NONE && conditions_next(&walk, &condition))
-        verdict = condition.is_prefix ? judge_prefix(world, &condition, &key_count)
-                                      : judge_key(&world->keys, &condition);
+        verdict = judge_condition(world, &condition, &key_count);
     return verdict;
 }
 
@@ -103,7 +119,7 @@ static struct verdict judge_put(struct world *world, const struct entry *entry,
 {
     struct key_model *model = &world->keys;
     const struct change_terms terms = change_body_terms(entry->body);
-    if (model->feature_level < SETTINGS_LEVEL_KEYS && needs_key_level(&terms)) {
+    if (model->feature_level < needed_level(&terms)) {
         model->events[KEY_LEVEL_TOO_LOW]++;
         return (struct verdict){ERR_UNSUPPORTED, 0};
     }
@@ -237,6 +253,7 @@ void key_checks_on_applied(struct world *world, uint32_t at, const struct entry 
     }
     take_forgotten_id(world, mark);
     world->keys.index = entry->index;
+    world->keys.history = mark->history;
     world->keys.feature_level = mark->settings.feature_level;
 }
 

@@ -65,6 +65,8 @@ static void add_random_condition(struct world *world, const struct apply_thread 
         condition.name = sim_key_name(number);
         condition.id = version.removed ? 0 : version.id;
     }
+    if (world_chance(world, 8) == 0)
+        condition.history = thread->apply.at.history ^ (world_chance(world, 4) == 0 ? 2 : 0);
     conditions_encode(expect, &condition);
 }
 

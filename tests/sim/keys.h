@@ -34,6 +34,7 @@ enum key_event {
     KEY_PREFIX_CHANGED,
     KEY_LEVEL_TOO_LOW,
     KEY_TAGS_STALE,
+    KEY_OTHER_HISTORY,
     KEY_FORGOTTEN,
     KEY_EXPIRED,
     KEY_RENEWED_IN_TIME,
@@ -44,7 +45,7 @@ enum key_event {
 struct key_model {
     struct sim_key keys[SIM_KEYS];
     uint64_t applied_ms[SIM_KEYS]; /* true time at which the first node applied the change */
-    uint64_t index, feature_level, forgotten_id;
+    uint64_t index, history, feature_level, forgotten_id;
     bool is_paused;
     uint64_t events[KEY_EVENT_COUNT], over_limit, large_prefixes;
 };

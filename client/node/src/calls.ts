@@ -253,7 +253,8 @@ export function putRequest(engine: Engine, changes: readonly NewChange[], option
   if (ack !== "quorum") fields.ack = ack;
   const put = new Request("put", fields), extraMs = ack === "all" ? ALL_MS : 0;
   put.write = write;
-  if (hasTtl(changes)) put.feature = "a TTL";
+  if (conditions.some((condition) => "cursor" in condition)) put.feature = "a condition with a cursor";
+  else if (hasTtl(changes)) put.feature = "a TTL";
   else if (conditions.some((condition) => "prefix" in condition)) put.feature = "a condition on a prefix";
   put.named = write !== undefined;
   put.patienceMs = engine.patienceMs + extraMs;

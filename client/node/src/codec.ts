@@ -148,13 +148,21 @@ function changeFields(change: NewChange): Fields {
   return fields;
 }
 
+function expectedPosition(one: Expect): Fields {
+  if (!("cursor" in one)) return { id: checkNumber("expect", one.id) };
+  const cursor = typeof one.cursor === "string" ? parseCursor(one.cursor) : undefined;
+  if (cursor === undefined || "id" in one) throw new UsageError("expect: give either an id or a valid cursor");
+  return { id: cursor.id, history: cursor.history };
+}
+
 function expectFields(one: Expect): Fields {
-  checkNames("expect", one, ["key", "tag", "prefix", "id"]);
+  checkNames("expect", one, ["key", "tag", "prefix", "id", "cursor"]);
   if (["key", "tag", "prefix"].filter((name) => name in one).length !== 1)
     throw new UsageError("expect: each condition must have either a key, a tag or a prefix");
-  const id = checkNumber("expect", one.id);
-  if ("prefix" in one) return { prefix: checkKey("expect", one.prefix), id };
-  return "key" in one ? { key: checkText("expect", one.key, KEY_BYTES_MAX), id } : { tag: checkTags("expect", [one.tag], false)[0], id };
+  const position = expectedPosition(one);
+  if ("prefix" in one) return { prefix: checkKey("expect", one.prefix), ...position };
+  if ("key" in one) return { key: checkText("expect", one.key, KEY_BYTES_MAX), ...position };
+  return { tag: checkTags("expect", [one.tag], false)[0], ...position };
 }
 
 /** The same bytes as in the other libraries, so that a write can be sent again from any of them. A deadline is filled in
@@ -162,7 +170,7 @@ function expectFields(one: Expect): Fields {
 export function encodeBody(changes: readonly NewChange[], expect: readonly Expect[] = [], deadline = false): Buffer {
   if (!Array.isArray(changes) || changes.length < 1 || changes.length > CHANGES_MAX)
     throw new UsageError(`changes: a put must have 1 to ${CHANGES_MAX} of them`, "E_LIMIT");
-  if (expect.length > 64) throw new UsageError(`expect: ${expect.length} conditions; the limit is 64`, "E_LIMIT");
+  if (expect.length > 1024) throw new UsageError(`expect: ${expect.length} conditions; the limit is 1024`, "E_LIMIT");
   const fields: Fields = {};
   if (deadline) fields.deadline = (1n << 64n) - 1n;
   if (expect.length > 0) fields.expect = expect.map(expectFields);

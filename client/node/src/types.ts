@@ -25,8 +25,9 @@ export class WriteId implements Write {
 }
 
 /** A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none. With a
- * prefix: no key that begins with it has changed after this id. */
-export type Expect = { key: string; id: number } | { tag: string; id: number } | { prefix: string; id: number };
+ * prefix: no key that begins with it has changed after this id. A cursor takes the place of the id, and also makes the
+ * write fail if a restore has discarded that position. */
+export type Expect = ({ key: string } | { tag: string } | { prefix: string }) & ({ id: number } | { cursor: string });
 
 /** A change to be written. All of it is optional. */
 export interface NewChange {

@@ -162,6 +162,15 @@ def encode_change(change: Change) -> bytes:
     return pack(fields)
 
 
+def expected_position(one: Expect) -> Dict[str, Any]:
+    if one.cursor is None:
+        return {"id": check_number("expect", one.id)}
+    cursor = cursor_parse(one.cursor) if isinstance(one.cursor, str) else None
+    if cursor is None or one.id != 0:
+        raise UsageError("expect: give either an id or a valid cursor, not %.200r" % (one,))
+    return {"id": cursor.id, "history": cursor.history}
+
+
 def encode_expect(expect: Sequence[Expect]) -> bytes:
     rows = []
     for one in expect:
@@ -174,10 +183,9 @@ def encode_expect(expect: Sequence[Expect]) -> bytes:
             row["prefix"] = check_text("expect", one.prefix, KEY_BYTES_MAX)
         else:
             row["tag"] = check_tags("expect", [one.tag], False)[0]
-        row["id"] = check_number("expect", one.id)
-        rows.append(row)
-    if len(rows) > 64:
-        raise UsageError("expect: %d conditions; the limit is 64" % len(rows), "E_LIMIT")
+        rows.append({**row, **expected_position(one)})
+    if len(rows) > 1024:
+        raise UsageError("expect: %d conditions; the limit is 1024" % len(rows), "E_LIMIT")
     return pack(rows)
 
 
@@ -208,6 +216,8 @@ def encode_body(changes: Sequence[Change], expect: Sequence[Expect] = (), deadli
 def describe_needs(body: bytes) -> str:
     """The end of the error message for a put that the cluster does not support."""
     fields = msgpack.unpackb(body)
+    if any("history" in row for row in fields.get("expect", ())):
+        return "; a condition with a cursor needs upgraded servers"
     if "feature_level" in fields:
         return "; a TTL needs upgraded servers"
     has_prefix = any("prefix" in row for row in fields.get("expect", ()))

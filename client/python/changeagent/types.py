@@ -27,12 +27,14 @@ class Write(NamedTuple):
 
 class Expect(NamedTuple):
     """A condition of a write: the newest change of this key, or of this tag, has this id; 0: there is none.
-    With `prefix`: no key that begins with it has changed after this id."""
+    With `prefix`: no key that begins with it has changed after this id.
+    A `cursor` takes the place of the id, and also makes the write fail if a restore has discarded that position."""
 
     key: Optional[str] = None
     tag: Optional[str] = None
     id: int = 0
     prefix: Optional[str] = None
+    cursor: Optional[str] = None
 
 
 class Change:

@@ -19,13 +19,14 @@ static void print_raw(const struct ca_row *row)
         putchar('\n');
 }
 
-static void print_one(const struct args *args, const struct ca_row *row)
+static void print_one(const struct args *args, const struct ca_page *page)
 {
+    const struct ca_row *row = ca_page_row(page, 0);
     if (args->raw) {
         print_raw(row);
         return;
     }
-    print_row(row, args->output);
+    print_followed(row, args->output == OUTPUT_JSON ? ca_page_cursor(page) : NULL, args->output);
 }
 
 static int get_one(const struct args *args, const char *key, uint64_t id)
@@ -40,7 +41,7 @@ static int get_one(const struct args *args, const char *key, uint64_t id)
                                                  : ca_get_key(ca, key, &page);
     int exit = code == CA_OK ? EXIT_OK : args_fail(ca_last_error(ca));
     if (code == CA_OK && ca_page_count(page) == 1)
-        print_one(args, ca_page_row(page, 0));
+        print_one(args, page);
     ca_page_close(page);
     if (exit == EXIT_NOT_FOUND && key != NULL)
         parts_hint_print(ca, "get", key, args->at_point != NULL ? &at : NULL);

@@ -69,8 +69,7 @@ static void put_line(struct put_lines *put, struct ca_change *change, uint64_t l
     enum ca_code code;
     void *token = (void *)(uintptr_t)line;
     change->data = (struct ca_bytes){data.data, data.size};
-    while ((code = ca_put_begin_keys(put->ca, NULL, &put->terms->options, &put->terms->key_options,
-                                     change, 1, token, NULL)) == CA_AGAIN)
+    while ((code = put_terms_begin(put->terms, put->ca, change, 1, token)) == CA_AGAIN)
         serve(put, 1000);
     if (code != CA_OK)
         fail_line(put, line, ca_last_error(put->ca));

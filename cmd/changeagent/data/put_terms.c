@@ -6,19 +6,25 @@
 #include "common/text.h"
 #include "common/time_parse.h"
 #include "operations/prefix_check.h"
+#include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
 #include "protocol/log/ttl.h"
 
 #include <stdlib.h>
 #include <string.h>
 
-/* Reads NAME=ID; the name itself may contain '='. Returns a copy of the name, which `terms` owns,
- * or NULL if the text has another form. */
-static const char *split_condition(const char *given, struct put_terms *terms, uint64_t *id)
+/* Reads NAME=ID or NAME=CURSOR; the name may contain '='. Returns a copy of the name, which `terms`
+ * owns, or NULL if the text has another form. */
+static const char *split_condition(const char *given, struct put_terms *terms, uint64_t *id,
+                                   uint64_t *history)
 {
+    struct condition condition;
     const char *equals = strrchr(given, '=');
-    if (equals == NULL || equals == given || !parse_u64(SPAN_TEXT(equals + 1), id))
+    if (equals == NULL || equals == given ||
+        !condition_parse_position(SPAN_TEXT(equals + 1), &condition))
         return NULL;
+    *id = condition.id;
+    *history = condition.history;
     char *name = string_copy(given);
     name[equals - given] = '\0';
     terms->texts[terms->text_count++] = name;
@@ -30,10 +36,13 @@ static int read_condition(const struct args *args, const char *flag, const char 
 {
     struct ca_expect *expect = &terms->expect[terms->options.expect_count];
     bool is_tag = strcmp(flag, "--if-tag") == 0;
-    const char *reason, *name = split_condition(given, terms, &expect->id);
+    const char *reason,
+        *name = split_condition(given, terms, &expect->id,
+                                &terms->expect_histories[terms->options.expect_count]);
     if (name == NULL)
-        return args_usage(args, "%s %s: write %s=ID, with the id of its newest change, or 0", flag,
-                          given, is_tag ? "TAG" : "KEY");
+        return args_usage(args,
+                          "%s %s: write %s=ID, with the id or cursor of its newest change, or 0",
+                          flag, given, is_tag ? "TAG" : "KEY");
     if (is_tag && !tag_check(SPAN_TEXT(name), &reason))
         return args_usage(args, "--if-tag %s: %s", name, reason);
     *(is_tag ? &expect->tag : &expect->key) = name;
@@ -46,10 +55,12 @@ static int read_prefixes(const struct args *args, struct put_terms *terms)
     terms->key_options.expect = terms->prefixes;
     for (uint32_t i = 0; i < args->if_prefixes.count; i++) {
         struct ca_expect_prefix *expect = &terms->prefixes[terms->key_options.expect_count++];
-        expect->prefix = split_condition(args->if_prefixes.at[i], terms, &expect->id);
+        expect->prefix = split_condition(args->if_prefixes.at[i], terms, &expect->id,
+                                         &terms->prefix_histories[i]);
         if (expect->prefix == NULL)
             return args_usage(
-                args, "--if-prefix %s: write PREFIX=ID, with the id at which you read the keys",
+                args,
+                "--if-prefix %s: write PREFIX=ID, with the id or cursor at which you read the keys",
                 args->if_prefixes.at[i]);
     }
     return EXIT_OK;
@@ -133,6 +144,50 @@ void put_terms_close(struct put_terms *terms)
     *terms = (struct put_terms){0};
 }
 
+/* The argument `cursors` of the library. Only the history and the id of a cursor count there. */
+struct cursor_list {
+    const char *at[1 + 3 * ARGS_LIST_MAX];
+    char texts[1 + 3 * ARGS_LIST_MAX][CURSOR_TEXT_MAX];
+};
+
+/* `number` counts all conditions, from 0. */
+static struct cursor cursor_of(const struct put_terms *terms, uint32_t number)
+{
+    uint32_t count = terms->options.expect_count;
+    if (number < count)
+        return (struct cursor){.history = terms->expect_histories[number],
+                               .id = terms->expect[number].id};
+    return (struct cursor){.history = terms->prefix_histories[number - count],
+                           .id = terms->prefixes[number - count].id};
+}
+
+static const char *const *list_cursors(const struct put_terms *terms, struct cursor_list *list)
+{
+    for (uint32_t i = 0; i < terms->options.expect_count + terms->key_options.expect_count; i++) {
+        const struct cursor cursor = cursor_of(terms, i);
+        cursor_print(&cursor, list->texts[i]);
+        list->at[i] = cursor.history != 0 ? list->texts[i] : NULL;
+    }
+    return list->at;
+}
+
+enum ca_code put_terms_begin(const struct put_terms *terms, struct ca *ca,
+                             const struct ca_change *changes, size_t count, void *token)
+{
+    struct cursor_list cursors;
+    return ca_put_begin_cursors(ca, NULL, &terms->options, &terms->key_options,
+                                list_cursors(terms, &cursors), changes, count, token, NULL);
+}
+
+/* Returns true if the condition that has failed has a cursor, and the log shows that a restore may
+ * be the reason. Otherwise, a key would have another id, and a prefix a later one. */
+static bool is_of_other_history(const struct put_terms *terms, const struct ca_error *error)
+{
+    const struct cursor cursor = cursor_of(terms, error->unmet - 1);
+    bool is_prefix = error->unmet > terms->options.expect_count;
+    return cursor.history != 0 && error->current == (is_prefix ? 0 : cursor.id);
+}
+
 /* Returns NULL unless the error is about a condition on a prefix. */
 static struct ca_expect_prefix *unmet_prefix(struct put_terms *terms, const struct ca_error *error)
 {
@@ -148,6 +203,12 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
     if (error->code != CA_CONFLICT || error->unmet == 0 ||
         error->unmet > count + terms->key_options.expect_count)
         return;
+    if (is_of_other_history(terms, error)) {
+        print_stderr("the log does not contain the position of the cursor: the cluster was "
+                     "restored after your read, or is another one; read again, and use the cursor "
+                     "of that read");
+        return;
+    }
     if (error->unmet > count) {
         const struct ca_expect_prefix *prefix = &terms->prefixes[error->unmet - count - 1];
         if (error->current <= prefix->id)
@@ -175,12 +236,16 @@ int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_writ
                     const struct ca_change *changes, size_t count, struct ca_result *result)
 {
     const struct ca_error *error = &result->error;
-    while (ca_put_keys(ca, name, &terms->options, &terms->key_options, changes, count, result) !=
-           CA_OK) {
+    struct cursor_list cursors;
+    while (ca_put_cursors(ca, name, &terms->options, &terms->key_options,
+                          list_cursors(terms, &cursors), changes, count, result) != CA_OK) {
         struct ca_expect_prefix *unmet = unmet_prefix(terms, error);
-        enum prefix_verdict verdict =
-            unmet != NULL ? prefix_check_conflict(ca, unmet->prefix, unmet->id, error->current)
-                          : PREFIX_UNKNOWN;
+        struct cursor base =
+            unmet != NULL ? cursor_of(terms, error->unmet - 1) : (struct cursor){0};
+        enum prefix_verdict verdict = unmet != NULL
+                                          ? prefix_check_advance(ca, unmet->prefix, &base.id,
+                                                                 base.history, error->current, NULL)
+                                          : PREFIX_UNKNOWN;
         if (verdict == PREFIX_UNCHANGED && name == NULL) {
             unmet->id = error->current;
             continue;

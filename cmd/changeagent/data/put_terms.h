@@ -11,6 +11,8 @@ struct put_terms {
     struct ca_key_options key_options;
     struct ca_expect_prefix prefixes[ARGS_LIST_MAX];
     struct ca_expect expect[1 + 2 * ARGS_LIST_MAX];
+    /* The histories of their ids; 0: a condition was given no cursor. */
+    uint64_t prefix_histories[ARGS_LIST_MAX], expect_histories[1 + 2 * ARGS_LIST_MAX];
     char *texts[3 * ARGS_LIST_MAX]; /* copies of what the flags say, split at '=' */
     uint32_t text_count;
 };
@@ -27,6 +29,10 @@ int put_terms_read_ttl(const struct args *args, uint64_t *ttl_s);
  * closes the terms in either case. */
 int put_terms_read(const struct args *args, struct put_terms *terms);
 void put_terms_close(struct put_terms *terms);
+
+/* Begins a pipelined put on these terms, as ca_put_begin does. */
+enum ca_code put_terms_begin(const struct put_terms *terms, struct ca *ca,
+                             const struct ca_change *changes, size_t count, void *token);
 
 /* After CA_CONFLICT: reports on stderr which condition does not hold, and what is so instead. */
 void put_terms_explain(const struct put_terms *terms, const struct ca_error *error);

@@ -71,6 +71,10 @@ static void report_conflict(const struct prefix_plan *plan, enum prefix_verdict 
         print_stderr("%s: the put was not written, because the cluster has forgotten deletions "
                      "since the diff was read; run the command again",
                      command_of(plan));
+    else if (verdict == PREFIX_RESTORED)
+        print_stderr("%s: the put was not written, because the cluster was restored after the diff "
+                     "was read; run the command again",
+                     command_of(plan));
     else if (verdict == PREFIX_UNCHANGED)
         print_stderr(
             "%s: the put was not written, because locks or keys with a TTL under %s changed "
@@ -303,10 +307,17 @@ int prefix_plan_validate(struct prefix_plan *plan)
     return exit;
 }
 
+uint64_t prefix_plan_history(const struct prefix_plan *plan)
+{
+    struct cursor cursor;
+    return cursor_parse(SPAN_TEXT(plan->cursor), &cursor) == ERR_NONE ? cursor.history : 0;
+}
+
 int prefix_plan_write(struct prefix_plan *plan, uint32_t part, const struct prefix_needs *needs,
                       struct ca_result *result)
 {
-    enum prefix_verdict verdict = prefix_batch_write(&plan->batch, part, plan->id, needs, result);
+    enum prefix_verdict verdict =
+        prefix_batch_write(&plan->batch, part, plan->id, prefix_plan_history(plan), needs, result);
     if (result->error.code == CA_OK) {
         plan->put_count++;
         move_to(plan, result->last_id, result->cursor);
@@ -322,14 +333,12 @@ bool prefix_plan_has_work(const struct prefix_plan *plan)
 
 struct prefix_write prefix_plan_writer(struct prefix_plan *plan, const struct prefix_needs *needs)
 {
-    struct cursor base;
-    bool has_cursor = cursor_parse(SPAN_TEXT(plan->cursor), &base) == ERR_NONE;
     return (struct prefix_write){.ca = plan->ca,
                                  .prefix = plan->prefix,
                                  .limits = &plan->batch.limits,
                                  .changes = &plan->batch.changes,
                                  .base = plan->id,
-                                 .history = has_cursor ? base.history : 0,
+                                 .history = prefix_plan_history(plan),
                                  .needs = needs,
                                  .is_large = plan->flags->is_large,
                                  .tree = plan->tree,

@@ -51,6 +51,9 @@ int prefix_plan_show(struct prefix_plan *plan, FILE *file);
 /* Does nothing without --validate. */
 int prefix_plan_validate(struct prefix_plan *plan);
 
+/* Returns the history of `id`, or 0 if it is not known. */
+uint64_t prefix_plan_history(const struct prefix_plan *plan);
+
 /* Writes one put of the batch, and moves `id` and `cursor` to its end. */
 int prefix_plan_write(struct prefix_plan *plan, uint32_t part, const struct prefix_needs *needs,
                       struct ca_result *result);

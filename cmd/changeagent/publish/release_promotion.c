@@ -247,7 +247,8 @@ void release_promotion_finish(struct release_promotion *promotion, const struct 
         seen_id = id;
         if (clock_now_ms() < seen_ms + patience_ms)
             continue;
-        write_body(promotion, plan, &(struct prefix_write){.base = head.id}, outcome);
+        const struct prefix_write terms = {.base = head.id, .history = prefix_plan_history(target)};
+        write_body(promotion, plan, &terms, outcome);
         if (outcome->result.error.code != CA_CONFLICT)
             return;
         patience_ms = RELEASE_PROMOTION_PATIENCE_MS;

@@ -55,10 +55,10 @@ TEST(wrong_conditions_are_not_sent)
     longest[sizeof longest - 1] = '\0';
     const struct ca_expect wrong[] = {
         {0}, {.key = "a", .tag = "b"}, {.key = ""}, {.key = longest}, {.tag = longest}};
-    static const struct ca_expect many[65];
+    static const struct ca_expect many[1025];
     for (size_t i = 0; i < COUNT_OF(wrong); i++)
         CHECK(put_if(stage, &wrong[i], 1, NULL) == CA_USAGE);
-    CHECK(put_if(stage, many, 65, NULL) == CA_USAGE);
+    CHECK(put_if(stage, many, 1025, NULL) == CA_USAGE);
     CHECK(atomic_load(&stage->nodes[0].puts_seen) == 0);
     stage_close(stage);
 }

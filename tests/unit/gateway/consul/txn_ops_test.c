@@ -350,8 +350,7 @@ TEST(malformed_and_large_transactions_are_rejected)
         CHECK(run(malformed[i]) == ERR_BAD_REQUEST);
     CHECK(run("{'Service':{}}") == ERR_UNSUPPORTED);
     CHECK(run(many_sets(TXN_OPS_MAX + 1)) == ERR_LIMIT);
-    CHECK(run(many_sets(CONDITIONS_MAX + 1)) == ERR_LIMIT);
-    expect(many_sets(CONDITIONS_MAX), CONDITIONS_MAX, "'Results':[{");
+    expect(many_sets(TXN_OPS_MAX), TXN_OPS_MAX, "'Results':[{");
 }
 
 TEST(a_part_of_a_tree_leaves_room_for_the_held_key)

@@ -58,18 +58,18 @@ TEST(a_body_has_one_condition_for_each_deletion)
     const char *detail;
     limits.conditional = true;
     change.tags.at[change.tags.count++] = SPAN_TEXT("tag");
-    for (uint64_t id = 1; id <= CONDITIONS_MAX + 1; id++)
+    for (uint64_t id = 1; id <= CONDITIONS_ANY_LEVEL_MAX + 1; id++)
         expiry_batch_add(&batch, &change, id);
     expiry_batch_finish(&batch);
     for (struct span rest = bytes_span(&batch.bodies); wire_next(&rest, &body);) {
         CHECK(change_body_read(body.bytes, CHANGE_PUT, &limits, &deletions, &change) == ERR_NONE);
         CHECK(change.removes && change.data.size == 0 && span_is(change.tags.at[0], "tag"));
         struct span expect = change_body_terms(body.bytes).expect;
-        CHECK(conditions_check(expect, false, &conditions, &detail) == ERR_NONE);
+        CHECK(conditions_check(expect, CHANGE_LEVEL_KEYS, &conditions, &detail) == ERR_NONE);
         CHECK(conditions == deletions);
         total += deletions;
     }
-    CHECK(total == CONDITIONS_MAX + 1);
+    CHECK(total == CONDITIONS_ANY_LEVEL_MAX + 1);
 }
 
 TEST_MAIN()

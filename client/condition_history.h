@@ -1,0 +1,15 @@
+/* condition_history.h - histories for the conditions of this project's own programs, which must
+ * also work below feature level 8. It is not part of the library's interface. */
+#ifndef CLIENT_CONDITION_HISTORY_H
+#define CLIENT_CONDITION_HISTORY_H
+
+#include "client/changeagent.h"
+
+/* Returns the history of the node that answered the last read, or 0 if it is not known. */
+uint64_t condition_history_of_read(const struct ca *ca);
+
+/* Returns `history` if the cluster accepts it in a condition, and otherwise 0. Until the cluster
+ * does, this reads the settings, at most every ten seconds. */
+uint64_t condition_history_if_supported(struct ca *ca, uint64_t history);
+
+#endif
