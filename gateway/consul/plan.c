@@ -387,13 +387,16 @@ static enum err encode_conditions(struct plan *plan, struct bytes *expect)
     for (const struct plan_key *key = hash_table_oldest(&plan->keys); key != NULL;
          key = hash_table_newer(&key->link)) {
         if (key->has_condition)
-            conditions_encode(&items, &(struct condition){.name = key->name, .id = key->id});
+            conditions_encode(
+                &items,
+                &(struct condition){.name = key->name, .id = key->id, .history = plan->history});
         count += key->has_condition;
     }
     for (const struct plan_prefix *at = plan->prefixes; at != NULL; at = at->next, count++)
-        conditions_encode(
-            &items,
-            &(struct condition){.is_prefix = true, .name = SPAN_TEXT(at->text), .id = at->id});
+        conditions_encode(&items, &(struct condition){.is_prefix = true,
+                                                      .name = SPAN_TEXT(at->text),
+                                                      .id = at->id,
+                                                      .history = plan->history});
     if (count > CONDITIONS_MAX)
         return plan_fail(plan, ERR_LIMIT, "it depends on %u keys and prefixes, and %d are allowed",
                          count, CONDITIONS_MAX);

@@ -65,6 +65,7 @@ struct plan {
      * and sets `part_count`. If the put is too large, the runner lowers `part_max`; 0: no limit. */
     uint32_t part_count, part_max;
     uint32_t change_count;
+    uint64_t history;  /* for the conditions; set by the runner, or 0 */
     uint64_t first_id; /* of the put; set by the runner once the put has succeeded */
     size_t bytes;      /* of the keys that were read, or of the reply if that is larger */
     char wrong[PLAN_WRONG_MAX];

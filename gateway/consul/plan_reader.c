@@ -1,5 +1,6 @@
 #include "gateway/consul/plan_reader.h"
 
+#include "client/condition_history.h"
 #include "client/private.h"
 #include "operations/past_marks.h"
 
@@ -8,6 +9,8 @@ enum { FIRST_PAGE_ROWS = 64, PAGE_ROWS = 2048 };
 static enum err end_read(struct plan_reader *reader, enum ca_code code)
 {
     reader->read_count++;
+    if (reader->history == 0)
+        reader->history = condition_history_of_read(reader->ca);
     reader->has_failed |= code != CA_OK;
     reads_set_linearizable(reader->ca, false);
     return code == CA_OK ? ERR_NONE : ERR_UNREACHABLE;
@@ -95,6 +98,11 @@ enum err plan_reader_fix_point(struct plan_reader *reader)
     reader->has_point = true;
     reader->point = (struct ca_point){.id = head.id};
     return ERR_NONE;
+}
+
+uint64_t plan_reader_history(const struct plan_reader *reader)
+{
+    return condition_history_if_supported(reader->ca, reader->history);
 }
 
 bool plan_reader_saw_one_state(const struct plan_reader *reader)

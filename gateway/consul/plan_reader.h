@@ -14,6 +14,7 @@ struct plan_reader {
     bool has_point;
     struct ca_point point;
     uint32_t read_count;
+    uint64_t history; /* of the first read; 0: unknown */
 };
 
 /* Borrows the handle. After the close, its reads are linearizable if the reader's were. */
@@ -23,6 +24,9 @@ void plan_reader_close(struct plan_reader *reader);
 /* Makes later reads show the present state, whatever is written meanwhile. Like the functions of
  * the source, it returns ERR_UNREACHABLE and sets `has_failed` after any error of the handle. */
 MUST_USE enum err plan_reader_fix_point(struct plan_reader *reader);
+
+/* Returns the history for the conditions of the plan, or 0 if the cluster accepts none. */
+uint64_t plan_reader_history(const struct plan_reader *reader);
 
 /* Returns true if all reads so far are known to belong to one state. */
 bool plan_reader_saw_one_state(const struct plan_reader *reader);

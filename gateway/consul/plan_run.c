@@ -44,7 +44,10 @@ static enum err build(struct plan_reader *reader, const struct plan_job *job,
         err = build_once(reader, job, rights, plan);
     }
     bytes_clear(body);
-    return err == ERR_NONE && plan->change_count > 0 ? plan_encode(plan, body) : err;
+    if (err != ERR_NONE || plan->change_count == 0)
+        return err;
+    plan->history = plan_reader_history(reader);
+    return plan_encode(plan, body);
 }
 
 /* Returns true if another plan follows, after a put that took effect. */
