@@ -37,6 +37,8 @@ struct lock {
     struct ca_change template;
     struct ca *ca;
     struct lease lease;
+    char cursor[192];        /* of lease.id */
+    bool lacks_cursors;      /* the cluster accepts none in a condition */
     struct ca_result result; /* of the last write */
     bool removes;            /* the current write releases the lock */
     bool has_finished;       /* the command has exited while the lock seemed to be held */
@@ -116,6 +118,12 @@ static void wait_for_deletion(struct lock *lock, uint64_t id)
 
 /* ---- writes ---------------------------------------------------------------------------------- */
 
+/* After a restore, the change of another holder can have our id. */
+static bool uses_cursor(const struct lock *lock)
+{
+    return lock->lease.id > 0 && !lock->lacks_cursors;
+}
+
 /* Acquires, renews or releases the lock. Every write expects our own last id, or no key. */
 static enum ca_code begin_write(struct lock *lock, bool removes)
 {
@@ -128,8 +136,9 @@ static enum ca_code begin_write(struct lock *lock, bool removes)
     const struct ca_write *name = lock->lease.is_unknown ? &lock->result.write : NULL;
     lock->removes = removes;
     lease_sent(&lock->lease, clock_now_ms());
-    enum ca_code code =
-        ca_put_begin_keys(lock->ca, name, &options, &key_options, &change, 1, NULL, NULL);
+    const char *cursor = uses_cursor(lock) ? lock->cursor : NULL;
+    enum ca_code code = ca_put_begin_cursors(lock->ca, name, &options, &key_options, &cursor,
+                                             &change, 1, NULL, NULL);
     if (code == CA_OK)
         return CA_AGAIN;
     lock->result.error = *ca_last_error(lock->ca);
@@ -144,7 +153,15 @@ static enum ca_code finish_write(struct lock *lock)
     if (ca_next(lock->ca, &result) != CA_OK)
         return CA_AGAIN;
     enum ca_code code = result.error.code;
+    if (uses_cursor(lock) && strcmp(result.error.name, err_name(ERR_UNSUPPORTED)) == 0) {
+        lock->lacks_cursors = true;
+        lease_failed(&lock->lease, false, clock_now_ms());
+        lock->lease.retry_ms = 0;
+        return CA_AGAIN;
+    }
     lock->result = result;
+    if (code == CA_OK)
+        memcpy(lock->cursor, result.cursor, sizeof lock->cursor);
     if (code == CA_CONFLICT || (code == CA_OK && lock->removes))
         lease_ended(&lock->lease);
     else if (code == CA_OK)
