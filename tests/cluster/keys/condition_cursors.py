@@ -80,7 +80,8 @@ def test_cursors_in_conditions_of_the_gateway_and_the_libraries(sandbox: Sandbox
             raised(changeagent.Conflict, client.put, "lost", key="limits/rate", expect=lost)
         for wrong in {"cursor": ""}, {"cursor": key, "id": 2}:
             raised(changeagent.UsageError, client.put, "", expect=changeagent.Expect(key="a", **wrong))
-        client.put("", expect=[changeagent.Expect(key="limits/rate", cursor=client.get(key="limits/rate").cursor)] * 1024)
+        current = changeagent.Expect(key="limits/rate", cursor=client.get(key="limits/rate").cursor)
+        client.put("", expect=[current] * 1024)
         raised(changeagent.Refused, client.put, "", expect=[changeagent.Expect(prefix="unused/")] * 129)
     run_functions(sandbox, "keys/condition_cursors.mjs", "detectsARestore", api=api, key=key, prefix=prefix)
     restore.check_edit_is_kept()
