@@ -22,7 +22,7 @@ from world import Credentials, World
 
 REPEATS = 2  # requests for each field in a round
 # To keep a seed short, these requests, routes and parameters are sent only once in a round.
-NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "at", "history",
+NOT_REPEATED = {"watch_keys", "scan_at", "key_history", "watch", "ttl", "if-prefix", "if-key", "at", "history",
                 "tree", "search", "value_read", "value_write", "value_delete", "versions", "diff", "rollback_plan",
                 "rollback", "consumers", "rollout", "token", "puts", "writer_name", "release", "release_diff",
                 "release_abort"}

@@ -142,11 +142,13 @@ class Draw:
             selection = wanted if wanted in ("key", "prefix") else self.one("key", "prefix")
             chosen = [selection] + [name for name in chosen if name not in ("key", "prefix")]
         self.query = query = {}
-        for name in sorted(dict.fromkeys(chosen), key=lambda name: name != "key"):  # other values depend on the key
+        self.path_end = PATHS[route.name](self) if route.path.endswith("*") else None
+        # Other values depend on the key, and if-key also on base.
+        for name in sorted(dict.fromkeys(chosen), key=lambda name: (name != "key", name == "if-key")):
             query[name] = find(PARAMETERS, route.name, name)(self)
         path = route.path.replace("#", str(self.id() + 1))
         if path.endswith("*"):
-            path = path[:-1] + urllib.parse.quote(PATHS[route.name](self))
+            path = path[:-1] + urllib.parse.quote(self.path_end)
         headers = {name: HEADERS[name](self) for name in self.choose(ROUTE_HEADERS.get(route.name, []), wanted)}
         body = "" if route.method == "GET" else BODIES[route.name](self)
         if body:
@@ -159,7 +161,7 @@ class Draw:
 
     def version(self):
         """Mostly the id of the newest change of the requested key, if that is one of A's."""
-        key = self.query["key"]
+        key = self.query["key"] if "key" in self.query else self.path_end
         ids = [row["id"] for row in map(self.world.rows.__getitem__, range(1, self.world.last_id + 1))
                if key in names.A_KEYS and row.get("key") == key]
         return self.mostly(ids[-1:] or [0], [0, self.id()])
@@ -277,6 +279,7 @@ PARAMETERS = {
     "history": lambda draw: draw.world.hello["history"],
     "ttl": among(9999, "1d"),  # play.py has keys that expire
     "if-prefix": lambda draw: "%s=%d" % (draw.prefix(), draw.id()),
+    "if-key": lambda draw: draw.world.cursor(draw.query["base"] if "base" in draw.query else draw.version()),
     **each("id base", Draw.version),
     **each("from to", lambda draw: draw.one(draw.id(), draw.id(), draw.http_time())),
     **each("change rollback.to", Draw.id),
