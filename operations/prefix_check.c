@@ -2,21 +2,30 @@
 
 #include "client/private.h"
 #include "common/text.h"
-#include "operations/row_header.h"
+#include "operations/row_lock.h"
 
 enum { LAG_WAIT_MS = 100, LAG_TRIES_MAX = 100 };
 
-/* Returns false if the key was permanent at `id`, or if that is not known. */
-static bool was_absent_or_expiring(struct ca *ca, struct span key, uint64_t id)
+/* Returns false if the key was an ordinary key at `id`, or if that is not known. */
+static bool was_absent_or_lock(struct ca *ca, struct span key, uint64_t id)
 {
     char name[CHANGE_KEY_MAX + 1];
     struct ca_page *page = NULL;
     if (!span_to_string(name, sizeof name, key))
         return false;
     enum ca_code code = ca_get_key_at(ca, name, &(struct ca_point){.id = id}, &page);
-    bool result = code == CA_NOT_FOUND || (code == CA_OK && row_has_ttl(ca_page_row(page, 0)));
+    bool result = code == CA_NOT_FOUND || (code == CA_OK && row_is_lock(ca_page_row(page, 0)));
     ca_page_close(page);
     return result;
+}
+
+/* Returns true if the change takes, renews or releases a lock. */
+static bool is_locking(struct ca *ca, const struct ca_row *row, uint64_t base)
+{
+    if (!row->removes && row_is_lock(row))
+        return true;
+    return (row->removes || row_lock_was_acquired(row)) &&
+           was_absent_or_lock(ca, SPAN_OF(row->key), base);
 }
 
 /* Returns the first change of the page that counts, or NULL. */
@@ -28,8 +37,7 @@ static const struct ca_row *find_change(struct ca *ca, const struct ca_page *pag
         struct span key = SPAN_OF(row->key);
         if (span_equal(key, ignored))
             continue;
-        if (needs == NULL || needs->needs(needs->owner, key) ||
-            !(row->removes ? was_absent_or_expiring(ca, key, base) : row_has_ttl(row)))
+        if (needs == NULL || needs->needs(needs->owner, key) || !is_locking(ca, row, base))
             return row;
     }
     return NULL;
@@ -83,20 +91,18 @@ enum ca_code prefix_check_run_except(struct ca *ca, const char *prefix, const st
     return CA_OK;
 }
 
-enum prefix_verdict prefix_check_conflict(struct ca *ca, const char *prefix, uint64_t id,
-                                          uint64_t current)
-{
-    return prefix_check_advance(ca, prefix, &id, current, NULL);
-}
-
 enum prefix_verdict prefix_check_advance(struct ca *ca, const char *prefix, uint64_t *id,
-                                         uint64_t current, const struct prefix_needs *needs)
+                                         uint64_t history, uint64_t current,
+                                         const struct prefix_needs *needs)
 {
     struct ca_head head;
     struct cursor until;
     struct prefix_check check;
-    if (current <= *id || ca_head(ca, &head) != CA_OK ||
-        cursor_parse(SPAN_TEXT(head.cursor), &until) != ERR_NONE)
+    if (ca_head(ca, &head) != CA_OK || cursor_parse(SPAN_TEXT(head.cursor), &until) != ERR_NONE)
+        return PREFIX_UNKNOWN;
+    if (history != 0 && history != until.history)
+        return PREFIX_RESTORED;
+    if (current <= *id)
         return PREFIX_UNKNOWN;
     memset(until.hash, 0, sizeof until.hash);
     struct cursor base = until;

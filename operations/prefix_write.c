@@ -4,6 +4,7 @@
 #include "common/text.h"
 #include "operations/differences.h"
 #include "operations/prefix_batch.h"
+#include "operations/row_lock.h"
 
 #include <stdio.h>
 
@@ -130,7 +131,10 @@ static void send_conditional(struct writer *writer, const struct condition *mark
         conditions[count++] = *marker;
     if (since != NULL)
         conditions[count++] =
-            (struct condition){.is_prefix = true, .name = SPAN_TEXT(write->prefix), .id = *since};
+            (struct condition){.is_prefix = true,
+                               .name = SPAN_TEXT(write->prefix),
+                               .id = *since,
+                               .history = prefix_batch_history(write->limits, write->history)};
     outcome->verdict = PREFIX_UNCHANGED;
     for (uint32_t i = 0; outcome->verdict == PREFIX_UNCHANGED && i < PREFIX_ATTEMPTS_MAX; i++) {
         send_on(writer, conditions, count);
@@ -141,7 +145,7 @@ static void send_conditional(struct writer *writer, const struct condition *mark
             since == NULL || error->unmet != count
                 ? PREFIX_CHANGED
                 : prefix_check_advance(write->ca, write->prefix, &conditions[count - 1].id,
-                                       error->current, write->needs);
+                                       write->history, error->current, write->needs);
     }
 }
 
@@ -300,8 +304,8 @@ void prefix_write_run(const struct prefix_write *write, struct prefix_outcome *o
         write_hint(write, true);
 }
 
-enum ca_code prefix_write_read_markers(struct ca *ca, const char *prefix, uint64_t id,
-                                       struct prefix_markers *markers)
+enum ca_code prefix_write_read_keys(struct ca *ca, const char *prefix, uint64_t id,
+                                    struct prefix_markers *markers, struct string_table *locks)
 {
     SCOPED(differences) keys = {.ca = ca, .prefix = prefix, .from.point.id = id};
     for (;; keys.from.next++) {
@@ -310,5 +314,7 @@ enum ca_code prefix_write_read_markers(struct ca *ca, const char *prefix, uint64
         if (row == NULL)
             return code;
         prefix_markers_note(markers, SPAN_OF(row->key), row->id, SPAN_OF(row->data));
+        if (row_is_lock(row))
+            string_table_add(locks, SPAN_OF(row->key));
     }
 }

@@ -1,5 +1,6 @@
 #include "gateway/handlers/key_rollback.h"
 
+#include "client/condition_history.h"
 #include "common/clock.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/change_encode_json.h"
@@ -10,7 +11,7 @@
 #include "operations/prefix_put.h"
 #include "operations/release.h"
 #include "operations/rollback.h"
-#include "operations/row_header.h"
+#include "operations/row_lock.h"
 
 #include <stdio.h>
 #include <string.h>
@@ -24,7 +25,7 @@ struct plan {
     uint64_t key_id; /* of a single key at the base, or 0 */
     uint64_t begin_ms;
     bool is_preview;
-    bool had_keys;                 /* without a TTL, at the earlier point */
+    bool had_keys;                 /* other than locks, at the earlier point */
     struct json_out json, skipped; /* of a preview */
     struct version_names names;
     enum err err; /* with `wrong`: why the rollback is not possible */
@@ -113,7 +114,8 @@ static enum ca_code collect(struct plan *plan)
     while (code == CA_OK && plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
-        plan->had_keys |= difference.to != NULL && !row_has_ttl(difference.to);
+        plan->had_keys |=
+            difference.to != NULL && (action == ROLLBACK_RESTORE || !row_is_lock(difference.to));
         if (prefix_marker_is_key(difference.key))
             check_marker(plan, &difference);
         else if (action == ROLLBACK_RESTORE)
@@ -188,7 +190,7 @@ static bool abort_release(struct plan *plan)
 static bool perform(struct plan *plan, struct reader *reader)
 {
     struct differences *differences = &plan->differences;
-    uint64_t base = plan->request->params.number[PARAM_BASE];
+    uint64_t base = plan->request->params.number[PARAM_BASE], history = 0;
     struct bytes body = {0};
     if (differences->to.point.time != 0)
         return !key_params_reject(plan->request, PARAM_TO,
@@ -203,8 +205,11 @@ static bool perform(struct plan *plan, struct reader *reader)
         return !key_params_reject(plan->request, PARAM_TO, "there is nothing to restore");
     if (plan->err == ERR_NONE && !abort_release(plan))
         return true;
+    if (plan->err == ERR_NONE &&
+        cursor_parse_history(SPAN_TEXT(differences->from.point.history), &history))
+        history = condition_history_if_supported(differences->ca, history);
     if (plan->err == ERR_NONE)
-        prefix_put_encode(&plan->put, differences->is_key ? plan->key_id : base, &body);
+        prefix_put_encode(&plan->put, differences->is_key ? plan->key_id : base, history, &body);
     return change_write_from_job(plan->request, &body, plan->err, plan->wrong);
 }
 

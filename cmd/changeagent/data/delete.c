@@ -1,4 +1,5 @@
 /* delete.c - the command delete: deletes the given keys, or all keys under a prefix. */
+#include "client/condition_history.h"
 #include "cmd/changeagent/confirm.h"
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/data/put_terms.h"
@@ -11,10 +12,13 @@
 #include "common/text.h"
 #include "operations/differences.h"
 #include "operations/doctor_rules.h"
+#include "operations/row_lock.h"
 #include "protocol/log/change.h"
 
 #include <inttypes.h>
 #include <string.h>
+
+enum { LOCKS_SHOWN = 10 };
 
 struct deletion {
     const struct args *args;
@@ -23,7 +27,7 @@ struct deletion {
     struct put_terms terms;
     struct ca_change template;
     struct bytes keys; /* each ends with a NUL */
-    size_t count, count_per_put;
+    size_t count, count_per_put, lock_count;
 };
 
 static void add_key(struct deletion *deletion, struct span key)
@@ -89,19 +93,33 @@ static int delete_words(struct deletion *deletion)
 
 /* ---- a prefix -------------------------------------------------------------------------------- */
 
-/* Collects the keys, and makes the put conditional on the point at which they were read. */
+static void keep_lock(struct deletion *deletion, const struct ca_row *row)
+{
+    if (++deletion->lock_count <= LOCKS_SHOWN)
+        print_stderr("delete: keeping %.*s, because %s; to delete it anyway, give its name",
+                     (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
+}
+
+/* Collects the keys other than locks, and makes the put conditional on the point at which they were
+ * read. */
 static int read_keys(struct deletion *deletion)
 {
     SCOPED(differences) state = {.ca = deletion->ca, .prefix = deletion->args->prefix};
     const struct ca_row *row;
     if (differences_find_head(deletion->ca, &state.from.point) != CA_OK)
         return args_fail(ca_last_error(deletion->ca));
+    deletion->terms.prefix_histories[0] =
+        condition_history_if_supported(deletion->ca, condition_history_of_read(deletion->ca));
     deletion->terms.prefixes[0] =
         (struct ca_expect_prefix){.prefix = state.prefix, .id = state.from.point.id};
     deletion->terms.key_options.expect_count = 1;
     for (; differences_peek(&state, &state.from, &row) == CA_OK; state.from.next++) {
         if (row == NULL)
             return EXIT_OK;
+        if (row_is_lock(row)) {
+            keep_lock(deletion, row);
+            continue;
+        }
         if (memchr(row->key.data, '\0', row->key.size) != NULL) {
             print_stderr("delete: nothing was deleted, because the key of change %" PRIu64
                          " contains a NUL byte; delete that key with a client library first",
@@ -152,8 +170,12 @@ static int delete_prefix(struct deletion *deletion)
         exit = choose_put_size(deletion);
     if (exit != EXIT_OK)
         return exit;
+    if (deletion->lock_count > LOCKS_SHOWN)
+        print_stderr("delete: keeping %zu more locks or keys with a TTL",
+                     deletion->lock_count - LOCKS_SHOWN);
     if (deletion->count == 0) {
-        print_stderr("delete: there are no keys under %s", args->prefix);
+        print_stderr("delete: there are no %skeys under %s",
+                     deletion->lock_count > 0 ? "other " : "", args->prefix);
         return EXIT_OK;
     }
     FILE *file = confirm_plan_file(&args->confirm);
