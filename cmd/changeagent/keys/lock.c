@@ -41,22 +41,39 @@ struct lock {
     bool removes;            /* the current write releases the lock */
     bool has_finished;       /* the command has exited while the lock seemed to be held */
     int signal_fd;
-    int signal; /* received and not yet handled; 0: none */
+    int signal;                /* a stop signal that arrived while no command ran; 0: none */
+    const struct guard *guard; /* of the command that gets the signals; NULL: none runs */
 };
 
 /* ---- signals and waiting --------------------------------------------------------------------- */
 
-/* A signal that the parent ignores, as nohup does, stays ignored. Returns false with errno set. */
+/* These end `lock` itself while no command runs. The others then have no effect. */
+static bool is_stop_signal(int number)
+{
+    return number == SIGTERM || number == SIGINT || number == SIGHUP || number == SIGQUIT ||
+           number == SIGABRT;
+}
+
+/* A signal that the parent ignores, as nohup does, stays ignored. */
+static void add_unless_ignored(sigset_t *signals, int number)
+{
+    struct sigaction action;
+    if (sigaction(number, NULL, &action) == 0 && action.sa_handler != SIG_IGN)
+        sigaddset(signals, number);
+}
+
+/* Catches all signals except those for faults, limits and I/O of this process, and those that
+ * suspend it. Returns false with errno set. */
 static bool catch_signals(struct lock *lock)
 {
-    static const int numbers[] = {SIGTERM, SIGINT, SIGHUP, SIGQUIT};
+    static const int numbers[] = {SIGTERM, SIGINT,  SIGHUP,   SIGQUIT, SIGABRT, SIGUSR1,
+                                  SIGUSR2, SIGALRM, SIGWINCH, SIGCONT, SIGPWR};
     sigset_t signals;
     sigemptyset(&signals);
-    for (size_t i = 0; i < COUNT_OF(numbers); i++) {
-        struct sigaction action;
-        if (sigaction(numbers[i], NULL, &action) == 0 && action.sa_handler != SIG_IGN)
-            sigaddset(&signals, numbers[i]);
-    }
+    for (size_t i = 0; i < COUNT_OF(numbers); i++)
+        add_unless_ignored(&signals, numbers[i]);
+    for (int number = SIGRTMIN; number <= SIGRTMAX; number++)
+        add_unless_ignored(&signals, number);
     (void)signal(SIGCHLD, SIG_DFL);
     sigaddset(&signals, SIGCHLD);
     lock->signal_fd = signalfd(-1, &signals, SFD_CLOEXEC | SFD_NONBLOCK);
@@ -85,9 +102,13 @@ static void wait_until(struct lock *lock, uint64_t until_ms)
         uint64_t wait_ms = min_u64(until_ms - now_ms, min_u64(ca_wait_ms(lock->ca), TICK_MS));
         (void)poll(either, COUNT_OF(either), (int)wait_ms);
     }
-    while (read(lock->signal_fd, &info, sizeof info) == (ssize_t)sizeof info)
-        if (info.ssi_signo != SIGCHLD)
-            lock->signal = (int)info.ssi_signo;
+    while (read(lock->signal_fd, &info, sizeof info) == (ssize_t)sizeof info) {
+        int number = (int)info.ssi_signo;
+        if (lock->guard != NULL && number != SIGCHLD)
+            guard_signal(lock->guard, number);
+        else if (is_stop_signal(number))
+            lock->signal = number;
+    }
 }
 
 /* Returns when the key was deleted after change `id`, or when it is time to try again anyway. A
@@ -208,15 +229,14 @@ static int report_loss(const struct lock *lock)
 /* Renews the lock until the command has exited. Returns the exit code. */
 static int hold(struct lock *lock, struct guard *guard)
 {
+    lock->guard = guard;
     while (guard_poll(guard)) {
         if (lock->lease.id == 0)
             wait_until(lock, UINT64_MAX);
         else if (keep_writing(lock) != CA_AGAIN)
             guard_set_deadlines(guard, lease_deadlines(&lock->lease, clock_now_ms()));
-        if (lock->signal != 0)
-            guard_signal(guard, lock->signal);
-        lock->signal = 0;
     }
+    lock->guard = NULL;
     if (guard_has_fired(guard) || lock->lease.id == 0)
         return report_loss(lock);
     lock->has_finished = true;

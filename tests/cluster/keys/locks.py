@@ -11,7 +11,7 @@ from kit.credentials import Node
 from kit.files import read_bytes
 from kit.harness import check, leader_of, long_only, run_tool, wait_for
 from kit.locks import start_lock, touch, wait_error, wait_file
-from kit.nodes import one_node
+from kit.nodes import counter, one_node
 
 # The work is done by a grandchild that ignores SIGTERM. It appends its fence to `log` until it is told to finish.
 JOB = """trap '' TERM
@@ -93,6 +93,30 @@ def test_lock_runs_a_command_and_releases_the_key(sandbox):
     turn = next_turn(sandbox)
     holder.kill()
     wait_gone(turn.group)
+
+
+def test_lock_passes_on_the_signals_of_a_service_manager(sandbox):
+    node = one_node(sandbox)
+    harmless = [signal.SIGUSR1, signal.SIGUSR2, signal.SIGALRM, signal.SIGWINCH, signal.SIGPWR, signal.SIGRTMIN + 3]
+    numbers = [*harmless, signal.SIGABRT, signal.SIGCONT, signal.SIGTERM]
+    traps = "".join("trap ': >got.%d' %d; " % (number, number) for number in numbers)
+    script = traps + "touch held; until [ -e finish ]; do sleep 0.05; done; exit 0"
+    holder = start_lock(sandbox, [node], script, "--ttl", "1h")
+    wait_file(sandbox, "held")
+    before = counter(node, "api", "puts_refused")
+    waiter = start_lock(sandbox, [node], "true", "--ttl", "1h")
+    wait_for("the first attempt", 60, lambda: counter(node, "api", "puts_refused") > before)
+    for number in harmless:
+        waiter.send_signal(number)
+    holder.send_signal(signal.SIGSTOP)  # so that the signals arrive together
+    for number in sorted(numbers, key=lambda number: number == signal.SIGCONT):
+        holder.send_signal(number)
+    for number in numbers:
+        wait_for("signal %d" % number, 60, lambda number=number: holder.poll() is not None or
+                 os.path.exists(os.path.join(sandbox.dir, "got.%d" % number)))
+    touch(sandbox, "finish")
+    codes = [holder.wait(60), waiter.wait(60)]
+    check(codes == [0, 0], "the holder and the waiter exited with %r" % codes)
 
 
 def test_lock_is_acquired_by_a_client_that_cannot_see_its_release(sandbox):
