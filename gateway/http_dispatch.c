@@ -105,6 +105,7 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_consul_peers] = consul_status_start,
     [ROUTE_consul_agent_self] = consul_agent_self_start,
     [ROUTE_consul_datacenters] = consul_datacenters_start,
+    [ROUTE_consul_register] = consul_register_start,
 };
 
 /* ---- address and size ---------------------------------------------------------------------------

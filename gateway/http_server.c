@@ -57,6 +57,8 @@ static void add_consul_headers(struct MHD_Response *response, const struct consu
         add_number(response, "X-Consul-Index", consul->index);
     add_header(response, "X-Consul-KnownLeader", consul->knows_leader ? "true" : "false");
     add_number(response, "X-Consul-LastContact", consul->contact_ms);
+    if (consul->is_filtered)
+        add_header(response, "X-Consul-Results-Filtered-By-ACLs", "true");
 }
 
 static void add_headers(struct MHD_Response *response, const struct http_reply *reply,

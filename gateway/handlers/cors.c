@@ -78,7 +78,8 @@ void cors_add_headers(const struct http_request *request, struct MHD_Response *r
     MHD_add_response_header(
         response, "Access-Control-Expose-Headers",
         request->is_consul
-            ? "Retry-After, X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact"
+            ? "Retry-After, X-Consul-Index, X-Consul-KnownLeader, X-Consul-LastContact, "
+              "X-Consul-Results-Filtered-By-ACLs"
             : "ETag, Retry-After, Changeagent-Stale");
     if (request->reply.status != HTTP_NO_CONTENT)
         return;

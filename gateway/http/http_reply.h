@@ -39,7 +39,8 @@ enum http_status {
 /* The headers of a read under /v1/. */
 struct consul_headers {
     bool is_read, knows_leader;
-    uint64_t index; /* 0: none */
+    bool is_filtered; /* the listing reaches beyond the token */
+    uint64_t index;   /* 0: none */
     uint64_t contact_ms;
 };
 

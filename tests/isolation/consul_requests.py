@@ -1,6 +1,7 @@
 """Draws tenant A's requests to Consul's API. Every CONSUL_ROUTE needs an entry in ROUTES."""
 import base64
 import json
+import socket
 import urllib.parse
 
 import names
@@ -88,15 +89,16 @@ ROUTES = {  # the forms of each route
     "consul_session_destroy": {None: lambda draw: request("PUT", "session/destroy/" + session(draw))},
     "consul_session_info": {None: get(lambda draw: "session/info/" + session(draw))},
     "consul_session_list": {None: get(lambda draw: "session/list")},
-    "consul_session_node": {None: get(lambda draw: "session/node/changeagent")},
+    "consul_session_node": {None: get(lambda draw: "session/node/" + socket.gethostname())},
     "consul_leader": {None: get(lambda draw: "status/leader")},
     "consul_peers": {None: get(lambda draw: "status/peers")},
     "consul_agent_self": {None: get(lambda draw: "agent/self")},
     "consul_datacenters": {None: get(lambda draw: "catalog/datacenters")},
+    "consul_register": {None: lambda draw: request("PUT", "catalog/register", json.dumps({"Node": "a"}))},
 }
 
 
 def is_allowed(has_token, route, form):
-    """A may not list all keys, and a gateway with its certificate cannot serve sessions."""
+    """A gateway with A's certificate can neither list all keys nor serve sessions."""
     uses_session = "session" in route or form in ("acquire", "release", "lock", "unlock", "check-session")
-    return route != "consul_kv_root" and (has_token or not uses_session)
+    return has_token or not (uses_session or route == "consul_kv_root")
