@@ -4,12 +4,14 @@
 #include "common/credentials.h"
 #include "common/log.h"
 #include "gateway/consul/session_cleaner.h"
+#include "gateway/consul/session_record.h"
 #include "gateway/http_server.h"
 #include "gateway/http/listen_socket.h"
 #include "gateway/http/server_certificate.h"
 #include "gateway/token_file.h"
 
 #include <stddef.h>
+#include <limits.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
@@ -32,6 +34,7 @@ struct process {
     struct gateway gateway;
     struct session_cleaner cleaner;
     struct http_server server;
+    char host_name[HOST_NAME_MAX + 1];
     uint64_t stop_ms; /* when it was asked to end */
 };
 
@@ -70,6 +73,8 @@ static const struct option options[] = {
     {"gateway", "consul_datacenter", OPTION_TEXT,
      offsetof(struct process, gateway.consul_datacenter), "dc1", 0, 0,
      "name of the datacenter for clients of Consul's API"},
+    {"gateway", "consul_node", OPTION_TEXT, offsetof(struct process, gateway.consul_node), NULL, 0,
+     0, "name of this machine for clients of Consul's API; by default, the host name"},
     OPTION(plain, OPTION_FLAG, "no", 0, 0,
            "yes: a reverse proxy handles TLS, access control and host names"),
     OPTION_END,
@@ -156,6 +161,16 @@ static enum err check_cluster(struct process *process)
     return list_nodes(&process->gateway.access);
 }
 
+static enum err check_consul_node(struct process *process)
+{
+    const char **name = &process->gateway.consul_node;
+    if (*name == NULL && gethostname(process->host_name, sizeof process->host_name) == 0)
+        *name = process->host_name;
+    if (*name == NULL || !session_record_is_node_name(SPAN_TEXT(*name)))
+        return refuse("consul_node", "must be 1 to 255 bytes of UTF-8");
+    return ERR_NONE;
+}
+
 static enum err read_tls(struct process *process)
 {
     if (process->tls_cert == NULL)
@@ -174,6 +189,7 @@ static enum err check(void *self)
     TRY(check_access(process));
     TRY(check_origins(process));
     TRY(check_cluster(process));
+    TRY(check_consul_node(process));
     TRY(read_tls(process));
     return token_file_open(&process->tokens, &process->gateway);
 }
@@ -185,6 +201,8 @@ static void on_tick(void *owner)
 {
     struct process *process = owner;
     ring_tick(&process->gateway.ring, clock_now_ms());
+    if (leader_contact_is_lost(&process->gateway.contact))
+        ring_wake_without_leader(&process->gateway.ring);
 }
 
 static void on_tokens(void *owner)
@@ -235,6 +253,7 @@ static enum err open_gateway(void *self)
     table_cache_open(&gateway->tables, &gateway->access);
     TRY(node_watch_open(&gateway->watch, &gateway->access));
     TRY(change_follower_open(&gateway->follower, &gateway->ring, &gateway->access));
+    TRY(leader_contact_open(&gateway->contact, &gateway->access));
     TRY(session_cleaner_open(&process->cleaner, &gateway->access));
     TRY(open_server(process));
     loop_add_timer(&process->base.loop, TICK_MS, TICK_MS, on_tick, process);
@@ -263,6 +282,7 @@ static void stop(void *self)
     process->stop_ms = clock_now_ms();
     __atomic_store_n(&process->gateway.stops, true, __ATOMIC_SEQ_CST);
     ring_end(&process->gateway.ring, NULL);
+    leader_contact_stop(&process->gateway.contact);
     session_cleaner_stop(&process->cleaner);
     loop_add_timer(&process->base.loop, STOP_TICK_MS, STOP_TICK_MS, on_stop_tick, process);
 }
@@ -273,6 +293,7 @@ static void close_gateway(void *self)
     struct gateway *gateway = &process->gateway;
     http_server_close(&process->server);
     session_cleaner_close(&process->cleaner);
+    leader_contact_close(&gateway->contact);
     change_follower_close(&gateway->follower);
     node_watch_close(&gateway->watch);
     put_thread_close(&gateway->puts);

@@ -59,6 +59,8 @@ static bool matches(const struct ring_consumer *consumer, const struct ring_item
         return false;
     if (consumer->ignores != NULL && consumer->ignores(item->key))
         return false;
+    if (consumer->only_own_keys && !rights_read_keys(consumer->rights, item->key))
+        return false;
     return item->ts >= consumer->since_time &&
            (filter_is_empty(&consumer->filter) ||
             filter_matches_sorted(&consumer->filter, &item->tags));
@@ -447,6 +449,15 @@ void ring_tick(struct ring *ring, uint64_t now_ms)
     pthread_mutex_lock(&ring->lock);
     for (struct ring_consumer *at = NULL; (at = next_consumer(ring, at)) != NULL;)
         if (at->waits && at->due_ms <= now_ms)
+            wake(ring, at);
+    pthread_mutex_unlock(&ring->lock);
+}
+
+void ring_wake_without_leader(struct ring *ring)
+{
+    pthread_mutex_lock(&ring->lock);
+    for (struct ring_consumer *at = NULL; (at = next_consumer(ring, at)) != NULL;)
+        if (at->waits && at->needs_leader)
             wake(ring, at);
     pthread_mutex_unlock(&ring->lock);
 }

@@ -57,6 +57,8 @@ struct ring_consumer {
     struct key_waiter waiter;
     bool (*ignores)(struct span key); /* may be NULL; changes of these keys do not match */
     const struct rights *rights;      /* NULL: there are no tokens */
+    bool only_own_keys;               /* changes match only if `rights` cover their keys */
+    bool needs_leader;                /* see ring_wake_without_leader */
     uint64_t due_ms;                  /* wakes then at the latest */
     bool waits, ended;                /* ended: by ring_end */
     void (*wake)(void *owner);    /* called with the lock of the ring: it must not call the ring */
@@ -150,6 +152,9 @@ struct ring_position ring_position(struct ring *ring, const struct ring_consumer
 
 /* Wakes those that are due. */
 void ring_tick(struct ring *ring, uint64_t now_ms);
+
+/* Wakes those that have `needs_leader`. */
+void ring_wake_without_leader(struct ring *ring);
 
 /* Ends all consumers whose rights are gone; with NULL, all of them. */
 void ring_end(struct ring *ring, const struct tokens *tokens);

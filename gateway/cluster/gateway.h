@@ -6,6 +6,7 @@
 #include "gateway/cluster/change_follower.h"
 #include "gateway/cluster/change_ring.h"
 #include "gateway/cluster/cluster_summary.h"
+#include "gateway/cluster/leader_contact.h"
 #include "gateway/http/http_loop.h"
 #include "gateway/cluster/node_watch.h"
 #include "gateway/cluster/put_thread.h"
@@ -28,6 +29,7 @@ struct gateway {
     struct put_thread puts;
     struct ring ring;
     struct change_follower follower;
+    struct leader_contact contact;
     struct node_watch watch;
     struct read_pool summary_reader; /* one thread */
     struct cluster_summary summary;  /* only for that thread */
@@ -39,7 +41,7 @@ struct gateway {
     struct gateway_counters counters;
     struct option_list cors_origins;
     const char *scheme, *prefix; /* of its URLs; the prefix may be empty */
-    const char *consul_datacenter;
+    const char *consul_datacenter, *consul_node;
     uint64_t connections;        /* the option; see admission_capacity */
     struct http_limits limits;   /* of each client, unless its token has its own */
     struct http_clients clients; /* only for the thread of libmicrohttpd */

@@ -1,6 +1,7 @@
 #include "gateway/consul/agent.h"
 
 #include "gateway/consul/consul_wire.h"
+#include "gateway/consul/fields.h"
 
 #include <netdb.h>
 
@@ -75,11 +76,11 @@ enum http_next consul_agent_self_start(struct http_request *request)
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "Config", '{');
     json_out_string(&json, "Datacenter", request->gateway->consul_datacenter);
-    json_out_string(&json, "NodeName", CONSUL_NODE_NAME);
+    json_out_string(&json, "NodeName", request->gateway->consul_node);
     json_out_string(&json, "Version", CONSUL_VERSION);
     json_out_end(&json, '}');
     json_out_begin(&json, "Member", '{');
-    json_out_string(&json, "Name", CONSUL_NODE_NAME);
+    json_out_string(&json, "Name", request->gateway->consul_node);
     json_out_string(&json, "Addr", host);
     json_out_end(&json, '}');
     json_out_end(&json, '}');
@@ -92,5 +93,31 @@ enum http_next consul_datacenters_start(struct http_request *request)
     json_out_begin(&json, NULL, '[');
     json_out_string(&json, NULL, request->gateway->consul_datacenter);
     json_out_end(&json, ']');
+    return HTTP_REPLY;
+}
+
+static bool has_checks(struct span object)
+{
+    struct span list = consul_field(object, "Checks"), item;
+    return consul_field(object, "Check").size > 0 ||
+           (list.size > 0 && (list.data[0] != '[' || json_next_item(&list, &item)));
+}
+
+/* Clients register a node so that a session may name it. Any name will do here, so nothing is
+ * stored. */
+enum http_next consul_register_start(struct http_request *request)
+{
+    SCOPED(bytes) node = {0};
+    struct json_fault fault;
+    struct span object = consul_first_value(bytes_span(&request->body), &fault);
+    if (!span_starts_with(object, SPAN_TEXT("{")) || !consul_field_text(object, "Node", &node))
+        return consul_wire_fail(request, HTTP_BAD_REQUEST,
+                                "Request decode failed: the body must be a JSON object, and Node "
+                                "a string");
+    if (consul_field(object, "Service").size > 0 || has_checks(object))
+        return consul_wire_unsupported(request, "Registering a service or a check");
+    if (node.size == 0)
+        return consul_wire_fail(request, HTTP_INTERNAL_ERROR, "Must provide node");
+    consul_wire_flag(request, true);
     return HTTP_REPLY;
 }

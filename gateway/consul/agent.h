@@ -1,5 +1,5 @@
 /* agent.h - what Consul's clients ask about the server: /v1/status/, /v1/agent/self and
- * /v1/catalog/datacenters. */
+ * /v1/catalog/. */
 #ifndef GATEWAY_CONSUL_AGENT_H
 #define GATEWAY_CONSUL_AGENT_H
 
@@ -8,5 +8,6 @@
 enum http_next consul_status_start(struct http_request *request);
 enum http_next consul_agent_self_start(struct http_request *request);
 enum http_next consul_datacenters_start(struct http_request *request);
+enum http_next consul_register_start(struct http_request *request);
 
 #endif

@@ -2,6 +2,7 @@
 
 #include "client/private.h"
 #include "common/clock.h"
+#include "gateway/consul/key_parts.h"
 #include "gateway/consul/query_rule.h"
 #include "gateway/consul/consul_wire.h"
 #include "operations/release_plan.h"
@@ -16,6 +17,7 @@ struct query {
     struct query_rule rule;
     enum query_step step;
     struct ca_point at; /* of the last read after which it waited */
+    uint64_t asked_ms;  /* when the first read since the last success was requested; 0: none */
     struct read_batch_member member;
     struct ring_consumer consumer; /* joined only if the request has an index */
     bool is_linearizable;          /* the next read */
@@ -33,6 +35,11 @@ struct result {
 
 static const struct texts no_texts;
 
+static const struct ca_error no_leader = {
+    .code = CA_NO_LEADER,
+    .name = "E_NO_LEADER",
+    .detail = "No cluster leader: the gateway cannot reach the nodes, or they have no majority"};
+
 static struct query *next_member(const struct query *query)
 {
     return query->member.next != NULL ? query->member.next->owner : NULL;
@@ -41,6 +48,22 @@ static struct query *next_member(const struct query *query)
 static bool may_block(const struct query *query)
 {
     return query->rule.index > 0;
+}
+
+static bool needs_leader(const struct query *query)
+{
+    return !query->request->consul.stale;
+}
+
+static bool has_lost_leader(const struct query *query)
+{
+    return needs_leader(query) && leader_contact_is_lost(&query->request->gateway->contact);
+}
+
+static void fail(struct query *query, const struct ca_error *error)
+{
+    http_request_fail(query->request, error, false);
+    http_request_resume(query->request);
 }
 
 static bool has_ended(struct query *query)
@@ -72,10 +95,17 @@ static void name_batch(struct query *query)
 
 static http_job serve_batch;
 
-/* The query then belongs to another thread. */
+/* The query then belongs to another thread. Without a leader it fails here, because every read
+ * would hold a thread for seconds, and the holder of a lock must not wait in that queue. */
 static void ask(struct query *query, bool is_linearizable)
 {
     struct gateway *gateway = query->request->gateway;
+    if (is_linearizable && has_lost_leader(query)) {
+        fail(query, &no_leader);
+        return;
+    }
+    if (query->asked_ms == 0)
+        query->asked_ms = clock_now_ms();
     query->is_linearizable = is_linearizable;
     name_batch(query);
     if (read_batch_join(&gateway->batches, &query->member, bytes_span(&query->name)))
@@ -88,20 +118,58 @@ static void ask(struct query *query, bool is_linearizable)
 static void on_wake(void *owner)
 {
     struct query *query = owner;
-    ask(query, !query->request->consul.stale && !gateway_stops(query->request->gateway));
+    ask(query, needs_leader(query) && !gateway_stops(query->request->gateway));
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
 
 /* Leaving keys out makes the search slower, so only those that can match are listed. */
-static void list_hidden(const struct consul_query *source, struct texts *except)
+static void list_hidden(const struct consul_query *source, struct span prefix, struct texts *except)
 {
     const struct span roots[] = {SPAN_TEXT(CONSUL_ROOT), SPAN_TEXT(RELEASE_ROOT)};
-    struct span prefix = source->keys.text;
     except->count = 0;
     for (size_t i = 0; source->skips_hidden && source->keys.is_prefix && i < COUNT_OF(roots); i++)
         if (span_starts_with(roots[i], prefix) || span_starts_with(prefix, roots[i]))
             except->at[except->count++] = roots[i];
+}
+
+static enum ca_code search(const struct consul_query *source, struct span text, struct ca *ca,
+                           struct newest_change *newest)
+{
+    struct texts except;
+    list_hidden(source, text, &except);
+    return newest_change_find(ca, &(struct key_filter){text, source->keys.is_prefix}, &except,
+                              newest);
+}
+
+/* For a token that may read none of the keys. */
+static enum ca_code search_nothing(struct ca *ca, struct newest_change *newest)
+{
+    struct ca_head head = {0};
+    enum ca_code code = ca_head(ca, &head);
+    *newest = (struct newest_change){.at.id = head.id};
+    ring_copy_cursor(newest->cursor, head.cursor);
+    return code;
+}
+
+/* Each search ends at another point. All have covered the earliest of these, so the result holds
+ * there, unless one has found a later change: then it holds at that change. */
+static enum ca_code search_own_keys(const struct query *query, struct ca *ca,
+                                    struct newest_change *newest)
+{
+    struct texts parts;
+    key_parts_find(query->request->rights, query->source.keys.text, &parts);
+    if (parts.count == 0)
+        return search_nothing(ca, newest);
+    enum ca_code code = search(&query->source, parts.at[0], ca, newest);
+    for (uint32_t i = 1; i < parts.count && code == CA_OK; i++) {
+        struct newest_change part = {0};
+        code = search(&query->source, parts.at[i], ca, &part);
+        newest->id = max_u64(newest->id, part.id);
+        newest->at.id = min_u64(newest->at.id, part.at.id);
+    }
+    newest->at.id = max_u64(newest->at.id, newest->id);
+    return code;
 }
 
 static enum query_step decide(struct query *query, const struct newest_change *newest)
@@ -142,7 +210,6 @@ static bool may_read_current(const struct query *first)
 /* Sets the step of each member. The state is read only if one of them replies. */
 static enum ca_code read_once(struct query *first, struct ca *ca, struct result *result)
 {
-    struct texts except;
     enum ca_code code = CA_NOT_FOUND;
     bool needs_state = false;
     http_reply_close(&first->request->reply);
@@ -150,11 +217,13 @@ static enum ca_code read_once(struct query *first, struct ca *ca, struct result 
         code = first->source.read_current(first->request, ca, &result->newest.id);
     if (code != CA_NOT_FOUND)
         return code;
-    list_hidden(&first->source, &except);
-    code = newest_change_find(ca, &first->source.keys, &except, &result->newest);
+    code = first->source.is_filtered
+               ? search_own_keys(first, ca, &result->newest)
+               : search(&first->source, first->source.keys.text, ca, &result->newest);
     if (code != CA_OK)
         return code;
-    __atomic_store_n(&first->request->gateway->nodes_search, true, __ATOMIC_RELAXED);
+    if (!first->source.is_filtered)
+        __atomic_store_n(&first->request->gateway->nodes_search, true, __ATOMIC_RELAXED);
     result->is_stale = !first->is_linearizable && ca_stale(ca);
     for (struct query *query = first; query != NULL; query = next_member(query)) {
         query->step = decide(query, &result->newest);
@@ -198,6 +267,7 @@ static void wait_after(struct query *query, const struct result *result)
     struct ring *ring = &query->request->gateway->ring;
     struct ring_consumer *consumer = &query->consumer;
     query->at = result->newest.at;
+    query->asked_ms = 0;
     consumer->permissions = result->permissions;
     consumer->position.id = query->at.id;
     ring_copy_cursor(consumer->position.cursor, result->newest.cursor);
@@ -212,18 +282,20 @@ static void wait_after(struct query *query, const struct result *result)
     }
 }
 
-/* A query that has begun to wait outlasts an election. */
+/* A query that has begun to wait outlasts an election, but not a longer failure: it is how the
+ * holder of a lock learns that it may have lost it. */
 static void retry_or_fail(struct query *query, const struct ca_error *error)
 {
     struct http_request *request = query->request;
     uint64_t now_ms = clock_now_ms();
     bool has_begun = query->rule.has_waited || query->step == QUERY_CONFIRM;
-    if (has_begun && http_error_is_temporary(error) && now_ms < query->rule.due_ms &&
+    bool has_time = now_ms < query->rule.due_ms &&
+                    (!needs_leader(query) || now_ms < query->asked_ms + LEADER_CONTACT_LOST_MS);
+    if (has_begun && has_time && http_error_is_temporary(error) &&
         !gateway_stops(request->gateway) &&
         ring_sleep(&request->gateway->ring, &query->consumer, now_ms + RING_PAUSE_MS))
         return;
-    http_request_fail(request, error, false);
-    http_request_resume(request);
+    fail(query, error);
 }
 
 static bool is_token_known(const struct http_request *request)
@@ -263,6 +335,7 @@ static void reply(struct query *query, struct result *result)
         if (own->status == 0 || own->status == HTTP_OK || own->status == HTTP_NOT_FOUND)
             consul_wire_index(request, consul_index_of(result->newest.id), !result->is_stale,
                               result->is_stale ? result->newest.contact_ms : 0);
+        own->consul.is_filtered = query->source.is_filtered;
     }
     http_request_resume(request);
 }
@@ -275,7 +348,10 @@ static bool serve_batch(struct http_request *request, struct reader *reader)
     struct result result = {0};
     has_ended(first);
     read_batch_close(&request->gateway->batches, &first->member);
-    read_batch(first, reader, &result);
+    if (first->is_linearizable && has_lost_leader(first))
+        result.error = no_leader;
+    else
+        read_batch(first, reader, &result);
     for (struct query *query = first, *next; query != NULL; query = next) {
         next = next_member(query);
         if (result.error.code != CA_OK)
@@ -305,6 +381,8 @@ static void on_end(struct http_request *request)
 {
     struct query *query = request->state;
     ring_leave(&request->gateway->ring, &query->consumer);
+    if (query->consumer.needs_leader)
+        leader_contact_remove_user(&request->gateway->contact);
     bytes_close(&query->keys);
     bytes_close(&query->name);
     bytes_free(query);
@@ -319,9 +397,13 @@ static void join_ring(struct query *query)
         .waiter.filter = query->source.keys,
         .ignores = query->source.skips_hidden ? consul_key_is_hidden : NULL,
         .rights = request->rights,
+        .only_own_keys = query->source.is_filtered,
+        .needs_leader = needs_leader(query),
         .wake = on_wake,
         .owner = query,
     };
+    if (query->consumer.needs_leader)
+        leader_contact_add_user(&request->gateway->contact);
     request->on_hangup = on_hangup;
     http_loop_watch(request->loop, request);
     ring_join(&request->gateway->ring, &query->consumer);
@@ -343,6 +425,6 @@ enum http_next consul_query_start(struct http_request *request, const struct con
     if (may_block(query))
         join_ring(query);
     http_request_suspend(request);
-    ask(query, !request->consul.stale);
+    ask(query, needs_leader(query));
     return HTTP_WAITS;
 }

@@ -1,6 +1,7 @@
 #include "gateway/consul/kv_read.h"
 
 #include "common/utf8.h"
+#include "gateway/consul/key_parts.h"
 #include "gateway/consul/query.h"
 #include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/key_params.h"
@@ -105,16 +106,6 @@ static void listing_close(struct listing *listing)
     bytes_close(&listing->skipped);
 }
 
-/* Clients drop the final slash, so a token for `app/` that lists `app` gets `app/`. */
-static void find_prefix(const struct http_request *request, struct bytes *prefix)
-{
-    struct span asked = request->consul.key;
-    bytes_assign(prefix, asked);
-    if (!rights_read_keys(request->rights, asked) && asked.size > 0 && asked.size < CHANGE_KEY_MAX)
-        bytes_append(prefix, "/", 1);
-    *bytes_reserve(prefix, 1) = '\0';
-}
-
 /* Returns the key up to the first separator after the prefix, or an empty span. */
 static struct span folder_of(const struct consul_params *params, struct span key)
 {
@@ -182,15 +173,30 @@ static bool is_empty_404(const struct consul_params *params)
     return !params->keys || params->key.size > 0;
 }
 
+/* Does nothing for a part that lies within a folder that is already listed. */
+static enum ca_code read_part(struct listing *listing, struct span part)
+{
+    enum ca_code code = CA_OK;
+    bytes_clear(&listing->prefix);
+    bytes_append_string(&listing->prefix, part);
+    bytes_clear(&listing->position);
+    listing->rows = ROWS_MAX;
+    listing->at_end = is_skipped(listing, part);
+    while (code == CA_OK && !listing->at_end && listing->json.to->size < REPLY_BYTES_MAX)
+        code = read_page(listing);
+    return code;
+}
+
 static enum ca_code read_prefix(struct http_request *request, struct ca *ca, struct ca_point *at)
 {
     struct http_reply *reply = &request->reply;
     SCOPED(listing)
-    listing = {.request = request, .ca = ca, .at = at, .json.to = &reply->body, .rows = ROWS_MAX};
-    find_prefix(request, &listing.prefix);
+    listing = {.request = request, .ca = ca, .at = at, .json.to = &reply->body};
+    struct texts parts;
+    key_parts_find(request->rights, request->consul.key, &parts);
     json_out_begin(&listing.json, NULL, '[');
-    while (!listing.at_end && reply->body.size < REPLY_BYTES_MAX) {
-        enum ca_code code = read_page(&listing);
+    for (uint32_t i = 0; i < parts.count; i++) {
+        enum ca_code code = read_part(&listing, parts.at[i]);
         if (code != CA_OK)
             return code;
     }
@@ -214,17 +220,15 @@ enum http_next consul_kv_read_start(struct http_request *request)
                                  .is_empty_404 = is_empty_404(params),
                                  .read = read_key,
                                  .read_current = read_current_key};
-    SCOPED(bytes) prefix = {0};
-    if (params->keys || params->recurse) {
-        find_prefix(request, &prefix);
-        query.keys.text = bytes_span(&prefix);
-    }
-    if (params->keys || params->recurse || consul_key_is_hidden(params->key)) {
+    bool is_listing = params->keys || params->recurse;
+    query.is_filtered = is_listing && !rights_read_keys(request->rights, params->key) &&
+                        request->rights->read_keys.list.count > 0;
+    if (is_listing || consul_key_is_hidden(params->key)) {
         query.keys.is_prefix = true;
         query.read = read_prefix;
         query.read_current = NULL;
     }
-    if (!key_params_allow_all(request, query.keys.text, "a read under /v1/"))
+    if (!query.is_filtered && !key_params_allow_all(request, query.keys.text, "a read under /v1/"))
         return HTTP_REPLY;
     return consul_query_start(request, &query);
 }

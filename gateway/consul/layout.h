@@ -22,8 +22,6 @@
 #define CONSUL_LOCKS_HEADER   "consul-locks"
 #define CONSUL_SESSION_HEADER "consul-session"
 
-#define CONSUL_NODE_NAME "changeagent"
-
 enum { CONSUL_ID_SIZE = 36, CONSUL_NAME_MAX = 128 };
 
 /* The index of a change. That of id 0, which stands for no change, is 1. */

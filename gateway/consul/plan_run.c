@@ -10,7 +10,7 @@
 #include "gateway/handlers/change_write.h"
 #include "protocol/log/inheritance.h"
 
-enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, SHARERS_MAX = 63, POLL_MS = 200 };
+enum { RETRY_MS = 9000, SMALL_PLAN_BYTES = 64 << 10, SHARERS_MAX = 63 };
 enum { GUESSES_MAX = 32 };
 
 static const struct ca_error contended = {
@@ -60,11 +60,16 @@ static bool advance(const struct plan_job *job, struct plan *plan, const struct 
     return true;
 }
 
+bool plan_run_is_too_large(uint32_t part_count, const struct ca_error *error)
+{
+    return error->code != CA_OPEN && part_count > 1 &&
+           strcmp(error->name, err_name(ERR_LIMIT)) == 0;
+}
+
 /* Returns true if the put exceeded a limit of the cluster, and the next plan will be smaller. */
 static bool shrink(struct plan *plan, const struct ca_error *error)
 {
-    if (error->code == CA_OPEN || plan->part_count < 2 ||
-        strcmp(error->name, err_name(ERR_LIMIT)) != 0)
+    if (!plan_run_is_too_large(plan->part_count, error))
         return false;
     plan->part_max = plan->part_count / 2;
     return true;
@@ -368,50 +373,19 @@ enum http_next plan_run_start(struct http_request *request, const struct plan_jo
 
 /* ---- in the calling thread ------------------------------------------------------------------- */
 
-static void put_blocking(struct ca *ca, struct span body, struct ca_result *result)
+void plan_run_build(struct ca *ca, const struct plan_job *job, struct plan *plan,
+                    struct bytes *body, struct ca_error *error)
 {
-    if (ca_put_body(ca, NULL, (struct ca_bytes){body.data, body.size}, NULL, NULL) != CA_OK) {
-        result->error = *ca_last_error(ca);
-        return;
-    }
-    while (ca_next(ca, result) != CA_OK)
-        ca_poll(ca, POLL_MS);
-}
-
-/* The result is zeroed if the plan has no changes. */
-static void attempt_blocking(struct ca *ca, const struct plan_job *job, struct plan *plan,
-                             struct ca_result *result)
-{
-    SCOPED(bytes) body = {0};
     struct plan_reader keys;
     plan_reader_open(&keys, ca, true);
-    enum err err = build(&keys, job, NULL, plan, &body);
+    enum err err = build(&keys, job, NULL, plan, body);
     plan_reader_close(&keys);
-    *result = (struct ca_result){0};
+    *error = (struct ca_error){0};
     if (keys.has_failed) {
-        result->error = *ca_last_error(ca);
+        *error = *ca_last_error(ca);
     } else if (err != ERR_NONE) {
-        result->error.code = CA_REFUSED;
-        span_to_string(result->error.name, sizeof result->error.name, SPAN_TEXT(err_name(err)));
-        span_to_string(result->error.detail, sizeof result->error.detail, SPAN_TEXT(plan->wrong));
-    } else if (plan->change_count > 0) {
-        put_blocking(ca, bytes_span(&body), result);
+        error->code = CA_REFUSED;
+        span_to_string(error->name, sizeof error->name, SPAN_TEXT(err_name(err)));
+        span_to_string(error->detail, sizeof error->detail, SPAN_TEXT(plan->wrong));
     }
-}
-
-bool plan_run_blocking(struct ca *ca, const struct plan_job *job, struct ca_error *error)
-{
-    SCOPED(plan) plan = {0};
-    for (uint64_t deadline_ms = clock_now_ms() + RETRY_MS; clock_now_ms() < deadline_ms;) {
-        struct ca_result result;
-        attempt_blocking(ca, job, &plan, &result);
-        *error = result.error;
-        if (error->code == CA_CONFLICT || shrink(&plan, error))
-            continue;
-        if (error->code != CA_OK || plan.change_count == 0 ||
-            !advance(job, &plan, &result, &deadline_ms))
-            return error->code == CA_OK;
-    }
-    *error = contended;
-    return false;
 }

@@ -38,8 +38,13 @@ enum http_status plan_run_status(enum err err);
 /* Suspends the request, and resumes it after `finish`. The job is copied. */
 enum http_next plan_run_start(struct http_request *request, const struct plan_job *job);
 
-/* The same without a request or a token, in the calling thread. Uses only `build`, `advance` and
- * `owner`. Leaves the handle linearizable. Returns false after a failure, which is in `error`. */
-bool plan_run_blocking(struct ca *ca, const struct plan_job *job, struct ca_error *error);
+/* Builds one plan without a request or a token, in the calling thread, and encodes its put, which
+ * the caller sends. The body is empty if the plan has no changes. Uses only `build` and `owner` of
+ * the job, and `part_max` of the plan. Leaves the handle linearizable. */
+void plan_run_build(struct ca *ca, const struct plan_job *job, struct plan *plan,
+                    struct bytes *body, struct ca_error *error);
+
+/* Returns true if a put has exceeded a limit of the cluster, and a plan with fewer keys may fit. */
+bool plan_run_is_too_large(uint32_t part_count, const struct ca_error *error);
 
 #endif

@@ -11,6 +11,7 @@ struct consul_query {
     /* Changes of these keys move the index. The text is copied. */
     struct key_filter keys;
     bool skips_hidden; /* except changes of the keys that /v1/ hides */
+    bool is_filtered;  /* and of those that are not in the token's parts; see key_parts.h */
     bool is_empty_404; /* if no key has a change, the reply is an empty 404, without `read` */
 
     /* Writes request->reply from the state at `at`, in a thread of the read pool. An error is left

@@ -118,8 +118,8 @@ enum http_next consul_session_create_start(struct http_request *request)
     struct bytes record = {0};
     if (!check_writer(request))
         return HTTP_REPLY;
-    enum err err =
-        session_record_encode(bytes_span(&request->body), request->rights, &record, wrong);
+    enum err err = session_record_encode(bytes_span(&request->body), request->gateway->consul_node,
+                                         request->rights, &record, wrong);
     if (err != ERR_NONE)
         return reject_settings(request, err, wrong);
     struct call *call = bytes_zeroed(1, sizeof *call);
@@ -216,8 +216,11 @@ static void note_alive(struct listing *listing, struct span id, const struct ca_
 
 static void show_session(struct listing *listing, struct span id, const struct ca_row *row)
 {
+    const struct http_request *request = listing->request;
     if (string_table_find(&listing->alive, id) != STRING_TABLE_NONE &&
-        session_record_allows(SPAN_OF(row->data), listing->request->rights))
+        session_record_allows(SPAN_OF(row->data), request->rights) &&
+        (request->route->name != ROUTE_consul_session_node ||
+         session_record_has_node(SPAN_OF(row->data), request->consul.key)))
         session_record_write(&listing->json, id, SPAN_OF(row->data), row->id);
 }
 
@@ -257,12 +260,9 @@ static enum ca_code read_sessions(struct http_request *request, struct ca *ca, s
         .json.to = &request->reply.body,
         .only_id = request->route->name == ROUTE_consul_session_info ? path_id(request, id) : "",
     };
-    enum ca_code code = CA_OK;
     random_fill(listing.alive.key, sizeof listing.alive.key);
     json_out_begin(&listing.json, NULL, '[');
-    if (request->route->name != ROUTE_consul_session_node ||
-        session_record_is_node(request->consul.key))
-        code = walk(&listing, ca, at, CONSUL_ALIVE_PREFIX, note_alive);
+    enum ca_code code = walk(&listing, ca, at, CONSUL_ALIVE_PREFIX, note_alive);
     if (code == CA_OK && listing.alive.count > 0)
         code = walk(&listing, ca, at, CONSUL_SESSION_PREFIX, show_session);
     json_out_end(&listing.json, ']');

@@ -1,6 +1,7 @@
 #include "gateway/consul/session_record.h"
 
 #include "common/text.h"
+#include "common/utf8.h"
 #include "gateway/consul/fields.h"
 #include "gateway/consul/layout.h"
 #include "gateway/http/consul_params.h"
@@ -17,10 +18,11 @@
 #define DELAY_SHORT_NS (SECOND_NS / 100) /* clients ask for such a delay when they want none */
 #define NODE_CHECK     "serfHealth"
 
-enum { DELAY_SECONDS_BELOW = 1000, QUOTED_MAX = 64 };
+enum { DELAY_SECONDS_BELOW = 1000, QUOTED_MAX = 64, NODE_NAME_MAX = 255 };
 
 struct settings {
     struct bytes name, node, behavior, ttl;
+    const char *default_node;
     int64_t delay_ns;
     bool has_node_check, lists_service_checks, has_other_check;
 };
@@ -125,7 +127,7 @@ static const char *read_fields(struct span object, struct settings *settings)
         !read_service_checks(consul_field(object, "ServiceChecks"), settings))
         return "Checks, NodeChecks and ServiceChecks must be arrays of checks";
     if (consul_field(object, "Node").size == 0)
-        bytes_assign(&settings->node, SPAN_TEXT(CONSUL_NODE_NAME));
+        bytes_assign(&settings->node, SPAN_TEXT(settings->default_node));
     if (settings->behavior.size == 0)
         bytes_assign(&settings->behavior, SPAN_TEXT("release"));
     return NULL;
@@ -164,8 +166,9 @@ static enum err check_settings(const struct settings *settings, char wrong[SESSI
         return fail(wrong, ERR_CONFIG, "Invalid Behavior setting '%.*s'",
                     (int)min_u64(behavior.size, QUOTED_MAX), behavior.data);
     TRY(check_ttl(bytes_span(&settings->ttl), wrong));
-    if (!session_record_is_node(bytes_span(&settings->node)))
-        return fail(wrong, ERR_UNSUPPORTED, "A session on a node other than " CONSUL_NODE_NAME);
+    if (!session_record_is_node_name(bytes_span(&settings->node)))
+        return fail(wrong, ERR_LIMIT, "the name of a node may have at most %d bytes",
+                    NODE_NAME_MAX);
     if (settings->has_other_check)
         return fail(wrong, ERR_UNSUPPORTED, "A session with a check other than " NODE_CHECK);
     if (settings->name.size > SESSION_NAME_MAX)
@@ -174,10 +177,11 @@ static enum err check_settings(const struct settings *settings, char wrong[SESSI
     return ERR_NONE;
 }
 
-enum err session_record_encode(struct span body, const struct rights *rights, struct bytes *record,
-                               char wrong[SESSION_WRONG_MAX])
+enum err session_record_encode(struct span body, const char *node, const struct rights *rights,
+                               struct bytes *record, char wrong[SESSION_WRONG_MAX])
 {
-    SCOPED(settings) settings = {.delay_ns = DELAY_NS, .has_node_check = true};
+    SCOPED(settings)
+    settings = {.default_node = node, .delay_ns = DELAY_NS, .has_node_check = true};
     struct json_out json = {.to = record};
     char delay[U64_DIGITS_MAX + 2];
     TRY(read_body(body, &settings, wrong));
@@ -249,8 +253,15 @@ void session_record_write(struct json_out *json, struct span id, struct span rec
     json_out_end(json, '}');
 }
 
-bool session_record_is_node(struct span name)
+bool session_record_is_node_name(struct span name)
 {
-    return name.size == strlen(CONSUL_NODE_NAME) &&
-           strncasecmp((const char *)name.data, CONSUL_NODE_NAME, name.size) == 0;
+    return name.size > 0 && name.size <= NODE_NAME_MAX && utf8_is_valid(name);
+}
+
+bool session_record_has_node(struct span record, struct span name)
+{
+    SCOPED(bytes) node = {0};
+    return consul_field_text(object_of(record), "Node", &node) && node.size == name.size &&
+           name.size > 0 &&
+           strncasecmp((const char *)node.data, (const char *)name.data, name.size) == 0;
 }

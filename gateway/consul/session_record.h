@@ -10,11 +10,13 @@
 
 enum { SESSION_WRONG_MAX = 256, SESSION_NAME_MAX = 4096 };
 
-/* Appends the record for the body of a request, which may be empty. After an error, `wrong` has the
- * text of the reply: ERR_BAD_REQUEST for a malformed body, ERR_CONFIG for an invalid setting,
- * ERR_LIMIT for a long name, or ERR_UNSUPPORTED for another node or a health check. */
-MUST_USE enum err session_record_encode(struct span body, const struct rights *rights,
-                                        struct bytes *record, char wrong[SESSION_WRONG_MAX]);
+/* Appends the record for the body of a request, which may be empty. The session belongs to `node`
+ * unless the body names another. After an error, `wrong` has the text of the reply: ERR_BAD_REQUEST
+ * for a malformed body, ERR_CONFIG for an invalid setting, ERR_LIMIT for a long name, or
+ * ERR_UNSUPPORTED for a health check. */
+MUST_USE enum err session_record_encode(struct span body, const char *node,
+                                        const struct rights *rights, struct bytes *record,
+                                        char wrong[SESSION_WRONG_MAX]);
 
 /* True if a token may see, renew and use the session: it has the name of the token that created it,
  * or may write everything. `rights` is NULL if there are no tokens. */
@@ -32,7 +34,10 @@ struct session_terms session_record_terms(struct span record);
 void session_record_write(struct json_out *json, struct span id, struct span record,
                           uint64_t change_id);
 
-/* True for the name of the only node, in any case. */
-bool session_record_is_node(struct span name);
+/* True if a session may have a node with this name. */
+bool session_record_is_node_name(struct span name);
+
+/* True if the session belongs to this node, whose name may be in any case. */
+bool session_record_has_node(struct span record, struct span name);
 
 #endif

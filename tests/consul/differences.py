@@ -55,7 +55,7 @@ def raw_values(case: Case) -> None:
 
 def other_routes(case: Case) -> None:
     is_served = re.match(r"kv/|txn$|session/|status/|agent/self$|catalog/datacenters$", case.request.route)
-    needs_catalog = re.match("Missing (node|check '.*') registration", str(case.consul.body))
+    needs_catalog = re.match("Missing check '.*' registration", str(case.consul.body))
     if case.ours.status == 501 and (needs_catalog or not is_served):
         case.consul = case.ours
 

@@ -40,7 +40,7 @@ SETTINGS: dict[str, list[Any]] = {
     "ID": [UNKNOWN_SESSION], "Unknown": [{"a": [1]}]}
 BAD_SETTINGS = [("TTL", "x"), ("TTL", "10"), ("TTL", 10), ("TTL", "25h"), ("TTL", "999ms"), ("TTL", "-10s"),
                 ("Name", 5), ("Behavior", "keep"), ("Behavior", "Delete"), ("LockDelay", "5"), ("LockDelay", ""),
-                ("Checks", "x"), ("Node", "other"), ("Checks", ["web"])]
+                ("Checks", "x"), ("Checks", ["web"])]
 BAD_FIELDS = [("Value", "x"), ("Value", "eA"), ("Value", 1), ("Flags", "1"), ("Flags", -1), ("Flags", 1.5),
               ("Flags", 2**64), ("Index", "1"), ("Key", 1), ("Verb", 1), ("Session", 1)]
 

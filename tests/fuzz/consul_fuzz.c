@@ -114,7 +114,7 @@ static void read_session(struct span text)
     SCOPED(bytes) record = {0};
     char wrong[SESSION_WRONG_MAX];
     use_record(text);
-    if (session_record_encode(text, NULL, &record, wrong) != ERR_NONE)
+    if (session_record_encode(text, "web1", NULL, &record, wrong) != ERR_NONE)
         return;
     assert_json(&record);
     use_record(bytes_span(&record));

@@ -179,6 +179,30 @@ def test_consul_queries_survive_an_election_and_stale_reads_need_no_leader(sandb
     check(int(reply.headers["X-Consul-LastContact"]) > 0, "%r" % reply.headers.items())
 
 
+def test_consul_queries_fail_without_a_leader_unless_they_are_stale(sandbox):
+    """One gateway loses its node, and the node of the other loses the majority."""
+    cluster, leader = cluster_and_leader(sandbox)
+    others = [node for node in cluster.nodes if node is not leader]
+    gateways = [Gateway(sandbox, [node], name=node.name) for node in (leader, others[0])]
+    lines = [begin(gateway, "lock/%d?consistent" % number, 1) for gateway in gateways for number in range(200)]
+    stale = begin(gateways[0], "a?raw&stale", 1)
+    for gateway, count in zip(gateways, (201, 200)):
+        wait_consumers(gateway, count)
+    for node in others:
+        node.kill()
+    for line in lines:
+        line.sock.settimeout(30)
+        same(finish(line)[0], 500)
+    for gateway in gateways:
+        Consul(gateway).fails("GET", "kv/lock/0", 500, "No cluster leader")
+    for node in others:
+        node.start()
+    index = write(wait_leader(cluster.nodes, 60), {"a": b"1"})
+    same(finish(stale), (200, index, b"1"))
+    for gateway in gateways:
+        wait_for("a read", 30, lambda gateway=gateway: Consul(gateway).ask("GET", "kv/a?raw").body == b"1")
+
+
 def test_consul_queries_end_at_a_restore(sandbox):
     node = one_node(sandbox)
     gateway = Gateway(sandbox, [node])
@@ -199,13 +223,67 @@ def test_consul_reads_stay_within_a_token(sandbox):
     consul, index = Consul(gateway, app), write(node, {"app/a": b"1"})
     write(node, {"app": b"secret", "apple": b"secret"})
     same((consul.json("GET", "kv/app?keys"), consul.index("kv/app?keys")), (["app/a"], index))
-    for path in "app", "ap?keys", "?recurse", "absent":
+    for path in "app", "absent":
         consul.fails("GET", "kv/" + path, 403, "Permission denied")
     line = begin(gateway, "app/?keys", index, app)
     wait_consumers(gateway, 1, admin)
     token_flags(sandbox, admin_line)
     code, _, body = finish(line)
     check(code == 403 and b"ACL not found" in body, "%d %r" % (code, body))
+
+
+def test_consul_listings_show_only_what_a_token_may_read(sandbox):
+    node = one_node(sandbox)
+    own = [word for prefix in ("web/b/", "app/", "web/a/", "app/x/") for word in ("--read-keys", prefix)]
+    tokens = [new_token("admin", "--read", "*"), new_token("app", *own), new_token("tagged", "--read", "app/*")]
+    gateway = Gateway(sandbox, [node], *token_flags(sandbox, *(line for _, line in tokens)))
+    admin, consul, tagged = (Consul(gateway, header) for header, _ in tokens)
+    index = write(node, {"app/a": b"1", "app/x/b": b"1", "web/b/d": b"1", "web/a/c": b"1"})
+
+    def listings() -> list[tuple]:
+        replies = [consul.ask("GET", "kv/" + path) for path in ("?keys", "?keys&separator=/&stale", "web?keys",
+                                                                "db/?recurse", "app/?keys")]
+        return [(json.loads(reply.body or "null"), int(reply.headers["X-Consul-Index"]),
+                 reply.headers["X-Consul-Results-Filtered-By-ACLs"]) for reply in replies]
+    wanted = [(["app/a", "app/x/b", "web/a/c", "web/b/d"], index, "true"), (["app/", "web/"], index, "true"),
+              (["web/a/c", "web/b/d"], index, "true"), (None, 1, "true"), (["app/a", "app/x/b"], index - 2, None)]
+    same(listings(), wanted)
+    root, foreign = begin(gateway, "?recurse", index, consul.token), begin(gateway, "db/?keys", 1, consul.token)
+    wait_consumers(gateway, 2, admin.token)
+    write(node, {"apple": b"secret", "db/password": b"secret", "web/c": b"secret"})
+    same(listings(), wanted)
+    index = write(node, {"web/b/d": None})
+    code, newer, body = finish(root)
+    same((code, newer, [entry["Key"] for entry in json.loads(body)]), (200, index, ["app/a", "app/x/b", "web/a/c"]))
+    gateway.process.send_signal(signal.SIGTERM)
+    same(finish(foreign), (404, 1, b""))
+    gateway.process.wait(30)
+    gateway.start()
+    tagged.fails("GET", "kv/?recurse", 403, "--read-keys")
+    consul.fails("PUT", "txn", 403, "Permission denied", [{"KV": {"Verb": "get-tree", "Key": "web/"}}])
+
+
+def test_consul_listings_of_a_token_show_one_state_or_fail(sandbox):
+    node = patient_node(sandbox)
+    sign(node, "front", "--read-keys", "app/", "--read-keys", "web/")
+    tokens = [new_token(name, "--read-keys", "app/", "--read-keys", name + "/") for name in ("web", "db")]
+    gateway = Gateway(sandbox, [], "--credentials", node.authority.file("front"),
+                      *token_flags(sandbox, *(line for _, line in tokens)), api=node.api)
+
+    def follow() -> None:
+        index, values = 1, []
+        while values != [b"100"] * 2:
+            code, newer, body = finish(begin(gateway, "?recurse", index, tokens[0][0]))
+            entries = json.loads(body)
+            index, moved, values = newer, newer > index, [base64.b64decode(entry["Value"]) for entry in entries]
+            check(code == 200 and moved and index == entries[1]["ModifyIndex"] and values[0] == values[1], repr(body))
+    with ThreadPoolExecutor() as pool:
+        follower = pool.submit(follow)
+        for step in range(1, 101):
+            changes = [{"key": key, "data": b"%d" % step} for key in ("app/a", "web/b", "db/c")]
+            expect_done(node.operator.write({"changes": changes}))
+        follower.result()
+    Consul(gateway, tokens[1][0]).fails("GET", "kv/?recurse", 403, "Permission denied")
 
 
 def test_head_searches_only_the_keys_that_a_client_may_watch(sandbox):

@@ -1,6 +1,7 @@
 """Consul's sessions: their routes, their end, and who may use them."""
 import concurrent.futures
 import os
+import socket
 import time
 
 from kit.backups import backup, restore_in_place
@@ -11,6 +12,7 @@ from kit.credentials import patient_node, sign
 from kit.gateway import Gateway, Tenant, gauge, new_token, node_and_gateway, put_keys, token_flags
 from kit.harness import check, wait_for
 from kit.nodes import one_node
+from kit.releases import LEVEL7, older_programs
 from kit.validators import StatusValidator, set_validator
 
 UNKNOWN = "00000000-0000-0000-0000-000000000000"
@@ -35,15 +37,15 @@ def listed(consul: Consul, path: str = "list") -> list[str]:
 
 
 def test_consul_session_is_created_shown_renewed_and_destroyed(sandbox):
-    node, gateway = node_and_gateway(sandbox)
+    node, gateway = node_and_gateway(sandbox, "--consul-node", "web1")
     consul = Consul(gateway)
     check(listed(consul) == [] and consul.index("session/list") == 1, "an empty cluster has sessions")
     first, second = consul.session(name="job", ttl="1h", LockDelay=5), consul.session()
     shown = consul.json("GET", "session/info/" + first.upper())
-    check(shown == [{"ID": first, "Name": "job", "Node": "changeagent", "LockDelay": 5 * 10**9, "Behavior": "release",
+    check(shown == [{"ID": first, "Name": "job", "Node": "web1", "LockDelay": 5 * 10**9, "Behavior": "release",
                      "TTL": "1h", "NodeChecks": ["serfHealth"], "ServiceChecks": None, "CreateIndex": 2,
                      "ModifyIndex": 2}], shown)
-    check(listed(consul) == listed(consul, "node/changeagent") == sorted([first, second]), "the lists are wrong")
+    check(listed(consul) == listed(consul, "node/web1") == sorted([first, second]), "the lists are wrong")
     check(listed(consul, "node/other") == listed(consul, "info/" + UNKNOWN) == [], "too much is listed")
 
     index = consul.index("session/list")
@@ -63,6 +65,30 @@ def test_consul_session_is_created_shown_renewed_and_destroyed(sandbox):
     consul.fails("PUT", "session/create", 413, "is too large", {"Name": "n" * 5000})
     consul.fails("PUT", "session/renew/", 400, "Missing session")
     consul.fails("GET", "session/info/" + second[:8], 500, "invalid session")
+
+
+def test_consul_session_belongs_to_the_machine_of_its_gateway(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    here, there = Consul(gateway), Consul(Gateway(sandbox, [node], "--consul-node", "Web2", name="there"))
+    names = [client.json("GET", "agent/self")["Config"]["NodeName"] for client in (here, there)]
+    check(names == [socket.gethostname(), "Web2"], names)
+    sessions = {names[0]: here.session(), "Web2": there.session(), "web3": here.session(Node="web3")}
+    for name, session in sessions.items():
+        check(there.json("GET", "session/info/" + session)[0]["Node"] == name, "the node of " + name)
+        check(listed(here, "node/" + name.upper()) == [session], "the sessions of " + name)
+    here.fails("PUT", "session/create", 413, "is too large", {"Node": "n" * 256})
+
+
+def test_consul_sessions_are_shared_with_gateways_of_level_7(sandbox):
+    node, gateway = node_and_gateway(sandbox, "--consul-node", "web1")
+    new, old = Consul(gateway), Consul(Gateway(sandbox, [node], name="old", programs=older_programs(LEVEL7)))
+    for creator, other, name in (old, new, "changeagent"), (new, old, "web1"):
+        session = creator.session(TTL="1h", LockDelay=0)
+        lock(creator, "k", session)
+        shown = other.json("PUT", "session/renew/" + session)
+        check(shown == creator.json("GET", "session/info/" + session) and shown[0]["Node"] == name, shown)
+        check(listed(new, "node/" + name) == listed(old) == [session], "the lists are wrong")
+        check(other.json("PUT", "session/destroy/" + session) and "Session" not in creator.get("k"), "still locked")
 
 
 def test_consul_session_that_ends_frees_exactly_the_keys_that_it_holds(sandbox):
@@ -148,6 +174,24 @@ def test_consul_cleanup_that_a_validator_rejects_is_logged_and_repeated(sandbox)
     wait_for("the warning", 30, lambda: "session_cleanup_failed" in gateway.said())
     validator.status = 204
     wait_for("the cleanup", 30, lambda: own_keys(node) == [])
+
+
+def test_consul_cleanup_is_not_held_up_by_a_validator_that_hangs(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul, validator = Consul(gateway), StatusValidator()
+    sessions = {key: consul.session(LockDelay=0) for key in ["shop/%d" % i for i in range(200)] + ["db/leader"]}
+    for key, session in sessions.items():
+        lock(consul, key, session)
+    leader = sessions.pop("db/leader")
+    validator.gate.clear()
+    set_validator(node, url=validator.url, prefix="shop/", timeout_ms=3000)
+    write(node, *(deletion("_consul/alive/" + session) for session in sessions.values()))
+    wait_for("the first failure", 30, lambda: "session_cleanup_failed" in gateway.said())
+    write(node, deletion("_consul/alive/" + leader))
+    wait_for("the other lock", 30, lambda: "Session" not in consul.get("db/leader"))
+    check("Session" in consul.get("shop/0"), "the validator was bypassed")
+    validator.gate.set()
+    wait_for("the cleanup", 60, lambda: own_keys(node) == [], every=0.2)
 
 
 def test_consul_session_belongs_to_its_token(sandbox):

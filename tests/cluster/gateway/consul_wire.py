@@ -17,12 +17,24 @@ def test_consul_routes_describe_the_server(sandbox):
     check(re.fullmatch(r"127\.0\.0\.1:\d+", leader) and consul.json("GET", "status/peers") == [leader], leader)
     check(consul.json("GET", "catalog/datacenters") == ["east"], "the datacenters")
     agent = consul.json("GET", "agent/self")
-    check(agent["Config"] == {"Datacenter": "east", "NodeName": "changeagent", "Version": "1.15.0"}, str(agent))
+    check(agent["Config"] == {"Datacenter": "east", "NodeName": socket.gethostname(), "Version": "1.15.0"}, str(agent))
     check(agent["Member"]["Addr"] == "127.0.0.1", str(agent))
     check(consul.json("GET", "status/leader?dc=east") == leader, "its own datacenter")
     consul.fails("GET", "kv/a?dc=dc1", 500, "No path to datacenter")
     pretty = consul.ask("GET", "agent/self?pretty").body.decode()
     check(pretty == json.dumps(agent, indent=4) + "\n", pretty)
+
+
+def test_consul_catalog_accepts_a_node_but_no_service(sandbox):
+    consul = Consul(node_and_gateway(sandbox)[1])
+    node = {"node": "web1", "address": "127.0.0.1"}
+    for more in {}, {"Service": None, "Check": None, "Checks": []}:
+        check(consul.json("PUT", "catalog/register", {**node, **more}) is True, "the node was not accepted")
+    for more in {"Service": {"Service": "web"}}, {"Check": {"Name": "disk"}}, {"Checks": [{"Name": "disk"}]}:
+        consul.fails("PUT", "catalog/register", 501, "not supported", {**node, **more})
+    consul.fails("PUT", "catalog/register", 500, "Must provide node", {})
+    for body in "", "[]", '{"Node": 1}':
+        consul.fails("PUT", "catalog/register", 400, "decode", body)
 
 
 def test_consul_routes_report_no_leader_without_a_cluster(sandbox):

@@ -6,7 +6,7 @@ static struct session_terms terms_of(const char *body)
 {
     SCOPED(bytes) record = {0};
     char wrong[SESSION_WRONG_MAX];
-    CHECK(session_record_encode(SPAN_TEXT(body), NULL, &record, wrong) == ERR_NONE);
+    CHECK(session_record_encode(SPAN_TEXT(body), "web1", NULL, &record, wrong) == ERR_NONE);
     return session_record_terms(bytes_span(&record));
 }
 
@@ -58,14 +58,14 @@ TEST(invalid_settings_are_rejected_by_kind)
         {"{\"TTL\":\"999ms\"}", ERR_CONFIG},
         {"{\"Behavior\":\"keep\"}", ERR_CONFIG},
         {"{\"Node\":\"\"}", ERR_CONFIG},
-        {"{\"Node\":\"web1\"}", ERR_UNSUPPORTED},
         {"{\"NodeChecks\":[\"serfHealth\",\"disk\"]}", ERR_UNSUPPORTED},
         {"{\"ServiceChecks\":[{\"ID\":\"web\"}]}", ERR_UNSUPPORTED},
     };
     for (size_t i = 0; i < COUNT_OF(rows); i++) {
         struct bytes record = {0};
         char wrong[SESSION_WRONG_MAX];
-        CHECK(session_record_encode(SPAN_TEXT(rows[i].body), NULL, &record, wrong) == rows[i].err);
+        CHECK(session_record_encode(SPAN_TEXT(rows[i].body), "web1", NULL, &record, wrong) ==
+              rows[i].err);
         CHECK(record.data == NULL);
     }
 }
@@ -76,7 +76,7 @@ TEST(a_request_cannot_name_the_owner)
     char wrong[SESSION_WRONG_MAX];
     const struct rights owner = {.name = "web"}, other = {.name = "db"};
     const struct rights admin = {.name = "root", .write.all = true};
-    CHECK(session_record_encode(SPAN_TEXT("{\"Token\":\"db\"}"), &owner, &record, wrong) ==
+    CHECK(session_record_encode(SPAN_TEXT("{\"Token\":\"db\"}"), "web1", &owner, &record, wrong) ==
           ERR_NONE);
     CHECK(session_record_allows(bytes_span(&record), &owner));
     CHECK(session_record_allows(bytes_span(&record), &admin));

@@ -1,0 +1,39 @@
+/* leader_contact.h - the thread that notices when the gateway cannot reach a leader.
+ *
+ * A request that waits for a change hears nothing both when nothing changes and when the cluster is
+ * lost. While any such request needs to know the difference, this thread makes one linearizable
+ * read a second for all of them. After a failure it continues until a read succeeds. */
+#ifndef GATEWAY_CLUSTER_LEADER_CONTACT_H
+#define GATEWAY_CLUSTER_LEADER_CONTACT_H
+
+#include "common/worker.h"
+#include "gateway/cluster/cluster_handle.h"
+
+/* Much longer than an election, and shorter than the 15 s that a session with Consul's shortest TTL
+ * has left when a renewal is due. */
+enum { LEADER_CONTACT_LOST_MS = 9000 };
+
+struct leader_contact {
+    struct worker worker;
+    struct cluster_handle handle;
+    uint64_t asked_ms; /* atomic: when the first read since the last success began; 0: none has */
+    uint32_t users;    /* atomic */
+    bool stops;        /* atomic */
+};
+
+/* Starts the thread. ERR_SYSTEM: no thread is left. */
+MUST_USE enum err leader_contact_open(struct leader_contact *contact,
+                                      const struct cluster_access *access);
+
+/* Asks the thread to end, without waiting for it. */
+void leader_contact_stop(struct leader_contact *contact);
+void leader_contact_close(struct leader_contact *contact);
+
+/* The contact is checked while it has users. */
+void leader_contact_add_user(struct leader_contact *contact);
+void leader_contact_remove_user(struct leader_contact *contact);
+
+/* Returns true if reads have failed for LEADER_CONTACT_LOST_MS. */
+bool leader_contact_is_lost(const struct leader_contact *contact);
+
+#endif

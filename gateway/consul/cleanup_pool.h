@@ -1,0 +1,46 @@
+/* cleanup_pool.h - the threads that free the keys of sessions that have ended.
+ *
+ * A thread reads the keys of one session at a time, but does not wait for its put, so a validator
+ * that hangs delays only its own keys. Sessions that have failed before go last, and get only a
+ * part of the puts in flight. The functions may be called from any thread. */
+#ifndef GATEWAY_CONSUL_CLEANUP_POOL_H
+#define GATEWAY_CONSUL_CLEANUP_POOL_H
+
+#include "common/hash_table.h"
+#include "common/worker.h"
+#include "gateway/cluster/cluster_handle.h"
+
+enum { CLEANUP_THREADS = 8 };
+
+struct cleanup_pool;
+
+struct cleanup_thread {
+    struct cleanup_pool *pool;
+    struct worker worker;
+    struct cluster_handle handle;
+    uint32_t in_flight;
+    bool is_outdated; /* the log was replaced, so the handle is of no more use */
+};
+
+struct cleanup_pool {
+    pthread_mutex_t lock;
+    pthread_cond_t has_work;
+    struct hash_table sessions;      /* by ID */
+    struct hash_table fresh, failed; /* those that no thread is working on */
+    bool is_open, stops;
+    struct cleanup_thread threads[CLEANUP_THREADS];
+};
+
+/* Starts the threads. ERR_SYSTEM: no thread is left. */
+MUST_USE enum err cleanup_pool_open(struct cleanup_pool *pool, const struct cluster_access *access);
+
+/* Asks the threads to end, without waiting for them. */
+void cleanup_pool_stop(struct cleanup_pool *pool);
+void cleanup_pool_close(struct cleanup_pool *pool);
+
+/* Adds a session by its valid ID, unless it is in the pool. It is cleaned again and again until it
+ * is removed. */
+void cleanup_pool_add(struct cleanup_pool *pool, struct span id);
+void cleanup_pool_remove(struct cleanup_pool *pool, struct span id);
+
+#endif
