@@ -30,6 +30,8 @@ struct cleanup {
     uint32_t failures;
     uint32_t part_max, part_count; /* these three are as in its last plan */
     bool has_more;
+    bool goes_singly; /* after a failure, each of its keys is tried once in a put of its own */
+    char after[CONSUL_NAME_MAX], last[CONSUL_NAME_MAX]; /* as in session_plan_clean_one */
 };
 
 static bool is_error(const struct ca_error *error, enum err err)
@@ -86,6 +88,7 @@ static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
     if ((count & (count - 1)) == 0 && (count > 2 || !is_error(error, ERR_DENIED)) && !pool->stops)
         log_warn("session_cleanup_failed", kv_span("session", cleanup->link.key),
                  kv_text("error", error->name), kv_text("reason", error->detail));
+    cleanup->goes_singly = cleanup->part_count > 1 || cleanup->has_more;
     enqueue(pool, &pool->failed, cleanup, min_u64((uint64_t)count * RETRY_MS, RETRY_MAX_MS));
 }
 
@@ -93,7 +96,11 @@ static void note_failure(struct cleanup_pool *pool, struct cleanup *cleanup,
 static void schedule_again(struct cleanup_pool *pool, struct cleanup *cleanup,
                            const struct ca_error *error)
 {
-    if (error->code == CA_OK && !cleanup->has_more) {
+    if (cleanup->goes_singly) {
+        memcpy(cleanup->after, cleanup->last, sizeof cleanup->after);
+        cleanup->goes_singly = cleanup->last[0] != '\0';
+        enqueue(pool, &pool->failed, cleanup, 0);
+    } else if (error->code == CA_OK && !cleanup->has_more) {
         enqueue(pool, &pool->failed, cleanup, RETRY_MAX_MS);
     } else if (error->code == CA_OK || error->code == CA_CONFLICT) {
         enqueue(pool, &pool->fresh, cleanup, error->code == CA_OK ? 0 : grace_ms());
@@ -130,8 +137,10 @@ static void finish(struct cleanup_thread *thread, struct cleanup *cleanup,
 
 static enum err build(struct plan *plan, void *owner)
 {
-    const struct cleanup *cleanup = owner;
-    return session_plan_clean(plan, SPAN(cleanup->id, sizeof cleanup->id));
+    struct cleanup *cleanup = owner;
+    struct span id = SPAN(cleanup->id, sizeof cleanup->id);
+    return cleanup->goes_singly ? session_plan_clean_one(plan, id, cleanup->after, cleanup->last)
+                                : session_plan_clean(plan, id);
 }
 
 /* Returns true if a put is in flight. */
@@ -158,6 +167,7 @@ static bool send_put(struct ca *ca, struct cleanup *cleanup, struct ca_error *er
 static void begin(struct cleanup_thread *thread, struct cleanup *cleanup)
 {
     struct ca_error error = {.code = CA_NOMEM};
+    cleanup->last[0] = '\0';
     if (thread->in_flight == 0 && thread->is_outdated) {
         cluster_handle_close(&thread->handle);
         thread->is_outdated = false;

@@ -1,5 +1,6 @@
 #include "gateway/consul/session_plan.h"
 
+#include "common/text.h"
 #include "gateway/consul/kv_ops.h"
 #include "gateway/consul/layout.h"
 #include "gateway/consul/session_record.h"
@@ -119,31 +120,52 @@ static void free_key(struct plan *plan, struct plan_key *key, const struct sessi
                     terms->delay_s);
 }
 
-enum err session_plan_clean(struct plan *plan, struct span id)
+/* Frees the keys of a list, which is yet to be read. With `deletes_record`,
+ * the last plan deletes the record. */
+static enum err clean(struct plan *plan, struct span id, struct plan_list *held,
+                      bool deletes_record)
 {
-    char prefix[CONSUL_NAME_MAX];
     struct session_keys keys;
     TRY(read_session(plan, id, &keys));
     if (keys.alive->exists)
         return ERR_NONE;
     const struct session_terms terms = session_record_terms(keys.record->value.data);
-    SCOPED(plan_list)
-    held = {.prefix = SPAN_TEXT(consul_held_prefix(id, prefix)),
-            .limit = plan_part_max(plan, KEYS_PER_PLAN)};
-    TRY(plan_list(plan, &held));
+    TRY(plan_list(plan, held));
     uint32_t done = 0;
-    for (; done < held.count; done++) {
+    for (; done < held->count; done++) {
         struct plan_key *key;
-        TRY(plan_read(plan, held.keys[done]->value.data, &key));
+        TRY(plan_read(plan, held->keys[done]->value.data, &key));
         if (done > 0 && plan->bytes > BYTES_PER_PLAN)
             break;
         if (is_held(key, id))
             free_key(plan, key, &terms);
-        plan_remove(plan, held.keys[done]);
+        plan_remove(plan, held->keys[done]);
     }
     plan->part_count = done;
-    plan->has_more = held.has_more || done < held.count;
-    if (!plan->has_more && keys.record->exists)
+    plan->has_more = held->has_more || done < held->count;
+    if (deletes_record && !plan->has_more && keys.record->exists)
         plan_remove(plan, keys.record);
     return ERR_NONE;
+}
+
+enum err session_plan_clean(struct plan *plan, struct span id)
+{
+    char prefix[CONSUL_NAME_MAX];
+    SCOPED(plan_list)
+    held = {.prefix = SPAN_TEXT(consul_held_prefix(id, prefix)),
+            .limit = plan_part_max(plan, KEYS_PER_PLAN)};
+    return clean(plan, id, &held, true);
+}
+
+enum err session_plan_clean_one(struct plan *plan, struct span id, const char *after,
+                                char last[CONSUL_NAME_MAX])
+{
+    char prefix[CONSUL_NAME_MAX];
+    SCOPED(plan_list)
+    held = {
+        .prefix = SPAN_TEXT(consul_held_prefix(id, prefix)), .after = SPAN_TEXT(after), .limit = 1};
+    enum err err = clean(plan, id, &held, false);
+    if (held.count == 0 || !span_to_string(last, CONSUL_NAME_MAX, held.keys[0]->name))
+        last[0] = '\0';
+    return err;
 }

@@ -24,4 +24,10 @@ MUST_USE enum err session_plan_destroy(struct plan *plan, struct span id);
  * The last plan deletes the record. Does nothing for a session that is alive. */
 MUST_USE enum err session_plan_clean(struct plan *plan, struct span id);
 
+/* Frees only one key of a session that has ended, so that a key that cannot be written does not
+ * keep the others locked. It takes the first `held` key after `after`, which may be empty, and
+ * copies its name into `last`. That is empty if there is none. The record is not deleted. */
+MUST_USE enum err session_plan_clean_one(struct plan *plan, struct span id, const char *after,
+                                         char last[CONSUL_NAME_MAX]);
+
 #endif

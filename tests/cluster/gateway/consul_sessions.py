@@ -167,11 +167,15 @@ def test_consul_cleanup_that_a_validator_rejects_is_logged_and_repeated(sandbox)
     set_validator(node, url=validator.url, tag="checked", timeout_ms=3000)
     session = consul.session(LockDelay=0)
     wait_for("the lock", 30, lambda: consul.ask("PUT", "kv/k?acquire=" + session, "v").body == b"true")
+    for number in range(5):
+        lock(consul, "other/%d" % number, session)
     validator.status = 422
     consul.fails("PUT", "session/destroy/" + session, 400, "too cheap")
     consul.fails("PUT", "session/renew/" + session, 404, "not found")
     check(listed(consul) == [] and consul.get("k")["Session"] == session, "the session lives, or the key is free")
     wait_for("the warning", 30, lambda: "session_cleanup_failed" in gateway.said())
+    wait_for("the other keys", 30, lambda: not any("Session" in entry for entry in consul.json("GET", "kv/o?recurse")))
+    check(consul.get("k")["Session"] == session, "the validator was bypassed")
     validator.status = 204
     wait_for("the cleanup", 30, lambda: own_keys(node) == [])
 
