@@ -5,5 +5,7 @@ consul-test: all node-library
 		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
 	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }
 	tests/consul/compare $(if $(REQUESTS),--requests $(REQUESTS)) $(if $(SEED),--seed $(SEED))
+	tests/consul/expiry
 	tests/cluster/run --long consul_contenders.py
+	tests/cluster/run --long --jobs 2 consul_holders.py
 	tests/cluster/run --long consul_tools.py

@@ -8,6 +8,8 @@ from kit.files import read_text
 from kit.harness import Sandbox, check, tool, wait_for
 from kit.machine import isolate, need_program
 
+TEST_NET = "12C6"  # 198.18, the addresses of kit/network.py, as /proc/net/route shows them
+
 
 def enter_namespace() -> None:
     """Leaves this process and its future children only loopback. Call it before starting anything else."""
@@ -19,31 +21,36 @@ def enter_namespace() -> None:
 
 
 class RealConsul:
-    """One server. Without `settings` it is a cluster of its own that keeps its data in memory."""
+    """One server, unless `settings` say otherwise. Without them it is a cluster of its own that keeps its data in
+    memory. `host` and `netns` are a home of kit/network.py."""
 
-    def __init__(self, sandbox: Sandbox, name: str = "changeagent", settings: dict[str, Any] | None = None) -> None:
-        routes = read_text("/proc/self/net/route").splitlines()[1:]
-        check(not routes and "CHECKPOINT_DISABLE" in os.environ, "call enter_namespace() before starting Consul")
+    def __init__(self, sandbox: Sandbox, name: str = "changeagent", settings: dict[str, Any] | None = None,
+                 host: str = "127.0.0.1", netns: str | None = None) -> None:
+        routes = [line.split()[1] for line in read_text("/proc/self/net/route").splitlines()[1:]]
+        is_closed = all(route.endswith(TEST_NET) for route in routes)
+        check(is_closed and "CHECKPOINT_DISABLE" in os.environ, "call enter_namespace() before starting Consul")
         self.port, server, self.gossip = tool.free_ports(3)
-        self.address = "127.0.0.1:%d" % self.port
+        self.name, self.host, self.address = name, host, "%s:%d" % (host, self.port)
         self.url = "http://" + self.address
         home = os.path.join(sandbox.dir, "consul-" + name)
         os.makedirs(home)
         configuration = {
-            "node_name": name, "bind_addr": "127.0.0.1", "disable_update_check": True, "log_level": "warn",
+            "node_name": name, "bind_addr": host, "client_addr": host,
+            "disable_update_check": True, "log_level": "warn",
             "connect": {"enabled": False}, "limits": {"http_max_conns_per_client": 10000},
             "ports": {"http": self.port, "server": server, "serf_lan": self.gossip, "serf_wan": -1, "dns": -1,
                       "grpc": -1},
-            **({"data_dir": home, **settings} if settings else {})}
+            **({"data_dir": home, "server": True, **settings} if settings else {})}
         with open(home + ".json", "w") as file:
             json.dump(configuration, file)
-        argv = [need_program("consul"), "agent", "-server" if settings else "-dev", "-config-file", home + ".json"]
+        argv = [*(["ip", "netns", "exec", netns] if netns else []), need_program("consul"), "agent",
+                *([] if settings else ["-dev"]), "-config-file", home + ".json"]
         self.process = sandbox.run(argv, stdout=home + ".log", stderr=home + ".log")
 
     def ask(self, method: str, path: str, body: bytes | str | None = None, headers: dict[str, str] | None = None,
             seconds: float = 20) -> tuple[int, http.client.HTTPMessage, bytes]:
         """Returns the status, headers and body, like Gateway.ask."""
-        line = http.client.HTTPConnection("127.0.0.1", self.port, timeout=seconds)
+        line = http.client.HTTPConnection(self.host, self.port, timeout=seconds)
         try:
             line.request(method, path, body, headers or {})
             reply = line.getresponse()
@@ -56,7 +63,7 @@ class RealConsul:
         def is_ready() -> bool:
             check(self.process.poll() is None, "Consul exited with code %s" % self.process.returncode)
             try:
-                return b'"passing"' in self.ask("GET", "/v1/health/state/any?consistent")[2]
+                return b'"passing"' in self.ask("GET", "/v1/health/node/%s?consistent" % self.name)[2]
             except OSError:
                 return False
         wait_for("Consul to be ready", 60, is_ready, every=0.1)
