@@ -4,6 +4,8 @@
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
+#define SESSION_PREFIX "_consul/alive/" /* see gateway/consul/layout.h */
+
 _Static_assert((EXPIRY_STEPS - 2) * EXPIRY_STEP_MS > TTL_GUARANTEED_S * 1000, "the ring is enough");
 
 void applied_times_add(struct applied_times *times, uint64_t now_ms, uint64_t last_id)
@@ -40,6 +42,11 @@ bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *cloc
     uint64_t guaranteed_ms = min_u64(expiry->ttl_s, TTL_GUARANTEED_S) * 1000;
     return expiry->due_ts <= clocks->log_ts && clocks->leading_ms >= guaranteed_ms &&
            is_as_old(clocks, expiry->id, guaranteed_ms);
+}
+
+bool expiry_is_restarted(struct span key, uint64_t ttl_s, const struct expiry_clocks *clocks)
+{
+    return clocks->leading_ms < ttl_s * 1000 && span_starts_with(key, SPAN_TEXT(SESSION_PREFIX));
 }
 
 void expiry_batch_close(struct expiry_batch *batch)

@@ -42,6 +42,10 @@ struct expiry expiry_of(const struct change *change, uint64_t id, uint64_t ts);
 
 bool expiry_is_due(const struct expiry *expiry, const struct expiry_clocks *clocks);
 
+/* Returns true if a key must stay although it is due. As in Consul, a new leader gives each session
+ * its whole time again. */
+bool expiry_is_restarted(struct span key, uint64_t ttl_s, const struct expiry_clocks *clocks);
+
 /* Collects deletions into the bodies of entries. Zeroed is empty. */
 struct expiry_batch {
     struct bytes bodies; /* msgpack bins, one after the other */

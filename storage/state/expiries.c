@@ -53,7 +53,8 @@ static enum err search_rows(struct search *search, const struct expiry_clocks *c
         *again_ms = EXPIRY_STEP_MS;
         if (row.content.size != sizeof(uint64_t))
             return ERR_CORRUPT;
-        if (expiry_is_due(&(struct expiry){row.ts, row.id, load_u64(row.content.data)}, clocks))
+        const struct expiry expiry = {row.ts, row.id, load_u64(row.content.data)};
+        if (expiry_is_due(&expiry, clocks) && !expiry_is_restarted(row.key, expiry.ttl_s, clocks))
             TRY(add_unless_changed(search, &row));
         if (search->deletions == DELETIONS_MAX || search->bytes >= BYTES_MAX) {
             *again_ms = 1;

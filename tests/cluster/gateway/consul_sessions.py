@@ -10,7 +10,7 @@ from kit.commands import command
 from kit.consul import Consul
 from kit.credentials import patient_node, sign
 from kit.gateway import Gateway, Tenant, gauge, new_token, node_and_gateway, put_keys, token_flags
-from kit.harness import check, wait_for
+from kit.harness import check, long_only, wait_for
 from kit.nodes import one_node
 from kit.releases import LEVEL7, older_programs
 from kit.validators import StatusValidator, set_validator
@@ -142,6 +142,19 @@ def test_consul_session_that_expires_without_a_gateway_is_cleaned_by_the_next(sa
     wait_for("the cleanup", 30, lambda: own_keys(node) == [])
     check("Session" not in consul.get("k"), "the key is still locked")
     consul.fails("PUT", "session/renew/" + session, 404, "not found")
+
+
+@long_only
+def test_consul_session_gets_its_whole_time_again_from_a_new_leader(sandbox):
+    node, gateway = node_and_gateway(sandbox)
+    consul = Consul(gateway)
+    lock(consul, "k", consul.session(TTL="20s"))
+    node.kill()
+    time.sleep(10)  # the outage takes a part of the session's time
+    began = time.monotonic()
+    node.start()
+    wait_for("the expiry", 90, lambda: "alive" not in own_keys(node), every=0.2)
+    check(time.monotonic() - began >= 40, "the session ended %.1f s after the election" % (time.monotonic() - began))
 
 
 def test_consul_cleanup_continues_after_a_restore(sandbox):

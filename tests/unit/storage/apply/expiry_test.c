@@ -35,6 +35,14 @@ TEST(a_long_ttl_waits_30_seconds_for_the_monotonic_clock)
     CHECK(is_due(1, 3600, 3600, 30000 + EXPIRY_STEP_MS, 30000));
 }
 
+TEST(a_new_leader_restarts_the_whole_time_of_a_consul_session)
+{
+    const struct expiry_clocks early = {.leading_ms = 119999}, late = {.leading_ms = 120000};
+    CHECK(expiry_is_restarted(SPAN_TEXT("_consul/alive/x"), 120, &early));
+    CHECK(!expiry_is_restarted(SPAN_TEXT("_consul/alive/x"), 120, &late));
+    CHECK(!expiry_is_restarted(SPAN_TEXT("_consul/delay/x"), 120, &early));
+}
+
 TEST(no_change_counts_as_older_than_it_is_when_the_ring_wraps)
 {
     times = (struct applied_times){0};
