@@ -25,6 +25,10 @@ static inline bool row_is_lock(const struct ca_row *row)
     return row_lock_of(row) != ROW_LOCK_NONE;
 }
 
+/* Like row_is_lock, but a key with a TTL counts only if its value is HOST:PID, as `lock` writes it.
+ * This is for writers that were asked to replace or delete the key. */
+bool row_has_lock_holder(const struct ca_row *row);
+
 /* Returns the words that follow "because" in a message about a lock, such as "it has a TTL". */
 const char *row_lock_reason(const struct ca_row *row);
 

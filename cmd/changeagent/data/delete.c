@@ -116,7 +116,7 @@ static int read_keys(struct deletion *deletion)
     for (; differences_peek(&state, &state.from, &row) == CA_OK; state.from.next++) {
         if (row == NULL)
             return EXIT_OK;
-        if (row_is_lock(row)) {
+        if (row_has_lock_holder(row)) {
             keep_lock(deletion, row);
             continue;
         }
@@ -171,7 +171,7 @@ static int delete_prefix(struct deletion *deletion)
     if (exit != EXIT_OK)
         return exit;
     if (deletion->lock_count > LOCKS_SHOWN)
-        print_stderr("delete: keeping %zu more locks or keys with a TTL",
+        print_stderr("delete: keeping %zu more locks",
                      deletion->lock_count - LOCKS_SHOWN);
     if (deletion->count == 0) {
         print_stderr("delete: there are no %skeys under %s",

@@ -225,8 +225,8 @@ static const char *find_hazard(const struct publish *publish, const struct sourc
 /* A key with a TTL whose value is that of the file is no lock, and the write makes it permanent. */
 static bool breaks_lock(const struct ca_row *current, unsigned parts)
 {
-    enum row_lock lock = row_lock_of(current);
-    return lock != ROW_LOCK_NONE && (lock == ROW_LOCK_TTL ? parts & DIFFERENCE_DATA : parts) != 0;
+    return row_has_lock_holder(current) &&
+           (row_has_ttl(current) ? parts & DIFFERENCE_DATA : parts) != 0;
 }
 
 static void report_lock(struct publish *publish, const struct source_file *file,
@@ -244,7 +244,7 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     SCOPED(file_row) row = {0};
     bool is_private;
     if (large_files_take_file(&publish->large, file, current)) {
-        if (row_is_lock(current))
+        if (row_has_lock_holder(current))
             report_lock(publish, file, current);
         return CA_OK;
     }

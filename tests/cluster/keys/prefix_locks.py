@@ -68,6 +68,16 @@ def test_publish_overwrites_no_lock(sandbox: Sandbox) -> None:
     scene.check_published("v1", "v3")
 
 
+def test_other_keys_with_a_ttl_are_overwritten_and_deleted(sandbox: Sandbox) -> None:
+    scene = Scene(sandbox)
+    for key in "app/override", "app/cached":
+        scene.run("put", key, "level: 3", "--ttl", "1h")
+    scene.publish(version("v2") | {"override": b"file"})
+    same(scene.value("app/override"), b"file")
+    scene.run("delete", "--prefix", "app/", "--yes")
+    same(scene.value("app/cached"), None)
+
+
 def test_a_rollback_brings_back_no_lock(sandbox: Sandbox) -> None:
     scene = Scene(sandbox)
     for key in "app/deleted", "app/released", "app/passed":
