@@ -14,6 +14,7 @@ struct node_state {
     bool removed; /* from the cluster: entries written from now on never arrive here */
     bool synced;  /* has applied the first commit index that a leader reported */
     bool is_replica;
+    bool is_retired;    /* by force-new-cluster; the next three are then true */
     bool is_stale;      /* a replica that has no leader, or has not caught up with it */
     bool serves_stale;  /* it has been stale for a while, and has applied what it has */
     bool is_cut_off;    /* a replica that has had no leader for a while */

@@ -78,8 +78,8 @@ static struct refusal check_node(const struct node_state *state)
     if (!state->storage_up || !state->consensus_up)
         return REFUSED(ERR_NOT_READY,
                        state->storage_up ? "consensus is starting" : "storage is starting");
-    if (state->removed)
-        return REFUSED(ERR_NO_LEADER, REQUEST_REMOVED);
+    if (state->removed || state->is_retired)
+        return REFUSED(ERR_NO_LEADER, state->removed ? REQUEST_REMOVED : REQUEST_RETIRED);
     if (state->ts == 0)
         return REFUSED(ERR_NOT_READY, "the cluster is not bootstrapped yet");
     return ALLOWED;
@@ -148,6 +148,8 @@ struct refusal request_readable_stale(const struct node_state *state, bool allow
 {
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
+    if (state->is_retired && !allow_stale)
+        return REFUSED(ERR_NO_LEADER, REQUEST_RETIRED);
     if (!state->synced && !(allow_stale && state->serves_stale))
         return REFUSED(ERR_NOT_READY, "this node has not yet caught up with a leader");
     if (!node_state_knows_history(state))
@@ -359,6 +361,8 @@ struct refusal request_head(const struct node_state *state, const struct message
     *out = (struct read_query){.wait_for_id = head->min_id};
     if (!state->storage_up)
         return REFUSED(ERR_NOT_READY, "storage is starting");
+    if (state->is_retired && !head->allow_stale) /* later reads would wait for its id elsewhere */
+        return REFUSED(ERR_NO_LEADER, REQUEST_RETIRED);
     struct refusal refusal = request_consistency(head->consistency, head->max_lag_ms, out);
     if (refusal.err != ERR_NONE || !message_head_searches(head))
         return refusal;

@@ -23,6 +23,9 @@ enum {
 };
 
 #define REQUEST_REMOVED "this node was removed from the cluster; ask another one"
+#define REQUEST_RETIRED                                                                     \
+    "this node is retired, because force-new-cluster has continued the cluster elsewhere; " \
+    "use the endpoints of that site"
 #define REQUEST_CUT_OFF \
     "this replica has no contact with a leader; try again later, or at another node"
 

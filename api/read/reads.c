@@ -170,7 +170,8 @@ void reads_begin(struct api *api, const struct frontend_route *route, uint64_t r
         (!waives_lag && read_barrier_is_needed(api, query)) || (is_ahead && !may_be_partial);
     api->counters.reads++;
     if (needs_barrier && api->state.is_cut_off) {
-        reply_error(api, route, request, ERR_NO_QUORUM, REQUEST_CUT_OFF);
+        reply_error(api, route, request, ERR_NO_QUORUM,
+                    api->state.is_retired ? REQUEST_RETIRED : REQUEST_CUT_OFF);
         return;
     }
     struct pending_read *pending = limits_add_read(api, route, request, verb, query);
