@@ -22,8 +22,14 @@ static void reply(struct api *api, const struct frontend_route *route, uint64_t 
 {
     struct message message;
     answer_hello(&api->state, listeners_stream_endpoint(api, route), &api->texts, &message);
+    if (api->state.is_retired) { /* a client takes `history` for that of the cluster */
+        message.hello_is.retired = message.hello_is.history;
+        message.hello_is.history = (struct span){0};
+    }
     message.hello_is.now = log_time_now(api);
     requesters_fill_hello(api, route, &message.hello_is);
+    if (api->state.is_retired) /* its members would replace those that the client knows */
+        message.hello_is.endpoints.count = 0;
     reply_send(api, route, request, &message);
 }
 

@@ -13,11 +13,29 @@
 
 _Static_assert((int)APPLY_LAG_EXACT_MS > (int)REQUEST_BEHIND_MS, "the limit can be measured");
 
+/* A retired node is like a replica that was started without a leader: it serves only the reads that
+ * allow stale data, so clients of every release try their other nodes first. */
+static void update_retired(struct api *api)
+{
+    struct node_state *state = &api->state;
+    bool was_cut_off = state->is_cut_off;
+    api->synced_at = 0;
+    state->synced = false;
+    state->is_stale = state->is_cut_off = true;
+    state->serves_stale = state->founded;
+    if (!was_cut_off)
+        writes_give_up_all(api, REQUEST_RETIRED);
+}
+
 /* A replica waits before it gives up, so that an election or a restart goes unnoticed. */
 static void update_replica(struct api *api, uint64_t now)
 {
     struct node_state *state = &api->state;
     bool was_cut_off = state->is_cut_off;
+    if (state->is_retired) {
+        update_retired(api);
+        return;
+    }
     state->is_stale =
         state->is_replica &&
         (!state->synced || state->leader == 0 || state->removed ||
@@ -100,6 +118,8 @@ enum err node_state_on_leader(void *owner, uint32_t neighbour, const struct mess
     admin_set_drained(api, is->drained);
     span_to_string(state->role, sizeof state->role, is->role);
     state->removed = strcmp(state->role, "removed") == 0;
+    if (strcmp(state->role, "unknown") != 0)
+        state->is_retired = strcmp(state->role, "retired") == 0;
     if (strcmp(state->role, "unknown") != 0 && !state->removed)
         state->is_replica = strcmp(state->role, "replica") == 0;
     if (is->leader == 0)

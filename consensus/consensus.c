@@ -13,6 +13,8 @@
 #include "consensus/log_repair.h"
 #include "consensus/raft/raft.h"
 #include "consensus/report.h"
+#include "consensus/retire_notices.h"
+#include "consensus/retirement_link.h"
 #include "consensus/setup.h"
 #include "consensus/storage_link.h"
 #include "consensus/trace_file.h"
@@ -105,6 +107,8 @@ struct consensus {
     bool has_validators;
     struct history_check history_check;
     struct clone_check check;
+    struct retirement_link retirement;
+    struct retire_notices notices;
     struct log_repair repair;
     struct trace_file trace;
 };
@@ -115,7 +119,8 @@ static void perform(struct consensus *self, const struct raft_output *output)
 {
     switch (output->kind) {
     case OUTPUT_SEND:
-        peer_link_send(&self->peers, output->slot, &output->message);
+        if (!retirement_link_blocks(&self->retirement, &output->message))
+            peer_link_send(&self->peers, output->slot, &output->message);
         break;
     case OUTPUT_STORAGE:
         storage_link_send(&self->storage, &output->message);
@@ -201,6 +206,7 @@ static void read_status(struct consensus *self, struct raft_status *status)
 {
     raft_status(self->raft, status);
     discovery_link_on_status(&self->discovery, status);
+    retirement_link_on_status(&self->retirement, status);
     last_contact_update(&self->contact, status, self->base.loop.now_ms);
     status->contact_ms = last_contact_age_ms(&self->contact, self->base.loop.now_ms);
     uint64_t passed = (self->base.loop.now_ms - status->now_ms) * 1000000;
@@ -223,6 +229,7 @@ static void on_status_timer(void *owner)
         discovery_link_tick(&self->discovery, &status);
     log_feature_level(self, &status);
     clone_check_tick(&self->check);
+    retire_notices_tick(&self->notices, &status);
     setup_announce((struct setup_head *)self, self->raft);
 }
 
@@ -254,7 +261,9 @@ static enum err on_local_request(void *owner, uint32_t neighbour, const struct m
         [MESSAGE_READ_INDEX] = INPUT_READ_INDEX,
         [MESSAGE_MEMBERS_ASK] = INPUT_MEMBERS,
     };
-    step(owner, (struct raft_input){.kind = kinds[message->type], .message = message});
+    struct consensus *self = owner;
+    if (!retirement_link_is_retired(&self->retirement))
+        step(self, (struct raft_input){.kind = kinds[message->type], .message = message});
     return ERR_NONE;
 }
 
@@ -283,9 +292,20 @@ static void on_transfer_input(void *owner, enum raft_input_kind kind, uint64_t n
     step(owner, (struct raft_input){.kind = kind, .number = number});
 }
 
+static enum err reinstate(struct consensus *self, uint32_t neighbour)
+{
+    struct message reply = {.type = MESSAGE_TRANSFERRED};
+    enum err err = retirement_link_reinstate(&self->retirement);
+    if (err != ERR_NONE)
+        reply.transferred.error = SPAN_TEXT(err_name(err));
+    return link_send(&self->local, neighbour, &reply);
+}
+
 static enum err on_transfer(void *owner, uint32_t neighbour, const struct message *message)
 {
     struct consensus *self = owner;
+    if (message->transfer.reinstate)
+        return reinstate(self, neighbour);
     transfer_requests_add(&self->requests, neighbour, &message->transfer);
     return ERR_NONE;
 }
@@ -332,8 +352,10 @@ static void on_storage(void *owner, enum raft_input_kind kind, const struct mess
 static void on_peer(void *owner, uint32_t slot, const struct message *message)
 {
     struct consensus *self = owner;
-    if (clone_check_on_claim(&self->check, slot, message) ||
-        log_repair_on_peer_message(&self->repair, slot, message))
+    if (retirement_link_on_message(&self->retirement, slot, message) ||
+        clone_check_on_claim(&self->check, slot, message) ||
+        log_repair_on_peer_message(&self->repair, slot, message) ||
+        retirement_link_blocks(&self->retirement, message))
         return;
     struct raft_input input = {.kind = INPUT_PEER, .slot = slot, .message = message};
     if (peer_link_is_up(&self->peers, slot))
@@ -423,6 +445,8 @@ static enum err open_peers(struct consensus *self)
     struct service_base *base = &self->base;
     TRY(peer_link_open(&self->peers, &base->loop, &self->keys, self->setup.listen, &peer_handlers,
                        self));
+    retirement_link_open(&self->retirement, self->raft, &self->peers, base->data);
+    retire_notices_open(&self->notices, &base->loop, &self->keys, self->raft, base->data);
     self->connections.follows_moves = base->credentials != NULL;
     if (self->connections.follows_moves)
         address_cache_open(&self->connections.cache, base->data);
@@ -481,6 +505,7 @@ static void consensus_close(void *owner)
     struct consensus *self = owner;
     link_close(&self->local);
     storage_link_close(&self->storage);
+    retire_notices_close(&self->notices);
     peer_link_close(&self->peers);
     trace_file_close(&self->trace);
     last_contact_close(&self->contact);

@@ -38,6 +38,7 @@ static enum err send_state(struct discovery_link *discovery, const struct raft_s
     reply.hinted.incarnation = status->incarnation;
     reply.hinted.role = report.leader_is.role;
     reply.hinted.cluster = report.leader_is.cluster;
+    reply.hinted.history = status->history;
     reply.hinted.unsettled = is_unsettled(discovery, status);
     reply.hinted.was_member = discovery->was_member;
     list_apis(discovery->raft, &reply.hinted.apis);

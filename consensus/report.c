@@ -51,6 +51,7 @@ void report_counters(const struct raft *raft, const struct peer_link *peers, str
         {"catchup_taken", status.catchup_received},
         {"catchup_size", status.catchup_size},
         {"leader_commit", status.leader_commit},
+        {"last_term", status.last_term},
         {"incoming_taken", status.incoming_received},
         {"incoming_size", status.incoming_size},
         {"log_ahead_ms", status.log_ahead_ms},

@@ -65,8 +65,10 @@ static struct refusal parse_request(const struct message_node *node,
         *transfer = (struct message_transfer){.leave = true, .drain = DRAIN};
     else if (span_is(node->action, "undrain"))
         transfer->drain = UNDRAIN;
+    else if (span_is(node->action, "reinstate"))
+        *transfer = (struct message_transfer){.reinstate = true};
     else if (!moves)
-        return (struct refusal){ERR_BAD_REQUEST, "action: transfer, drain or undrain"};
+        return (struct refusal){ERR_BAD_REQUEST, "action: transfer, drain, undrain or reinstate"};
     return (struct refusal){ERR_NONE, NULL};
 }
 

@@ -93,6 +93,10 @@ void admin_members_request(struct api *api, const struct frontend_route *route,
                            const struct message *message)
 {
     const struct message_members *members = &message->members;
+    if (api->state.is_retired) {
+        reply_error(api, route, message->request, ERR_NO_LEADER, REQUEST_RETIRED);
+        return;
+    }
     if (!limits_check(api, route, message->request, LIMIT_MEMBER_REQUESTS, pool_of(api)))
         return;
     struct member_request *pending = find_free(api);

@@ -47,6 +47,8 @@ static void pack_own_counters(const struct api *api, struct bytes *out)
         {"published", api->frontend.published},
         {"consensus_age_ms", age_ms(api, &api->consensus_counters)},
         {"storage_age_ms", age_ms(api, &api->storage_counters)},
+        {"parent_history", api->state.parent},
+        {"fork_id", api->state.fork_id},
         {"certificate_until_s", certificate_until_s(api)},
         {"clients_expiring", expiry.count},
         {"clients_expire_in_s", sub_or_zero(expiry.first_s, now_s)},

@@ -196,6 +196,7 @@ struct raft_status {
     uint64_t node, incarnation;
     uint64_t commit_index, leader_commit; /* here, and the highest that a leader has reported */
     uint64_t last_index, stored_index, applied_index;
+    uint64_t last_term;                      /* of the entry at last_index */
     uint64_t feature_level;                  /* applied here; 0: not known yet */
     uint64_t log_now;                        /* log time at now_ms; 0: no leader has reported it */
     uint64_t clock_now;                      /* the clocks of a majority at now_ms; 0: not known */

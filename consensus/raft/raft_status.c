@@ -181,6 +181,7 @@ void raft_status(const struct raft *raft, struct raft_status *status)
         .commit_index = raft->commit,
         .leader_commit = raft->leader_commit,
         .last_index = raft->log.last,
+        .last_term = raft_log_last_term(&raft->log),
         .stored_index = raft->stored,
         .applied_index = raft->applied,
         .feature_level = raft->feature_level,

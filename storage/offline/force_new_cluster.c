@@ -5,6 +5,7 @@
 #include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "storage/offline/new_history.h"
+#include "storage/offline/retired_members.h"
 
 #include <errno.h>
 #include <fcntl.h>
@@ -73,7 +74,7 @@ static void print_log(const struct new_history *new_history)
                new_history->recovery.found.damage);
 }
 
-static void print_loss(const struct new_history *new_history)
+static void print_loss(const struct new_history *new_history, bool retires)
 {
     print_log(new_history);
     printf("members that are removed; changes that only they have are lost, even if they were "
@@ -84,6 +85,9 @@ static void print_loss(const struct new_history *new_history)
         if (member_is_active(member) && !own)
             print_member(member);
     }
+    printf(retires ? "When this node reaches them, they are retired and stop accepting writes.\n"
+                   : "They are NOT retired, because this directory is a copy, or is not a member. "
+                     "If it is to replace\nthem, make sure that they stay down.\n");
     printf("If another data directory of this cluster is left, use the one whose last entry has "
            "the highest term,\nand among equal terms the one with the highest entry. If a majority "
            "can still be brought back, do not continue.\n");
@@ -115,15 +119,19 @@ static int run(const char *data_dir, bool confirmed)
                new_history.members.history);
         return EXIT_DONE;
     }
-    print_loss(&new_history);
+    struct former_members former;
+    bool retires = retired_members_list(&new_history, &former);
+    print_loss(&new_history, retires);
     if (!confirmed && !ask_to_confirm())
         return NOT_CONFIRMED;
-    err = new_history_write(&new_history, &history);
+    err = former_members_write(&former, data_dir);
+    if (err == ERR_NONE)
+        err = new_history_write(&new_history, &history);
     if (err != ERR_NONE)
         return print_error(data_dir, err);
     printf("history %016" PRIx64 " has begun after entry %" PRIu64 "; this node is its only "
-           "voter.\nStart it. Clear the data directories of the others, and start them with "
-           "--join.\n",
+           "voter.\nStart it, without the role replica. Move the data directories of the others "
+           "aside, and start them\nwith --join.\n",
            history, new_history.journal.last_index - 1);
     return EXIT_DONE;
 }

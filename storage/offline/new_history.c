@@ -63,6 +63,10 @@ enum err new_history_open(struct new_history *new_history, const char *data_dir)
     TRY(read_members(new_history));
     TRY(read_state(new_history));
     new_history->is_only_voter = check_only_voter(new_history);
+    new_history->history = random_u64();
+    int own = members_find(&new_history->members, new_history->keys.public_key);
+    new_history->is_member = own >= 0 && is_self(new_history, &new_history->members.at[own]) &&
+                             member_is_active(&new_history->members.at[own]);
     return ERR_NONE;
 }
 
@@ -80,7 +84,7 @@ void new_history_close(struct new_history *new_history)
 static struct members new_members(const struct new_history *new_history, uint64_t incarnation)
 {
     const struct members *before = &new_history->members;
-    struct members members = {.history = random_u64(), .parent = before->history};
+    struct members members = {.history = new_history->history, .parent = before->history};
     struct member self = {0};
     int known = members_find(before, new_history->keys.public_key);
     if (known >= 0)

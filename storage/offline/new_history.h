@@ -19,6 +19,8 @@ struct new_history {
     struct keys keys;
     struct members members; /* of the newest configuration in the log */
     struct apply_mark mark; /* of state.db: all before it is known to be committed */
+    uint64_t history;       /* the new one, chosen at random */
+    bool is_member;         /* `members` has this node with this very data directory */
     bool is_only_voter;     /* this node already is: nothing has to be done */
 };
 
