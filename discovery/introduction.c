@@ -147,12 +147,27 @@ void introduction_decide(const struct introduction *introduction,
         decide_on_bootstrap(introduction, decision);
 }
 
+/* Returns 0 if any history will do. */
+static uint64_t wanted_history(const struct introduction *introduction)
+{
+    if (is_member(&introduction->self))
+        return introduction->self.history;
+    for (uint32_t i = 0; introduction->join != NULL && i < introduction->count; i++)
+        if (strcmp(introduction->at[i].endpoint, introduction->join) == 0 &&
+            !is_self(introduction, &introduction->at[i]))
+            return introduction->at[i].history;
+    return 0;
+}
+
 bool introduction_find_contact(const struct introduction *introduction, uint32_t from,
                                uint32_t *contact)
 {
+    uint64_t history = wanted_history(introduction);
     for (uint32_t i = 0; i < introduction->count; i++) {
         *contact = (from + i) % introduction->count;
         const struct contact *at = &introduction->at[*contact];
+        if (at->is_retired || (history != 0 && at->history != 0 && at->history != history))
+            continue;
         if (at->cluster[0] != '\0' &&
             (is_member(&introduction->self) ? strcmp(at->cluster, introduction->self.cluster) == 0
                                             : !is_self(introduction, at)))

@@ -16,8 +16,10 @@ struct contact {
     char endpoint[FOUND_SERVER_MAX + 1]; /* for clients with keys */
     bool replied;
     char cluster[CLUSTER_TEXT_SIZE]; /* empty: it is in none */
+    uint64_t history;                /* 0: not known, or it is retired */
     struct found_server peer;        /* "ENDPOINT KEY"; empty: it has proven no key */
     char name[CREDENTIALS_NAME_MAX + 1];
+    bool is_retired;   /* it has the cluster, but cannot pass on requests */
     bool has_ended;    /* its certificate: it can neither found nor join */
     char problem[160]; /* why it has proven none, or gave no reply */
 };
@@ -26,6 +28,7 @@ struct contact {
 struct introduction_self {
     struct found_server peer; /* empty: not known yet */
     char role[17], cluster[CLUSTER_TEXT_SIZE];
+    uint64_t history; /* 0: not known */
 };
 
 struct introduction {
@@ -33,6 +36,7 @@ struct introduction {
     uint32_t count;
     uint32_t dropped;   /* addresses that did not fit */
     const char *expect; /* names of those who found the cluster; NULL: all that are listed */
+    const char *join;   /* the endpoint of the option `join`, or NULL */
     bool may_return;    /* this server joins again if it was removed before it was started */
     struct introduction_self self;
 };
@@ -56,7 +60,8 @@ void introduction_decide(const struct introduction *introduction,
                          struct introduction_decision *decision);
 
 /* Finds the first contact from position `from` on, wrapping around, that can pass a request to the
- * leader of the cluster. Returns false if none has replied. */
+ * leader of the cluster. If the cluster has several histories, a member keeps to its own, and any
+ * other server to that of `join`. Returns false if none has replied. */
 bool introduction_find_contact(const struct introduction *introduction, uint32_t from,
                                uint32_t *contact);
 

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "common/endpoint.h"
+#include "protocol/log/cursor.h"
 #include "protocol/net/tcp_path.h"
 
 #include <stdio.h>
@@ -54,6 +55,12 @@ static void on_hello(struct source_servers *source, struct contact *contact,
     contact->replied = true;
     copy(contact->cluster, sizeof contact->cluster, is->cluster);
     snprintf(contact->problem, sizeof contact->problem, "%s", check_peer(source, is, contact));
+    if (!cursor_parse_history(is->history, &contact->history))
+        contact->history = 0;
+    contact->is_retired = is->retired.size > 0;
+    if (contact->is_retired)
+        snprintf(contact->problem, sizeof contact->problem,
+                 "it is retired; add --join with a server of the new history");
 }
 
 static void on_members(struct source_servers *source, struct conn *from,
@@ -301,6 +308,7 @@ void source_servers_set_self(struct source_servers *source, const struct message
     source->join.incarnation = hinted->incarnation;
     copy(self->role, sizeof self->role, hinted->role);
     copy(self->cluster, sizeof self->cluster, hinted->cluster);
+    self->history = hinted->history;
     if (hinted->was_member)
         source->join.returns.is_allowed = false;
     source->introduction.may_return = source->join.returns.is_allowed;
@@ -409,6 +417,7 @@ enum err source_servers_open(struct source_servers *source, struct service_base 
     source->handlers.message = on_message;
     source->handlers.unproven = on_unproven;
     source->introduction.expect = base->expect;
+    source->introduction.join = base->join;
     TRY(source_servers_check(base));
     TRY(read_credentials(source));
     TRY(keys_open(&source->keys, base->data));

@@ -95,7 +95,7 @@ TEST(an_existing_cluster_is_joined_even_if_others_are_silent)
 TEST(a_member_asks_the_servers_of_its_cluster_that_reply)
 {
     uint32_t contact;
-    greeted.self = (struct introduction_self){peer("10.0.0.9", 'a'), "follower", "abc"};
+    greeted.self = (struct introduction_self){peer("10.0.0.9", 'a'), "follower", "abc", 0};
     greeted.at[0] = (struct contact){.endpoint = "tcp://10.0.0.1:7603"}; /* its former address */
     CHECK(!introduction_find_contact(&greeted, 0, &contact));
     for (uint32_t i = 1; i < 3; i++)
@@ -103,6 +103,23 @@ TEST(a_member_asks_the_servers_of_its_cluster_that_reply)
     CHECK(introduction_find_contact(&greeted, 0, &contact) && contact == 1);
     CHECK(introduction_find_contact(&greeted, 2, &contact) && contact == 2);
     CHECK(introduction_find_contact(&greeted, 3, &contact) && contact == 1);
+}
+
+TEST(of_two_histories_a_server_asks_its_own_or_that_of_join)
+{
+    uint32_t contact;
+    greeted.self = (struct introduction_self){peer("10.0.0.9", 'z'), "follower", "abc", 3};
+    for (uint32_t i = 0; i < 3; i++) {
+        snprintf(greeted.at[i].cluster, sizeof greeted.at[i].cluster, "abc");
+        greeted.at[i].history = i + 1;
+    }
+    CHECK(introduction_find_contact(&greeted, 0, &contact) && contact == 2);
+    strcpy(greeted.self.role, "outside");
+    greeted.join = greeted.at[1].endpoint;
+    CHECK(introduction_find_contact(&greeted, 0, &contact) && contact == 1);
+    greeted.join = NULL;
+    greeted.at[0].is_retired = true;
+    CHECK(introduction_find_contact(&greeted, 0, &contact) && contact == 1);
 }
 
 TEST(the_reason_names_a_server_that_cannot_be_reached)
