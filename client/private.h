@@ -96,6 +96,9 @@ struct ca_slice;
 enum ca_code backup_read(struct ca *ca, int slot, const uint8_t id[32], uint64_t offset,
                          uint32_t bytes, struct ca_slice *slice);
 
+/* Returns the node of a slot to service if it is retired, and otherwise does nothing. */
+enum ca_code node_reinstate(struct ca *ca, int slot);
+
 /* Gives the nodes at `endpoint` a second endpoint to try; see fallback.h. Call it right after the
  * handle is opened. Returns CA_USAGE if the handle has no keys, or CA_NOMEM. */
 enum ca_code fallback_add(struct ca *ca, const char *endpoint, const char *other);

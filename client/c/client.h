@@ -85,6 +85,8 @@ struct node {
     uint32_t hello_repeats;           /* since the last answer */
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
+    char cluster[36], history[20]; /* from its last reply to hello */
+    bool is_retired;
 };
 
 struct request_queue {
@@ -140,6 +142,7 @@ struct ca {
     uint64_t log_now, log_now_ms; /* log time in the last hello, 0: it had none; and when it came */
     bool needs_log_now;           /* a new hello */
     char cluster[36], history[20];
+    char served_history[20]; /* of the node that has last served a request, so of `seen` */
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
     struct ca_watch *watches;

@@ -2,8 +2,11 @@
 
 #include "client/c/client.h"
 #include "common/clock.h"
+#include "common/text.h"
 #include "protocol/log/cursor.h"
 #include "protocol/log/watch_position.h"
+
+#include <stdio.h>
 
 enum {
     SURVEY_MS = 3000, /* long enough for an election, or to reconnect */
@@ -100,6 +103,36 @@ bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint
     }
     repeat_at(request, send, slot, min_u64(now_ms - survey->began_ms, PAUSE_MAX_MS));
     return true;
+}
+
+static void log_histories(struct ca *ca, const struct node *a, const struct node *b)
+{
+    char text[CLIENT_TEXT_MAX + 128];
+    snprintf(text, sizeof text,
+             "%.100s has %s%s, and %.100s has %s%s; run `changeagent doctor` with both",
+             a->endpoint, a->history, a->is_retired ? " (retired)" : "", b->endpoint, b->history,
+             b->is_retired ? " (retired)" : "");
+    client_log(ca, "warning: the cluster has two histories:", text);
+}
+
+/* One line is enough, however many nodes each site has. */
+void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello)
+{
+    struct node *node = &ca->nodes[slot];
+    uint32_t other = CLIENT_ANY;
+    node->is_retired = hello->retired.size > 0;
+    span_to_string(node->history, sizeof node->history,
+                   node->is_retired ? hello->retired : hello->history);
+    for (uint32_t each = 0; each < ca->endpoints.count && node->history[0] != 0; each++) {
+        if (each == slot || ca->endpoints.at[each].state != ENDPOINT_READY ||
+            ca->nodes[each].history[0] == 0)
+            continue;
+        if (strcmp(ca->nodes[each].history, node->history) == 0)
+            return;
+        other = other != CLIENT_ANY ? other : each;
+    }
+    if (other != CLIENT_ANY)
+        log_histories(ca, &ca->nodes[min_u64(slot, other)], &ca->nodes[max_u64(slot, other)]);
 }
 
 uint64_t history_survey_delay_ms(const struct ca *ca)

@@ -12,6 +12,7 @@
 struct ca;
 struct client_request;
 struct message;
+struct message_hello_is;
 
 struct history_survey {
     uint64_t histories[ENDPOINTS_MAX]; /* that each endpoint serves with a leader; 0: none */
@@ -24,5 +25,9 @@ struct history_survey {
  * request will be sent again. */
 bool history_survey_on_reply(struct ca *ca, struct client_request *request, uint32_t slot,
                              uint32_t send, const struct message *reply);
+
+/* Notes the history of a node, and tells the log of the program if another node has a different
+ * one. */
+void history_survey_on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is *hello);
 
 #endif

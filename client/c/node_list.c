@@ -112,6 +112,14 @@ static const char *failure_of(const struct conn *conn)
     return is_first_lookup ? "the name server has not replied yet" : conn->failure;
 }
 
+const char *node_list_describe_foreign(const struct ca *ca, uint32_t slot,
+                                       char text[NODE_LIST_FOREIGN_MAX])
+{
+    snprintf(text, NODE_LIST_FOREIGN_MAX, "it belongs to another cluster, %s instead of %s",
+             ca->nodes[slot].cluster, ca->cluster);
+    return text;
+}
+
 void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t capacity)
 {
     if (only == CLIENT_ANY)
@@ -120,7 +128,11 @@ void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t ca
         const struct node *node = &ca->nodes[slot];
         if (only == CLIENT_ANY ? is_obsolete(ca, slot) : slot != only)
             continue;
-        append_reason(text, capacity, node->endpoint, failure_of(&node->conn));
+        char foreign[NODE_LIST_FOREIGN_MAX];
+        append_reason(text, capacity, node->endpoint,
+                      ca->endpoints.at[slot].state == ENDPOINT_FOREIGN
+                          ? node_list_describe_foreign(ca, slot, foreign)
+                          : failure_of(&node->conn));
         if (node->fallback != NULL && node->fallback->conn.failure != node->conn.failure)
             append_reason(text, capacity, node->fallback->endpoint, node->fallback->conn.failure);
     }

@@ -26,4 +26,9 @@ void node_list_tick(struct ca *ca, uint64_t now_ms);
  * lookup that has failed. `only` selects one slot; CLIENT_ANY selects all. */
 void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t capacity);
 
+/* Says which cluster a foreign endpoint belongs to. Returns `text`. */
+enum { NODE_LIST_FOREIGN_MAX = 128 };
+const char *node_list_describe_foreign(const struct ca *ca, uint32_t slot,
+                                       char text[NODE_LIST_FOREIGN_MAX]);
+
 #endif

@@ -47,6 +47,14 @@ enum ca_code ca_drain(struct ca *ca, int slot, bool on, struct ca_node *node)
     return request_node(ca, slot, on ? "drain" : "undrain", NULL, node);
 }
 
+enum ca_code node_reinstate(struct ca *ca, int slot)
+{
+    struct ca_node node;
+    if (client_pin_slot(ca, slot) != CA_OK)
+        return ca->error.code;
+    return request_node(ca, slot, "reinstate", NULL, &node);
+}
+
 /* ---- backup ---------------------------------------------------------------------------------- */
 
 static enum err copy_slice(void *into, const struct message *reply)

@@ -204,6 +204,8 @@ void requests_finish(struct ca *ca, struct client_request *request, const struct
         explain(ca, request);
     else
         wait_log_end(ca);
+    if (reply == NULL)
+        ca->wait_log.has_timed_out = err_retryable(request->attempt.error);
     if (reply != NULL && request->page_bytes != NULL)
         *request->page_bytes =
             page_size_after_page(*request->page_bytes, clock_now_ms() - request->patience.sent_ms);

@@ -71,19 +71,37 @@ static uint64_t *min_id_of(struct message *request)
     }
 }
 
-/* After a restore, reads must not wait for ids of the lost history. */
-static void note_history(struct ca *ca, struct span history)
+/* Reads must not wait for ids of another history. */
+static void forget_seen(struct ca *ca)
 {
-    bool is_replaced = ca->history[0] != 0 && !span_is(history, ca->history);
-    span_to_string(ca->history, sizeof ca->history, history);
-    if (!is_replaced)
-        return;
     ca->seen = 0;
     for (uint64_t at = 0; at < ca->table_size; at++) {
         uint64_t *min_id = ca->table[at] != NULL ? min_id_of(&ca->table[at]->message) : NULL;
         if (min_id != NULL)
             *min_id = 0;
     }
+}
+
+static void note_history(struct ca *ca, struct span history)
+{
+    if (ca->history[0] != 0 && !span_is(history, ca->history))
+        forget_seen(ca);
+    span_to_string(ca->history, sizeof ca->history, history);
+}
+
+/* With nodes of two histories, the last hello does not tell which of them the handle is using. */
+static void note_served(struct ca *ca, uint32_t slot, const struct message *reply)
+{
+    const struct node *node = &ca->nodes[slot];
+    bool is_failure = reply->type == MESSAGE_FAILED;
+    if (reply->request == 0 || node->history[0] == 0 ||
+        strcmp(node->history, ca->served_history) == 0 ||
+        (is_failure && !span_is(reply->failed.error, err_name(ERR_AHEAD))))
+        return;
+    if (ca->served_history[0] != 0)
+        forget_seen(ca);
+    memcpy(ca->history, node->history, sizeof ca->history);
+    memcpy(ca->served_history, node->history, sizeof ca->served_history);
 }
 
 static void note_hello_answered(struct node *node)
@@ -99,8 +117,10 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     struct node *node = &ca->nodes[slot];
     char cluster[sizeof ca->cluster];
     span_to_string(cluster, sizeof cluster, hello->cluster);
+    memcpy(node->cluster, cluster, sizeof cluster);
     if (cluster[0] != 0 && ca->cluster[0] != 0 && strcmp(cluster, ca->cluster) != 0) {
         endpoints_foreign(&ca->endpoints, slot);
+        ca->wait_log.has_news = true;
         client_log(ca, "endpoint belongs to another cluster, not used:", node->endpoint);
         return;
     }
@@ -108,6 +128,7 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
         memcpy(ca->cluster, cluster, sizeof cluster);
     if (hello->history.size > 0)
         note_history(ca, hello->history);
+    history_survey_on_hello(ca, slot, hello);
     if (hello->change_bytes_max > 0)
         ca->change_bytes_max = (uint32_t)hello->change_bytes_max;
     if (hello->body_bytes_max > 0)
@@ -354,6 +375,7 @@ static void on_message(struct ca *ca, uint32_t slot, struct span body)
         time_limits_on_working(ca, slot, requests_find(ca, reply.request >> 8), &reply);
         return;
     }
+    note_served(ca, slot, &reply);
     note_progress(ca, &reply);
     if (reply.request == 0)
         note_hello_answered(&ca->nodes[slot]);

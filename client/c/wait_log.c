@@ -8,7 +8,7 @@ enum { WAIT_MS = 2000 };
 
 static void log_reason(struct ca *ca, enum err error)
 {
-    char text[CLIENT_TEXT_MAX] = "";
+    char text[2 * CLIENT_TEXT_MAX - 16] = "", foreign[NODE_LIST_FOREIGN_MAX];
     size_t used = 0;
     if (error != ERR_NONE)
         used = (size_t)snprintf(text, sizeof text, "%s: %s", err_name(error), err_sentence(error));
@@ -19,6 +19,8 @@ static void log_reason(struct ca *ca, enum err error)
         const struct node *node = &ca->nodes[slot];
         const char *failure =
             node->conn.refusals > 0 ? "the key is not accepted" : node->conn.failure;
+        if (ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
+            failure = node_list_describe_foreign(ca, slot, foreign);
         if (failure != NULL || error == ERR_NONE)
             used +=
                 (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",
@@ -50,14 +52,15 @@ void wait_log_tick(struct ca *ca, uint64_t now_ms)
 {
     struct wait_log *wait = &ca->wait_log;
     if (!wait->is_stuck && !has_lost_followers(ca)) {
-        if (ca->request_count == 0)
+        if (ca->request_count == 0 && !(wait->logged && wait->has_timed_out))
             wait_log_end(ca);
         return;
     }
     if (wait->since_ms == 0)
         wait->since_ms = now_ms;
-    if (!wait->logged && now_ms - wait->since_ms >= WAIT_MS) {
+    if ((!wait->logged || wait->has_news) && now_ms - wait->since_ms >= WAIT_MS) {
         wait->logged = true;
+        wait->has_news = false;
         log_reason(ca, wait->error);
     }
     wait->is_stuck = false;

@@ -11,8 +11,10 @@ struct client_request;
 struct wait_log {
     uint64_t since_ms; /* since when nothing succeeds; 0: it does */
     bool logged;
-    bool is_stuck;  /* since the last tick, a request was, */
-    enum err error; /* because of this */
+    bool has_news;      /* an endpoint has turned out to belong to another cluster */
+    bool has_timed_out; /* the last request; so having none is no progress */
+    bool is_stuck;      /* since the last tick, a request was, */
+    enum err error;     /* because of this */
 };
 
 /* A request is not done yet. */

@@ -102,6 +102,7 @@ export class Engine {
   readonly staleNodes: StaleNodes = new StaleNodes(this);
   cluster = "";
   history = "";
+  #hasTwoHistories = false;
   /** Highest log time, and highest id, of all replies. */
   born = 0n;
   seen = 0;
@@ -228,6 +229,7 @@ export class Engine {
     link.heardMs = nowMs;
     if (reply.verb === "reply_part") return this.#onPart(slot, reply, nowMs);
     if (reply.verb === "working") return this.#onWorking(slot, reply, nowMs);
+    if (this.#hasTwoHistories) this.#noteServed(slot, reply);
     if (reply.born) this.#noteBorn(BigInt(reply.born), nowMs);
     if (reply.verb === "hello_is") this.#onHello(slot, reply, nowMs);
     else if (reply.verb === "failed" && !(reply.req > 0 && reply.req < HELLO_NUMBER)) this.#onHelloFailed(slot, reply);
@@ -345,6 +347,19 @@ export class Engine {
     this.history = history;
   }
 
+  #compareHistories(node: Node, history: string): void {
+    node.history = history;
+    this.#hasTwoHistories = new Set(this.nodes.map((each) => each.history).filter(Boolean)).size > 1;
+    if (history && this.nodes.some((other) => other.state === "answers" && other.history && other.history !== history))
+      this.log("the cluster has two histories; run `changeagent doctor` with all endpoints, including", node.endpoint);
+  }
+
+  /** With nodes of two histories, the last hello does not tell which of them the client is using. */
+  #noteServed(slot: number, reply: Fields): void {
+    if (reply.verb !== "hello_is" && (reply.error ?? "E_AHEAD") === "E_AHEAD")
+      this.#noteHistory(this.nodes[slot]!.history || this.history);
+  }
+
   #onHello(slot: number, hello: Fields, nowMs: number): void {
     const node = this.nodes[slot]!, cluster: string = hello.cluster ?? "";
     node.link.helloAnswered(nowMs - (hello.req - HELLO_NUMBER));
@@ -355,6 +370,7 @@ export class Engine {
     }
     this.cluster ||= cluster;
     this.#noteHistory(hello.history || this.history);
+    this.#compareHistories(node, hello.history || hello.retired || "");
     node.stream = hello.stream ?? "";
     node.denials = 0;
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;

@@ -16,6 +16,8 @@ export class Node {
   /** The last hello named it. */
   isMember: boolean;
   stream = "";
+  /** From its last hello. */
+  history = "";
   /** Of its hellos in a row. */
   denials = 0;
   knowsBatch = false;

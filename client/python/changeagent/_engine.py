@@ -40,6 +40,7 @@ class Engine:
         self.stale_nodes = StaleNodes(self.nodes, min(patience_ms, self.timeout_ms // 2), log)
         self.current = 0
         self.cluster = self.history = ""
+        self._has_two_histories = False
         self.born = self.seen = 0  # highest log time, and highest id, of all replies
         self._born_ms = -NEVER     # when the newest request whose reply had a `born` was sent
         self.now_ms = 0            # of the last call
@@ -184,6 +185,8 @@ class Engine:
         if born > self.born:
             self.born = born
         verb, number = reply["verb"], reply.get("req") or 0
+        if self._has_two_histories:
+            self._note_served(slot, reply)
         if number in self._untracked:
             if verb == "put_done":
                 self._finish_plain(number, reply)
@@ -295,6 +298,19 @@ class Engine:
                 request.fields.pop("min_id", None)
         self.history = history
 
+    def _compare_histories(self, node: Node, history: str) -> None:
+        node.history = history
+        others = [other for other in self.nodes if history and other.history not in ("", history)]
+        self._has_two_histories = len({each.history for each in self.nodes} - {""}) > 1
+        if any(other.state == ANSWERS for other in others):
+            self.log("the cluster has two histories; run `changeagent doctor` with all endpoints, including",
+                     node.endpoint)
+
+    def _note_served(self, slot: int, reply: Reply) -> None:
+        """With nodes of two histories, the last hello does not tell which of them the client is using."""
+        if reply["verb"] != "hello_is" and reply.get("error") in (None, "E_AHEAD"):
+            self._note_history(self.nodes[slot].history or self.history)
+
     def _on_hello(self, slot: int, hello: Reply, now_ms: int) -> None:
         node, cluster = self.nodes[slot], hello.get("cluster") or ""
         sent_ms, is_timely = (hello.get("req") or 0) - HELLO_NUMBER, now_ms - self._stepped_ms < AWAY_MS
@@ -312,6 +328,7 @@ class Engine:
             self._needs_born = False
         self.cluster = cluster or self.cluster
         self._note_history(hello.get("history") or self.history)
+        self._compare_histories(node, hello.get("history") or hello.get("retired") or "")
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
         node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
         update_members(self.nodes, hello.get("endpoints") or ())

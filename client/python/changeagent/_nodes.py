@@ -16,14 +16,14 @@ class Node:
     """An endpoint. It is used after it has replied to a hello, until it leaves a request without reply."""
 
     __slots__ = ("endpoint", "state", "hello_due_ms", "up", "stream", "denials", "knows_batch",
-                 "is_given", "is_member", "failure", "link")
+                 "is_given", "is_member", "failure", "link", "history")
 
     def __init__(self, endpoint: str, is_given: bool = True) -> None:
         self.endpoint = endpoint
         self.is_given, self.is_member = is_given, not is_given  # named by the program; by the last hello
         self.failure = ""  # why its host name has no address
         self.state, self.hello_due_ms, self.up = UNKNOWN, 0, False
-        self.stream = ""
+        self.stream = self.history = ""  # from its last hello
         self.denials = 0  # of its hellos in a row
         self.knows_batch = False
         self.link = Link()
