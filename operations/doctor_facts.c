@@ -1,6 +1,7 @@
 #include "operations/doctor_facts.h"
 
 #include "common/text.h"
+#include "operations/doctor_disasters.h"
 
 void doctor_ask_status(struct ca *ca, struct doctor_node *node)
 {
@@ -13,8 +14,8 @@ void doctor_ask_status(struct ca *ca, struct doctor_node *node)
 void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
 {
     struct ca_page *page = NULL;
-    if (node->code == CA_OK && id > 0 && ca_get(ca, id, &page) == CA_OK &&
-        ca_page_count(page) == 1) {
+    if (node->code == CA_OK && id > 0 && !doctor_is_retired(node) && node->status.last_id >= id &&
+        ca_get(ca, id, &page) == CA_OK && ca_page_count(page) == 1) {
         struct ca_bytes hash = ca_page_row(page, 0)->hash;
         if (2 * hash.size < sizeof node->hash)
             hex_encode(hash.data, hash.size, node->hash);
@@ -26,7 +27,7 @@ void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
 void doctor_ask_version(struct ca *ca, struct doctor_node *node)
 {
     struct ca_consumers consumers = {0};
-    if (doctor_is_cut_off(node))
+    if (doctor_is_cut_off(node) || doctor_is_retired(node))
         return;
     if (node->code == CA_OK && ca_consumers(ca, &consumers) != CA_OK)
         node->is_older = strcmp(ca_last_error(ca)->name, "E_UNKNOWN_VERB") == 0;

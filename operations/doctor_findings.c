@@ -30,7 +30,7 @@ void doctor_findings_add(struct doctor_findings *findings, enum doctor_level lev
     struct doctor_finding *finding = &findings->at[findings->count++];
     finding->level = level;
     finding->headline[0] = '\0';
-    finding->remedy = remedy;
+    snprintf(finding->remedy, sizeof finding->remedy, "%s", remedy);
     snprintf(finding->subject, sizeof finding->subject, "%s", subject);
     va_start(list, format);
     vsnprintf(finding->text, sizeof finding->text, format, list);

@@ -6,12 +6,14 @@
 
 enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
 
+enum { DOCTOR_REMEDY_MAX = 512 };
+
 struct doctor_finding {
     enum doctor_level level;
     char subject[160]; /* a node, or "cluster" */
     char text[600];
-    char headline[160]; /* a shorter form for the verdict, or empty */
-    const char *remedy; /* empty with DOCTOR_OK */
+    char headline[160];             /* a shorter form for the verdict, or empty */
+    char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
 };
 
 enum { DOCTOR_FINDINGS_MAX = 128 };
@@ -29,7 +31,7 @@ const char *doctor_level_name(enum doctor_level level);
 /* Writes a finding as an object. */
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
-/* Adds a finding, which keeps the pointer to the remedy. */
+/* Adds a finding. The texts are copied. */
 __attribute__((format(printf, 5, 6))) void
 doctor_findings_add(struct doctor_findings *findings, enum doctor_level level, const char *subject,
                     const char *remedy, const char *format, ...);

@@ -4,6 +4,7 @@
 
 #include "common/err.h"
 #include "common/text.h"
+#include "operations/doctor_disasters.h"
 #include "operations/status_counter.h"
 #include "operations/validator_state.h"
 #include "protocol/tables/settings.h"
@@ -240,6 +241,7 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_failed_consumers(facts, findings);
     judge_rejected_consumers(facts, findings);
     doctor_judge_publishers(facts->unfinished, findings);
+    doctor_judge_sessions(facts->sessions, findings);
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);
@@ -252,23 +254,28 @@ enum {
     CLOCK_MS = 10000, /* what the cluster tolerates */
 };
 
-#define NODE "%.60s (%.80s)"
+enum { SUBJECT_MAX = 160 };
+
+static const char *subject_of(const struct doctor_node *node, char subject[SUBJECT_MAX])
+{
+    if (node->status.name[0] != '\0')
+        snprintf(subject, SUBJECT_MAX, "%.60s (%.80s)", node->status.name, node->endpoint);
+    else
+        snprintf(subject, SUBJECT_MAX, "%s", node->endpoint);
+    return subject;
+}
 
 static __attribute__((format(printf, 5, 6))) void add(struct doctor_findings *findings,
                                                       enum doctor_level level,
                                                       const struct doctor_node *node,
                                                       const char *remedy, const char *format, ...)
 {
-    char subject[160], text[sizeof findings->at->text];
+    char subject[SUBJECT_MAX], text[sizeof findings->at->text];
     va_list list;
-    if (node->status.name[0] != '\0')
-        snprintf(subject, sizeof subject, NODE, node->status.name, node->endpoint);
-    else
-        snprintf(subject, sizeof subject, "%s", node->endpoint);
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    doctor_findings_add(findings, level, subject, remedy, "%s", text);
+    doctor_findings_add(findings, level, subject_of(node, subject), remedy, "%s", text);
 }
 
 /* ---- one endpoint ---------------------------------------------------------------------------- */
@@ -477,10 +484,14 @@ static void judge_free_space(const struct doctor_facts *facts, const struct doct
         (unsigned long long)(free_bytes >> 20), (unsigned long long)(low_bytes >> 20));
 }
 
-static void judge_cut_off(const struct doctor_node *node, struct doctor_findings *findings)
+static void judge_cut_off(const struct doctor_facts *facts, const struct doctor_node *node,
+                          struct doctor_findings *findings)
 {
-    add(findings, DOCTOR_BAD, node,
-        "check the network between the sites, and that a majority of the voters is up",
+    char remedy[DOCTOR_REMEDY_MAX];
+    doctor_advise_force(
+        facts, "check the network between the sites, and that a majority of the voters is up",
+        remedy);
+    add(findings, DOCTOR_BAD, node, remedy,
         "this replica is cut off and its data is stale; its last contact with a leader was "
         "%llu s ago",
         (unsigned long long)node->status.contact_ms / 1000);
@@ -490,6 +501,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
                        struct doctor_findings *findings)
 {
     uint32_t before = findings->count;
+    char subject[SUBJECT_MAX];
     if (node->code != CA_OK) {
         judge_silent_node(node, findings);
         return;
@@ -499,8 +511,17 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
             "was removed from the cluster");
         return;
     }
+    if (doctor_is_retired(node)) {
+        doctor_judge_retired(facts, node, subject_of(node, subject), findings);
+        return;
+    }
     if (doctor_is_cut_off(node))
-        judge_cut_off(node, findings);
+        judge_cut_off(facts, node, findings);
+    else if (doctor_is_stranded(facts, node))
+        add(findings, DOCTOR_BAD, node,
+            "leave it running; it joins when the cluster has a leader again (without credentials, "
+            "restart it with --join then)",
+            "has no data, and cannot be admitted without a leader");
     else
         judge_wait(facts, node, findings);
     judge_clock(facts, node, findings);
@@ -533,6 +554,11 @@ bool doctor_is_applying(const struct doctor_node *node)
     return node->code == CA_OK && string_starts_with(node->status.waits_for, "storage to apply");
 }
 
+static bool speaks_for_cluster(const struct doctor_node *node)
+{
+    return node->status.cluster[0] != '\0' && !doctor_is_retired(node) && !doctor_is_cut_off(node);
+}
+
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count)
 {
     uint32_t first = count;
@@ -541,7 +567,7 @@ uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count)
             continue;
         if (nodes[i].status.leader[0] != '\0')
             return i;
-        if (first == count)
+        if (first == count || (!speaks_for_cluster(&nodes[first]) && speaks_for_cluster(&nodes[i])))
             first = i;
     }
     return first;
@@ -559,7 +585,7 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
     } else if (strcmp(a->cluster, b->cluster) != 0) {
         add(findings, DOCTOR_BAD, node, "correct --endpoints",
             "belongs to another cluster than %.120s", other->endpoint);
-    } else if (strcmp(a->history, b->history) == 0 && /* otherwise see judge_histories */
+    } else if (strcmp(a->history, b->history) == 0 && /* otherwise see doctor_judge_histories */
                other->hash[0] != '\0' && node->hash[0] != '\0' &&
                strcmp(other->hash, node->hash) != 0) {
         add(findings, DOCTOR_BAD, node,
@@ -567,56 +593,6 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
             "credentials, add --join)",
             "has data that differs from that of %.120s", other->endpoint);
     }
-}
-
-static bool is_in_cluster(const struct doctor_node *node, const char *cluster)
-{
-    return node->code == CA_OK && cluster[0] != '\0' && strcmp(node->status.cluster, cluster) == 0;
-}
-
-static bool has_history_of(const struct doctor_node *node, const struct doctor_node *other)
-{
-    return is_in_cluster(node, other->status.cluster) &&
-           strcmp(node->status.history, other->status.history) == 0;
-}
-
-static bool is_first_of_history(const struct doctor_facts *facts, uint32_t index)
-{
-    for (uint32_t i = 0; i < index; i++)
-        if (has_history_of(&facts->nodes[i], &facts->nodes[index]))
-            return false;
-    return true;
-}
-
-/* Only the operator knows whether a restore was intended, so no node is reported as the wrong one.
- */
-static void judge_histories(const struct doctor_facts *facts, const char *cluster,
-                            struct doctor_findings *findings)
-{
-    char list[500] = "";
-    uint32_t count = 0;
-    for (uint32_t i = 0; i < facts->count; i++) {
-        const struct doctor_node *first = &facts->nodes[i];
-        if (!is_in_cluster(first, cluster) || !is_first_of_history(facts, i))
-            continue;
-        size_t used = strlen(list);
-        snprintf(list + used, sizeof list - used, "%s %s at", count++ > 0 ? ";" : "",
-                 first->status.history);
-        for (uint32_t j = i; j < facts->count; j++) {
-            const struct doctor_node *node = &facts->nodes[j];
-            used = strlen(list);
-            if (has_history_of(node, first))
-                snprintf(list + used, sizeof list - used, "%s %s", j > i ? "," : "",
-                         node->status.name[0] != '\0' ? node->status.name : node->endpoint);
-        }
-    }
-    if (count > 1)
-        doctor_findings_add(
-            findings, DOCTOR_BAD, "cluster",
-            "decide which history to keep: the new one if the restore or force-new-cluster was "
-            "intended, otherwise the old one. Stop each node that has another history, move its "
-            "data aside, and start it without --restore (without credentials, add --join)",
-            "the nodes have %u different histories:%s", count, list);
 }
 
 static void judge_together(const struct doctor_facts *facts, struct doctor_findings *findings)
@@ -627,16 +603,16 @@ static void judge_together(const struct doctor_facts *facts, struct doctor_findi
     bool has_voter = false;
     for (uint32_t i = 0; i < facts->count; i++) {
         const struct doctor_node *node = &facts->nodes[i];
-        has_voter = has_voter || (node->code == CA_OK && !doctor_is_cut_off(node));
+        has_voter = has_voter ||
+                    (node->code == CA_OK && !doctor_is_cut_off(node) && !doctor_is_retired(node));
         if (i != reference && node->code == CA_OK)
             judge_pair(&facts->nodes[reference], node, findings);
     }
-    judge_histories(facts, facts->nodes[reference].status.cluster, findings);
+    doctor_judge_histories(facts, facts->nodes[reference].status.cluster, findings);
+    doctor_judge_empty(facts, &facts->nodes[reference], findings);
     /* A replica cannot tell whether the voters have a leader. */
     if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
-        doctor_findings_add(findings, DOCTOR_BAD, "cluster",
-                            "start the other nodes; a majority of the voters must be up",
-                            "no node knows a leader, so nothing can be written");
+        doctor_judge_no_leader(facts, findings);
 }
 
 void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings)

@@ -6,6 +6,7 @@
 
 #include "client/operate.h"
 #include "operations/doctor_publishers.h"
+#include "operations/doctor_sessions.h"
 
 #include <stdint.h>
 
@@ -34,6 +35,7 @@ struct doctor_facts {
     const struct ca_validators *validators;
     const struct ca_checkpoints *checkpoints;
     const struct unfinished_list *unfinished;
+    const struct doctor_sessions *sessions;
     uint64_t
         silent_ms; /* a member is down if the leader has not heard from it for this long; 0: 5 s */
     bool
@@ -51,7 +53,8 @@ bool doctor_is_cut_off(const struct doctor_node *node);
 bool doctor_is_applying(const struct doctor_node *node);
 
 /* Index of the node that speaks for the cluster, and that the others are compared with: the first
- * one that knows a leader, else the first one that replies; `count` if none does. */
+ * one that knows a leader, else the first voter with data, else the first one that replies; `count`
+ * if none does. */
 uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count);
 
 void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings);

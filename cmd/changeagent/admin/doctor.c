@@ -6,6 +6,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/json_out.h"
+#include "operations/doctor_disasters.h"
 #include "operations/doctor_facts.h"
 
 #include <stdio.h>
@@ -19,6 +20,7 @@ struct visit {
     struct doctor_node nodes[ARGS_LIST_MAX];
     struct doctor_facts facts;
     struct doctor_tables tables;
+    struct doctor_sessions sessions;
     struct doctor_findings findings;
 };
 
@@ -62,8 +64,12 @@ static void ask_all(struct visit *visit)
         doctor_ask_version(visit->handles[i], &visit->nodes[i]);
     }
     uint32_t reference = doctor_reference(visit->nodes, facts->count);
-    if (reference < facts->count && !doctor_is_cut_off(&visit->nodes[reference]))
-        doctor_ask_tables(visit->handles[reference], &visit->tables, facts);
+    if (reference == facts->count || doctor_is_cut_off(&visit->nodes[reference]) ||
+        doctor_is_retired(&visit->nodes[reference]))
+        return;
+    if (doctor_ask_tables(visit->handles[reference], &visit->tables, facts) &&
+        doctor_sessions_read(&visit->sessions, visit->handles[reference]) == CA_OK)
+        facts->sessions = &visit->sessions;
 }
 
 static void print_finding(const struct doctor_finding *finding, enum output output)

@@ -194,6 +194,32 @@ static int force_new_cluster(const struct args *args)
                                               args->assume_yes ? "yes" : NULL, NULL});
 }
 
+static int reinstate_one(struct ca *ca, int slot, const char *endpoint)
+{
+    struct ca_status status;
+    bool has_status = ca_status(ca, slot, &status) == CA_OK;
+    bool is_retired = has_status && strcmp(status.role, "retired") == 0;
+    ca_status_close(&status);
+    if (!has_status || (is_retired && node_reinstate(ca, slot) != CA_OK))
+        return args_fail(ca_last_error(ca));
+    print_stderr("%s %s", endpoint, is_retired ? "is reinstated" : "is not retired");
+    return EXIT_OK;
+}
+
+/* An endpoint that fails does not keep the others from being reinstated. */
+static int reinstate(const struct args *args)
+{
+    struct ca *ca;
+    int code = EXIT_OK;
+    if (open_for_search(args, &ca) != CA_OK)
+        return EXIT_USAGE;
+    for (uint32_t slot = 0; slot < args->endpoints.count; slot++) {
+        int result = reinstate_one(ca, (int)slot, args->endpoints.at[slot]);
+        code = result != EXIT_OK ? result : code;
+    }
+    return args_finish(ca, code);
+}
+
 static int run_action(struct ca *ca, const struct args *args, int slot)
 {
     const char *action = args->action->name;
@@ -267,6 +293,8 @@ int verb_node(const struct args *args)
         return restore_node(args);
     if (strcmp(args->action->name, "force-new-cluster") == 0)
         return force_new_cluster(args);
+    if (strcmp(args->action->name, "reinstate") == 0)
+        return reinstate(args);
     if (args->word_count == 1 && args->endpoints.count != 1)
         return args_usage(
             args,

@@ -479,6 +479,15 @@ static void note_history(struct sync_loop *loop, const char *text)
     loop->history = cursor.history;
 }
 
+/* Servers that have lost all their data create a new cluster, which only a machine with a stored
+ * state can tell from the old one. */
+static void warn_of_empty_cluster(const struct sync_loop *loop, const struct ca_watch_event *event)
+{
+    if (event->id == 0 && !event->stale && !loop->is_synced)
+        print_stderr("sync: warning: the cluster is new and empty, so this machine has no files; "
+                     "if the cluster should have data, run `changeagent doctor`");
+}
+
 static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 {
     bool is_synced = event->kind == CA_WATCH_SYNCED;
@@ -487,6 +496,8 @@ static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
         note_history(loop, loop->copy.cursor);
     if (is_synced)
         note_history(loop, event->cursor);
+    if (is_synced)
+        warn_of_empty_cluster(loop, event);
     if (event->kind == CA_WATCH_RESET)
         loop->has_announced = false;
     if (is_synced && (holds_back(loop, event) || (has_copy(loop) && is_behind_marker(loop, event))))

@@ -6,10 +6,12 @@ import socket
 from kit.backups import restored
 from kit.clocks import HOUR, cluster_with_clocks, set_clock
 from kit.commands import CHANGEAGENT, command, execute
+from kit.consul import Consul
 from kit.credentials import Key
 from kit.disks import Filler, flip, node_on_small_disk, sealed_files
-from kit.harness import Failed, check, long_only, put_map, run_tool, tool, wait_for, wait_leader
-from kit.nodes import Paused, level_2, one_node, wipe
+from kit.gateway import Gateway
+from kit.harness import Failed, Sandbox, check, long_only, put_map, put_until_done, run_tool, tool, wait_for, wait_leader
+from kit.nodes import Paused, level_2, one_node, wait_level, wipe
 from kit.releases import older_programs, start_with
 from kit.retention import configure, put_large, wait_first_id
 
@@ -48,6 +50,8 @@ def must_find(endpoints, planted, *words, level="bad", seconds=15):
 
 
 def must_be_sound(nodes):
+    put_until_done(apis(nodes)[0], "an empty cluster gets a warning")
+
     def is_sound():
         code, rows = doctor(apis(nodes))
         return code == 0 and all(row["level"] == "ok" for row in rows)
@@ -205,3 +209,23 @@ def test_the_doctor_names_a_node_of_an_older_version(sandbox):
         node.start()
     wait_leader(cluster.nodes)
     must_find(apis(cluster.nodes), [("n1", "older version"), ("cluster", "feature_level stays at 1")], level="warn")
+
+
+def test_the_doctor_names_the_locks_of_a_session_without_a_ttl(sandbox: Sandbox) -> None:
+    node = one_node(sandbox)
+    wait_level(node, 7)
+    gateway = Gateway(sandbox, [node])
+    consul = Consul(gateway)
+    lasting, expiring = consul.session(LockDelay="1ms"), consul.session(TTL="1h")
+    consul.session()  # it holds nothing
+    for key, session in ("db/leader", lasting), ("db/backup", lasting), ("web/leader", expiring):
+        check(consul.put("%s?acquire=%s" % (key, session)), "%s is not locked" % key)
+    code, rows = doctor(apis([node]), "--timeout", "10s")
+    found = [row for row in rows if row["level"] != "ok"]
+    check(code == 0 and len(found) == 1 and lasting in found[0]["subject"], "exit code %d: %r" % (code, rows))
+    machine = consul.json("GET", "session/info/" + lasting)[0]["Node"]
+    check(all(text in found[0]["text"] for text in ("node " + machine, "db/leader", "backup")), found[0]["text"])
+    execute("/bin/sh", "-ec", found[0]["remedy"].split("`")[1], code=0,
+            env=dict(os.environ, CONSUL_HTTP_ADDR="127.0.0.1:%d" % gateway.port))
+    check(consul.put("db/leader?acquire=" + expiring), "the lock is still held")
+    check(all(row["level"] == "ok" for row in doctor(apis([node]), "--timeout", "10s")[1]), "it still warns")

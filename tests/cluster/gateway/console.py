@@ -264,6 +264,8 @@ def test_gateway_verdict_changes_when_a_voter_dies(sandbox):
     own, victim = [node for node in cluster.nodes if node is not leader]
     victim_id = status(victim)["node"]
     gateway = Gateway(sandbox, [own])
+    wait_verdict(gateway, "warn", "is new and empty")
+    write(leader, {"data": "x"})
     overview = wait_verdict(gateway, "ok", "keeps every change")
     same([(row["role"], row["up"]) for row in overview["members"]], [("voter", True)] * 3)
     same(overview["retention"], {"minRecords": 0, "minAgeS": 0, "maxBytes": 0, "holders": []})

@@ -40,6 +40,7 @@ static void make_sound(void)
         strcpy(status->cluster, "c");
         strcpy(status->history, "h");
         status->ready = true;
+        status->last_id = 9;
         strcpy(member->node, names[i]);
         strcpy(member->name, names[i]);
         strcpy(member->role, "voter");
