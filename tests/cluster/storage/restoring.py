@@ -183,9 +183,12 @@ def test_one_node_that_is_left_begins_a_new_history_by_force(sandbox):
     check(follower.process.wait(timeout=30) == 1, "the follower goes on over another log")
     check(put_until_done(first.places()["api"], "alone")["id"] == 101, "ids do not go on")
 
-    # the other two are not lost after all: they elect one of themselves, in the history of before
-    second.start()
-    third.start()
+    # the other two are not lost after all: once reinstated, they elect one of themselves, in the history of before
+    for node in (second, third):
+        node.start()
+        wait_for("%s to be retired" % node.name, 30, lambda at=node: (status(at) or {}).get("role") == "retired")
+    for node in (second, third):
+        check(run([CHANGEAGENT, "node", "reinstate", "-e", node.places()["api"]])[0] == 0, "it stays retired")
     wait_leader([second, third])
     put_until_done(second.places()["api"], "of before")
     for node, other in ((first, new), (second, old)):

@@ -1,0 +1,225 @@
+"""The steps of docs/failover.md, where clients end up when the old site returns, and what must not retire a cluster."""
+import json
+import os
+import re
+import shutil
+import sys
+import textwrap
+
+from kit.commands import CHANGEAGENT
+from kit.files import read_text, write_file
+from kit.gateway import Gateway
+from kit.harness import ROOT, Sandbox, check, long_only, must_stay, wait_for
+from kit.node_library import NODE_LIBRARY, need_library
+from kit.python_library import LIBRARY
+from kit.releases import LEVEL7, older_programs
+from kit.sites import VOTERS, Sites
+from kit.sync import read_tree
+
+FORCE, REJOIN, UNDO = range(3)
+PYTHON_CLIENT = """
+import changeagent, sys
+with changeagent.Client() as client:
+    client.put(b"value", key=sys.argv[1])
+    print("written", flush=True)
+    sys.stdin.readline()
+    print(client.get(key="app/b").data.decode())
+    client.put(b"value", key=sys.argv[1])
+"""
+NODE_CLIENT = """
+const client = new (await import(process.argv[2])).Client();
+await client.put("value", { key: process.argv[1] });
+console.log("written");
+await new Promise((resolve) => process.stdin.once("data", resolve));
+console.log((await client.get({ key: "app/b" })).data.toString());
+await client.put("value", { key: process.argv[1] });
+await client.close();
+"""
+
+
+def follow_manual(sites: Sites, block: int, name: str) -> None:
+    """Runs a block of the page on this server. The test takes the place of systemd."""
+    code = re.findall(r"```sh[^\n]*\n(.*?) *```", read_text(ROOT, "docs/failover.md"), re.S)[block]
+    code = code.replace("/var/lib/changeagent", sites.data(name)).replace("10.0.1.1", sites.between.address("n4"))
+    code = code.replace("/etc/changeagent/changeagent.conf", sites.config(name))
+    code = re.sub(r"10\.0\.0\.(\d)", lambda found: sites.between.address("n" + found[1]), code)
+    for line in re.sub(r"sudo (-u changeagent )?", "", textwrap.dedent(code)).splitlines():
+        if line.startswith("systemctl "):
+            (sites.start if line == "systemctl start changeagent" else sites.stop)(name)
+        else:
+            sites.shell(line)
+
+
+def with_replica(sandbox: Sandbox, programs: dict[str, str] | None = None) -> Sites:
+    sites = Sites(sandbox, 4, programs)
+    sites.put("app/a")
+    sites.wait_applied(1, *sites.names)
+    return sites
+
+
+def connect_sites(sites: Sites, are_connected: bool) -> None:
+    for name in VOTERS:
+        for ends in (name, "n4"), ("n4", name):
+            (sites.between.mend if are_connected else sites.between.cut)(*ends)
+
+
+def check_commands(sites: Sites, program: str, label: str) -> None:
+    """The old site comes first in the endpoints."""
+    source, before = os.path.join(sites.sandbox.dir, label), sites.keys("n4")
+    os.mkdir(source)
+    for count in range(3):
+        write_file(source + "/file", str(count))
+        sites.run("publish", source, label + "/", program=program)
+        sites.run("sync", "app/", "%s/../%s-%d" % (source, label, count), "--once", program=program)
+        files = read_tree("%s-%d/" % (source, count))
+        check(sorted(files) == ["a", "b"], "a new machine has %r" % files)
+    check(sites.keys("n4") == before + [label + "/file"] * 3, "n4 has %r" % sites.keys("n4"))
+    listed = json.loads(sites.run("member", "list", "-o", "json", program=program).stdout)["members"]
+    check([row["peer"] for row in listed] == ["tcp://%s:7602" % sites.between.address("n4")], "%r" % listed)
+
+
+def test_a_failover_by_the_manual_retires_the_old_site(sandbox: Sandbox) -> None:
+    sites = with_replica(sandbox)
+    sites.kill("n4")
+    for key in "app/only-old", *["old"] * 20:
+        sites.put(key, *VOTERS)
+    sites.stop(*VOTERS)
+    sites.start("n4")
+    follow_manual(sites, FORCE, "n4")
+    sites.put("app/b")
+    sites.start(*VOTERS)
+    sites.wait_role("retired", *VOTERS)
+    check_commands(sites, CHANGEAGENT, "new")
+    wait_for("a warning", 30, lambda: "two histories" in sites.run("put", "value").stderr)
+
+    sites.stop(*sites.names)  # nobody is left to tell them again
+    sites.start(*VOTERS)
+    sites.wait_role("retired", *VOTERS)
+    for words in ["put", "value"], ["get", "--key", "app/a", "--linearizable"], ["member", "remove", "n4"]:
+        done = sites.run(*words, "--timeout", "500", "-e", sites.endpoints(*VOTERS), code=None)
+        check(done.returncode != 0 and "is retired" in done.stderr, "%r: %s" % (words, done.stderr))
+    done = sites.run("get", "--key", "app/a")
+    check("value" in done.stdout and "stale" in done.stderr, "%r" % done)
+
+    sites.start("n4")
+    for name in VOTERS:
+        follow_manual(sites, REJOIN, name)
+    check("app/only-old" in read_text(sandbox.dir, "old-site.ndjson"), "the changes of the old site are not saved")
+    sites.wait_voters(sites.names, 60)
+    sites.check_working(["app/a", "app/b", *["new/file"] * 3])
+
+
+def test_running_clients_move_to_the_new_site_and_the_failover_is_undone(sandbox: Sandbox) -> None:
+    """The old site stays in use during a partition, so the clients have seen ids that the new site lacks."""
+    need_library()
+    sites = with_replica(sandbox)
+    connect_sites(sites, False)
+    sites.force("n4")
+    sites.put("app/b", "n4")
+    sites.run("put", "--lines", "-e", sites.endpoints(*VOTERS), input="old\n" * 50)
+    gateway = Gateway(sandbox, [], "--credentials", sites.authority.file("operator"), api=sites.endpoints(*sites.names))
+    pipes = {"stdin": -1, "stdout": -1, "text": True, "env": dict(sites.operator, PYTHONPATH=LIBRARY)}
+    clients = [sandbox.run([sys.executable, "-B", "-c", PYTHON_CLIENT, "python"], **pipes),
+               sandbox.run(["node", "--input-type=module", "-e", NODE_CLIENT, "node", NODE_LIBRARY], **pipes)]
+    machine = sandbox.dir + "/machine"
+    sandbox.run([CHANGEAGENT, "sync", "app/", machine], env=sites.operator, stderr=machine + ".log")
+    check(all(client.stdout.readline() == "written\n" for client in clients), "a client has failed")
+    check(gateway.ask("PUT", "/keys/gateway", "value")[0] < 300, "the gateway does not write")
+
+    connect_sites(sites, True)
+    sites.wait_role("retired", *VOTERS)
+    count = len(sites.keys("n4"))
+    for client in clients:
+        check(client.communicate("\n", 60)[0] == "value\n" and client.returncode == 0, "%s failed" % client.args[0])
+    wait_for("the gateway to read", 60, lambda: gateway.ask("GET", "/keys/app/b")[0] == 200)
+    check(gateway.ask("PUT", "/keys/gateway", "value")[0] < 300, "the gateway does not write")
+    check(sites.keys("n4")[count:] == ["python", "node", "gateway"], "n4 has %r" % sites.keys("n4"))
+    wait_for("the files of the new site", 60, lambda: sorted(read_tree(machine + "/")) == ["a", "b"])
+
+    sites.stop("n4")
+    follow_manual(sites, UNDO, "n1")
+    sites.put("undone", *VOTERS)
+    sites.stop("n1")
+    sites.start("n1", "n4")
+    wait_for("the replies", 60, lambda: sites.log("n4").count("former_member_not_retired") == 3)
+    sites.wait_ready(*VOTERS)
+
+
+def test_clients_of_level_7_move_to_the_new_site(sandbox: Sandbox) -> None:
+    program = os.path.join(older_programs(LEVEL7), "changeagent")
+    sites = with_replica(sandbox)
+    sites.force("n4")  # while the old site is healthy
+    sites.wait_role("retired", *VOTERS)
+    sites.put("app/b")
+    check_commands(sites, program, "old")
+
+
+@long_only
+def test_an_old_site_of_level_7_is_reported_and_retired_after_its_upgrade(sandbox: Sandbox) -> None:
+    sites = with_replica(sandbox, dict.fromkeys(VOTERS, older_programs(LEVEL7)))
+    sites.force("n4")
+    sites.wait_finding("cluster", "after change 1")
+    wait_for("a warning", 30, lambda: "two histories" in sites.run("put", "value").stderr)
+    sites.programs = {}
+    follow_manual(sites, REJOIN, "n1")  # although the servers in its list still have a leader
+    sites.wait_voters(["n1", "n4"], 60)
+    sites.stop("n2")
+    sites.start("n2")
+    sites.wait_role("retired", "n2")
+    wait_for("n3 to have no leader", 60, lambda: sites.status("n3").get("leader") == "")
+    sites.put("app/b")
+    check(sites.keys("n4")[-1] == "app/b", "the write is not at the new site")
+
+
+@long_only
+def test_both_sites_are_forced_and_one_is_forced_again(sandbox: Sandbox) -> None:
+    sites = with_replica(sandbox)
+    sites.stop("n2", "n3")
+    connect_sites(sites, False)
+    sites.force("n1")
+    sites.force("n4")
+    connect_sites(sites, True)
+    wait_for("the reply of n4", 60, lambda: "former_member_not_retired" in sites.log("n1"))
+    for name in "n1", "n4":
+        sites.put("both", name)
+    sites.wait_finding("cluster", "2 different histories")
+
+    sites.stop("n1")
+    sites.move_aside("n1")
+    sites.flags["n1"] = ["--join", sites.endpoint("n4")]
+    sites.start("n1")
+    sites.wait_voters(["n1", "n4"], 60)
+    sites.force("n4")
+    sites.start("n2", "n3")
+    sites.wait_role("retired", *VOTERS)  # n1 has the second history, and the others have the first
+
+
+@long_only
+def test_a_removed_server_or_a_drill_does_not_retire_the_cluster(sandbox: Sandbox) -> None:
+    """The drills run on the machine of n3, which has left the cluster."""
+    sites = with_replica(sandbox)
+    sites.stop("n3")
+    sites.run("member", "remove", "n3")
+    check("they are retired" in sites.force("n3"), "n3 knows that it was removed")
+    must_stay(3, lambda: sites.status("n1").get("ready"), "a server that is no longer a member has retired n1")
+    sites.stop("n3", "n4")
+    for name in "copy", "clone":
+        shutil.copytree(sites.data("n4"), sites.data(name), ignore=shutil.ignore_patterns("*.sock", "run"))
+    os.remove(sites.data("clone") + "/identity/place")  # as with a copy below the file system, nothing gives it away
+
+    def drill(name: str) -> str:
+        said = sites.run("node", "force-new-cluster", "--data", sites.data(name), "--yes").stdout
+        sites.flags["n3"] = ["--data", sites.data(name), "--credentials", sites.authority.file("n4")]
+        sites.start("n3")
+        sites.wait_role("leader", "n3")
+        return said
+    check("NOT retired" in drill("copy"), "it does not say that it retires nothing")
+    must_stay(3, lambda: sites.status("n1").get("ready"), "the cluster is not ready")
+    sites.stop("n3")
+
+    sites.start("n4")
+    sites.wait_ready("n4")
+    drill("clone")
+    wait_for("the clone to be ignored", 60, lambda: all("forced_copy_ignored" in sites.log(at) for at in ("n1", "n2")))
+    check("event=retired" not in sites.log("n1") + sites.log("n2"), "the clone has retired a node")
+    sites.put("after", "n1", "n2")
