@@ -10,7 +10,8 @@ from kit.consul import Consul
 from kit.credentials import Key
 from kit.disks import Filler, flip, node_on_small_disk, sealed_files
 from kit.gateway import Gateway
-from kit.harness import Failed, Sandbox, check, long_only, put_map, put_until_done, run_tool, tool, wait_for, wait_leader
+from kit.harness import (Failed, Sandbox, check, long_only, put_map, put_until_done, run_tool, tool, wait_for,
+                         wait_leader)
 from kit.nodes import Paused, level_2, one_node, wait_level, wipe
 from kit.releases import older_programs, start_with
 from kit.retention import configure, put_large, wait_first_id

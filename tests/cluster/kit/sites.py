@@ -29,7 +29,8 @@ class Sites(Servers):
                      *('server = "%s"' % host for host in self.listed), *['role = "replica"'] * (name not in VOTERS)]
             write_file(self.config(name), "node\n" + "".join("    %s\n" % line for line in lines))
         self.operator = dict(os.environ, CHANGEAGENT_CREDENTIALS=self.authority.file("operator"),
-                             CHANGEAGENT_ENDPOINTS=self.endpoints(*self.names), PATH=tool.BIN + ":" + os.environ["PATH"])
+                             CHANGEAGENT_ENDPOINTS=self.endpoints(*self.names),
+                             PATH=tool.BIN + ":" + os.environ["PATH"])
         self.start(*self.names)
         self.wait_ready(*self.names)
         self.wait_voters(self.founders, 60)

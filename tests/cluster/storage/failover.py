@@ -74,6 +74,8 @@ def check_commands(sites: Sites, program: str, label: str) -> None:
         files = read_tree("%s-%d/" % (source, count))
         check(sorted(files) == ["a", "b"], "a new machine has %r" % files)
     check(sites.keys("n4") == before + [label + "/file"] * 3, "n4 has %r" % sites.keys("n4"))
+    for words in ["follow", "--since", "1", "-n", "1"], ["scan", "--prefix", "app/"], ["get", "2"]:
+        check("app/b" in sites.run(*words, "-o", "ndjson", program=program).stdout, "%r reads the old site" % words)
     listed = json.loads(sites.run("member", "list", "-o", "json", program=program).stdout)["members"]
     check([row["peer"] for row in listed] == ["tcp://%s:7602" % sites.between.address("n4")], "%r" % listed)
 
