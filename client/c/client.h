@@ -86,7 +86,8 @@ struct node {
     uint32_t hello_repeats;           /* since the last answer */
     uint64_t used_ms, asked_ms;       /* see standby.h */
     bool is_standby;
-    uint64_t history; /* from the reply to hello; 0: unknown */
+    char cluster[36], history[20]; /* from its last reply to hello */
+    bool is_retired;
 };
 
 struct request_queue {
@@ -144,6 +145,7 @@ struct ca {
     char cluster[36], history[20];
     uint64_t reply_history; /* of the node that answered the last client_call */
     uint64_t feature_level, feature_level_history, feature_level_due_ms; /* condition_history.h */
+    char served_history[20]; /* of the node that has last served a request, so of `seen` */
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
     struct ca_watch *watches;
