@@ -9,12 +9,12 @@ from typing import Any
 from kit.backups import backup, restore_in_place
 from kit.files import write_files
 from kit.gateway import Gateway, call, send
-from kit.harness import Sandbox, check, wait_for
+from kit.harness import Sandbox, check
 from kit.node_library import need_library, run_functions
 from kit.nodes import wait_level
 from kit.python_library import changeagent, raised
 from kit.releases import LEVEL, LEVEL7, older_programs, start_with
-from kit.shell import Shell, head, same
+from kit.shell import Shell, same
 
 
 class Restore:
@@ -105,8 +105,9 @@ def test_a_restore_between_the_diff_and_the_put_is_a_conflict(sandbox: Sandbox) 
 def test_a_lock_does_not_release_the_holder_that_got_its_id_after_a_restore(sandbox: Sandbox) -> None:
     shell = (restore := Restore(sandbox)).shell
     lock = sandbox.run(shell.argv + ["lock", "job", "--ttl", "1h", "--", "cat"], stdin=subprocess.PIPE,
-                       stderr=subprocess.DEVNULL)
-    wait_for("the lock", 60, lambda: head(shell) >= 3)
+                       stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, bufsize=0)
+    lock.stdin.write(b"the command runs\n")
+    lock.stdout.readline()
     restore.run()
     same(shell.put("job", "the next holder", "--ttl", "1h"), 3)
     lock.communicate(timeout=60)
