@@ -28,6 +28,18 @@ static void on_fatal_signal(int number)
     (void)raise(number);
 }
 
+static void on_ignored_signal(int number)
+{
+}
+
+/* Unlike SIG_IGN, a handler is not inherited by the commands that we run. */
+static void ignore(int number)
+{
+    const struct sigaction action = {.sa_handler = on_ignored_signal, .sa_flags = SA_RESTART};
+    if (signal(number, SIG_IGN) != SIG_IGN)
+        (void)sigaction(number, &action, NULL);
+}
+
 bool stop_signal_install(bool is_daemon)
 {
     struct sigaction action = {.sa_handler = on_signal, .sa_flags = SA_RESTART};
@@ -37,8 +49,11 @@ bool stop_signal_install(bool is_daemon)
     /* While SIGCHLD is ignored, as a parent may have left it, exit codes are discarded. */
     (void)signal(SIGCHLD, SIG_DFL);
     wake_fd = eventfd(0, EFD_CLOEXEC | EFD_NONBLOCK);
-    if (is_daemon)
+    if (is_daemon) {
         (void)signal(SIGPIPE, SIG_IGN);
+        ignore(SIGUSR1);
+        ignore(SIGUSR2);
+    }
     if (is_daemon && signal(SIGHUP, SIG_IGN) != SIG_IGN) /* nohup(1) stays in effect */
         (void)sigaction(SIGHUP, &action, NULL);
     return wake_fd >= 0 && sigaction(SIGTERM, &action, NULL) == 0 &&

@@ -6,8 +6,8 @@
 
 enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
 
-/* Installs the handlers. A daemon also stops at SIGHUP, and ignores SIGPIPE. Returns false with
- * errno set. */
+/* Installs the handlers. A daemon also stops at SIGHUP, and ignores SIGPIPE, SIGUSR1 and SIGUSR2.
+ * Returns false with errno set. */
 bool stop_signal_install(bool is_daemon);
 
 /* For a command without those handlers: the signal still ends the process, but first writes a copy

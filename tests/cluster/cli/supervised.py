@@ -1,4 +1,5 @@
 """`follow`, `watch` and `lock` under what supervises them: a restart after SIGKILL, a container, systemd, logrotate."""
+import contextlib
 import os
 import signal
 from typing import Any
@@ -66,6 +67,21 @@ def test_follow_stops_cleanly_for_systemd_and_logrotate(sandbox: Sandbox) -> Non
     rotated.send_signal(signal.SIGHUP)
     touch(sandbox, "finish")
     check(rotated.wait(60) == 0 and places(node)["rotated"][0] == 1, "SIGHUP: %r" % rotated.returncode)
+
+
+def test_follow_and_sync_ignore_the_user_signals_but_their_commands_do_not(sandbox: Sandbox) -> None:
+    node = one_node(sandbox)
+    command(node, "put", "app/a", "x")
+    script = "echo $$ >new; mv new %s; exec sleep 600"
+    for name, words in (("follow", ["--consumer", "c", "--retries", "0", "--", "sh", "-c", script % "follow"]),
+                        ("sync", ["app/", "live", "--once", "--check", script % "sync"])):
+        process = start(sandbox, node, name, *words)
+        wait_file(sandbox, name)
+        process.send_signal(signal.SIGUSR2)
+        os.killpg(process.pid, signal.SIGUSR1)
+        with open(os.path.join(sandbox.dir, name)) as file, contextlib.suppress(ProcessLookupError):
+            os.kill(int(file.read()), signal.SIGUSR1)
+        check(process.wait(60) > 0, "%s ended with %d, and not for its command" % (name, process.returncode))
 
 
 def test_commands_as_the_first_process_of_a_container(sandbox: Sandbox) -> None:
