@@ -9,6 +9,8 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
 #include "common/json_out.h"
+#include "common/clock.h"
+#include "common/string_table.h"
 #include "common/text.h"
 #include "operations/differences.h"
 #include "operations/doctor_rules.h"
@@ -27,7 +29,9 @@ struct deletion {
     struct put_terms terms;
     struct ca_change template;
     struct bytes keys; /* each ends with a NUL */
-    size_t count, count_per_put, lock_count;
+    size_t count, count_per_put;
+    struct string_table locks; /* that are kept */
+    struct prefix_needs needs;
 };
 
 static void add_key(struct deletion *deletion, struct span key)
@@ -95,9 +99,16 @@ static int delete_words(struct deletion *deletion)
 
 static void keep_lock(struct deletion *deletion, const struct ca_row *row)
 {
-    if (++deletion->lock_count <= LOCKS_SHOWN)
+    string_table_add(&deletion->locks, SPAN_OF(row->key));
+    if (deletion->locks.count <= LOCKS_SHOWN)
         print_stderr("delete: keeping %.*s, because %s; to delete it anyway, give its name",
                      (int)row->key.size, (const char *)row->key.data, row_lock_reason(row));
+}
+
+/* The locks that are kept may be renewed or released meanwhile. */
+static bool is_needed(const void *locks, struct span key)
+{
+    return string_table_find(locks, key) == STRING_TABLE_NONE;
 }
 
 /* Collects the keys other than locks, and makes the put conditional on the point at which they were
@@ -106,6 +117,7 @@ static int read_keys(struct deletion *deletion)
 {
     SCOPED(differences) state = {.ca = deletion->ca, .prefix = deletion->args->prefix};
     const struct ca_row *row;
+    random_fill(deletion->locks.key, sizeof deletion->locks.key);
     if (differences_find_head(deletion->ca, &state.from.point) != CA_OK)
         return args_fail(ca_last_error(deletion->ca));
     deletion->terms.prefix_histories[0] =
@@ -170,12 +182,13 @@ static int delete_prefix(struct deletion *deletion)
         exit = choose_put_size(deletion);
     if (exit != EXIT_OK)
         return exit;
-    if (deletion->lock_count > LOCKS_SHOWN)
-        print_stderr("delete: keeping %zu more locks",
-                     deletion->lock_count - LOCKS_SHOWN);
+    deletion->needs = (struct prefix_needs){is_needed, &deletion->locks};
+    deletion->terms.needs = deletion->locks.count > 0 ? &deletion->needs : NULL;
+    if (deletion->locks.count > LOCKS_SHOWN)
+        print_stderr("delete: keeping %" PRIu32 " more locks", deletion->locks.count - LOCKS_SHOWN);
     if (deletion->count == 0) {
         print_stderr("delete: there are no %skeys under %s",
-                     deletion->lock_count > 0 ? "other " : "", args->prefix);
+                     deletion->locks.count > 0 ? "other " : "", args->prefix);
         return EXIT_OK;
     }
     FILE *file = confirm_plan_file(&args->confirm);
@@ -210,6 +223,7 @@ static void deletion_close(struct deletion *deletion)
     put_headers_close(&deletion->headers);
     put_terms_close(&deletion->terms);
     bytes_close(&deletion->keys);
+    string_table_close(&deletion->locks);
 }
 
 int verb_delete(const struct args *args)

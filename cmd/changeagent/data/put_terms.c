@@ -5,7 +5,7 @@
 #include "common/bytes.h"
 #include "common/text.h"
 #include "common/time_parse.h"
-#include "operations/prefix_check.h"
+#include "operations/prefix_batch.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
 #include "protocol/log/ttl.h"
@@ -237,21 +237,26 @@ int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_writ
 {
     const struct ca_error *error = &result->error;
     struct cursor_list cursors;
+    uint32_t attempts = 0;
     while (ca_put_cursors(ca, name, &terms->options, &terms->key_options,
                           list_cursors(terms, &cursors), changes, count, result) != CA_OK) {
         struct ca_expect_prefix *unmet = unmet_prefix(terms, error);
         struct cursor base =
             unmet != NULL ? cursor_of(terms, error->unmet - 1) : (struct cursor){0};
-        enum prefix_verdict verdict = unmet != NULL
-                                          ? prefix_check_advance(ca, unmet->prefix, &base.id,
-                                                                 base.history, error->current, NULL)
-                                          : PREFIX_UNKNOWN;
-        if (verdict == PREFIX_UNCHANGED && name == NULL) {
-            unmet->id = error->current;
+        enum prefix_verdict verdict =
+            unmet != NULL ? prefix_check_advance(ca, unmet->prefix, &base.id, base.history,
+                                                 error->current, terms->needs)
+                          : PREFIX_UNKNOWN;
+        bool is_contended = terms->needs != NULL && ++attempts == PREFIX_ATTEMPTS_MAX;
+        if (verdict == PREFIX_UNCHANGED && name == NULL && !is_contended) {
+            unmet->id = base.id;
             continue;
         }
         int exit = args_fail(error);
-        if (verdict == PREFIX_UNCHANGED || verdict == PREFIX_FORGOTTEN)
+        if (verdict == PREFIX_UNCHANGED && is_contended)
+            print_stderr("locks under %s changed during every attempt; run the command again",
+                         unmet->prefix);
+        else if (verdict == PREFIX_UNCHANGED || verdict == PREFIX_FORGOTTEN)
             print_stderr(
                 "the cluster has forgotten deletions after change %llu, so it cannot confirm that "
                 "%s is unchanged; read the keys again, and use the id of that read",

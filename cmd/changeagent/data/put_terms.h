@@ -4,6 +4,7 @@
 #define CMD_CHANGEAGENT_DATA_PUT_TERMS_H
 
 #include "cmd/changeagent/args.h"
+#include "operations/prefix_check.h"
 
 /* Both options are for the library, and point to the rest. Zeroed is closed. */
 struct put_terms {
@@ -15,6 +16,7 @@ struct put_terms {
     uint64_t prefix_histories[ARGS_LIST_MAX], expect_histories[1 + 2 * ARGS_LIST_MAX];
     char *texts[3 * ARGS_LIST_MAX]; /* copies of what the flags say, split at '=' */
     uint32_t text_count;
+    const struct prefix_needs *needs; /* NULL: every change under a prefix is a conflict */
 };
 
 /* Reads --deadline and --ack. Returns EXIT_OK, or the exit code of an error that it has reported.

@@ -1,4 +1,5 @@
 """Commands that write a whole prefix leave locks alone: keys with a TTL, and those of Consul's sessions."""
+import functools
 import subprocess
 from typing import Any
 
@@ -6,7 +7,7 @@ from kit.commands import CHANGEAGENT
 from kit.consul import Consul
 from kit.gateway import call, node_and_gateway
 from kit.harness import Sandbox, check
-from kit.shell import same
+from kit.shell import Shell, same
 from kit.stages import Fleet, staged, version
 
 SEMAPHORE = "app/jobs/.lock?flags=%d" % 0xe0f69a2baa414de0
@@ -70,12 +71,12 @@ def test_publish_overwrites_no_lock(sandbox: Sandbox) -> None:
 
 def test_other_keys_with_a_ttl_are_overwritten_and_deleted(sandbox: Sandbox) -> None:
     scene = Scene(sandbox)
-    for key in "app/override", "app/cached":
-        scene.run("put", key, "level: 3", "--ttl", "1h")
+    for key, value in ("app/override", "level: 3"), ("app/cached", "level: 3"), ("app/web1", "192.0.2.1:8080"):
+        scene.run("put", key, value, "--ttl", "1h")
     scene.publish(version("v2") | {"override": b"file"})
     same(scene.value("app/override"), b"file")
     scene.run("delete", "--prefix", "app/", "--yes")
-    same(scene.value("app/cached"), None)
+    same((scene.value("app/cached"), scene.value("app/web1")), (None, None))
 
 
 def test_a_rollback_brings_back_no_lock(sandbox: Sandbox) -> None:
@@ -120,3 +121,16 @@ def test_a_resumed_promotion_keeps_a_lock_that_was_taken_meanwhile(sandbox: Sand
     check("keeping app/z-last" in scene.release("resume").stderr, "the lock is not named")
     scene.check_held("app/z-last")
     same(scene.value(scene.marker_key), None)
+
+
+def test_delete_of_a_prefix_goes_on_while_its_locks_are_renewed(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    for key, code in ("app/job", 0), ("app/free", 10):
+        shell.put("app/job", "host:1", "--ttl", "1h")
+        shell.put("app/free", "", "--ttl", "1h")
+        lock = functools.partial(shell.put, key, "host:1", "--ttl", "1h")
+        same(shell.ask_on_terminal(["delete", "--prefix", "app/"], b"y\n", lock)[0], code)
+        same(shell.run("get", key, "--raw"), "host:1")
+    shell.put("app/free", "")
+    register = functools.partial(shell.put, "app/service", "up", "--ttl", "1h")
+    same(shell.ask_on_terminal(["delete", "--prefix", "app/"], b"y\n", register)[0], 10)
