@@ -4,12 +4,21 @@
 #include "common/log.h"
 
 #include <poll.h>
+#include <string.h>
 
 enum { IDLE_MS = 100, CHECK_MS = 1000, TIMEOUT_MS = 2000 };
 
 static uint64_t asked_ms(const struct leader_contact *contact)
 {
     return __atomic_load_n(&contact->asked_ms, __ATOMIC_RELAXED);
+}
+
+/* A refusal of the gateway's credentials is no loss of contact. Requests must report it as what it
+ * is, and those that wait are ended by the follower. */
+static bool is_reached(struct ca *ca, enum ca_code code)
+{
+    return code == CA_OK ||
+           (ca != NULL && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0);
 }
 
 static void check(struct leader_contact *contact)
@@ -19,9 +28,9 @@ static void check(struct leader_contact *contact)
     if (asked_ms(contact) == 0)
         __atomic_store_n(&contact->asked_ms, clock_now_ms(), __ATOMIC_RELAXED);
     enum ca_code code = ca != NULL ? ca_head(ca, &head) : CA_NOMEM;
-    if (code == CA_OK)
+    if (is_reached(ca, code))
         __atomic_store_n(&contact->asked_ms, 0, __ATOMIC_RELAXED);
-    else if (code != CA_TIMEOUT && code != CA_NO_LEADER)
+    if (code != CA_OK && code != CA_TIMEOUT && code != CA_NO_LEADER)
         cluster_handle_close(&contact->handle); /* the log may have been replaced */
 }
 

@@ -10,7 +10,7 @@ from kit.backups import backup, restore_in_place
 from kit.consul import Consul
 from kit.credentials import expect_denied, expect_done, patient_node, sign
 from kit.gateway import Gateway, new_token, token_flags, wait_consumers
-from kit.harness import check, status, wait_for, wait_leader
+from kit.harness import check, must_stay, status, wait_for, wait_leader
 from kit.keys import expect, rows_of_keys, set_settings, trim, try_put
 from kit.nodes import cluster_and_leader, one_node
 from kit.releases import LEVEL5, older_node
@@ -201,6 +201,18 @@ def test_consul_queries_fail_without_a_leader_unless_they_are_stale(sandbox):
     same(finish(stale), (200, index, b"1"))
     for gateway in gateways:
         wait_for("a read", 30, lambda gateway=gateway: Consul(gateway).ask("GET", "kv/a?raw").body == b"1")
+
+
+def test_consul_reads_name_a_revoked_gateway_and_not_a_lost_leader(sandbox):
+    node = patient_node(sandbox)
+    sign(node, "front", "--read", "*")
+    gateway = Gateway(sandbox, [], "--credentials", node.authority.file("front"), api=node.api)
+    line = begin(gateway, "lock?consistent", 1)
+    wait_consumers(gateway, 1)
+    node.run("operator", "authority", "revoke", node.authority.dir, "front")
+    same(finish(line)[0], 403)
+    must_stay(11, lambda: "leader_contact_lost" not in gateway.said(), "the gateway blames the leader")
+    Consul(gateway).fails("GET", "kv/lock", 403, "revoked")
 
 
 def test_consul_queries_end_at_a_restore(sandbox):
