@@ -33,7 +33,32 @@ static bool has_newer_log(const struct ca_status *a, const struct ca_status *b)
                                                           : a->last_index > b->last_index;
 }
 
-/* Returns NULL if no node has data, or if one knows a leader. A voter wins a tie. */
+static bool continues(const struct doctor_node *node, const struct doctor_node *parent)
+{
+    uint64_t history = status_counter(&node->status, "api", "parent_history");
+    return is_in_cluster(node, parent->status.cluster) && history != 0 &&
+           history == strtoull(parent->status.history, NULL, 16);
+}
+
+static bool has_history_of(const struct doctor_node *node, const struct doctor_node *other)
+{
+    return is_in_cluster(node, other->status.cluster) && !doctor_is_retired(node) &&
+           strcmp(node->status.history, other->status.history) == 0;
+}
+
+/* Terms of different histories cannot be compared. A voter wins a tie. */
+static bool is_better_survivor(const struct doctor_node *node, const struct doctor_node *best)
+{
+    if (best == NULL)
+        return true;
+    if (!has_history_of(node, best))
+        return continues(node, best);
+    return has_newer_log(&node->status, &best->status) ||
+           (strcmp(best->status.role, "replica") == 0 &&
+            !has_newer_log(&best->status, &node->status));
+}
+
+/* Returns NULL if no node has data, or if one knows a leader. */
 static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
 {
     const struct doctor_node *best = NULL;
@@ -43,14 +68,37 @@ static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
             continue;
         if (node->status.leader[0] != '\0')
             return NULL;
-        if (best != NULL && !is_in_cluster(node, best->status.cluster))
-            continue;
-        if (best == NULL || has_newer_log(&node->status, &best->status) ||
-            (strcmp(best->status.role, "replica") == 0 &&
-             !has_newer_log(&best->status, &node->status)))
+        if (is_better_survivor(node, best))
             best = node;
     }
     return best;
+}
+
+/* Returns a node with changes of another cluster than the empty one. Returns NULL if that cluster
+ * has a leader, because then the endpoints are wrong. */
+static const struct doctor_node *find_left_behind(const struct doctor_facts *facts,
+                                                  const char *empty_cluster)
+{
+    const struct doctor_node *best = NULL;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct doctor_node *node = &facts->nodes[i];
+        if (!has_data(node) || is_in_cluster(node, empty_cluster) || doctor_is_retired(node))
+            continue;
+        if (node->status.leader[0] != '\0')
+            return NULL;
+        if (node->status.last_id > 0 && is_better_survivor(node, best))
+            best = node;
+    }
+    return best;
+}
+
+/* True if the node has the history of a retired one, and has merely not been told. */
+static bool has_missed_retirement(const struct doctor_facts *facts, const struct doctor_node *node)
+{
+    for (uint32_t i = 0; i < facts->count; i++)
+        if (doctor_is_retired(&facts->nodes[i]) && has_history_of(node, &facts->nodes[i]))
+            return true;
+    return false;
 }
 
 static void advise_force(const struct doctor_node *survivor, const char *before,
@@ -87,19 +135,6 @@ static bool has_lost_data(const struct doctor_facts *facts, const struct ca_memb
 }
 
 /* ---- histories ------------------------------------------------------------------------------- */
-
-static bool continues(const struct doctor_node *node, const struct doctor_node *parent)
-{
-    uint64_t history = status_counter(&node->status, "api", "parent_history");
-    return is_in_cluster(node, parent->status.cluster) && history != 0 &&
-           history == strtoull(parent->status.history, NULL, 16);
-}
-
-static bool has_history_of(const struct doctor_node *node, const struct doctor_node *other)
-{
-    return is_in_cluster(node, other->status.cluster) && !doctor_is_retired(node) &&
-           strcmp(node->status.history, other->status.history) == 0;
-}
 
 static bool is_first_of_history(const struct doctor_facts *facts, uint32_t index)
 {
@@ -164,7 +199,12 @@ void doctor_advise_force(const struct doctor_facts *facts, const char *first,
     const struct doctor_node *survivor = find_survivor(facts);
     char before[200];
     snprintf(before, sizeof before, "%s. If the majority is permanently lost, ", first);
-    if (survivor != NULL)
+    if (survivor != NULL && has_missed_retirement(facts, survivor))
+        snprintf(remedy, DOCTOR_REMEDY_MAX,
+                 "this history is retired, so use the endpoints of the new site. If that site is "
+                 "lost or was forced by mistake, keep it stopped, and run `changeagent node "
+                 "reinstate --endpoints ENDPOINTS` with the retired nodes; see docs/failover.md");
+    else if (survivor != NULL)
         advise_force(survivor, before, remedy);
     else
         snprintf(remedy, DOCTOR_REMEDY_MAX, "%s", first);
@@ -198,7 +238,8 @@ void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_find
         voters += votes;
         lost += votes && has_lost_data(facts, &facts->members->at[i]);
     }
-    if (survivor == NULL || lost == 0 || voters - lost > voters / 2) {
+    if (survivor == NULL || lost == 0 || voters - lost > voters / 2 ||
+        has_missed_retirement(facts, survivor)) {
         doctor_advise_force(facts, "start the other nodes; a majority of the voters must be up",
                             remedy);
         doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
@@ -235,6 +276,22 @@ void doctor_judge_histories(const struct doctor_facts *facts, const char *cluste
             "the nodes have %u different histories:%s", count, list);
 }
 
+static void report_left_behind(const struct doctor_node *reference,
+                               const struct doctor_node *survivor, struct doctor_findings *findings)
+{
+    char remedy[DOCTOR_REMEDY_MAX];
+    advise_force(survivor, "if the voters have lost their data, ", remedy);
+    size_t used = strlen(remedy);
+    snprintf(remedy + used, sizeof remedy - used,
+             ". Then stop the empty nodes, move their data directories aside, and start them with "
+             "`--join %.130s`",
+             survivor->endpoint);
+    doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
+                        "is new and empty: no change has ever been written to cluster %s, but "
+                        "%.80s has the changes of another cluster up to %" PRIu64,
+                        reference->status.cluster, name_of(survivor), survivor->status.last_id);
+}
+
 /* Servers that have all lost their data create a new cluster, which is healthy in every other way.
  */
 void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_node *reference,
@@ -244,7 +301,12 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
         if (is_in_cluster(&facts->nodes[i], reference->status.cluster) &&
             facts->nodes[i].status.last_id > 0)
             return;
-    if (has_data(reference) && reference->status.ready)
+    if (!has_data(reference) || !reference->status.ready)
+        return;
+    const struct doctor_node *survivor = find_left_behind(facts, reference->status.cluster);
+    if (survivor != NULL)
+        report_left_behind(reference, survivor, findings);
+    else
         doctor_findings_add(
             findings, DOCTOR_WARN, "cluster",
             "this is normal after an installation. If the cluster had data, do not write to it: "

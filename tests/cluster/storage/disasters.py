@@ -140,3 +140,41 @@ def test_the_only_server_loses_its_directory(sandbox: Sandbox) -> None:
     sites.put("app/b")
     wait_for("the next file", 60, lambda: sorted(read_tree(old_machine + "/")) == ["a", "b"])
     sites.check_working(["app/a", "app/b"])
+
+
+@long_only
+def test_doctor_saves_the_replica_when_all_voters_have_lost_their_disks(sandbox: Sandbox) -> None:
+    """The voters create a new cluster, and only the replica has the data."""
+    sites = Sites(sandbox, 4)
+    sites.put("a")
+    sites.wait_applied(1, "n4")
+    sites.lose_disks(*VOTERS)
+    sites.start(*VOTERS)
+    finding = sites.wait_finding("cluster", "is new and empty")
+    check(force_as_advised(sites, finding) == "n4", "the replica is not chosen")
+    sites.stop(*VOTERS)
+    for name in VOTERS:
+        sites.move_aside(name)
+        sites.flags[name] = shlex.split(quoted(finding, "--join"))
+    sites.start(*VOTERS)
+    sites.wait_voters(sites.names, 60)
+    sites.check_working(["a"])
+
+
+@long_only
+def test_doctor_does_not_force_a_server_that_has_missed_the_retirement(sandbox: Sandbox) -> None:
+    """The forced node is lost too. Only the retired servers have the last change."""
+    sites = Sites(sandbox, 4)
+    sites.put("a")
+    sites.wait_applied(1, *sites.names)
+    sites.stop("n3")
+    sites.put("b", "n1", "n2")
+    sites.force("n4")
+    sites.wait_role("retired", "n1", "n2")
+    sites.lose_disks("n4")
+    sites.start("n3")
+    finding = sites.wait_finding("cluster", "no node knows a leader")
+    check("force-new-cluster --data" not in finding["remedy"], "%r" % finding)
+    sites.shell(quoted(finding, "changeagent node reinstate", ENDPOINTS=sites.endpoints("n1", "n2")))
+    sites.wait_ready(*VOTERS)
+    check(sites.keys("n3") == ["a", "b"], "n3 has %r" % sites.keys("n3"))
