@@ -39,9 +39,15 @@ static enum err copy_index(struct index_job *job)
     return index_job_write(job, &job->index, &job->handle->summary.file);
 }
 
+/* A snapshot that is made during the job links to the corrupt file, so the count rises only here.
+ */
 static enum err replace_index(struct index_job *job, enum err err)
 {
-    return err == ERR_NONE ? index_job_commit(job) : err == ERR_NOSPACE ? ERR_NONE : err;
+    struct segment_set *segments = job->owner;
+    if (err != ERR_NONE)
+        return err == ERR_NOSPACE ? ERR_NONE : err;
+    segments->reindexed++;
+    return index_job_commit(job);
 }
 
 /* Writes the .index again from its intact parts. On a full disk the old one stays until the next
@@ -49,7 +55,7 @@ static enum err replace_index(struct index_job *job, enum err err)
 static enum err rewrite_index(struct segment_set *segments, struct segment_handle *handle)
 {
     static const struct index_task task = {copy_index, replace_index};
-    return index_job_start(&segments->job, &task, handle, NULL);
+    return index_job_start(&segments->job, &task, handle, segments);
 }
 
 /* A sealed segment and its index are repaired while the node runs. For other damage, the next
@@ -69,11 +75,9 @@ static enum err handle_damage(enum scrub_damage damage, struct segment_set *segm
         return ERR_NONE;
     case SCRUB_TIMES_DAMAGED:
         log_error("index_times_damaged", kv_text("path", handle->path));
-        segments->reindexed++;
         return rewrite_index(segments, handle);
     case SCRUB_KEYS_DAMAGED:
         log_error("index_keys_damaged", kv_text("path", handle->path));
-        segments->reindexed++;
         return rewrite_index(segments, handle);
     case SCRUB_LOG_DAMAGED:
         log_error("log_damaged", kv_text("path", handle->path), kv_u64("first", handle->first));

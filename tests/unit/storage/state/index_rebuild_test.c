@@ -4,6 +4,8 @@
 #include "tests/kit/node_kit.h"
 
 #include "common/file.h"
+#include "storage/log/work_item.h"
+#include "storage/maintenance/maintenance.h"
 
 enum { PAGE = 4096 };
 
@@ -123,6 +125,30 @@ TEST(an_index_that_cannot_be_rebuilt_is_kept)
     repair_all();
     CHECK(access(index_of(1), F_OK) == 0);
     CHECK(ask(&node, (struct message_read){.since = 200, .limit = 3}, NULL)->count == 3);
+    node_close(&node);
+}
+
+/* The count makes the node drop a snapshot, which may have been made while the job was running. */
+TEST(an_index_counts_as_replaced_only_when_its_job_has_ended)
+{
+    struct maintenance maintenance = {.remove_not_before_ms = UINT64_MAX,
+                                      .low_disk.due_ms = UINT64_MAX,
+                                      .indexes.not_before_ms = UINT64_MAX};
+    struct state_writer writer = {0};
+    struct queue queue;
+    bool worked;
+    open_old_node(1);
+    CHECK(queue_open(&queue, SIZE_MAX) == ERR_NONE);
+    node.segments.job.state_queue = &queue;
+    maintenance.scrub = (struct scrub){.phase = SCRUB_INDEX_FILE,
+                                       .next_index = node.segments.handles[0]->first,
+                                       .index_damage = SCRUB_TIMES_DAMAGED};
+    CHECK(maintenance_work(&maintenance, &node.segments, &writer, 1, &worked) == ERR_NONE);
+    CHECK(index_job_is_running(&node.segments.job) && node.segments.reindexed == 0);
+    CHECK(index_job_end(&node.segments.job) == ERR_NONE && node.segments.reindexed == 1);
+    work_item_free(queue_pop(&queue));
+    queue_close(&queue);
+    maintenance_close(&maintenance);
     node_close(&node);
 }
 
