@@ -33,13 +33,6 @@ static bool has_newer_log(const struct ca_status *a, const struct ca_status *b)
                                                           : a->last_index > b->last_index;
 }
 
-static bool continues(const struct doctor_node *node, const struct doctor_node *parent)
-{
-    uint64_t history = status_counter(&node->status, "api", "parent_history");
-    return is_in_cluster(node, parent->status.cluster) && history != 0 &&
-           history == strtoull(parent->status.history, NULL, 16);
-}
-
 static bool has_history_of(const struct doctor_node *node, const struct doctor_node *other)
 {
     return is_in_cluster(node, other->status.cluster) && !doctor_is_retired(node) &&
@@ -52,13 +45,13 @@ static bool is_better_survivor(const struct doctor_node *node, const struct doct
     if (best == NULL)
         return true;
     if (!has_history_of(node, best))
-        return continues(node, best);
+        return false;
     return has_newer_log(&node->status, &best->status) ||
            (strcmp(best->status.role, "replica") == 0 &&
             !has_newer_log(&best->status, &node->status));
 }
 
-/* Returns NULL if no node has data, or if one knows a leader. */
+/* Returns NULL if no node has data, if one knows a leader, or if they have different histories. */
 static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
 {
     const struct doctor_node *best = NULL;
@@ -66,7 +59,7 @@ static const struct doctor_node *find_survivor(const struct doctor_facts *facts)
         const struct doctor_node *node = &facts->nodes[i];
         if (!has_data(node) || doctor_is_retired(node))
             continue;
-        if (node->status.leader[0] != '\0')
+        if (node->status.leader[0] != '\0' || (best != NULL && !has_history_of(node, best)))
             return NULL;
         if (is_better_survivor(node, best))
             best = node;
@@ -135,6 +128,13 @@ static bool has_lost_data(const struct doctor_facts *facts, const struct ca_memb
 }
 
 /* ---- histories ------------------------------------------------------------------------------- */
+
+static bool continues(const struct doctor_node *node, const struct doctor_node *parent)
+{
+    uint64_t history = status_counter(&node->status, "api", "parent_history");
+    return is_in_cluster(node, parent->status.cluster) && history != 0 &&
+           history == strtoull(parent->status.history, NULL, 16);
+}
 
 static bool is_first_of_history(const struct doctor_facts *facts, uint32_t index)
 {
@@ -215,17 +215,29 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
 {
     const struct doctor_node *successor = find_successor(facts, node);
     char remedy[DOCTOR_REMEDY_MAX], missing[80] = "";
-    if (successor != NULL && continues(successor, node))
+    if (successor == NULL) {
+        snprintf(remedy, sizeof remedy,
+                 "keep its data, because no node of the new site replies with a leader; run doctor "
+                 "with the endpoints of both sites. If the new site is lost or was forced by "
+                 "mistake, keep it stopped, and run `changeagent node reinstate --endpoints "
+                 "%.130s`",
+                 node->endpoint);
+        doctor_findings_add(
+            findings, DOCTOR_BAD, subject, remedy,
+            "is retired, because force-new-cluster has continued the cluster at another site");
+        return;
+    }
+    if (continues(successor, node))
         snprintf(missing, sizeof missing, ", which lacks any changes that it has after %" PRIu64,
                  status_counter(&successor->status, "api", "fork_id"));
     snprintf(remedy, sizeof remedy,
              "stop it, move its data directory aside, and start it with `--join %.130s`; "
              "`changeagent salvage DIR` prints the changes in the old directory. To return to this "
              "history instead, stop the new site and run `changeagent node reinstate`",
-             successor != NULL ? successor->endpoint : "ENDPOINT");
+             successor->endpoint);
     doctor_findings_add(findings, DOCTOR_BAD, subject, remedy,
                         "is retired, because force-new-cluster has continued the cluster at %s%s",
-                        successor != NULL ? name_of(successor) : "another site", missing);
+                        name_of(successor), missing);
 }
 
 void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_findings *findings)
@@ -309,10 +321,11 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
     else
         doctor_findings_add(
             findings, DOCTOR_WARN, "cluster",
-            "this is normal after an installation. If the cluster had data, do not write to it: "
-            "stop all nodes, move their data directories aside, run the usual command of one node "
-            "with `--restore-only BACKUP`, and start that node and then the others; see "
-            "docs/backup.md, also for the changes in an archive",
+            "this is normal after an installation. If the cluster had data, do not write to it. If "
+            "a replica is left, run doctor with its endpoint too. Otherwise, stop all nodes, move "
+            "their data directories aside, run the usual command of one node with `--restore-only "
+            "BACKUP`, and start that node and then the others; see docs/backup.md, also for the "
+            "changes in an archive",
             "is new and empty: no change has ever been written to cluster %s",
             reference->status.cluster);
 }

@@ -194,13 +194,20 @@ static int force_new_cluster(const struct args *args)
                                               args->assume_yes ? "yes" : NULL, NULL});
 }
 
-static int reinstate_one(struct ca *ca, int slot, const char *endpoint)
+/* Returns false if the node does not tell. */
+static bool ask_retired(struct ca *ca, int slot, bool *is_retired)
 {
     struct ca_status status;
     bool has_status = ca_status(ca, slot, &status) == CA_OK;
-    bool is_retired = has_status && strcmp(status.role, "retired") == 0;
+    *is_retired = has_status && strcmp(status.role, "retired") == 0;
     ca_status_close(&status);
-    if (!has_status || (is_retired && node_reinstate(ca, slot) != CA_OK))
+    return has_status;
+}
+
+static int reinstate_one(struct ca *ca, int slot, const char *endpoint)
+{
+    bool is_retired;
+    if (!ask_retired(ca, slot, &is_retired) || (is_retired && node_reinstate(ca, slot) != CA_OK))
         return args_fail(ca_last_error(ca));
     print_stderr("%s %s", endpoint, is_retired ? "is reinstated" : "is not retired");
     return EXIT_OK;
@@ -278,6 +285,11 @@ static int back_up(const struct args *args)
     if (code == EXIT_OK)
         code = args->keep_count > 0 ? backup_series_add(ca, args, slot, args->words[1])
                                     : node_backup(ca, args, slot, args->words[1], NULL);
+    bool is_retired;
+    if (code == EXIT_OK && ask_retired(ca, slot, &is_retired) && is_retired)
+        print_stderr("backup: warning: %s is retired, so the backup has the history that "
+                     "force-new-cluster has replaced",
+                     node_list_endpoint(ca, (uint32_t)slot));
     return args_finish(ca, code);
 }
 

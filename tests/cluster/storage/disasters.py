@@ -172,7 +172,12 @@ def test_doctor_does_not_force_a_server_that_has_missed_the_retirement(sandbox: 
     sites.force("n4")
     sites.wait_role("retired", "n1", "n2")
     sites.lose_disks("n4")
+    remedy = sites.wait_finding("n1", "is retired")["remedy"]
+    check("keep its data" in remedy and "aside" not in remedy, "the only copy is put aside: %s" % remedy)
+    said = sites.run("node", "backup", sandbox.dir + "/backup", "-e", sites.endpoint("n1")).stderr
+    check("is retired" in said, "a backup of the old history says: %r" % said)
     sites.start("n3")
+    wait_for("n3 to load its data", 60, lambda: sites.status("n3").get("cluster"))
     finding = sites.wait_finding("cluster", "no node knows a leader")
     check("force-new-cluster --data" not in finding["remedy"], "%r" % finding)
     sites.shell(quoted(finding, "changeagent node reinstate", ENDPOINTS=sites.endpoints("n1", "n2")))

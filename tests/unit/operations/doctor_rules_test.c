@@ -342,6 +342,24 @@ TEST(the_majority_is_not_blamed_for_a_restored_node)
     CHECK(has_verdict("cluster: the nodes have 2 different histories: new at n1; h at n2, n3"));
 }
 
+/* Their terms and indexes do not tell which history has more data. */
+TEST(no_survivor_is_named_among_two_histories)
+{
+    static struct doctor_findings findings;
+    for (int histories = 1; histories <= 2; histories++) {
+        bool is_named = false;
+        make_sound();
+        for (int i = 0; i < 3; i++)
+            nodes[i].status.leader[0] = '\0';
+        strcpy(nodes[2].status.history, histories == 1 ? "h" : "other");
+        findings = (struct doctor_findings){0};
+        doctor_judge(&facts, &findings);
+        for (uint32_t i = 0; i < findings.count; i++)
+            is_named = is_named || strstr(findings.at[i].remedy, "has the most data") != NULL;
+        CHECK(is_named == (histories == 1));
+    }
+}
+
 TEST(a_member_that_is_down_may_be_started_empty)
 {
     struct doctor_findings findings = {0};
