@@ -109,11 +109,25 @@ static bool handle_next(struct channel *channel)
     return true;
 }
 
+/* Also makes libzmq process its pending commands, which a send does only once per millisecond. */
+static bool has_input(struct channel *channel)
+{
+    int events = ZMQ_POLLIN;
+    size_t size = sizeof events;
+    channel->has_sent = false;
+    zmq_getsockopt(channel->socket, ZMQ_EVENTS, &events, &size);
+    return (events & ZMQ_POLLIN) != 0;
+}
+
 static uint32_t drain_messages(void *owner)
 {
     struct channel *channel = owner;
     uint64_t until_ms = clock_now_ms() + TURN_MS;
     for (uint32_t frames = 0; channel->socket != NULL; frames += channel->unread.size == 0) {
+        if (channel->is_paused) {
+            has_input(channel); /* or the descriptor would stay readable */
+            break;
+        }
         if (frames >= LOOP_DRAIN_MAX || clock_now_ms() > until_ms)
             return LOOP_DRAIN_MAX;
         if (handle_next(channel))
@@ -145,17 +159,6 @@ int channel_sender_fd(const struct channel *channel)
 }
 
 /* ---- events ---------------------------------------------------------------------------------- */
-
-/* Also makes libzmq process its pending commands, which a send does only once per millisecond. */
-static void check_input(struct channel *channel)
-{
-    int events = ZMQ_POLLIN;
-    size_t size = sizeof events;
-    channel->has_sent = false;
-    zmq_getsockopt(channel->socket, ZMQ_EVENTS, &events, &size);
-    if ((events & ZMQ_POLLIN) != 0)
-        loop_touch(channel->loop, channel->socket);
-}
 
 static enum channel_event event_of(uint16_t number)
 {
@@ -192,8 +195,8 @@ static uint32_t drain_events(void *owner)
 
 void channel_end_turn(struct channel *channel)
 {
-    if (channel->socket != NULL && channel->has_sent)
-        check_input(channel);
+    if (channel->socket != NULL && channel->has_sent && has_input(channel))
+        loop_touch(channel->loop, channel->socket);
 }
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -272,7 +275,7 @@ enum err channel_send(struct channel *channel, struct channel_queue *queue,
         queue->backlog = bytes_zeroed(1, sizeof *queue->backlog);
         queue->backlog->bytes = 1;
     }
-    if (__atomic_load_n(&queue->backlog->bytes, __ATOMIC_RELAXED) > CHANNEL_BACKLOG_MAX)
+    if (channel_backlog_bytes(queue) > CHANNEL_BACKLOG_MAX)
         return ERR_BUSY;
     if (pending->size == 0)
         bytes_append(pending, start, sizeof(struct frame_header) + queue->batches);
@@ -286,6 +289,18 @@ enum err channel_send(struct channel *channel, struct channel_queue *queue,
     if (!queue->batches || pending->size >= BATCH_FULL)
         channel_flush(channel, queue);
     return ERR_NONE;
+}
+
+size_t channel_backlog_bytes(const struct channel_queue *queue)
+{
+    return queue->backlog != NULL ? __atomic_load_n(&queue->backlog->bytes, __ATOMIC_RELAXED) : 0;
+}
+
+void channel_set_paused(struct channel *channel, bool is_paused)
+{
+    if (channel->is_paused && !is_paused)
+        loop_touch(channel->loop, channel->socket);
+    channel->is_paused = is_paused;
 }
 
 void channel_queue_close(struct channel_queue *queue)

@@ -54,6 +54,7 @@ struct channel {
     uint64_t route;              /* its sender */
     uint32_t frames_to_settle;   /* 0: `settled` is not due */
     bool is_router, is_batch;    /* is_batch: that frame is one */
+    bool is_paused;              /* see channel_set_paused */
     bool has_sent;               /* since the socket was last checked for input */
 };
 
@@ -95,6 +96,12 @@ MUST_USE enum err channel_send(struct channel *channel, struct channel_queue *qu
 
 /* Hands the pending messages to libzmq. They are lost if the connection has ended. */
 void channel_flush(struct channel *channel, struct channel_queue *queue);
+
+/* Returns the bytes that have been flushed, and that libzmq has not sent yet. */
+size_t channel_backlog_bytes(const struct channel_queue *queue);
+
+/* A paused channel handles no messages. They wait in libzmq, and then at their senders. */
+void channel_set_paused(struct channel *channel, bool is_paused);
 
 /* Drops the pending messages, and leaves the queue zeroed. */
 void channel_queue_close(struct channel_queue *queue);

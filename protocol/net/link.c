@@ -12,6 +12,9 @@
 
 enum { RETRY_MS = 10, RETRY_MAX_MS = 200, READ_AHEAD = 64 };
 
+/* A neighbour cannot be heard while it holds up the link, so it gets this long to read. */
+enum { SLOW_READER_MS = 5 * LINK_SILENCE_MS };
+
 static const char *path_of(const struct link *link)
 {
     return link->endpoint + strlen("ipc://");
@@ -141,6 +144,26 @@ void link_show_alive(void *owner)
     link_flush(link);
 }
 
+static bool is_slow_to_read(const struct link_neighbour *neighbour)
+{
+    return channel_backlog_bytes(&neighbour->queue) > CHANNEL_BACKLOG_MAX / 4;
+}
+
+/* libzmq does not report that it has sent a frame, so a timer checks the backlogs. */
+static void update_pause(void *owner)
+{
+    enum { CHECK_MS = 1 };
+    struct link *link = owner;
+    bool must_wait = false;
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++)
+        must_wait = must_wait || is_slow_to_read(&link->neighbours[i]);
+    for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX && !must_wait; i++)
+        link->neighbours[i].heard_ms = link->loop->now_ms; /* what they said may still wait */
+    channel_set_paused(&link->router, must_wait);
+    if (must_wait)
+        loop_move_timer(link->loop, link->pause_timer, CHECK_MS);
+}
+
 /* A silent neighbour loses its connection. If it was only paused, both begin anew. */
 static void on_tick(void *owner)
 {
@@ -149,9 +172,11 @@ static void on_tick(void *owner)
     link->tick_ms = link->loop->now_ms;
     for (uint32_t i = 0; i < LINK_NEIGHBOURS_MAX; i++) {
         struct link_neighbour *at = &link->neighbours[i];
+        uint64_t silence_ms = link->router.is_paused ? SLOW_READER_MS : LINK_SILENCE_MS;
         if (late_ms > 2 * LINK_ALIVE_MS) /* we did not listen: what they said may still wait */
             at->heard_ms = link->loop->now_ms;
-        if (at->state != LINK_FREE && link->loop->now_ms - at->heard_ms > LINK_SILENCE_MS)
+        bool is_judged = !link->router.is_paused || is_slow_to_read(at);
+        if (at->state != LINK_FREE && is_judged && link->loop->now_ms - at->heard_ms > silence_ms)
             hang_up(link, at, "silence");
     }
     send_alive(link, link->loop->now_ms);
@@ -264,6 +289,8 @@ static void on_routed_message(void *owner, uint64_t route, struct span body)
         accept_hello(link, route, &message.link_hello);
     else
         dispatch(link, from, &message);
+    if (link->waits_for_readers && from != NULL && is_slow_to_read(from))
+        update_pause(link);
 }
 
 static const struct channel_handlers router_handlers = {.message = on_routed_message,
@@ -383,6 +410,13 @@ void link_connect(struct link *link, struct loop *loop, const char *path,
         dialer_open(&link->dialer, loop, link->endpoint, NULL, NULL, &dialer_options, link);
     if (err != ERR_NONE)
         log_error("socket_failed", kv_text("path", path), kv_err(err));
+}
+
+void link_wait_for_readers(struct link *link)
+{
+    assert(link->binds && !link->waits_for_readers);
+    link->waits_for_readers = true;
+    link->pause_timer = loop_add_timer(link->loop, 0, 0, update_pause, link);
 }
 
 void link_close(struct link *link)

@@ -61,6 +61,8 @@ struct link {
     void *owner;
     char endpoint[ADDRESS_TEXT_MAX];
     bool binds, open;
+    bool waits_for_readers;
+    uint32_t pause_timer;
     struct channel router; /* if it binds */
     struct dialer dialer;  /* if it connects */
     struct link_neighbour neighbours[LINK_NEIGHBOURS_MAX];
@@ -76,6 +78,11 @@ MUST_USE enum err link_bind(struct link *link, struct loop *loop, const char *pa
 void link_connect(struct link *link, struct loop *loop, const char *path,
                   const struct link_options *options, void *owner);
 void link_close(struct link *link);
+
+/* For a bound link whose handlers send at most a few large replies each. It then handles no
+ * requests while a neighbour is slow to read, so that no reply has to be dropped. Only one end may
+ * do so. */
+void link_wait_for_readers(struct link *link);
 
 bool link_is_up(const struct link *link, uint32_t neighbour);
 

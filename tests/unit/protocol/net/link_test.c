@@ -135,6 +135,46 @@ TEST(the_messages_of_a_turn_travel_as_one_batch)
     close_both(&server, &client);
 }
 
+static enum err reply_large(void *owner, uint32_t neighbour, const struct message *message)
+{
+    struct end *end = owner;
+    const struct message reply = {.type = MESSAGE_FEED, .feed.effects = SPAN(large, MiB(1))};
+    end->commits++;
+    link_notify(&end->link, neighbour, &reply);
+    return ERR_NONE;
+}
+
+static enum err count_reply(void *owner, uint32_t neighbour, const struct message *message)
+{
+    ((struct end *)owner)->feeds++;
+    return ERR_NONE;
+}
+
+TEST(a_link_that_waits_for_its_readers_drops_no_reply)
+{
+    enum { REQUESTS = 200 };
+    static link_handler *const own[MESSAGE_TYPE_MAX] = {ON(COMMIT, reply_large),
+                                                        ON(FEED, count_reply)};
+    struct end server, client;
+    large = bytes_zeroed(1, MiB(1));
+    open_both(&server, &client);
+    server.options.handlers = client.options.handlers = own;
+    link_wait_for_readers(&server.link);
+    for (uint64_t i = 1; i <= REQUESTS; i++)
+        send_commit(&client, i);
+    while (server.commits < REQUESTS && !server.link.router.is_paused) {
+        link_show_alive(&client.link);
+        link_flush(&client.link);
+        loop_turn(&server.loop, 1);
+    }
+    CHECK(server.commits < REQUESTS);
+    UNTIL(&server, &client, client.feeds == REQUESTS);
+    CHECK(server.link.dropped == 0 && server.downs == 0);
+    close_both(&server, &client);
+    bytes_free(large);
+    large = NULL;
+}
+
 TEST(a_path_that_was_removed_comes_back)
 {
     struct end server, client;
