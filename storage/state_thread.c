@@ -431,6 +431,7 @@ static enum err state_thread_open(struct state_thread *thread, struct link_optio
     work_item_push(&context->queues->journal, WORK_DURABLE, thread->writer.durable, 0);
     TRY(service_path(context->base, LINK_FILE_STATE, path));
     TRY(link_bind(&thread->link, &thread->loop, path, options, thread));
+    link_wait_for_readers(&thread->link);
     worker_on_yield(link_show_alive, &thread->link);
     loop_add_fd(&thread->loop, queue_fd(&context->queues->state), on_queue, thread);
     loop_add_timer(&thread->loop, TICK_MS, TICK_MS, on_tick, thread);
