@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "protocol/zmtp/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_gaps.h"
 #include "protocol/wire.h"
 
 #include <assert.h>
@@ -19,6 +20,7 @@ enum {
     QUIET_HEARTBEAT_MS = 30000,
     PART_BYTES = 16 << 10,
     FIRST_PART_BYTES = 1024, /* fits the first packet, so the client soon knows of the reply */
+    SHARED_BYTES_MIN = 16 << 10,
     PATH_CHECK_MS = 1000,
     DISCONNECT_MS = 1000, /* between two times that all keyed followers are disconnected */
 };
@@ -271,25 +273,93 @@ static void append_reply(const struct frontend *frontend, const struct frontend_
     end_reply(conn);
 }
 
-static void append_in_parts(struct frontend *frontend, const struct frontend_route *route,
-                            struct conn *conn, const struct message *message)
+/* The range of frontend->whole_reply that equals a payload. Zeroed, there is none. */
+struct shared_range {
+    struct payload *payload;
+    size_t at;
+};
+
+/* The last frame ends with the bytes of the whole reply from `begin` to `end`. */
+static void cut_shared(struct conn *conn, struct shared_range shared, size_t begin, size_t end)
 {
-    struct bytes *whole = &frontend->whole_reply;
-    bytes_clear(whole);
-    message_encode_map(message, whole);
-    if (whole->size <= PART_BYTES) {
+    size_t from = max_u64(begin, shared.at);
+    size_t to = shared.payload != NULL ? min_u64(end, shared.at + shared.payload->size) : 0;
+    if (from >= to)
+        return;
+    zmtp_gaps_cut(&conn->zmtp,
+                  (struct zmtp_gap_source){shared.payload, from - shared.at, to - from}, end - to);
+    conn_flush_later(conn);
+}
+
+static bool takes_parts(const struct conn *conn, const struct frontend_route *route)
+{
+    return (conn->flags & TAKES_PARTS) != 0 && is_direct(route);
+}
+
+static void append_whole_reply(struct frontend *frontend, const struct frontend_route *route,
+                               struct conn *conn, uint64_t request, struct shared_range shared)
+{
+    const struct bytes *whole = &frontend->whole_reply;
+    if (whole->size <= PART_BYTES || !takes_parts(conn, route)) {
         append_envelope(frontend, route, &conn->zmtp);
         bytes_append_span(zmtp_frame_begin(&conn->zmtp), bytes_span(whole));
         end_reply(conn);
+        cut_shared(conn, shared, 0, whole->size);
         return;
     }
-    struct message part = {.type = MESSAGE_REPLY_PART, .request = message->request};
+    struct message part = {.type = MESSAGE_REPLY_PART, .request = request};
     for (size_t at = 0; at < whole->size; at += part.reply_part.data.size) {
         size_t size = min_u64(at == 0 ? FIRST_PART_BYTES : PART_BYTES, whole->size - at);
         part.reply_part = (struct message_reply_part){
             .size = whole->size, .offset = at, .data = SPAN(whole->data + at, size)};
         append_reply(frontend, route, conn, &part);
+        cut_shared(conn, shared, at, at + size); /* `data` is the last field of a part */
     }
+}
+
+/* Replies with the same changes differ in their small fields, such as the number of the request. */
+static struct span largest_value(struct span map)
+{
+    struct wire_value head;
+    struct span largest = {0}, item;
+    (void)wire_next(&map, &head);
+    while (wire_take(&map, &item))
+        largest = item.size > largest.size ? item : largest;
+    return largest;
+}
+
+static bool has_room(const struct frontend *frontend, const struct conn *conn, size_t size)
+{
+    size_t left = sub_or_zero(FRONTEND_HELD_BYTES_MAX, frontend_held_bytes(frontend));
+    size_t own = max_u64(conn->waiting, is_admitted(frontend, conn) ? conn->group->unsent : 0);
+    return own + size <= left || (conn->waiting == 0 && size <= FRONTEND_SHORT_REPLY_BYTES);
+}
+
+/* Sharing costs a comparison and a second encryption, so it begins only when memory is scarce. */
+static enum err append_any(struct frontend *frontend, const struct frontend_route *route,
+                           struct conn *conn, const struct message *message, bool needs_room)
+{
+    struct bytes *whole = &frontend->whole_reply;
+    struct shared_range shared = {0};
+    bool shares = frontend_held_bytes(frontend) >= FRONTEND_SHARE_FROM_BYTES;
+    if (!shares && !takes_parts(conn, route)) {
+        append_reply(frontend, route, conn, message);
+        return ERR_NONE;
+    }
+    bytes_clear(whole);
+    message_encode_map(message, whole);
+    if (shares && whole->size >= SHARED_BYTES_MIN) {
+        struct span value = largest_value(bytes_span(whole));
+        shared.at = (size_t)(value.data - whole->data);
+        shared.payload = payloads_find(&frontend->payloads, value);
+        if (shared.payload == NULL && needs_room && !has_room(frontend, conn, whole->size))
+            return ERR_LIMIT;
+        if (shared.payload == NULL)
+            shared.payload = payloads_add(&frontend->payloads, value);
+    }
+    append_whole_reply(frontend, route, conn, message->request, shared);
+    payload_release(shared.payload);
+    return ERR_NONE;
 }
 
 static void on_arriving(void *owner, struct conn *conn)
@@ -379,22 +449,43 @@ static bool is_over_limit(const struct message *reply)
                                              span_is(reply->failed.error, err_name(ERR_VALIDATOR)));
 }
 
-bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
-                    const struct message *message)
+static enum err send_reply(struct frontend *frontend, const struct frontend_route *route,
+                           const struct message *message, bool needs_room)
 {
     struct conn *conn = conn_of(frontend, route);
     if (conn == NULL || conn_check_writable(conn) != ERR_NONE) {
         frontend->lost++;
-        return false;
+        return ERR_CLOSED;
     }
     if (conn->group != NULL && is_over_limit(message))
         conn->group->turns.rejected_slices = CONN_GROUP_REJECTED_SLICES;
-    if ((conn->flags & TAKES_PARTS) != 0 && is_direct(route))
-        append_in_parts(frontend, route, conn, message);
-    else
-        append_reply(frontend, route, conn, message);
+    TRY(append_any(frontend, route, conn, message, needs_room));
     frontend->answered++;
-    return true;
+    return ERR_NONE;
+}
+
+bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
+                    const struct message *message)
+{
+    return send_reply(frontend, route, message, false) == ERR_NONE;
+}
+
+enum err frontend_offer(struct frontend *frontend, const struct frontend_route *route,
+                        const struct message *message)
+{
+    return send_reply(frontend, route, message, true);
+}
+
+size_t frontend_held_bytes(const struct frontend *frontend)
+{
+    return frontend->plain.held + frontend->keyed.held + frontend->payloads.bytes;
+}
+
+bool frontend_sample(const struct frontend *frontend, const struct frontend_route *route,
+                     struct tcp_sample *sample)
+{
+    const struct conn *conn = conn_of(frontend, route);
+    return conn != NULL && tcp_sample_read(conn->fd, sample);
 }
 
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route)

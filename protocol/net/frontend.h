@@ -9,6 +9,7 @@
 #define PROTOCOL_NET_FRONTEND_H
 
 #include "protocol/zmtp/newcomers.h"
+#include "protocol/zmtp/payloads.h"
 #include "protocol/net/pub_socket.h"
 #include "protocol/net/zap.h"
 #include "protocol/message.h"
@@ -16,6 +17,15 @@
 #include "protocol/net/frontend_route.h"
 
 enum { FRONTEND_TOPIC_MAX = 300, FRONTEND_BATCH_MAX = 256 };
+
+/* The memory for replies that their clients have not read. Above the first size, equal replies
+ * share one copy. frontend_offer keeps to the second, but an idle connection always gets a short
+ * reply. */
+enum {
+    FRONTEND_SHARE_FROM_BYTES = 32 << 20,
+    FRONTEND_HELD_BYTES_MAX = 128 << 20,
+    FRONTEND_SHORT_REPLY_BYTES = 128 << 10,
+};
 
 /* A connection to the keyed stream. libzmq owns the descriptor, and may have closed it already. */
 struct frontend_subscriber {
@@ -67,7 +77,8 @@ struct frontend {
     struct zap zap;
     struct zap_watch stream_watch;
     struct bytes stream_keys; /* accepted at the stream since all were disconnected last */
-    struct bytes whole_reply; /* that is sent in parts */
+    struct bytes whole_reply; /* that is sent in parts, or shared */
+    struct payloads payloads; /* of the replies that are shared */
     uint64_t disconnected_ms;
     uint32_t disconnect_timer;
     struct frontend_endpoints endpoints;
@@ -107,6 +118,19 @@ void *frontend_attachment(const struct frontend *frontend, const struct frontend
 /* Returns false if the reply is lost, because the client has disconnected or does not read (Z3). */
 bool frontend_reply(struct frontend *frontend, const struct frontend_route *route,
                     const struct message *message);
+
+/* As frontend_reply, for a reply that its client can request again. Returns ERR_CLOSED if it is
+ * lost. Returns ERR_LIMIT, and sends nothing, if it needs memory that is exhausted, or if its
+ * client has more unread bytes than there is memory left for others. */
+MUST_USE enum err frontend_offer(struct frontend *frontend, const struct frontend_route *route,
+                                 const struct message *message);
+
+/* Returns the memory that replies occupy because their clients have not read them. */
+size_t frontend_held_bytes(const struct frontend *frontend);
+
+/* Returns false if the connection has ended, or does not use TCP. */
+bool frontend_sample(const struct frontend *frontend, const struct frontend_route *route,
+                     struct tcp_sample *sample);
 
 /* Returns true if the hello of this connection has allowed `working`. */
 bool frontend_takes_notices(const struct frontend *frontend, const struct frontend_route *route);

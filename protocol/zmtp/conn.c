@@ -3,6 +3,7 @@
 
 #include "common/clock.h"
 #include "common/log.h"
+#include "protocol/zmtp/zmtp_gaps.h"
 #include "protocol/zmtp/zmtp_handshake.h"
 
 #include <assert.h>
@@ -17,7 +18,7 @@ enum { SETTLE_MS = 500, TURN_RECEIVE_MAX = 256 << 10 };
 enum { REFUSAL_MS = 4000 };
 
 enum { HANDSHAKE_FACTOR = 4, HANDSHAKE_STEP_FACTOR = 10, HANDSHAKE_DOUBLINGS_MAX = 2 };
-enum { KEPT_MAX = 16 << 20, SMALL_WRITE_MAX = 256 };
+enum { KEPT_MAX = 16 << 20, SMALL_WRITE_MAX = 256, FILL_BYTES = 32 << 10 };
 
 /* ---- the table of connections ---------------------------------------------------------------- */
 
@@ -84,12 +85,15 @@ void conn_clear_ready(struct conn *conn)
 
 static void set_waiting(struct conn *conn, size_t waiting)
 {
+    size_t held = waiting > 0 ? conn->zmtp.out.capacity : 0;
+    conn->socket->held = conn->socket->held - conn->held + held;
+    conn->held = held;
     conn->waiting = waiting;
 }
 
 void conn_flush_later(struct conn *conn)
 {
-    set_waiting(conn, zmtp_waiting(&conn->zmtp).size);
+    set_waiting(conn, zmtp_unsent(&conn->zmtp));
     if (conn->needs_flush)
         return;
     conn->needs_flush = true;
@@ -142,7 +146,9 @@ void conn_dequeue(struct conn *conn)
 /* Also keeps the sums of the socket and of the group. */
 static void set_unsent(struct conn *conn, size_t unsent)
 {
-    conn->socket->unsent = conn->socket->unsent - conn->unsent + unsent;
+    size_t own_unsent = sub_or_zero(unsent, conn->zmtp.gaps.bytes);
+    conn->socket->unsent = conn->socket->unsent - conn->own_unsent + own_unsent;
+    conn->own_unsent = own_unsent;
     if (conn->group != NULL)
         conn->group->unsent = conn->group->unsent - conn->unsent + unsent;
     conn->unsent = unsent;
@@ -369,8 +375,7 @@ enum err conn_check_writable(const struct conn *conn)
     bool is_socket_full = handlers->unsent_max > 0 && conn->socket->unsent > handlers->unsent_max;
     bool is_group_full = conn->group != NULL && conn->group->unsent >= conn->group->unsent_max;
     bool over_limit = (is_socket_full || is_group_full) && conn->unsent > 0;
-    return !over_limit && zmtp_waiting(&conn->zmtp).size < handlers->waiting_max ? ERR_NONE
-                                                                                 : ERR_BUSY;
+    return !over_limit && zmtp_unsent(&conn->zmtp) < handlers->waiting_max ? ERR_NONE : ERR_BUSY;
 }
 
 static void note_flush(struct conn *conn, size_t written, size_t left)
@@ -390,13 +395,25 @@ static void note_flush(struct conn *conn, size_t written, size_t left)
         conn_silence_schedule(conn, now_ms);
 }
 
+static ssize_t send_span(const struct conn *conn, struct span bytes)
+{
+    return send(conn->fd, bytes.data, bytes.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+}
+
+/* The buffer is not on the stack of a client's thread, which never has gaps. */
+__attribute__((noinline)) static ssize_t send_with_gaps(const struct conn *conn)
+{
+    uint8_t buffer[FILL_BYTES];
+    return send_span(conn, zmtp_gaps_fill(&conn->zmtp, buffer, sizeof buffer));
+}
+
 /* An error of send(2) is left to recv(2): messages that arrived before it are delivered first. */
 void conn_flush(struct conn *conn)
 {
-    struct span left = zmtp_waiting(&conn->zmtp);
-    size_t waiting = left.size;
-    while (left.size > 0) {
-        ssize_t size = send(conn->fd, left.data, left.size, MSG_NOSIGNAL | MSG_DONTWAIT);
+    size_t waiting = zmtp_unsent(&conn->zmtp), left = waiting;
+    while (left > 0) {
+        ssize_t size = conn->zmtp.gaps.first != NULL ? send_with_gaps(conn)
+                                                     : send_span(conn, zmtp_waiting(&conn->zmtp));
         if (size < 0 && errno == EINTR)
             continue;
         if (size < 0)
@@ -404,11 +421,11 @@ void conn_flush(struct conn *conn)
         if (conn->blocked) /* the peer reads, so it is alive: a PING would wait behind all this */
             conn->heard_ms = clock_now_ms();
         zmtp_sent(&conn->zmtp, (size_t)size);
-        left = zmtp_waiting(&conn->zmtp);
+        left -= (size_t)size;
     }
-    note_flush(conn, waiting - left.size, left.size);
+    note_flush(conn, waiting - left, left);
     limit_buffers(conn);
-    if (conn->blocked == (left.size > 0))
+    if (conn->blocked == (left > 0))
         return;
     conn->blocked = !conn->blocked;
     watch_open(conn);
@@ -441,7 +458,7 @@ enum err conn_next(struct conn *conn, struct zmtp_message *message)
     }
     if (conn->zmtp.has_pong)
         conn_silence_on_pong(conn);
-    if (zmtp_waiting(&conn->zmtp).size > 0)
+    if (zmtp_unsent(&conn->zmtp) > 0)
         conn_flush_later(conn); /* a step of the handshake, or a PONG */
     return err;
 }

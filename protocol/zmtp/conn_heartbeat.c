@@ -61,7 +61,7 @@ void conn_heartbeat_tick(struct conn *conn, uint64_t now_ms)
     }
     if (now_ms >= conn->moved_ms + conn->socket->handlers->heartbeat_ms)
         conn_free_buffers(conn);
-    if (now_ms >= ping_ms && zmtp_waiting(&conn->zmtp).size == 0)
+    if (now_ms >= ping_ms && zmtp_unsent(&conn->zmtp) == 0)
         ping(conn, now_ms);
     else if (now_ms >= ping_ms) /* pings would pile up if the peer does not read */
         conn->pinged_ms = now_ms;

@@ -309,6 +309,23 @@ enum { BLOCK_SIZE = 64, MAC_KEY_SIZE = crypto_onetimeauth_KEYBYTES, AHEAD_MIN = 
 
 _Static_assert(sizeof(crypto_onetimeauth_state) == sizeof((struct curve){0}.mac_state), "fits");
 
+void curve_seal_again(const struct curve *curve, struct curve_position position, uint8_t *data,
+                      size_t size)
+{
+    uint8_t nonce[NONCE_SIZE], number[SHORT_NONCE], block[BLOCK_SIZE] = {0};
+    size_t at = MAC_KEY_SIZE + 1 + position.offset; /* the byte of flags precedes the body */
+    size_t skipped = at % BLOCK_SIZE, head = min_u64(size, BLOCK_SIZE - skipped);
+    save_nonce(number, position.nonce);
+    make_nonce(nonce, prefix_of(curve->server), number);
+    memcpy(block + skipped, data, head);
+    crypto_stream_xsalsa20_xor_ic(block, block, sizeof block, nonce, at / BLOCK_SIZE,
+                                  curve->shared);
+    memcpy(data, block + skipped, head);
+    sodium_memzero(block, sizeof block);
+    crypto_stream_xsalsa20_xor_ic(data + head, data + head, size - head, nonce, at / BLOCK_SIZE + 1,
+                                  curve->shared);
+}
+
 static void unseal_part(struct curve *curve, uint8_t *command, size_t end)
 {
     uint8_t nonce[NONCE_SIZE], *sealed = command + CURVE_HEAD_SIZE + CURVE_MAC_SIZE;

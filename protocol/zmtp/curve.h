@@ -56,6 +56,17 @@ MUST_USE enum err curve_receive(struct curve *curve, struct span command, struct
 /* Encrypts `size` bytes in place, and fills in the CURVE_BEFORE bytes before them. */
 void curve_seal(struct curve *curve, uint8_t *body, size_t size, uint8_t flags);
 
+/* A byte in the body of a message that was sealed when curve->sent became `nonce`. */
+struct curve_position {
+    uint64_t nonce;
+    size_t offset;
+};
+
+/* Encrypts a range of that body once more, in place. The plain text must be the same as it was,
+ * because two different texts under one nonce would reveal each other. */
+void curve_seal_again(const struct curve *curve, struct curve_position position, uint8_t *data,
+                      size_t size);
+
 /* Decrypts a MESSAGE command in place, and lends its body. ERR_BAD_MESSAGE: not such a command,
  * changed on the way, or a repeated one. */
 MUST_USE enum err curve_unseal(struct curve *curve, uint8_t *command, size_t size, uint8_t *flags,

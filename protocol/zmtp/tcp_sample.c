@@ -16,6 +16,10 @@ bool tcp_sample_read(int fd, struct tcp_sample *sample)
     *sample = (struct tcp_sample){.unacknowledged = (uint32_t)unacknowledged,
                                   .segments_delivered = info.tcpi_delivered,
                                   .segments_received = info.tcpi_data_segs_in,
-                                  .round_trip_ms = info.tcpi_rtt / 1000};
+                                  .round_trip_ms = info.tcpi_rtt / 1000,
+                                  .least_round_trip_ms = info.tcpi_min_rtt / 1000,
+                                  .segments_sent = info.tcpi_data_segs_out,
+                                  .segments_resent = info.tcpi_total_retrans,
+                                  .segments_in_flight = info.tcpi_unacked};
     return true;
 }

@@ -9,6 +9,9 @@ struct tcp_sample {
     uint32_t unacknowledged;                        /* bytes in the send buffer */
     uint32_t segments_delivered, segments_received; /* with data, also out of order */
     uint32_t round_trip_ms;
+    uint32_t least_round_trip_ms;
+    uint32_t segments_sent, segments_resent; /* the first includes the second */
+    uint32_t segments_in_flight;
 };
 
 /* Returns false if the descriptor is not a TCP socket. Counters that the kernel lacks are 0. */

@@ -2,6 +2,7 @@
 #include "protocol/zmtp/zmtp.h"
 
 #include "protocol/zmtp/zmtp_frame.h"
+#include "protocol/zmtp/zmtp_gaps.h"
 #include "protocol/zmtp/zmtp_handshake.h"
 
 #include <assert.h>
@@ -208,7 +209,7 @@ struct span zmtp_waiting(const struct zmtp *zmtp)
 
 void zmtp_sent(struct zmtp *zmtp, size_t size)
 {
-    zmtp->sent += size;
+    zmtp->sent += zmtp->gaps.first != NULL ? zmtp_gaps_advance(zmtp, size) : size;
     assert(zmtp->sent <= zmtp->out.size && !zmtp->building);
     bytes_drop(&zmtp->out, &zmtp->sent);
 }
@@ -229,6 +230,7 @@ void zmtp_open(struct zmtp *zmtp, const struct zmtp_options *options, struct zmt
 void zmtp_close(struct zmtp *zmtp)
 {
     curve_close(&zmtp->curve);
+    zmtp_gaps_close(zmtp);
     bytes_close(&zmtp->in);
     bytes_close(&zmtp->out);
     *zmtp = (struct zmtp){0};

@@ -27,6 +27,13 @@ struct zmtp_keys {
 
 enum zmtp_step { ZMTP_GREETING, ZMTP_HANDSHAKE, ZMTP_READY };
 
+/* See zmtp_gaps.h. */
+struct zmtp_gaps {
+    struct zmtp_gap *first, *last;
+    size_t bytes;     /* in the gaps */
+    size_t own_bytes; /* of `out` that wait before the last gap */
+};
+
 struct zmtp {
     const struct zmtp_options *options;
     void *owner;
@@ -34,6 +41,7 @@ struct zmtp {
     bool secure;     /* the mechanism is CURVE */
     bool knows_ping; /* the peer speaks ZMTP 3.1 or later */
     struct bytes in, out;
+    struct zmtp_gaps gaps;
     size_t sent;          /* bytes of `out` that have left */
     size_t frame_begin;   /* in `out`: of the frame that is being written */
     size_t message_begin; /* in `out`: of its message */
@@ -80,7 +88,14 @@ MUST_USE enum err zmtp_next(struct zmtp *zmtp, struct zmtp_message *message);
 /* Frees the buffers that are empty. No message may be borrowed. */
 void zmtp_free_buffers(struct zmtp *zmtp);
 
-/* Lends the bytes that wait to be sent. zmtp_sent says how much was sent. */
+/* Returns the number of bytes that wait to be sent, including those in gaps. */
+static inline size_t zmtp_unsent(const struct zmtp *zmtp)
+{
+    return zmtp->out.size - zmtp->sent + zmtp->gaps.bytes;
+}
+
+/* Lends the bytes that wait to be sent; if there are gaps, use zmtp_gaps_fill instead. zmtp_sent
+ * says how much was sent. */
 struct span zmtp_waiting(const struct zmtp *zmtp);
 void zmtp_sent(struct zmtp *zmtp, size_t size);
 

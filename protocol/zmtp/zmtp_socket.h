@@ -79,6 +79,8 @@ struct conn {
     size_t waiting;           /* bytes to be sent, as of the last flush or conn_flush_later */
     size_t kept;              /* capacity of its buffers, as counted in the socket */
     size_t unsent;            /* bytes left by the last flush */
+    size_t own_unsent;        /* those of them that are not in gaps (zmtp_gaps.h) */
+    size_t held;              /* capacity of its output buffer while bytes wait */
     size_t incomplete;        /* bytes of a message that has arrived in part */
     struct conn_group *group; /* NULL: none */
     uint64_t heard_ms;        /* the start of its silence */
@@ -138,7 +140,7 @@ struct zmtp_socket {
     uint32_t slot_count, accepted; /* accepted: connections that we did not open */
     uint32_t first_free;           /* a slot plus 1; 0: none is free */
     uint32_t timed_count;
-    size_t unsent, kept; /* the sums over its connections */
+    size_t unsent, kept, held; /* the sums over its connections; `unsent` excludes gaps */
     struct conn *ready, **ready_last, *to_flush;
     const struct conn *lending; /* whose message the caller has */
     uint64_t paused_until_ms;   /* no descriptor is free to accept with; 0: there is */

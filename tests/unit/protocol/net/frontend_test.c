@@ -2,6 +2,7 @@
 #include "protocol/net/frontend.h"
 
 #include "common/clock.h"
+#include "protocol/wire.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>
@@ -376,6 +377,108 @@ TEST(a_large_reply_is_sent_in_parts_only_on_request)
     CHECK(receive_reply(fixture, socket).reply_part.data.size == sizeof data);
     zmq_close(socket);
     fixture_close(fixture);
+}
+
+/* Makes the frontend act as if slow clients held this much memory. */
+static void pretend_held(struct fixture *fixture, size_t bytes)
+{
+    fixture->frontend.payloads.bytes += bytes;
+}
+
+static struct message scan_reply(uint64_t request, const struct bytes *changes)
+{
+    return (struct message){.type = MESSAGE_SCAN_IS,
+                            .request = request,
+                            .scan_is = {.changes = bytes_span(changes), .last_id = request}};
+}
+
+static void random_changes(size_t size, struct bytes *changes)
+{
+    SCOPED(bytes) data = {0};
+    random_fill(bytes_reserve(&data, size), size);
+    wire_pack_array(changes, 1);
+    wire_pack_bin(changes, SPAN(data.data, size));
+}
+
+static void expect_reply(struct fixture *fixture, void *socket, bool in_parts,
+                         const struct message *expected)
+{
+    SCOPED(bytes) encoded = {0};
+    SCOPED(bytes) received = {0};
+    message_encode_map(expected, &encoded);
+    while (received.size < encoded.size) {
+        struct message reply = receive_reply(fixture, socket);
+        if (in_parts)
+            bytes_append_span(&received, reply.reply_part.data);
+        else
+            message_encode_map(&reply, &received);
+    }
+    CHECK(span_equal(bytes_span(&received), bytes_span(&encoded)));
+}
+
+/* libzmq checks each MAC and nonce. A small reply is sealed while the large ones still wait. */
+static void check_shared_replies(struct fixture *fixture, bool is_keyed, bool in_parts)
+{
+    static const uint64_t requests[] = {1, 300, 70000};
+    struct frontend *frontend = &fixture->frontend;
+    SCOPED(bytes) changes = {0};
+    void *socket =
+        call(ZMQ_DEALER, is_keyed ? frontend->endpoints.keyed_listen : frontend->endpoints.listen,
+             fixture, is_keyed ? &fixture->known : NULL);
+    send_hello(socket, (struct message_hello){.parts = in_parts});
+    CHECK(receive_reply(fixture, socket).type == MESSAGE_HELLO_IS);
+    random_changes(200001, &changes);
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        const struct message reply = scan_reply(requests[i], &changes);
+        CHECK(frontend_offer(frontend, &fixture->route, &reply) == ERR_NONE);
+    }
+    CHECK(frontend_reply(frontend, &fixture->route, &(struct message){.type = MESSAGE_HEAD_IS}));
+    CHECK(frontend_unsent_to(frontend, &fixture->route) > COUNT_OF(requests) * changes.size);
+    CHECK(frontend_held_bytes(frontend) < FRONTEND_SHARE_FROM_BYTES + changes.size + KiB(64));
+    for (size_t i = 0; i < COUNT_OF(requests); i++) {
+        const struct message reply = scan_reply(requests[i], &changes);
+        expect_reply(fixture, socket, in_parts, &reply);
+    }
+    CHECK(receive_reply(fixture, socket).type == MESSAGE_HEAD_IS);
+    CHECK(frontend_held_bytes(frontend) == FRONTEND_SHARE_FROM_BYTES);
+    zmq_close(socket);
+}
+
+TEST(equal_replies_share_their_memory_and_arrive_unchanged)
+{
+    struct fixture *fixture = fixture_open();
+    pretend_held(fixture, FRONTEND_SHARE_FROM_BYTES);
+    for (int kind = 0; kind < 4; kind++)
+        check_shared_replies(fixture, kind & 1, kind & 2);
+    fixture_close(fixture);
+}
+
+TEST(a_reply_that_needs_more_memory_than_is_left_is_not_sent)
+{
+    SCOPED(bytes) large = {0};
+    SCOPED(bytes) other = {0};
+    SCOPED(bytes) shorter = {0};
+    struct fixture *fixture = fixture_open();
+    struct frontend *frontend = &fixture->frontend;
+    void *slow = greet(fixture, (struct message_hello){0});
+    const struct frontend_route to_slow = fixture->route;
+    void *idle = greet(fixture, (struct message_hello){0});
+    random_changes(KiB(200), &large);
+    random_changes(KiB(200), &other);
+    random_changes(KiB(100), &shorter);
+    const struct message first = scan_reply(1, &large), second = scan_reply(2, &other),
+                         third = scan_reply(3, &shorter);
+    pretend_held(fixture, FRONTEND_HELD_BYTES_MAX - KiB(500));
+    CHECK(frontend_offer(frontend, &to_slow, &first) == ERR_NONE);
+    CHECK(frontend_offer(frontend, &to_slow, &second) == ERR_LIMIT); /* the rest is for others */
+    pretend_held(fixture, KiB(300));
+    CHECK(frontend_offer(frontend, &to_slow, &third) == ERR_LIMIT);
+    CHECK(frontend_offer(frontend, &fixture->route, &second) == ERR_LIMIT);
+    CHECK(frontend_offer(frontend, &fixture->route, &third) == ERR_NONE);
+    CHECK(frontend_offer(frontend, &fixture->route, &first) == ERR_NONE); /* it is shared */
+    zmq_close(slow);
+    zmq_close(idle);
+    fixture_close(fixture); /* frees the payloads that have not been sent */
 }
 
 TEST(a_client_behind_a_zeromq_proxy_does_not_set_the_flags_of_its_connection)

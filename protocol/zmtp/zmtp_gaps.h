@@ -1,0 +1,29 @@
+/* zmtp_gaps.h - ranges of the bytes to be sent that a connection does not store itself.
+ *
+ * A frame is written and encrypted as usual, which gives it its nonce and its MAC. A range of it
+ * that equals a shared payload is then cut out, and is copied and encrypted again when its turn
+ * comes. That yields the same bytes, so the peer sees no difference, and other frames can follow in
+ * the meantime. This is only for connections whose memory is not soft. */
+#ifndef PROTOCOL_ZMTP_ZMTP_GAPS_H
+#define PROTOCOL_ZMTP_ZMTP_GAPS_H
+
+#include "protocol/zmtp/payloads.h"
+#include "protocol/zmtp/zmtp.h"
+
+struct zmtp_gap_source {
+    struct payload *payload;
+    size_t at, size; /* in the payload */
+};
+
+/* Cuts a range out of the frame that has just been ended. Its plain text must equal the source, and
+ * `following` bytes of the frame come after it. Takes a reference of its own to the payload. */
+void zmtp_gaps_cut(struct zmtp *zmtp, struct zmtp_gap_source source, size_t following);
+
+/* Writes the next bytes to be sent into the buffer, with the gaps filled, and returns them. */
+struct span zmtp_gaps_fill(const struct zmtp *zmtp, uint8_t *buffer, size_t capacity);
+
+/* For zmtp.c. Notes that `size` bytes were sent, and returns how many of them were not in gaps. */
+size_t zmtp_gaps_advance(struct zmtp *zmtp, size_t size);
+void zmtp_gaps_close(struct zmtp *zmtp);
+
+#endif
