@@ -1,6 +1,25 @@
 /* reply.c - sends replies and errors to clients. */
 #include "api/clients/clients.h"
 
+enum { MEMORY_FULL_PAUSE_MS = 400 };
+
+static bool offer(struct api *api, const struct frontend_route *route,
+                  const struct message *message)
+{
+    enum err err = frontend_offer(&api->frontend, route, message);
+    if (err != ERR_LIMIT)
+        return err == ERR_NONE;
+    struct message busy;
+    answer_failed(&api->state, ERR_BUSY,
+                  "replies that slow clients have not read fill the memory of this node; retry "
+                  "later, or use another node",
+                  &busy);
+    busy.request = message->request;
+    busy.failed.retry_after_ms = MEMORY_FULL_PAUSE_MS;
+    frontend_reply(&api->frontend, route, &busy);
+    return false;
+}
+
 /* `query` is NULL unless the message is the reply to a read. Compression comes after the filter, so
  * that its input is only what this client may see. */
 static bool send_filtered(struct api *api, const struct frontend_route *route, uint64_t request,
@@ -19,7 +38,9 @@ static bool send_filtered(struct api *api, const struct frontend_route *route, u
     bool *stale = is_stale ? message_stale_field(message) : NULL;
     if (stale != NULL)
         *stale = true;
-    return frontend_reply(&api->frontend, route, message) && message->type != MESSAGE_FAILED;
+    bool is_sent =
+        query != NULL ? offer(api, route, message) : frontend_reply(&api->frontend, route, message);
+    return is_sent && message->type != MESSAGE_FAILED;
 }
 
 void reply_send(struct api *api, const struct frontend_route *route, uint64_t request,

@@ -189,6 +189,9 @@ void pending_reads_set_state(struct pending_reads *reads, struct pending_read *p
     reads->polling -= pending->state == PENDING_READ_MATCH;
     reads->querying += state == PENDING_READ_STORAGE;
     reads->querying -= pending->state == PENDING_READ_STORAGE;
+    reads->reserved_bytes -= pending->reserved_bytes;
+    pending->reserved_bytes = 0;
+    pending->wait = READ_WAIT_NONE;
     pending->state = state;
 }
 

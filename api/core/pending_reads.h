@@ -28,6 +28,10 @@ enum pending_read_state {
     PENDING_READ_MATCH,   /* long poll: until a change matches */
 };
 
+/* What a read in the state PENDING_READ_STORAGE waits for before its query is sent (downloads.c).
+ */
+enum pending_read_wait { READ_WAIT_NONE, READ_WAIT_STORAGE, READ_WAIT_NETWORK };
+
 struct pending_read {
     enum pending_read_state state;
     enum pending_read_kind kind;
@@ -57,7 +61,10 @@ struct pending_read {
     uint64_t matched_id; /* of a change that may match, and came while storage was asked */
     uint64_t pushed_id, pushed_bytes; /* of a watch: its last reply, and all of them together */
     uint64_t queued_ms, noticed_ms;   /* when it last began to wait for storage, and was told so */
-    bool is_held;                     /* a watch at the barrier, until the node has caught up */
+    enum pending_read_wait wait;
+    bool has_waited;         /* for the network, so its reply is not deferred again */
+    uint64_t reserved_bytes; /* for the result of its query, while that is in storage */
+    bool is_held;            /* a watch at the barrier, until the node has caught up */
 };
 
 struct pending_reads {
@@ -68,10 +75,11 @@ struct pending_reads {
     uint32_t key_poll_count;
     uint32_t count, low, high; /* no slot below `low` is free, and all from `high` on are */
     uint32_t counts[READ_KIND_COUNT];
-    uint32_t polling;  /* how many wait for a match */
-    uint32_t querying; /* how many wait for storage */
-    uint32_t sliced;   /* how many have `slices` */
-    bool woken;        /* one of them has it */
+    uint32_t polling;        /* how many wait for a match */
+    uint32_t querying;       /* how many wait for storage */
+    uint32_t sliced;         /* how many have `slices` */
+    bool woken;              /* one of them has it */
+    uint64_t reserved_bytes; /* the sum over all reads */
     uint64_t sequence;
     uint64_t seen_id; /* no change up to this one matches a poll that still waits */
 };
@@ -92,7 +100,7 @@ void pending_reads_remove(struct pending_reads *reads, struct pending_read *pend
 /* Lends the read with this ticket, or returns NULL if it no longer waits for storage. */
 struct pending_read *pending_reads_find_query(struct pending_reads *reads, uint64_t ticket);
 
-/* Moves a read to another state. */
+/* Moves a read to a state, which may be the same. This ends its `wait` and its reservation. */
 void pending_reads_set_state(struct pending_reads *reads, struct pending_read *pending,
                              enum pending_read_state state);
 

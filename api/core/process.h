@@ -19,6 +19,7 @@
 #include "api/core/recent_changes.h"
 #include "api/core/reply_filter.h"
 #include "api/core/shared_pages.h"
+#include "api/core/transfers.h"
 #include "api/core/usage.h"
 #include "api/core/write_queues.h"
 #include "common/service.h"
@@ -137,12 +138,14 @@ struct stream_limits {
     uint64_t check_ms; /* they are not checked for closed ones before this time */
 };
 
-/* The pages of watches that need storage (downloads.c). */
+/* Reads whose replies may be large (downloads.c). */
 struct downloads {
     struct shared_pages pages;
-    uint64_t version, log[3];       /* see shared_pages.h; the log that has this version */
-    struct bytes sending;           /* the large pages that have not left this process */
-    uint64_t new_bytes, slow_bytes; /* of those */
+    uint64_t version, log[3]; /* see shared_pages.h; the log that has this version */
+    struct transfers transfers;
+    uint64_t new_bytes, counted_ms; /* of the new transfers; when they were last counted */
+    struct ticket_queue queries;    /* that wait for room in storage */
+    struct ticket_queue resumed;    /* reads that have waited for the network */
     uint64_t served_ms;
     uint64_t memory_page_bytes; /* that were read from recent_changes in this turn */
     uint32_t timer;

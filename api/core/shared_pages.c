@@ -170,10 +170,8 @@ bool shared_pages_next_query(struct shared_pages *pages, uint64_t version, uint6
                              struct message *query)
 {
     const struct shared_page_list *lists = pages->lists;
-    bool unparks = !pages->is_stalled && lists[SHARED_PAGE_PARKED].count > 0;
-    struct shared_page *page = lists[unparks ? SHARED_PAGE_PARKED : SHARED_PAGE_DUE].first;
-    uint64_t busy_bytes =
-        lists[SHARED_PAGE_READING].bytes + (pages->is_stalled ? 0 : lists[SHARED_PAGE_READY].bytes);
+    struct shared_page *page = lists[SHARED_PAGE_DUE].first;
+    uint64_t busy_bytes = lists[SHARED_PAGE_READING].bytes + lists[SHARED_PAGE_READY].bytes;
     if (page == NULL || busy_bytes >= SHARED_PAGES_BUSY_BYTES ||
         lists[SHARED_PAGE_READING].count == SHARED_PAGES_READING_MAX)
         return false;
@@ -194,11 +192,6 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
         page = page->next;
     if (page == NULL)
         return;
-    if (pages->is_stalled && result->rows.size > SHARED_PAGES_SMALL_BYTES &&
-        pages->lists[SHARED_PAGE_READY].bytes >= SHARED_PAGES_BUSY_BYTES) {
-        move_to_end(pages, page, SHARED_PAGE_PARKED);
-        return;
-    }
     page->since_ms = now_ms;
     page->result = *result;
     page->result.rows = keep(&page->rows, result->rows);
@@ -208,14 +201,15 @@ void shared_pages_on_result(struct shared_pages *pages, const struct message_wat
     move_to_end(pages, page, SHARED_PAGE_READY);
 }
 
-bool shared_pages_next_reader(struct shared_pages *pages, bool only_small, uint64_t version,
+bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result)
 {
     drop_idle_excess(pages);
     struct shared_page *page = pages->lists[SHARED_PAGE_READY].first, *next;
     for (; page != NULL; page = next) {
         next = page->next;
-        if (only_small && page->result.rows.size > SHARED_PAGES_SMALL_BYTES)
+        if (is_network_full && page->result.rows.size > SHARED_PAGES_SMALL_BYTES &&
+            page->uses >= SHARED_PAGES_FIRST_READERS)
             continue;
         if (is_usable(page, version, now_ms))
             break;

@@ -18,6 +18,7 @@ enum {
     SHARED_PAGES_BUSY_BYTES = 16 << 20,
     SHARED_PAGES_READING_MAX = 32, /* queries; one large value can exceed the size of a page */
     SHARED_PAGES_SMALL_BYTES = 16 << 10, /* such a result is sent even if the network is full */
+    SHARED_PAGES_FIRST_READERS = 4,      /* so is any result to this many readers */
     SHARED_PAGES_IDLE_BYTES = 8 << 20,   /* of results that are kept for readers yet to come */
     /* After this time, a result is read again if the log has changed, so that the end of a long
      * queue does not get a value that has been replaced. */
@@ -27,7 +28,6 @@ enum {
 
 enum shared_page_state {
     SHARED_PAGE_DUE,     /* its query is yet to be sent */
-    SHARED_PAGE_PARKED,  /* its result was large, and was dropped while the network was stalled */
     SHARED_PAGE_READING, /* it is in storage */
     SHARED_PAGE_READY,   /* the result is there for its first reader */
     SHARED_PAGE_IDLE,    /* it has a result, but no reader */
@@ -59,9 +59,6 @@ struct shared_pages {
     struct hash_table by_query;
     struct shared_page_list lists[SHARED_PAGE_STATES];
     uint64_t last_ticket;
-    /* Set by the owner while large results cannot be sent for a long time. Queries then start even
-     * though results wait, so that small ones get through. */
-    bool is_stalled;
 };
 
 /* Forgets all queries, results and readers. */
@@ -80,10 +77,10 @@ bool shared_pages_next_query(struct shared_pages *pages, uint64_t version, uint6
 void shared_pages_on_result(struct shared_pages *pages, const struct message_watch_read *result,
                             uint64_t now_ms);
 
-/* Takes the next reader of any result, or of a small one. Returns false if there is
- * none. The result has the ticket of the reader, and is valid until the next call. Only its first
+/* Takes the next reader that may be served, and returns false if there is none. The
+ * result has the ticket of the reader, and is valid until the next call. Only its first
  * reader gets its `cpu_us`. */
-bool shared_pages_next_reader(struct shared_pages *pages, bool only_small, uint64_t version,
+bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, uint64_t version,
                               uint64_t now_ms, struct message_watch_read *result);
 
 /* Moves the readers of all queries that allow more than `bytes` to queries with that limit. Those

@@ -1,10 +1,13 @@
-/* downloads.c - the pages of watches that need storage: reads each once, and sends it to a few
- * clients at a time.
+/* downloads.c - the reads whose replies may be large: when storage is asked, and when they are
+ * sent.
  *
- * Each turn of the loop spends only a short time here, so writes are not delayed. Large pages wait
- * while earlier ones are still in this process, so memory does not grow with the fleet. Nobody is
- * to wait for slow clients, however: while their pages fill the process, all pages are short enough
- * for the kernel's buffers. Only a single large value cannot be shortened. */
+ * The page of a watch is read once for all its readers. Each turn of the loop spends only a short
+ * time on them, so writes are not delayed. Other pages take turns in storage, so that a small read
+ * waits for only a few of them.
+ *
+ * A large reply waits only for clients that read the same data over a congested link (transfers.h).
+ * It is dropped meanwhile, and read again when its turn comes. The frontend bounds the memory for
+ * slow clients. As that fills, pages become short, so that only a large value can be rejected. */
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
@@ -13,25 +16,18 @@
 enum {
     TURN_US = 5000, /* of CPU time, so that a busy machine does not starve downloads */
     SHORT_PAGE_BYTES = 64 << 10,
-    SENDING_BYTES_MAX = 16 << 20, /* of new pages; and of slow ones until pages become short */
-    SLOW_BYTES_MAX = 96 << 20,
-    SLOW_AFTER_MS = 300,
-    /* A page counts for this long, and not at all if its client's key has this much to read
-     * already. The key's own limit bounds those. */
-    SENDING_MS = 10000,
-    SENDING_KEY_BYTES_MAX = SENDING_BYTES_MAX * 2,
+    STORAGE_BYTES_MAX = 64 << 20, /* that the pages in storage may have, apart from watches */
+    /* A fleet starts no faster than this, so that congestion is noticed before all have started. */
+    NEW_BYTES_MAX = 16 << 20,
+    RECOUNT_MS = 5,
+    NEAR_MS = 2, /* a shorter round trip means a local network */
     /* A client that waits is told so before its patience ends. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
     NOTICE_WAIT_MS = 5000,
+    CONGESTED_WAIT_MS = 15000, /* the next notice may need several retransmissions */
     BUSY_AFTER_MS = 1000,
     BUSY_PAUSE_MS = 400,
-};
-
-/* A page that has not left this process completely. */
-struct sending {
-    uint64_t conn, bytes, began_ms;
-    bool keyed;
 };
 
 static uint64_t current_version(struct api *api)
@@ -45,57 +41,200 @@ static uint64_t current_version(struct api *api)
 
 /* ---- the network ----------------------------------------------------------------------------- */
 
-static uint64_t unsent_to(const struct api *api, uint64_t conn, bool keyed)
+static struct transfer_id id_of(const struct frontend_route *route)
 {
-    return frontend_unsent_to(&api->frontend,
-                              &(struct frontend_route){.conn = conn, .keyed = keyed});
+    return (struct transfer_id){route->conn, route->keyed};
 }
 
-static void count_sending(struct api *api)
+static struct transfer_sample sample_transfer(void *owner, struct transfer_id id)
+{
+    const struct frontend *frontend = &((struct api *)owner)->frontend;
+    const struct frontend_route route = {.conn = id.conn, .keyed = id.keyed};
+    struct tcp_sample tcp = {0};
+    bool has_counts = frontend_sample(frontend, &route, &tcp);
+    return (struct transfer_sample){.bytes =
+                                        frontend_unsent_to(frontend, &route) + tcp.unacknowledged,
+                                    .uses_link = tcp.segments_in_flight > 0,
+                                    .has_counts = has_counts,
+                                    .sent = tcp.segments_sent,
+                                    .resent = tcp.segments_resent};
+}
+
+/* On a local network, what the kernel has taken only waits for the client to read. */
+static uint64_t travelling_bytes(void *owner, struct transfer_id id)
+{
+    const struct frontend *frontend = &((struct api *)owner)->frontend;
+    const struct frontend_route route = {.conn = id.conn, .keyed = id.keyed};
+    struct tcp_sample tcp;
+    bool is_far = frontend_sample(frontend, &route, &tcp) && tcp.least_round_trip_ms >= NEAR_MS;
+    return frontend_unsent_to(frontend, &route) + (is_far ? tcp.unacknowledged : 0);
+}
+
+static void count_new_bytes(struct api *api)
 {
     struct downloads *downloads = &api->downloads;
-    struct sending *all = (struct sending *)(void *)downloads->sending.data;
-    size_t kept = 0;
-    downloads->new_bytes = downloads->slow_bytes = 0;
-    for (size_t i = 0; i < downloads->sending.size / sizeof *all; i++) {
-        all[i].bytes = min_u64(all[i].bytes, unsent_to(api, all[i].conn, all[i].keyed));
-        uint64_t age_ms = api_now_ms(api) - all[i].began_ms;
-        if (all[i].bytes == 0 || age_ms >= SENDING_MS)
-            continue;
-        *(age_ms < SLOW_AFTER_MS ? &downloads->new_bytes : &downloads->slow_bytes) += all[i].bytes;
-        all[kept++] = all[i];
-    }
-    downloads->sending.size = kept * sizeof *all;
-    downloads->pages.is_stalled = downloads->slow_bytes >= SLOW_BYTES_MAX;
-}
-
-static void add_sending(struct api *api, const struct frontend_route *route, uint64_t bytes)
-{
-    const struct conn_group *group = route->keyed ? frontend_group(&api->frontend, route) : NULL;
-    const struct sending sending = {route->conn, bytes, api_now_ms(api), route->keyed};
-    if (group != NULL && group->unsent > SENDING_KEY_BYTES_MAX)
-        return;
-    bytes_append(&api->downloads.sending, &sending, sizeof sending);
-    api->downloads.new_bytes += bytes;
+    downloads->counted_ms = api_now_ms(api);
+    downloads->new_bytes =
+        transfers_new_bytes(&downloads->transfers, api_now_ms(api), travelling_bytes, api);
 }
 
 static bool is_network_full(const struct downloads *downloads)
 {
-    return downloads->new_bytes >= SENDING_BYTES_MAX || downloads->pages.is_stalled;
+    return downloads->new_bytes >= NEW_BYTES_MAX;
 }
 
-static bool needs_short_pages(const struct downloads *downloads)
+static bool needs_short_pages(const struct api *api)
 {
-    return downloads->slow_bytes >= SENDING_BYTES_MAX;
+    return frontend_held_bytes(&api->frontend) >= FRONTEND_HELD_BYTES_MAX / 2;
 }
 
-/* ---- queries and replies --------------------------------------------------------------------- */
+/* A node cannot see which clients share a link. Those that read the same data from about the same
+ * distance are assumed to. */
+static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
+{
+    const struct read_query *query = &pending->query;
+    const struct texts *tags = &query->read.tags;
+    const struct span subjects[] = {query->read.key, query->keys.prefix,
+                                    query->keys.exact ? query->keys.after : (struct span){0},
+                                    tags->count > 0 ? tags->at[0] : (struct span){0}};
+    struct tcp_sample tcp = {0};
+    uint64_t crowd = 0;
+    (void)frontend_sample(&api->frontend, &pending->route, &tcp);
+    for (uint64_t ms = NEAR_MS; ms <= min_u64(tcp.least_round_trip_ms, 100); ms *= 5)
+        crowd++;
+    for (size_t i = 0; i < COUNT_OF(subjects); i++)
+        crowd += subjects[i].size > 0 ? hash_keyed(api->fingerprint_key, subjects[i]) : 0;
+    return crowd;
+}
+
+/* Returns false if the read has to wait. A connection that has a transfer keeps its turn. */
+static bool start_transfer(struct api *api, struct pending_read *pending)
+{
+    struct transfers *transfers = &api->downloads.transfers;
+    struct transfer_id id = id_of(&pending->route);
+    struct transfer_sample sample = {0};
+    uint64_t crowd = 0;
+    if (!transfers_has(transfers, id)) {
+        crowd = crowd_of(api, pending);
+        if (!pending->has_waited && transfers_defer(transfers, crowd, pending->ticket))
+            return false;
+        sample = sample_transfer(api, id);
+    }
+    pending->has_waited = false;
+    transfers_start(transfers, id, crowd, &sample, api_now_ms(api));
+    return true;
+}
+
+static void wait_for_network(struct api *api, struct pending_read *pending)
+{
+    query_lane_remove(&pending->turn);
+    pending_reads_end_slices(&api->pending_reads, pending);
+    pending_reads_set_state(&api->pending_reads, pending, PENDING_READ_STORAGE);
+    pending->wait = READ_WAIT_NETWORK;
+    pending->deadline_ms = max_u64(pending->deadline_ms, api_now_ms(api) + NOTICE_WAIT_MS);
+}
+
+/* Returns NULL if the read no longer waits for this. One whose client is gone is removed. */
+static struct pending_read *end_wait(struct api *api, uint64_t ticket, enum pending_read_wait wait)
+{
+    struct pending_read *pending = pending_reads_find_query(&api->pending_reads, ticket);
+    if (pending == NULL || pending->wait != wait)
+        return NULL;
+    pending->wait = READ_WAIT_NONE;
+    if (frontend_is_connected(&api->frontend, &pending->route))
+        return pending;
+    pending_reads_remove(&api->pending_reads, pending);
+    return NULL;
+}
+
+static bool resume_read(void *owner, uint64_t ticket)
+{
+    struct api *api = owner;
+    struct pending_read *pending = end_wait(api, ticket, READ_WAIT_NETWORK);
+    if (pending == NULL)
+        return false;
+    pending->has_waited = true;
+    ticket_queue_add(&api->downloads.resumed, ticket);
+    return true;
+}
+
+struct pending_read *downloads_next_resumed(struct api *api)
+{
+    struct ticket_queue *resumed = &api->downloads.resumed;
+    struct pending_read *pending = NULL;
+    while (pending == NULL && !ticket_queue_is_empty(resumed))
+        pending = pending_reads_find_query(&api->pending_reads, ticket_queue_take(resumed));
+    return pending;
+}
+
+void downloads_finish_read(struct api *api, struct pending_read *pending, size_t rows_bytes,
+                           struct message *reply)
+{
+    if (rows_bytes <= SHARED_PAGES_SMALL_BYTES || start_transfer(api, pending))
+        reply_finish_read(api, pending, reply);
+    else
+        wait_for_network(api, pending);
+}
+
+/* ---- room in storage ------------------------------------------------------------------------- */
+
+/* Returns the limit for the size of the page, or NULL if the reply is not a page. */
+static uint64_t *page_bytes_of(struct pending_read *pending)
+{
+    if (pending->verb == MESSAGE_SCAN)
+        return &pending->query.keys.bytes;
+    bool is_page = pending->verb == MESSAGE_LIST || pending->verb == MESSAGE_SCAN_AT ||
+                   pending->verb == MESSAGE_KEY_HISTORY;
+    return is_page ? &pending->query.read.bytes : NULL;
+}
+
+static void reserve_page(struct api *api, struct pending_read *pending)
+{
+    uint64_t *bytes = page_bytes_of(pending);
+    pending->reserved_bytes = *bytes != 0 ? *bytes : REQUEST_BYTES_DEFAULT;
+    if (pending->slices == NULL && needs_short_pages(api))
+        *bytes = pending->reserved_bytes = min_u64(pending->reserved_bytes, SHORT_PAGE_BYTES);
+    api->pending_reads.reserved_bytes += pending->reserved_bytes;
+}
+
+static bool has_room_in_storage(const struct api *api)
+{
+    return api->pending_reads.reserved_bytes < STORAGE_BYTES_MAX;
+}
+
+bool downloads_begin_query(struct api *api, struct pending_read *pending)
+{
+    if (page_bytes_of(pending) == NULL)
+        return true;
+    if (has_room_in_storage(api) && ticket_queue_is_empty(&api->downloads.queries)) {
+        reserve_page(api, pending);
+        return true;
+    }
+    pending->wait = READ_WAIT_STORAGE;
+    ticket_queue_add(&api->downloads.queries, pending->ticket);
+    return false;
+}
+
+struct pending_read *downloads_next_query(struct api *api)
+{
+    struct ticket_queue *queries = &api->downloads.queries;
+    struct pending_read *pending = NULL;
+    while (pending == NULL && has_room_in_storage(api) && !ticket_queue_is_empty(queries))
+        pending = end_wait(api, ticket_queue_take(queries), READ_WAIT_STORAGE);
+    if (pending == NULL)
+        return NULL;
+    reserve_page(api, pending);
+    api->downloads.served_ms = api_now_ms(api);
+    return pending;
+}
+
+/* ---- the pages of watches -------------------------------------------------------------------- */
 
 void downloads_add(struct api *api, const struct frontend_route *route,
                    const struct message_read_watch *query)
 {
     struct message_read_watch own = *query;
-    if (needs_short_pages(&api->downloads))
+    if (needs_short_pages(api))
         own.bytes = min_u64(own.bytes, SHORT_PAGE_BYTES);
     shared_pages_add(&api->downloads.pages, &own, frontend_takes_notices(&api->frontend, route),
                      current_version(api));
@@ -126,10 +265,10 @@ static void send_large_page(struct api *api, download_reply *reply,
                             const struct frontend_route *route,
                             const struct message_watch_read *result)
 {
-    uint64_t began_us = clock_thread_us(), unsent = unsent_to(api, route->conn, route->keyed);
+    uint64_t began_us = clock_thread_us(), unsent = frontend_unsent_to(&api->frontend, route);
     reply(api, result);
     cpu_limits_charge_reply(api, route, clock_thread_us() - began_us);
-    add_sending(api, route, unsent_to(api, route->conn, route->keyed) - unsent);
+    api->downloads.new_bytes += frontend_unsent_to(&api->frontend, route) - unsent;
 }
 
 /* Returns false if no reader can be served. */
@@ -147,10 +286,12 @@ static bool serve_reader(struct api *api, download_reply *reply)
     const struct frontend_route route = pending->route; /* the reply may remove the read */
     if (!frontend_is_connected(&api->frontend, &route))
         pending_reads_remove(&api->pending_reads, pending);
-    else if (result.rows.size > SHARED_PAGES_SMALL_BYTES)
+    else if (result.rows.size <= SHARED_PAGES_SMALL_BYTES)
+        reply(api, &result);
+    else if (start_transfer(api, pending))
         send_large_page(api, reply, &route, &result);
     else
-        reply(api, &result);
+        wait_for_network(api, pending);
     return true;
 }
 
@@ -160,29 +301,34 @@ void downloads_serve(struct api *api, download_reply *reply)
     downloads->memory_page_bytes = 0;
     if (downloads->pages.lists[SHARED_PAGE_READY].count == 0)
         return;
-    if (is_network_full(downloads))
-        count_sending(api);
-    if (needs_short_pages(downloads))
+    if (is_network_full(downloads) && api_now_ms(api) >= downloads->counted_ms + RECOUNT_MS)
+        count_new_bytes(api);
+    if (needs_short_pages(api))
         shared_pages_shorten(&downloads->pages, SHORT_PAGE_BYTES);
     for (uint64_t until_us = clock_thread_us() + TURN_US; clock_thread_us() < until_us;)
-        if (!serve_reader(api, reply))
+        if (!serve_reader(api, reply)) {
+            if (is_network_full(downloads))
+                loop_move_timer(&api->base.loop, downloads->timer, RECOUNT_MS);
             return;
+        }
     loop_move_timer(&api->base.loop, downloads->timer, 0);
 }
 
 /* ---- clients that wait ----------------------------------------------------------------------- */
 
 /* If storage hangs instead, clients are to try another node. */
-static bool is_working(const struct api *api)
+static bool is_working(const struct api *api, const struct pending_read *pending)
 {
     const struct downloads *downloads = &api->downloads;
-    return api_now_ms(api) < downloads->served_ms + NOTICE_AFTER_MS ||
+    return pending->wait == READ_WAIT_NETWORK ||
+           api_now_ms(api) < downloads->served_ms + NOTICE_AFTER_MS ||
            (is_network_full(downloads) && downloads->pages.lists[SHARED_PAGE_READY].count > 0);
 }
 
 static void send_notice(struct api *api, struct pending_read *pending)
 {
-    struct message notice = {.type = MESSAGE_WORKING, .working.wait_ms = NOTICE_WAIT_MS};
+    uint64_t wait_ms = pending->wait == READ_WAIT_NETWORK ? CONGESTED_WAIT_MS : NOTICE_WAIT_MS;
+    struct message notice = {.type = MESSAGE_WORKING, .working.wait_ms = wait_ms};
     notice.request = pending->request;
     frontend_reply(&api->frontend, &pending->route, &notice);
     pending->noticed_ms = api_now_ms(api);
@@ -203,10 +349,11 @@ void downloads_check_waiting(struct api *api, struct pending_read *pending)
 {
     uint64_t now_ms = api_now_ms(api), waited_ms = now_ms - pending->queued_ms;
     bool waits_for_own_limit = pending->turn.lane != NULL && !pending->turn.is_running;
-    if (waited_ms < NOTICE_AFTER_MS || !is_working(api))
+    bool waits_for_storage = waits_for_own_limit || pending->wait == READ_WAIT_STORAGE;
+    if (waited_ms < NOTICE_AFTER_MS || !is_working(api, pending))
         return;
     if (!frontend_takes_notices(&api->frontend, &pending->route)) {
-        if (waited_ms >= BUSY_AFTER_MS && !waits_for_own_limit)
+        if (waited_ms >= BUSY_AFTER_MS && !waits_for_storage)
             send_busy(api, pending);
     } else if (pending->noticed_ms < pending->queued_ms ||
                now_ms >= pending->noticed_ms + NOTICE_EVERY_MS) {
@@ -228,7 +375,8 @@ void downloads_open(struct api *api)
 
 void downloads_expire(struct api *api)
 {
-    count_sending(api);
+    transfers_tick(&api->downloads.transfers, api_now_ms(api), sample_transfer, resume_read, api);
+    count_new_bytes(api);
     shared_pages_expire(&api->downloads.pages, api_now_ms(api));
     page_encoder_expire(&api->page_encoder, api_now_ms(api));
 }
@@ -237,5 +385,7 @@ void downloads_close(struct api *api)
 {
     shared_pages_close(&api->downloads.pages);
     page_encoder_close(&api->page_encoder);
-    bytes_close(&api->downloads.sending);
+    transfers_close(&api->downloads.transfers);
+    ticket_queue_close(&api->downloads.queries);
+    ticket_queue_close(&api->downloads.resumed);
 }

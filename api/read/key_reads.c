@@ -318,6 +318,6 @@ struct pending_read *key_reads_on_past(struct api *api, const struct message_pas
             changes,       read->at_end, read->next, read->id, SPAN_TEXT(api->state.history_text),
             api->state.ts, cpu_us,       false};
     }
-    reply_finish_read(api, pending, &reply);
+    downloads_finish_read(api, pending, read->rows.size, &reply);
     return NULL;
 }

@@ -72,7 +72,16 @@ link_handler downloads_on_result;
 /* Once per turn, in this order: sends pages to clients, and queries to storage. */
 void downloads_serve(struct api *api, download_reply *reply);
 void downloads_start_due(struct api *api);
-/* Tells a watch that waits for storage why it does. May answer it. */
+/* Returns false if the query must wait for room in storage. downloads_next_query then returns the
+ * read when its query may be sent. Both may lower the size of its page. */
+bool downloads_begin_query(struct api *api, struct pending_read *pending);
+struct pending_read *downloads_next_query(struct api *api);
+/* As reply_finish_read, unless the reply is large and must wait for the network. It is then
+ * dropped, and downloads_next_resumed returns the read when it is to ask storage again. */
+void downloads_finish_read(struct api *api, struct pending_read *pending, size_t rows_bytes,
+                           struct message *reply);
+struct pending_read *downloads_next_resumed(struct api *api);
+/* Tells a read that waits for its turn that it does. May answer it. */
 void downloads_check_waiting(struct api *api, struct pending_read *pending);
 void downloads_expire(struct api *api);
 

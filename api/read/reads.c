@@ -138,16 +138,20 @@ void reads_query_storage(struct api *api, struct pending_read *pending)
     else if (pending->verb == MESSAGE_CONSUMERS && !api->state.has_consumer_pages)
         ask_older_storage(api, pending);
     else if (!continue_in_memory(api, pending) && !drop_if_gone(api, pending) &&
-             cpu_limits_begin_query(api, pending))
+             cpu_limits_begin_query(api, pending) && downloads_begin_query(api, pending))
         send_query(api, pending);
 }
 
 void reads_start_due(struct api *api)
 {
     struct pending_read *pending;
+    while ((pending = downloads_next_resumed(api)) != NULL)
+        reads_query_storage(api, pending);
     while (api->limits.waiting != NULL && (pending = cpu_limits_next_query(api)) != NULL)
-        if (!drop_if_gone(api, pending))
+        if (!drop_if_gone(api, pending) && downloads_begin_query(api, pending))
             send_query(api, pending);
+    while ((pending = downloads_next_query(api)) != NULL)
+        send_query(api, pending);
 }
 
 /* Changes before a time that this node has not reached may be committed elsewhere. A stale replica
@@ -326,7 +330,7 @@ static void reply_page(struct api *api, struct pending_read *pending,
     if (reply.type == MESSAGE_LIST_IS)
         echo_key(&pending->query.read, page->by_key, &reply.list_is.key, &reply.list_is.prefix);
     checkpoints_offer(api, &pending->query.read, &reply);
-    reply_finish_read(api, pending, &reply);
+    downloads_finish_read(api, pending, page->rows.size, &reply);
 }
 
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *slice)
@@ -355,7 +359,7 @@ enum err reads_on_keys(void *owner, uint32_t neighbour, const struct message *me
     answer_keys(&api->state, pending->verb, keys, &api->texts, &reply);
     if (reply.type == MESSAGE_SCAN_IS)
         reply.scan_is.cpu_us = cpu_us;
-    reply_finish_read(api, pending, &reply);
+    downloads_finish_read(api, pending, keys->rows.size, &reply);
     return ERR_NONE;
 }
 
@@ -487,7 +491,8 @@ void reads_expire(struct api *api)
             pending_reads_remove(&api->pending_reads, pending);
         else if (pending->deadline_ms <= api_now_ms(api))
             expire(api, pending);
-        else if (pending->verb == MESSAGE_WATCH_KEYS && pending->state == PENDING_READ_STORAGE)
+        else if (pending->wait != READ_WAIT_NONE ||
+                 (pending->verb == MESSAGE_WATCH_KEYS && pending->state == PENDING_READ_STORAGE))
             downloads_check_waiting(api, pending);
     }
 }

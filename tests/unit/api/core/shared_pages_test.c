@@ -75,12 +75,10 @@ TEST(the_end_of_a_long_queue_gets_the_present_state)
 
 TEST(distinct_queries_wait_until_earlier_results_are_sent)
 {
-    struct message_watch_read result;
     uint32_t served = 0;
     for (uint64_t ticket = 1; ticket <= 100; ticket++)
         add(ticket, (char[]){(char)ticket, 0}, 1);
     CHECK(answer(1, 0, MiB(1)) == SHARED_PAGES_BUSY_BYTES / MiB(1));
-    CHECK(!shared_pages_next_reader(&pages, true, 1, 0, &result));
     while (serve(1, 0).ticket == served + 1) {
         served++;
         CHECK(answer(1, 0, MiB(1)) <= 1);
@@ -90,21 +88,24 @@ TEST(distinct_queries_wait_until_earlier_results_are_sent)
     shared_pages_close(&pages);
 }
 
-TEST(a_small_result_passes_the_large_ones_that_wait_for_a_stalled_network)
+TEST(a_full_network_holds_up_only_large_results_with_many_readers)
 {
     struct message_watch_read result;
     uint32_t served = 0;
-    pages.is_stalled = true;
     for (uint64_t ticket = 1; ticket <= 100; ticket++)
-        add(ticket, (char[]){(char)ticket, 0}, 1);
-    CHECK(answer(1, 0, MiB(1)) == 100 && pages.lists[SHARED_PAGE_READY].bytes < MiB(18));
-    add(101, "small", 1);
-    CHECK(answer(1, 0, 10) == 1 && shared_pages_next_reader(&pages, true, 1, 0, &result));
+        add(ticket, "fleet", 1);
+    CHECK(answer(1, 0, MiB(1)) == 1);
+    while (shared_pages_next_reader(&pages, true, 1, 0, &result))
+        served++;
+    CHECK(served == SHARED_PAGES_FIRST_READERS);
+    add(101, "other", 1);
+    CHECK(answer(1, 0, MiB(1)) == 1 && shared_pages_next_reader(&pages, true, 1, 0, &result));
     CHECK(result.ticket == 101);
-    pages.is_stalled = false;
-    for (; serve(1, 0).ticket == served + 1; served++)
-        answer(1, 0, MiB(1));
-    CHECK(served == 100);
+    for (uint64_t ticket = 201; ticket <= 300; ticket++)
+        add(ticket, "small", 1);
+    CHECK(answer(1, 0, 10) == 1);
+    for (uint64_t ticket = 201; ticket <= 300; ticket++)
+        CHECK(shared_pages_next_reader(&pages, true, 1, 0, &result) && result.ticket == ticket);
     shared_pages_close(&pages);
 }
 

@@ -1,0 +1,200 @@
+#include "api/core/transfers.h"
+
+/* A share of N means that one packet in N is sent again. */
+enum {
+    CONGESTED_SHARE = 20, /* from which reads wait */
+    LOSS_PACKETS_MIN = 8, /* that must have been sent again recently for that */
+    CLEAR_SHARE = 100,    /* below which the limit rises */
+    OVERLOAD_SHARE = 12,  /* above which it falls, unless the throughput has risen */
+    LIMIT_MAX = 1 << 16,
+};
+
+struct crowd {
+    struct hash_link link;
+    uint64_t key;
+    uint32_t count;                      /* of its transfers */
+    uint32_t running, limit;             /* those that use the link, or were just resumed */
+    uint64_t recent_sent, recent_resent; /* packets; a quarter is forgotten in each tick */
+    uint64_t round_ms;                   /* when the round began */
+    uint64_t round_sent, round_resent;
+    uint64_t last_rate; /* packets per second that were delivered in the last round */
+    struct ticket_queue waiting;
+};
+
+struct transfer {
+    struct hash_link link;
+    struct transfer_id id;
+    struct crowd *crowd;
+    uint64_t began_ms;
+    struct transfer_sample last;
+};
+
+/* ---- crowds ---------------------------------------------------------------------------------- */
+
+static struct crowd *find_crowd(const struct transfers *transfers, uint64_t key)
+{
+    return hash_table_find(&transfers->crowds, SPAN(&key, sizeof key));
+}
+
+static struct crowd *find_or_add_crowd(struct transfers *transfers, uint64_t key, uint64_t now_ms)
+{
+    struct crowd *crowd = find_crowd(transfers, key);
+    if (crowd != NULL)
+        return crowd;
+    crowd = bytes_zeroed(1, sizeof *crowd);
+    *crowd = (struct crowd){.key = key, .limit = TRANSFERS_LIMIT_FIRST, .round_ms = now_ms};
+    hash_table_add(&transfers->crowds, &crowd->link, SPAN(&crowd->key, sizeof crowd->key), crowd);
+    return crowd;
+}
+
+static void remove_crowd(struct transfers *transfers, struct crowd *crowd)
+{
+    hash_table_remove(&transfers->crowds, &crowd->link);
+    ticket_queue_close(&crowd->waiting);
+    bytes_free(crowd);
+}
+
+static bool is_congested(const struct crowd *crowd)
+{
+    return crowd->recent_resent >= LOSS_PACKETS_MIN &&
+           crowd->recent_resent * CONGESTED_SHARE >= crowd->recent_sent;
+}
+
+/* Crowds that share a link can gain at each other's cost, so the limit must also fall again. */
+static void end_round(struct crowd *crowd, uint64_t now_ms)
+{
+    uint64_t delivered = sub_or_zero(crowd->round_sent, crowd->round_resent);
+    uint64_t rate = delivered * 1000 / (now_ms - crowd->round_ms);
+    bool has_gained = rate > crowd->last_rate + crowd->last_rate / 2;
+    bool is_clear = crowd->round_resent * CLEAR_SHARE < crowd->round_sent;
+    if (has_gained || is_clear || crowd->limit == TRANSFERS_LIMIT_FIRST)
+        crowd->limit = (uint32_t)min_u64(2 * (uint64_t)crowd->limit, LIMIT_MAX);
+    else if (crowd->round_resent * OVERLOAD_SHARE > crowd->round_sent)
+        crowd->limit /= 2;
+    crowd->last_rate = rate;
+}
+
+/* A round counts only if the limit has determined its throughput. */
+static void adjust_limit(struct crowd *crowd, uint64_t now_ms)
+{
+    if (!ticket_queue_is_empty(&crowd->waiting) && crowd->running <= crowd->limit) {
+        if (now_ms < crowd->round_ms + TRANSFERS_ROUND_MS)
+            return;
+        end_round(crowd, now_ms);
+    }
+    crowd->round_ms = now_ms;
+    crowd->round_sent = crowd->round_resent = 0;
+}
+
+/* ---- transfers ------------------------------------------------------------------------------- */
+
+static struct transfer *find_transfer(const struct transfers *transfers, struct transfer_id id)
+{
+    return hash_table_find(&transfers->by_id, SPAN(&id, sizeof id));
+}
+
+static void remove_transfer(struct transfers *transfers, struct transfer *transfer)
+{
+    transfer->crowd->count--;
+    hash_table_remove(&transfers->by_id, &transfer->link);
+    bytes_free(transfer);
+}
+
+static void note_sample(struct transfers *transfers, struct transfer *transfer,
+                        struct transfer_sample sample)
+{
+    struct crowd *crowd = transfer->crowd;
+    if (sample.has_counts && transfer->last.has_counts) {
+        uint32_t sent = sample.sent - transfer->last.sent;
+        uint32_t resent = sample.resent - transfer->last.resent;
+        crowd->recent_sent += sent;
+        crowd->recent_resent += resent;
+        crowd->round_sent += sent;
+        crowd->round_resent += resent;
+    }
+    transfer->last = sample;
+    if (sample.bytes == 0)
+        remove_transfer(transfers, transfer);
+    else
+        crowd->running += sample.uses_link;
+}
+
+/* ---- the interface --------------------------------------------------------------------------- */
+
+void transfers_close(struct transfers *transfers)
+{
+    while (transfers->by_id.count > 0)
+        remove_transfer(transfers, hash_table_oldest(&transfers->by_id));
+    while (transfers->crowds.count > 0)
+        remove_crowd(transfers, hash_table_oldest(&transfers->crowds));
+}
+
+bool transfers_has(const struct transfers *transfers, struct transfer_id id)
+{
+    return find_transfer(transfers, id) != NULL;
+}
+
+bool transfers_defer(struct transfers *transfers, uint64_t key, uint64_t ticket)
+{
+    struct crowd *crowd = find_crowd(transfers, key);
+    bool must_wait = crowd != NULL && (!ticket_queue_is_empty(&crowd->waiting) ||
+                                       (crowd->running >= crowd->limit && is_congested(crowd)));
+    if (must_wait)
+        ticket_queue_add(&crowd->waiting, ticket);
+    return must_wait;
+}
+
+void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_t key,
+                     const struct transfer_sample *sample, uint64_t now_ms)
+{
+    struct transfer *transfer = find_transfer(transfers, id);
+    if (transfer != NULL) {
+        hash_table_remove(&transfers->by_id, &transfer->link);
+    } else {
+        transfer = bytes_zeroed(1, sizeof *transfer);
+        *transfer = (struct transfer){
+            .id = id, .crowd = find_or_add_crowd(transfers, key, now_ms), .last = *sample};
+        transfer->crowd->count++;
+        transfer->crowd->running++;
+    }
+    transfer->began_ms = now_ms;
+    hash_table_add(&transfers->by_id, &transfer->link, SPAN(&transfer->id, sizeof id), transfer);
+}
+
+uint64_t transfers_new_bytes(const struct transfers *transfers, uint64_t now_ms,
+                             uint64_t (*bytes_of)(void *owner, struct transfer_id id), void *owner)
+{
+    uint64_t bytes = 0;
+    for (const struct hash_link *link = transfers->by_id.newest; link != NULL; link = link->older) {
+        const struct transfer *transfer = link->owner;
+        if (now_ms >= transfer->began_ms + TRANSFERS_NEW_MS)
+            break;
+        bytes += bytes_of(owner, transfer->id);
+    }
+    return bytes;
+}
+
+void transfers_tick(struct transfers *transfers, uint64_t now_ms, transfer_sampler *sample,
+                    transfer_resumer *resume, void *owner)
+{
+    struct crowd *crowd, *next_crowd;
+    struct transfer *transfer, *next;
+    for (crowd = hash_table_oldest(&transfers->crowds); crowd != NULL;
+         crowd = hash_table_newer(&crowd->link)) {
+        crowd->running = 0;
+        crowd->recent_sent -= crowd->recent_sent / 4;
+        crowd->recent_resent -= crowd->recent_resent / 4;
+    }
+    for (transfer = hash_table_oldest(&transfers->by_id); transfer != NULL; transfer = next) {
+        next = hash_table_newer(&transfer->link);
+        note_sample(transfers, transfer, sample(owner, transfer->id));
+    }
+    for (crowd = hash_table_oldest(&transfers->crowds); crowd != NULL; crowd = next_crowd) {
+        adjust_limit(crowd, now_ms);
+        while (crowd->running < crowd->limit && !ticket_queue_is_empty(&crowd->waiting))
+            crowd->running += resume(owner, ticket_queue_take(&crowd->waiting));
+        next_crowd = hash_table_newer(&crowd->link);
+        if (crowd->count == 0 && crowd->running == 0)
+            remove_crowd(transfers, crowd);
+    }
+}
