@@ -2,15 +2,19 @@
  *
  *     fleet_watchers plain NAME COUNT PREFIX ENDPOINT...
  *     fleet_watchers signed FIRST COUNT FILES CREDENTIALS ENDPOINT...
+ *     fleet_watchers single FIRST COUNT DIGEST CREDENTIALS ENDPOINT...
  *
  * Plain watchers are called NAME.0, NAME.1 and so on, and each knows one of the endpoints. Signed
  * watchers are numbered from FIRST, and know all endpoints. Number 7 is called w7, uses the file
  * CREDENTIALS/w7.cred, and compares what it gets with the directory FILES; see fleet_content.h.
+ * Single watchers are signed, too, but expect one value, whose SHA-256 is given in hexadecimal.
+ * Each prints a line `synced` for its first state, and a line `value` whenever it gets the value.
  * All acknowledge every state immediately, and run until the process is killed. */
 #include "client/changeagent.h"
 #include "common/clock.h"
 #include "tests/bench/fleet_content.h"
 
+#include <sodium.h>
 #include <stdio.h>
 #include <stdlib.h>
 #include <sys/epoll.h>
@@ -24,6 +28,8 @@ struct watcher {
     uint64_t due_ms;
     struct content *content; /* NULL: nothing is compared */
     struct content_copy copy;
+    const char *digest; /* of a single watcher */
+    bool was_synced;
 };
 
 static void log_line(void *owner, const char *line)
@@ -70,6 +76,22 @@ static void compare(struct watcher *watcher, const struct ca_watch_event *event)
         content_synced(watcher->content, &watcher->copy);
 }
 
+static void compare_single(struct watcher *watcher, const struct ca_watch_event *event)
+{
+    uint8_t digest[crypto_hash_sha256_BYTES];
+    char text[2 * sizeof digest + 1];
+    if (event->kind == CA_WATCH_CHANGE) {
+        crypto_hash_sha256(digest, (const void *)event->row->data.data, event->row->data.size);
+        sodium_bin2hex(text, sizeof text, digest, sizeof digest);
+        require(strcmp(text, watcher->digest) == 0, "the value differs from the published file");
+        puts("value");
+    } else if (event->kind == CA_WATCH_SYNCED && !watcher->was_synced) {
+        watcher->was_synced = true;
+        puts("synced");
+    }
+    fflush(stdout);
+}
+
 static void watcher_run(struct watcher *watcher)
 {
     const struct ca_watch_event *event;
@@ -77,6 +99,8 @@ static void watcher_run(struct watcher *watcher)
     while ((code = ca_watch_next(watcher->watch, 0, &event)) == CA_OK) {
         if (watcher->content != NULL)
             compare(watcher, event);
+        else if (watcher->digest != NULL)
+            compare_single(watcher, event);
         if (event->kind == CA_WATCH_SYNCED)
             ca_watch_ack(watcher->watch);
     }
@@ -101,7 +125,8 @@ int main(int argc, char **argv)
 {
     static struct content content;
     bool is_signed = argc >= 7 && strcmp(argv[1], "signed") == 0;
-    require(is_signed || (argc >= 6 && strcmp(argv[1], "plain") == 0),
+    bool is_single = argc >= 7 && strcmp(argv[1], "single") == 0;
+    require(is_signed || is_single || (argc >= 6 && strcmp(argv[1], "plain") == 0),
             "wrong arguments; see tests/bench/fleet_watchers.c");
     size_t count = strtoul(argv[3], NULL, 10);
     struct watcher *watchers = bytes_zeroed(count, sizeof *watchers);
@@ -111,7 +136,8 @@ int main(int argc, char **argv)
     for (size_t i = 0; i < count; i++) {
         struct epoll_event event = {.events = EPOLLIN, .data.ptr = &watchers[i]};
         watchers[i].content = is_signed ? &content : NULL;
-        (is_signed ? open_signed : open_plain)(&watchers[i], i, argc, argv);
+        watchers[i].digest = is_single ? argv[4] : NULL;
+        (is_signed || is_single ? open_signed : open_plain)(&watchers[i], i, argc, argv);
         require(epoll_ctl(epoll, EPOLL_CTL_ADD, ca_fd(watchers[i].ca), &event) == 0,
                 "epoll_ctl failed");
     }

@@ -1,11 +1,14 @@
-"""Many watches read the same pages: they are read once, compressed, and sent a few at a time."""
+"""Many clients read large replies: shared pages, slow readers, and a fleet on one link."""
+import os
 import random
 import socket
+import time
 import zlib
 
 import msgpack
+from kit import slow_fleet
 from kit.credentials import Pipeline, expect_denied, expect_done, patient_node, sign
-from kit.harness import ask_until, check, status, wait_for
+from kit.harness import ask, ask_until, check, log_of, status, wait_for
 from kit.keys import Watcher, node_and_model
 
 DEFLATE = {"encodings": ["other", "deflate"], "decoded_max": 6 << 20}
@@ -79,8 +82,92 @@ def test_clients_that_do_not_read_neither_fill_the_node_nor_stop_the_others(sand
     wait_for("the requests", 30, lambda: status(node)["processes"]["api"]["reads"] >= before + 100)
     check(ask_until(api, "watch_keys", "watch_page", prefix="small/")["synced"], "a small page has to wait")
     check(Watcher("large/").sync(node) == model.state(prefix="large/"), "the state differs")
-    with open("/proc/%d/status" % node.processes()["api"]["pid"]) as file:
-        peak_kb = next(int(line.split()[1]) for line in file if line.startswith("VmHWM"))
-    check(peak_kb < 200000, "the api has used %d kB" % peak_kb)
+    check_peak(node, 200)
     for connection in stalled:
         connection.close()
+
+
+def check_peak(node, most_mb):
+    check(slow_fleet.api_peak_mb(node) < most_mb, "the api has used %d MB" % slow_fleet.api_peak_mb(node))
+
+
+class SlowReaders:
+    """Connections that each send a request, and read only the beginning of its reply until `finish`."""
+
+    def __init__(self, node, requests):
+        self.due = 0
+        self.files = [request_without_reading(node.places()["api"], dict(request, req=1)).makefile("rwb")
+                      for request in requests]
+        for file in self.files:
+            file.read(64)  # the greeting
+            file.read(self.read_size(file))  # READY
+        self.sizes = [self.read_size(file) for file in self.files]
+
+    def read_size(self, file):
+        self.show_life()
+        return int.from_bytes(file.read(8 if file.read(1)[0] & 2 else 1), "big")
+
+    def show_life(self):
+        """Sends a command that the node ignores, so that it keeps the connections."""
+        if time.monotonic() > self.due:
+            self.due = time.monotonic() + 0.5
+            for file in self.files:
+                file.write(b"\x04\x05\x04NOOP")
+                file.flush()
+
+    def finish(self, chosen):
+        """Returns this slice of the replies, and closes all connections."""
+        replies = [msgpack.unpackb(file.read(size)) for file, size in zip(self.files[chosen], self.sizes[chosen])]
+        for file in self.files:
+            file.close()
+        return replies
+
+
+def random_values(node, model, prefix, count):
+    values = {"%s%03d" % (prefix, number): os.urandom(1000000) for number in range(count)}
+    for item in values.items():
+        model.put(node, [item])
+    return values
+
+
+def test_slow_readers_of_one_value_share_it_and_hold_up_nobody(sandbox):
+    _, node, model = node_and_model(sandbox)
+    (value,), other = random_values(node, model, "large/", 1).values(), random_values(node, model, "other/", 1)
+    requests = [{"verb": "watch_keys", "prefix": "large/"}, {"verb": "scan", "prefix": "large/"},
+                {"verb": "get", "key": "large/000"}, {"verb": "list", "limit": 1}, {"verb": "scan_at", "id": 1}]
+    slow = SlowReaders(node, requests * 80)
+    page = ask(node.places()["api"], "watch_keys", 30, prefix="other/")
+    check([row["data"] for row in page.get("changes", [])] == list(other.values()), "%.200r" % page)
+    check_peak(node, 200)
+    check(sum(size > len(value) for size in slow.sizes) > 300, "most of the slow readers were rejected")
+    for reply in slow.finish(slice(-len(requests), None)):
+        check(reply.get("error") == "E_BUSY" or reply.get("changes", [reply.get("change")])[0]["data"] == value,
+              "%.200r" % reply)
+
+
+def test_slow_readers_of_different_pages_fill_only_their_part_of_the_memory(sandbox):
+    _, node, model = node_and_model(sandbox)
+    random_values(node, model, "large/", 30)
+    other = {"other/%03d" % number: os.urandom(10000) for number in range(100)}
+    model.put(node, list(other.items()))
+    slow = SlowReaders(node, [{"verb": "list", "since": since, "limit": limit, "bytes": 4 << 20}
+                              for limit in (4, 3, 2, 1) for since in range(26)] * 2)
+    check(Watcher("other/").sync(node) == other, "the state differs")
+    check_peak(node, slow_fleet.API_MB_MAX)
+    for reply in slow.finish(slice(2)):
+        check(len(reply["changes"]) == 4, "%.200r" % reply)
+
+
+def test_storage_drops_no_reply_when_many_clients_scan(sandbox):
+    _, node, model = node_and_model(sandbox)
+    random_values(node, model, "large/", 4)
+    model.put(node, [("small", b"a")])
+    scans = [{"verb": "scan", "prefix": "large/", "bytes": 4 << 20}] * 60
+    readers = SlowReaders(node, scans + [{"verb": "get", "key": "large/000"}] * 200 + [{"verb": "get", "key": "small"}])
+    check("link_full" not in log_of(node), "storage has dropped a reply")
+    reply, = readers.finish(slice(-1, None))
+    check(reply.get("change", {}).get("data") == b"a", "the small value: %r" % reply)
+
+
+def test_a_fleet_on_one_link_gets_a_file_once(sandbox):
+    slow_fleet.deliver(sandbox, watchers=80, size=500000, kbit=80000)
