@@ -133,6 +133,27 @@ TEST(below_feature_level_2_terms_are_unknown_fields)
     bench_close(&bench);
 }
 
+static bool add_id(void *owner, struct span key, struct key_version version)
+{
+    *(uint64_t *)owner += version.id;
+    return true;
+}
+
+TEST(a_walk_visits_only_the_newest_change_of_a_key_in_both_generations)
+{
+    const uint8_t key[HASH_KEY_SIZE] = {1};
+    struct recent_keys recent;
+    uint64_t sum = 0;
+    recent_keys_open(&recent, key);
+    recent_keys_add(&recent, SPAN_TEXT("p/a"), (struct key_version){.id = 1}, NULL, 10);
+    recent_keys_add(&recent, SPAN_TEXT("p/b"), (struct key_version){.id = 20}, NULL, 11);
+    recent_keys_written(&recent, 9);
+    recent_keys_add(&recent, SPAN_TEXT("p/a"), (struct key_version){.id = 300}, NULL, 12);
+    recent_keys_walk(&recent, SPAN_TEXT("p/"), add_id, &sum);
+    CHECK(sum == 320);
+    recent_keys_close(&recent);
+}
+
 TEST(recent_keys_are_forgotten_when_they_are_written)
 {
     const uint8_t key[HASH_KEY_SIZE] = {1};

@@ -85,6 +85,16 @@ TEST(deleted_keys_are_found_and_checked_in_their_own_table)
     CHECK(walked_ids() == 0);
 }
 
+TEST(tombstones_are_removed_up_to_an_id)
+{
+    flush("a", 1, 0);
+    flush("b", 2, 0);
+    flush("c", 3, 0);
+    CHECK(state_begin(&state) == ERR_NONE && tombstones_remove(&state.store, 2) == ERR_NONE);
+    CHECK(store_commit(&state.store) == ERR_NONE);
+    CHECK(walked_ids() == 3);
+}
+
 TEST(a_corrupt_tag_is_not_taken_for_an_unused_one)
 {
     const char *spoils[] = {"UPDATE tags SET tag = x'60'", "UPDATE tags SET tag = x'63'"};
