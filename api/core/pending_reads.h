@@ -62,7 +62,6 @@ struct pending_read {
     uint64_t pushed_id, pushed_bytes; /* of a watch: its last reply, and all of them together */
     uint64_t queued_ms, noticed_ms;   /* when it last began to wait for storage, and was told so */
     enum pending_read_wait wait;
-    bool has_waited;         /* for the network, so its reply is not deferred again */
     uint64_t reserved_bytes; /* for the result of its query, while that is in storage */
     bool is_held;            /* a watch at the barrier, until the node has caught up */
 };

@@ -4,8 +4,7 @@
 enum {
     CONGESTED_SHARE = 20, /* from which reads wait */
     LOSS_PACKETS_MIN = 8, /* that must have been sent again recently for that */
-    CLEAR_SHARE = 100,    /* below which the limit rises */
-    OVERLOAD_SHARE = 12,  /* above which it falls, unless the throughput has risen */
+    OVERLOAD_SHARE = 12,  /* above which the limit falls, unless the throughput has risen */
     LIMIT_MAX = 1 << 16,
 };
 
@@ -13,11 +12,11 @@ struct crowd {
     struct hash_link link;
     uint64_t key;
     uint32_t count;                      /* of its transfers */
-    uint32_t running, limit;             /* those that use the link, or were just resumed */
+    uint32_t running, limit;             /* those that have a turn */
     uint64_t recent_sent, recent_resent; /* packets; a quarter is forgotten in each tick */
     uint64_t round_ms;                   /* when the round began */
     uint64_t round_sent, round_resent;
-    uint64_t last_rate; /* packets per second that were delivered in the last round */
+    uint64_t last_rate; /* packets per second that were delivered before the limit last changed */
     struct ticket_queue waiting;
 };
 
@@ -25,7 +24,8 @@ struct transfer {
     struct hash_link link;
     struct transfer_id id;
     struct crowd *crowd;
-    uint64_t began_ms;
+    uint64_t began_ms, used_ms; /* when it last used the link */
+    bool is_reserved;           /* for a read that was resumed */
     struct transfer_sample last;
 };
 
@@ -66,11 +66,12 @@ static void end_round(struct crowd *crowd, uint64_t now_ms)
     uint64_t delivered = sub_or_zero(crowd->round_sent, crowd->round_resent);
     uint64_t rate = delivered * 1000 / (now_ms - crowd->round_ms);
     bool has_gained = rate > crowd->last_rate + crowd->last_rate / 2;
-    bool is_clear = crowd->round_resent * CLEAR_SHARE < crowd->round_sent;
-    if (has_gained || is_clear || crowd->limit == TRANSFERS_LIMIT_FIRST)
+    if (has_gained || crowd->limit == TRANSFERS_LIMIT_FIRST)
         crowd->limit = (uint32_t)min_u64(2 * (uint64_t)crowd->limit, LIMIT_MAX);
     else if (crowd->round_resent * OVERLOAD_SHARE > crowd->round_sent)
         crowd->limit /= 2;
+    else
+        return;
     crowd->last_rate = rate;
 }
 
@@ -101,7 +102,7 @@ static void remove_transfer(struct transfers *transfers, struct transfer *transf
 }
 
 static void note_sample(struct transfers *transfers, struct transfer *transfer,
-                        struct transfer_sample sample)
+                        struct transfer_sample sample, uint64_t now_ms)
 {
     struct crowd *crowd = transfer->crowd;
     if (sample.has_counts && transfer->last.has_counts) {
@@ -112,11 +113,27 @@ static void note_sample(struct transfers *transfers, struct transfer *transfer,
         crowd->round_sent += sent;
         crowd->round_resent += resent;
     }
+    if (sample.uses_link || sample.sent != transfer->last.sent)
+        transfer->used_ms = now_ms;
     transfer->last = sample;
-    if (sample.bytes == 0)
+    if (transfer->is_reserved && now_ms < transfer->began_ms + TRANSFERS_RESERVED_MS)
+        crowd->running++;
+    else if (sample.bytes == 0)
         remove_transfer(transfers, transfer);
     else
-        crowd->running += sample.uses_link;
+        crowd->running += now_ms < transfer->used_ms + TRANSFERS_IDLE_MS;
+}
+
+static void resume_waiting(struct transfers *transfers, struct crowd *crowd, uint64_t now_ms,
+                           transfer_resumer *resume, void *owner)
+{
+    struct transfer_id id;
+    while (crowd->running < crowd->limit && !ticket_queue_is_empty(&crowd->waiting)) {
+        if (!resume(owner, ticket_queue_take(&crowd->waiting), &id))
+            continue;
+        transfers_start(transfers, id, crowd->key, &(struct transfer_sample){0}, now_ms);
+        find_transfer(transfers, id)->is_reserved = true;
+    }
 }
 
 /* ---- the interface --------------------------------------------------------------------------- */
@@ -157,7 +174,8 @@ void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_
         transfer->crowd->count++;
         transfer->crowd->running++;
     }
-    transfer->began_ms = now_ms;
+    transfer->began_ms = transfer->used_ms = now_ms;
+    transfer->is_reserved = false;
     hash_table_add(&transfers->by_id, &transfer->link, SPAN(&transfer->id, sizeof id), transfer);
 }
 
@@ -187,14 +205,13 @@ void transfers_tick(struct transfers *transfers, uint64_t now_ms, transfer_sampl
     }
     for (transfer = hash_table_oldest(&transfers->by_id); transfer != NULL; transfer = next) {
         next = hash_table_newer(&transfer->link);
-        note_sample(transfers, transfer, sample(owner, transfer->id));
+        note_sample(transfers, transfer, sample(owner, transfer->id), now_ms);
     }
     for (crowd = hash_table_oldest(&transfers->crowds); crowd != NULL; crowd = next_crowd) {
         adjust_limit(crowd, now_ms);
-        while (crowd->running < crowd->limit && !ticket_queue_is_empty(&crowd->waiting))
-            crowd->running += resume(owner, ticket_queue_take(&crowd->waiting));
+        resume_waiting(transfers, crowd, now_ms, resume, owner);
         next_crowd = hash_table_newer(&crowd->link);
-        if (crowd->count == 0 && crowd->running == 0)
+        if (crowd->count == 0)
             remove_crowd(transfers, crowd);
     }
 }

@@ -16,6 +16,8 @@
 
 enum {
     TRANSFERS_NEW_MS = 300,
+    TRANSFERS_IDLE_MS = 2000,     /* a transfer that does not use the link then loses its turn */
+    TRANSFERS_RESERVED_MS = 5000, /* for which a resumed read has a transfer without a reply */
     TRANSFERS_LIMIT_FIRST = 8,
     TRANSFERS_ROUND_MS = 2000, /* for which the throughput of a crowd is measured */
 };
@@ -39,8 +41,8 @@ struct transfers {
 };
 
 typedef struct transfer_sample transfer_sampler(void *owner, struct transfer_id id);
-/* Returns false if the read with this ticket no longer waits. */
-typedef bool transfer_resumer(void *owner, uint64_t ticket);
+/* Returns false if the read with this ticket no longer waits. Otherwise it sets its connection. */
+typedef bool transfer_resumer(void *owner, uint64_t ticket, struct transfer_id *id);
 
 void transfers_close(struct transfers *transfers);
 

@@ -116,11 +116,10 @@ static bool start_transfer(struct api *api, struct pending_read *pending)
     uint64_t crowd = 0;
     if (!transfers_has(transfers, id)) {
         crowd = crowd_of(api, pending);
-        if (!pending->has_waited && transfers_defer(transfers, crowd, pending->ticket))
+        if (transfers_defer(transfers, crowd, pending->ticket))
             return false;
         sample = sample_transfer(api, id);
     }
-    pending->has_waited = false;
     transfers_start(transfers, id, crowd, &sample, api_now_ms(api));
     return true;
 }
@@ -147,13 +146,13 @@ static struct pending_read *end_wait(struct api *api, uint64_t ticket, enum pend
     return NULL;
 }
 
-static bool resume_read(void *owner, uint64_t ticket)
+static bool resume_read(void *owner, uint64_t ticket, struct transfer_id *id)
 {
     struct api *api = owner;
     struct pending_read *pending = end_wait(api, ticket, READ_WAIT_NETWORK);
     if (pending == NULL)
         return false;
-    pending->has_waited = true;
+    *id = id_of(&pending->route);
     ticket_queue_add(&api->downloads.resumed, ticket);
     return true;
 }

@@ -25,8 +25,9 @@ static struct transfer_sample sample(void *owner, struct transfer_id id)
     return world.samples[id.conn];
 }
 
-static bool resume(void *owner, uint64_t ticket)
+static bool resume(void *owner, uint64_t ticket, struct transfer_id *id)
 {
+    *id = (struct transfer_id){.conn = ticket};
     CHECK(ticket > world.last_ticket);
     world.last_ticket = ticket;
     world.resumed++;
@@ -90,9 +91,29 @@ TEST(on_a_shared_link_few_transfers_run_and_the_others_follow_in_order)
     world.samples[0].bytes = 0;
     tick(50, 3);
     CHECK(world.resumed == 1 && !transfers_has(&world.transfers, (struct transfer_id){0}));
-    world.samples[1].uses_link = false;
-    tick(50, 3);
-    CHECK(world.resumed == 1);
+    transfers_close(&world.transfers);
+}
+
+/* Returns how many reads are resumed while nothing is sent for this long, and none of them starts.
+ */
+static uint32_t resumed_within(uint64_t duration_ms)
+{
+    world.resumed = 0;
+    for (uint64_t end_ms = world.now_ms + duration_ms; world.now_ms < end_ms;)
+        transfers_tick(&world.transfers, world.now_ms += TICK_MS, sample, resume, NULL);
+    return world.resumed;
+}
+
+TEST(a_client_that_does_not_read_loses_its_turn_and_a_resumed_read_keeps_it)
+{
+    begin(20);
+    defer_the_rest();
+    for (size_t i = 0; i < CLIENTS; i++)
+        world.samples[i].uses_link = false;
+    CHECK(resumed_within(TRANSFERS_IDLE_MS - TICK_MS) == 0);
+    CHECK(resumed_within(TICK_MS) == 2 * TRANSFERS_LIMIT_FIRST);
+    CHECK(resumed_within(TRANSFERS_RESERVED_MS - TICK_MS) == 0);
+    CHECK(resumed_within(TICK_MS) > 0);
     transfers_close(&world.transfers);
 }
 
