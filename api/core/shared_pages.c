@@ -112,6 +112,12 @@ static bool is_usable(const struct shared_page *page, uint64_t version, uint64_t
            (page->version == version || now_ms < page->since_ms + SHARED_PAGES_FRESH_MS);
 }
 
+static bool is_paced(const struct shared_page *page)
+{
+    return page->result.rows.size > SHARED_PAGES_SMALL_BYTES &&
+           page->uses >= SHARED_PAGES_FIRST_READERS;
+}
+
 /* A large page that had a single reader is not kept, because a lone client that reads many keys is
  * faster if each page reuses the memory of the last. */
 static void drop_idle_excess(struct shared_pages *pages)
@@ -208,8 +214,7 @@ bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, 
     struct shared_page *page = pages->lists[SHARED_PAGE_READY].first, *next;
     for (; page != NULL; page = next) {
         next = page->next;
-        if (is_network_full && page->result.rows.size > SHARED_PAGES_SMALL_BYTES &&
-            page->uses >= SHARED_PAGES_FIRST_READERS)
+        if (is_network_full && is_paced(page))
             continue;
         if (is_usable(page, version, now_ms))
             break;
@@ -220,6 +225,7 @@ bool shared_pages_next_reader(struct shared_pages *pages, bool is_network_full, 
     *result = page->result;
     result->ticket = first_reader(page).ticket;
     page->result.cpu_us = 0;
+    pages->was_paced = is_paced(page);
     page->uses++;
     remove_first_reader(page);
     move_to_end(pages, page, page->readers.size > 0 ? SHARED_PAGE_READY : SHARED_PAGE_IDLE);

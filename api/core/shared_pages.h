@@ -59,6 +59,7 @@ struct shared_pages {
     struct hash_table by_query;
     struct shared_page_list lists[SHARED_PAGE_STATES];
     uint64_t last_ticket;
+    bool was_paced; /* the reader that was taken last would have waited for a full network */
 };
 
 /* Forgets all queries, results and readers. */

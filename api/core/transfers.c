@@ -26,6 +26,7 @@ struct transfer {
     struct crowd *crowd;
     uint64_t began_ms, used_ms; /* when it last used the link */
     bool is_reserved;           /* for a read that was resumed */
+    uint64_t counted_bytes;
     struct transfer_sample last;
 };
 
@@ -176,7 +177,14 @@ void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_
     }
     transfer->began_ms = transfer->used_ms = now_ms;
     transfer->is_reserved = false;
+    transfer->counted_bytes = 0;
     hash_table_add(&transfers->by_id, &transfer->link, SPAN(&transfer->id, sizeof id), transfer);
+}
+
+void transfers_count_newest(struct transfers *transfers, uint64_t bytes)
+{
+    struct transfer *transfer = transfers->by_id.newest->owner;
+    transfer->counted_bytes = bytes;
 }
 
 uint64_t transfers_new_bytes(const struct transfers *transfers, uint64_t now_ms,
@@ -187,7 +195,8 @@ uint64_t transfers_new_bytes(const struct transfers *transfers, uint64_t now_ms,
         const struct transfer *transfer = link->owner;
         if (now_ms >= transfer->began_ms + TRANSFERS_NEW_MS)
             break;
-        bytes += bytes_of(owner, transfer->id);
+        if (transfer->counted_bytes > 0)
+            bytes += min_u64(transfer->counted_bytes, bytes_of(owner, transfer->id));
     }
     return bytes;
 }

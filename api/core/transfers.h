@@ -51,11 +51,14 @@ bool transfers_has(const struct transfers *transfers, struct transfer_id id);
 /* Returns true, and adds the ticket to the queue of the crowd, if its transfer must wait. */
 bool transfers_defer(struct transfers *transfers, uint64_t crowd, uint64_t ticket);
 
-/* Starts a transfer. If the connection has one, that keeps its crowd and counts as new again. */
+/* Starts a transfer. If the connection has one, that is renewed and keeps its crowd. */
 void transfers_start(struct transfers *transfers, struct transfer_id id, uint64_t crowd,
                      const struct transfer_sample *sample, uint64_t now_ms);
 
-/* Returns the sum of `bytes_of` for the transfers that began in the last TRANSFERS_NEW_MS. */
+/* Makes the transfer that was started last count for transfers_new_bytes, with up to this size. */
+void transfers_count_newest(struct transfers *transfers, uint64_t bytes);
+
+/* Returns the sum of `bytes_of` for those of them that began in the last TRANSFERS_NEW_MS. */
 uint64_t transfers_new_bytes(const struct transfers *transfers, uint64_t now_ms,
                              uint64_t (*bytes_of)(void *owner, struct transfer_id id), void *owner);
 

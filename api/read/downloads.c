@@ -267,7 +267,11 @@ static void send_large_page(struct api *api, download_reply *reply,
     uint64_t began_us = clock_thread_us(), unsent = frontend_unsent_to(&api->frontend, route);
     reply(api, result);
     cpu_limits_charge_reply(api, route, clock_thread_us() - began_us);
-    api->downloads.new_bytes += frontend_unsent_to(&api->frontend, route) - unsent;
+    if (!api->downloads.pages.was_paced)
+        return; /* readers that never wait must not be able to starve those that do */
+    uint64_t bytes = frontend_unsent_to(&api->frontend, route) - unsent;
+    transfers_count_newest(&api->downloads.transfers, bytes);
+    api->downloads.new_bytes += bytes;
 }
 
 /* Returns false if no reader can be served. */

@@ -61,9 +61,9 @@ static void defer_the_rest(void)
         CHECK(transfers_defer(&world.transfers, CROWD, client));
 }
 
-static uint64_t one_byte(void *owner, struct transfer_id id)
+static uint64_t ten_bytes(void *owner, struct transfer_id id)
 {
-    return 1;
+    return 10;
 }
 
 TEST(a_crowd_that_loses_few_packets_has_no_limit)
@@ -144,12 +144,16 @@ TEST(on_links_of_their_own_all_transfers_run_soon_although_they_lose_packets)
     CHECK(world.transfers.by_id.count == 0 && world.transfers.crowds.count == 0);
 }
 
-TEST(a_transfer_is_new_for_a_short_time_after_each_reply)
+TEST(only_what_remains_of_a_recent_counted_reply_is_new)
 {
     begin(0);
     start(0);
-    CHECK(transfers_new_bytes(&world.transfers, TICK_MS, one_byte, NULL) == TRANSFERS_LIMIT_FIRST);
-    CHECK(transfers_new_bytes(&world.transfers, TRANSFERS_NEW_MS, one_byte, NULL) == 1);
+    transfers_count_newest(&world.transfers, 1000);
+    start(1);
+    transfers_count_newest(&world.transfers, 3);
+    start(2);
+    CHECK(transfers_new_bytes(&world.transfers, TICK_MS, ten_bytes, NULL) == 13);
+    CHECK(transfers_new_bytes(&world.transfers, TICK_MS + TRANSFERS_NEW_MS, ten_bytes, NULL) == 0);
     transfers_close(&world.transfers);
 }
 
