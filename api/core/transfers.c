@@ -114,7 +114,7 @@ static void note_sample(struct transfers *transfers, struct transfer *transfer,
         crowd->round_sent += sent;
         crowd->round_resent += resent;
     }
-    if (sample.uses_link || sample.sent != transfer->last.sent)
+    if (sample.uses_link || (sample.has_counts && sample.sent != transfer->last.sent))
         transfer->used_ms = now_ms;
     transfer->last = sample;
     if (transfer->is_reserved && now_ms < transfer->began_ms + TRANSFERS_RESERVED_MS)

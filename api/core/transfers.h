@@ -30,7 +30,7 @@ struct transfer_id {
 struct transfer_sample {
     uint64_t bytes;  /* that the peer has not acknowledged; 0 ends the transfer */
     bool uses_link;  /* false if the transfer only waits for its client to read */
-    bool has_counts; /* the next two are set */
+    bool has_counts; /* the next two are set, and a loss is the fault of the link */
     /* Packets since the connection began. Those that were sent again are among those sent. */
     uint32_t sent, resent;
 };

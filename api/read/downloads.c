@@ -20,7 +20,8 @@ enum {
     /* A fleet starts no faster than this, so that congestion is noticed before all have started. */
     NEW_BYTES_MAX = 16 << 20,
     RECOUNT_MS = 5,
-    NEAR_MS = 2, /* a shorter round trip means a local network */
+    READER_WINDOW_BYTES = 16 << 10, /* with a smaller window, the client is slower than its link */
+    NEAR_MS = 2,                    /* a shorter round trip means a local network */
     /* A client that waits is told so before its patience ends. */
     NOTICE_AFTER_MS = 500,
     NOTICE_EVERY_MS = 4000,
@@ -51,10 +52,11 @@ static struct transfer_sample sample_transfer(void *owner, struct transfer_id id
     const struct frontend *frontend = &((struct api *)owner)->frontend;
     const struct frontend_route route = {.conn = id.conn, .keyed = id.keyed};
     struct tcp_sample tcp = {0};
-    bool has_counts = frontend_sample(frontend, &route, &tcp);
+    bool has_counts =
+        frontend_sample(frontend, &route, &tcp) && tcp.peer_window >= READER_WINDOW_BYTES;
     return (struct transfer_sample){.bytes =
                                         frontend_unsent_to(frontend, &route) + tcp.unacknowledged,
-                                    .uses_link = tcp.segments_in_flight > 0,
+                                    .uses_link = has_counts && tcp.segments_in_flight > 0,
                                     .has_counts = has_counts,
                                     .sent = tcp.segments_sent,
                                     .resent = tcp.segments_resent};

@@ -20,6 +20,7 @@ bool tcp_sample_read(int fd, struct tcp_sample *sample)
                                   .least_round_trip_ms = info.tcpi_min_rtt / 1000,
                                   .segments_sent = info.tcpi_data_segs_out,
                                   .segments_resent = info.tcpi_total_retrans,
-                                  .segments_in_flight = info.tcpi_unacked};
+                                  .segments_in_flight = info.tcpi_unacked,
+                                  .peer_window = info.tcpi_snd_wnd};
     return true;
 }

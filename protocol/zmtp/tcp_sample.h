@@ -12,6 +12,7 @@ struct tcp_sample {
     uint32_t least_round_trip_ms;
     uint32_t segments_sent, segments_resent; /* the first includes the second */
     uint32_t segments_in_flight;
+    uint32_t peer_window; /* in bytes */
 };
 
 /* Returns false if the descriptor is not a TCP socket. Counters that the kernel lacks are 0. */

@@ -107,6 +107,10 @@ class SlowReaders:
         self.show_life()
         return int.from_bytes(file.read(8 if file.read(1)[0] & 2 else 1), "big")
 
+    def read_reply(self, number):
+        self.show_life()
+        return msgpack.unpackb(self.files[number].read(self.sizes[number]))
+
     def show_life(self):
         """Sends a command that the node ignores, so that it keeps the connections."""
         if time.monotonic() > self.due:
@@ -116,8 +120,8 @@ class SlowReaders:
                 file.flush()
 
     def finish(self, chosen):
-        """Returns this slice of the replies, and closes all connections."""
-        replies = [msgpack.unpackb(file.read(size)) for file, size in zip(self.files[chosen], self.sizes[chosen])]
+        """Returns the replies at these positions, and closes all connections."""
+        replies = [self.read_reply(number) for number in chosen]
         for file in self.files:
             file.close()
         return replies
@@ -139,23 +143,27 @@ def test_slow_readers_of_one_value_share_it_and_hold_up_nobody(sandbox):
     page = ask(node.places()["api"], "watch_keys", 30, prefix="other/")
     check([row["data"] for row in page.get("changes", [])] == list(other.values()), "%.200r" % page)
     check_peak(node, 200)
-    check(sum(size > len(value) for size in slow.sizes) > 300, "most of the slow readers were rejected")
-    for reply in slow.finish(slice(-len(requests), None)):
-        check(reply.get("error") == "E_BUSY" or reply.get("changes", [reply.get("change")])[0]["data"] == value,
-              "%.200r" % reply)
+    served = [number for number, size in enumerate(slow.sizes) if size > len(value)]
+    rejected = sorted(set(range(len(slow.sizes))) - set(served))
+    check(all(number % len(requests) == 0 for number in rejected), "reads other than watches were rejected")
+    for reply in slow.finish(rejected + served[-len(requests):]):
+        if reply["verb"] == "failed":  # without notices, a watch does not wait long for its turn
+            check("many clients are downloading" in reply["detail"], "%r" % reply)
+        else:
+            check(reply.get("changes", [reply.get("change")])[0]["data"] == value, "%.200r" % reply)
 
 
 def test_slow_readers_of_different_pages_fill_only_their_part_of_the_memory(sandbox):
     _, node, model = node_and_model(sandbox)
-    random_values(node, model, "large/", 30)
+    large = random_values(node, model, "large/", 30)
     other = {"other/%03d" % number: os.urandom(10000) for number in range(100)}
     model.put(node, list(other.items()))
     slow = SlowReaders(node, [{"verb": "list", "since": since, "limit": limit, "bytes": 4 << 20}
                               for limit in (4, 3, 2, 1) for since in range(26)] * 2)
     check(Watcher("other/").sync(node) == other, "the state differs")
     check_peak(node, slow_fleet.API_MB_MAX)
-    for reply in slow.finish(slice(2)):
-        check(len(reply["changes"]) == 4, "%.200r" % reply)
+    for reply in slow.finish([0]):
+        check([row["data"] for row in reply["changes"]] == list(large.values())[:4], "%.200r" % reply)
 
 
 def test_storage_drops_no_reply_when_many_clients_scan(sandbox):
@@ -165,9 +173,9 @@ def test_storage_drops_no_reply_when_many_clients_scan(sandbox):
     scans = [{"verb": "scan", "prefix": "large/", "bytes": 4 << 20}] * 60
     readers = SlowReaders(node, scans + [{"verb": "get", "key": "large/000"}] * 200 + [{"verb": "get", "key": "small"}])
     check("link_full" not in log_of(node), "storage has dropped a reply")
-    reply, = readers.finish(slice(-1, None))
+    reply, = readers.finish([-1])
     check(reply.get("change", {}).get("data") == b"a", "the small value: %r" % reply)
 
 
 def test_a_fleet_on_one_link_gets_a_file_once(sandbox):
-    slow_fleet.deliver(sandbox, watchers=80, size=500000, kbit=80000)
+    slow_fleet.deliver(sandbox, watchers=80, size=400000, kbit=50000)
