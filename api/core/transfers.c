@@ -16,7 +16,9 @@ struct crowd {
     uint64_t recent_sent, recent_resent; /* packets; a quarter is forgotten in each tick */
     uint64_t round_ms;                   /* when the round began */
     uint64_t round_sent, round_resent;
-    uint64_t last_rate; /* packets per second that were delivered before the limit last changed */
+    uint64_t round_all; /* transfers->delivered when the round began */
+    /* Packets per second before the limit last changed: of this crowd, and of all limited ones. */
+    uint64_t last_rate, last_all_rate;
     struct ticket_queue waiting;
 };
 
@@ -43,7 +45,10 @@ static struct crowd *find_or_add_crowd(struct transfers *transfers, uint64_t key
     if (crowd != NULL)
         return crowd;
     crowd = bytes_zeroed(1, sizeof *crowd);
-    *crowd = (struct crowd){.key = key, .limit = TRANSFERS_LIMIT_FIRST, .round_ms = now_ms};
+    *crowd = (struct crowd){.key = key,
+                            .limit = TRANSFERS_LIMIT_FIRST,
+                            .round_ms = now_ms,
+                            .round_all = transfers->delivered};
     hash_table_add(&transfers->crowds, &crowd->link, SPAN(&crowd->key, sizeof crowd->key), crowd);
     return crowd;
 }
@@ -61,12 +66,15 @@ static bool is_congested(const struct crowd *crowd)
            crowd->recent_resent * CONGESTED_SHARE >= crowd->recent_sent;
 }
 
-/* Crowds that share a link can gain at each other's cost, so the limit must also fall again. */
-static void end_round(struct crowd *crowd, uint64_t now_ms)
+/* Crowds that share a link can gain at each other's cost, so a gain must also show in their sum. */
+static void end_round(struct crowd *crowd, uint64_t all_delivered, uint64_t now_ms)
 {
     uint64_t delivered = sub_or_zero(crowd->round_sent, crowd->round_resent);
     uint64_t rate = delivered * 1000 / (now_ms - crowd->round_ms);
-    bool has_gained = rate > crowd->last_rate + crowd->last_rate / 2;
+    uint64_t all_rate = (all_delivered - crowd->round_all) * 1000 / (now_ms - crowd->round_ms);
+    uint64_t gain =
+        min_u64(sub_or_zero(rate, crowd->last_rate), sub_or_zero(all_rate, crowd->last_all_rate));
+    bool has_gained = gain > crowd->last_rate / 2;
     if (has_gained || crowd->limit == TRANSFERS_LIMIT_FIRST)
         crowd->limit = (uint32_t)min_u64(2 * (uint64_t)crowd->limit, LIMIT_MAX);
     else if (crowd->round_resent * OVERLOAD_SHARE > crowd->round_sent)
@@ -74,17 +82,19 @@ static void end_round(struct crowd *crowd, uint64_t now_ms)
     else
         return;
     crowd->last_rate = rate;
+    crowd->last_all_rate = all_rate;
 }
 
 /* A round counts only if the limit has determined its throughput. */
-static void adjust_limit(struct crowd *crowd, uint64_t now_ms)
+static void adjust_limit(struct crowd *crowd, uint64_t all_delivered, uint64_t now_ms)
 {
     if (!ticket_queue_is_empty(&crowd->waiting) && crowd->running <= crowd->limit) {
         if (now_ms < crowd->round_ms + TRANSFERS_ROUND_MS)
             return;
-        end_round(crowd, now_ms);
+        end_round(crowd, all_delivered, now_ms);
     }
     crowd->round_ms = now_ms;
+    crowd->round_all = all_delivered;
     crowd->round_sent = crowd->round_resent = 0;
 }
 
@@ -113,6 +123,8 @@ static void note_sample(struct transfers *transfers, struct transfer *transfer,
         crowd->recent_resent += resent;
         crowd->round_sent += sent;
         crowd->round_resent += resent;
+        if (!ticket_queue_is_empty(&crowd->waiting))
+            transfers->delivered += sub_or_zero(sent, resent);
     }
     if (sample.uses_link || (sample.has_counts && sample.sent != transfer->last.sent))
         transfer->used_ms = now_ms;
@@ -217,7 +229,7 @@ void transfers_tick(struct transfers *transfers, uint64_t now_ms, transfer_sampl
         note_sample(transfers, transfer, sample(owner, transfer->id), now_ms);
     }
     for (crowd = hash_table_oldest(&transfers->crowds); crowd != NULL; crowd = next_crowd) {
-        adjust_limit(crowd, now_ms);
+        adjust_limit(crowd, transfers->delivered, now_ms);
         resume_waiting(transfers, crowd, now_ms, resume, owner);
         next_crowd = hash_table_newer(&crowd->link);
         if (crowd->count == 0)

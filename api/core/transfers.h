@@ -38,6 +38,7 @@ struct transfer_sample {
 /* Zeroed is empty. */
 struct transfers {
     struct hash_table by_id, crowds;
+    uint64_t delivered; /* packets, by the crowds in which reads were waiting */
 };
 
 typedef struct transfer_sample transfer_sampler(void *owner, struct transfer_id id);

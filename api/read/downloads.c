@@ -90,8 +90,8 @@ static bool needs_short_pages(const struct api *api)
     return frontend_held_bytes(&api->frontend) >= FRONTEND_HELD_BYTES_MAX / 2;
 }
 
-/* A node cannot see which clients share a link. Those that read the same data from about the same
- * distance are assumed to. */
+/* A node cannot see which clients share a link. Those that read the same data are assumed to,
+ * unless only some of them are on the local network. */
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
@@ -100,10 +100,8 @@ static uint64_t crowd_of(const struct api *api, const struct pending_read *pendi
                                     query->keys.exact ? query->keys.after : (struct span){0},
                                     tags->count > 0 ? tags->at[0] : (struct span){0}};
     struct tcp_sample tcp = {0};
-    uint64_t crowd = 0;
     (void)frontend_sample(&api->frontend, &pending->route, &tcp);
-    for (uint64_t ms = NEAR_MS; ms <= min_u64(tcp.least_round_trip_ms, 100); ms *= 5)
-        crowd++;
+    uint64_t crowd = tcp.least_round_trip_ms >= NEAR_MS;
     for (size_t i = 0; i < COUNT_OF(subjects); i++)
         crowd += subjects[i].size > 0 ? hash_keyed(api->fingerprint_key, subjects[i]) : 0;
     return crowd;

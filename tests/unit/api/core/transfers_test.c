@@ -132,6 +132,25 @@ TEST(the_limit_falls_again_when_the_link_becomes_narrow)
     transfers_close(&world.transfers);
 }
 
+TEST(a_gain_at_the_cost_of_another_crowd_does_not_raise_the_limit)
+{
+    begin(20);
+    for (uint64_t client = CLIENTS - TRANSFERS_LIMIT_FIRST * 4; client < CLIENTS; client++) {
+        world.samples[client] = world.samples[0];
+        transfers_start(&world.transfers, (struct transfer_id){.conn = client}, CROWD + 1,
+                        &world.samples[client], world.now_ms);
+    }
+    tick(100, 20);
+    CHECK(transfers_defer(&world.transfers, CROWD + 1, CLIENTS));
+    defer_the_rest();
+    for (int i = 0; i < 100; i++) {
+        world.samples[CLIENTS - 1].sent += 100000 - 100 * world.running;
+        tick(100, 3);
+    }
+    CHECK(world.running == 2 * TRANSFERS_LIMIT_FIRST);
+    transfers_close(&world.transfers);
+}
+
 TEST(on_links_of_their_own_all_transfers_run_soon_although_they_lose_packets)
 {
     begin(20);
