@@ -6,10 +6,12 @@ import time
 import zlib
 
 import msgpack
+import zmq
 from kit import slow_fleet
 from kit.credentials import Pipeline, expect_denied, expect_done, patient_node, sign
 from kit.harness import ask, ask_until, check, log_of, status, wait_for
-from kit.keys import Watcher, node_and_model
+from kit.keys import Watcher, expect, node_and_model
+from kit.nodes import Paused
 
 DEFLATE = {"encodings": ["other", "deflate"], "decoded_max": 6 << 20}
 
@@ -166,15 +168,21 @@ def test_slow_readers_of_different_pages_fill_only_their_part_of_the_memory(sand
         check([row["data"] for row in reply["changes"]] == list(large.values())[:4], "%.200r" % reply)
 
 
-def test_storage_drops_no_reply_when_many_clients_scan(sandbox):
+def test_storage_drops_no_reply_while_the_api_falls_behind(sandbox):
     _, node, model = node_and_model(sandbox)
     random_values(node, model, "large/", 4)
     model.put(node, [("small", b"a")])
-    scans = [{"verb": "scan", "prefix": "large/", "bytes": 4 << 20}] * 60
-    readers = SlowReaders(node, scans + [{"verb": "get", "key": "large/000"}] * 200 + [{"verb": "get", "key": "small"}])
+    api = node.processes()["api"]
+    requests = [{"verb": "scan", "prefix": "large/", "bytes": 4 << 20}] * 60 + [{"verb": "get", "id": 1}] * 190
+    with zmq.Context.instance().socket(zmq.DEALER) as dealer:
+        dealer.linger, dealer.rcvhwm = 0, 1
+        dealer.connect(node.places()["api"])
+        dealer.send(msgpack.packb({"verb": "batch", "requests": [msgpack.packb(request) for request in requests]}))
+        check(dealer.poll(30000), "there is no first reply")
+        with Paused([api]):
+            time.sleep(0.7)  # storage gives up a process that is silent for a second
+        check(expect(node, "get", key="small")["change"]["data"] == b"a", "the small value differs")
     check("link_full" not in log_of(node), "storage has dropped a reply")
-    reply, = readers.finish([-1])
-    check(reply.get("change", {}).get("data") == b"a", "the small value: %r" % reply)
 
 
 def test_a_fleet_on_one_link_gets_a_file_once(sandbox):
