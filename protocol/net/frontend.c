@@ -21,6 +21,7 @@ enum {
     PART_BYTES = 16 << 10,
     FIRST_PART_BYTES = 1024, /* fits the first packet, so the client soon knows of the reply */
     SHARED_BYTES_MIN = 16 << 10,
+    TINY_REPLY_BYTES = 1024, /* an error in its place would save little memory */
     PATH_CHECK_MS = 1000,
     DISCONNECT_MS = 1000, /* between two times that all keyed followers are disconnected */
 };
@@ -332,7 +333,8 @@ static bool has_room(const struct frontend *frontend, const struct conn *conn, s
 {
     size_t left = sub_or_zero(FRONTEND_HELD_BYTES_MAX, frontend_held_bytes(frontend));
     size_t own = max_u64(conn->waiting, is_admitted(frontend, conn) ? conn->group->unsent : 0);
-    return own + size <= left || (conn->waiting == 0 && size <= FRONTEND_SHORT_REPLY_BYTES);
+    return own + size <= left || size <= TINY_REPLY_BYTES ||
+           conn->waiting + size <= FRONTEND_SHORT_REPLY_BYTES;
 }
 
 /* Sharing costs a comparison and a second encryption, so it begins only when memory is scarce. */
@@ -348,15 +350,16 @@ static enum err append_any(struct frontend *frontend, const struct frontend_rout
     }
     bytes_clear(whole);
     message_encode_map(message, whole);
+    bool lacks_room = shares && needs_room && !has_room(frontend, conn, whole->size);
     if (shares && whole->size >= SHARED_BYTES_MIN) {
         struct span value = largest_value(bytes_span(whole));
         shared.at = (size_t)(value.data - whole->data);
         shared.payload = payloads_find(&frontend->payloads, value);
-        if (shared.payload == NULL && needs_room && !has_room(frontend, conn, whole->size))
-            return ERR_LIMIT;
-        if (shared.payload == NULL)
+        if (shared.payload == NULL && !lacks_room)
             shared.payload = payloads_add(&frontend->payloads, value);
     }
+    if (shared.payload == NULL && lacks_room)
+        return ERR_LIMIT;
     append_whole_reply(frontend, route, conn, message->request, shared);
     payload_release(shared.payload);
     return ERR_NONE;

@@ -166,6 +166,26 @@ def test_slow_readers_of_different_pages_fill_only_their_part_of_the_memory(sand
         check([row["data"] for row in reply["changes"]] == list(large.values())[:4], "%.200r" % reply)
 
 
+def test_unread_small_replies_of_one_client_leave_room_for_the_large_value_of_another(sandbox):
+    node = patient_node(sandbox)
+    slow, other = sign(node, "slow", "--read-keys", "slow/"), sign(node, "other", "--read-keys", "other/")
+    value = os.urandom(1000000)
+    expect_done(node.operator.put(key="slow/a", data=os.urandom(15000)))
+    expect_done(node.operator.put(key="other/a", data=value))
+    slow.ask("head")
+    other.ask("head")
+    pipelines = [Pipeline(node, slow) for _ in range(6)]
+    for pipeline in pipelines:  # these options apply to the next connection, which stays open without reading
+        pipeline.socket.disconnect(node.api)
+        pipeline.socket.rcvhwm, pipeline.socket.heartbeat_ivl, pipeline.socket.heartbeat_timeout = 1, 500, 600000
+        pipeline.socket.connect(node.api)
+    for pipeline in pipelines * 8:
+        pipeline.send([{"verb": "get", "key": "slow/a", "req": 1}] * 256)
+        slow.exchange({"verb": "get", "key": "slow/missing"})  # waits behind them
+    reply = other.exchange({"verb": "get", "key": "other/a"})
+    check(reply.get("change", {}).get("data") == value, "%.200r" % reply)
+
+
 def test_storage_drops_no_reply_when_many_clients_scan(sandbox):
     _, node, model = node_and_model(sandbox)
     random_values(node, model, "large/", 4)
