@@ -95,8 +95,10 @@ static bool needs_short_pages(const struct api *api)
 static uint64_t crowd_of(const struct api *api, const struct pending_read *pending)
 {
     const struct read_query *query = &pending->query;
-    const struct texts *tags = &query->read.tags;
-    const struct span subjects[] = {query->read.key, query->keys.prefix,
+    const struct message_read *read = &query->read;
+    const struct texts *tags = read->tags.count > 0 ? &read->tags : &read->all_tags;
+    const struct span subjects[] = {read->key, query->keys.prefix,
+                                    SPAN(&read->since, read->exact ? sizeof read->since : 0),
                                     query->keys.exact ? query->keys.after : (struct span){0},
                                     tags->count > 0 ? tags->at[0] : (struct span){0}};
     struct tcp_sample tcp = {0};

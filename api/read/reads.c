@@ -321,17 +321,32 @@ static void echo_key(const struct message_read *read, bool is_applied, struct sp
         *(read->key_is_prefix ? prefix : key) = read->key;
 }
 
+static void build_page_reply(struct api *api, const struct pending_read *pending,
+                             const struct message_page *page, struct message *reply)
+{
+    answer_page(&api->state, pending->verb, page, &api->texts, reply);
+    if (reply->type == MESSAGE_LIST_IS && pending->query.limit_us > 0)
+        reply->list_is.cpu_us = pending->used_us;
+    if (reply->type == MESSAGE_LIST_IS)
+        echo_key(&pending->query.read, page->by_key, &reply->list_is.key, &reply->list_is.prefix);
+    checkpoints_offer(api, &pending->query.read, reply);
+}
+
 static void reply_page(struct api *api, struct pending_read *pending,
                        const struct message_page *page)
 {
     struct message reply;
-    answer_page(&api->state, pending->verb, page, &api->texts, &reply);
-    if (reply.type == MESSAGE_LIST_IS && pending->query.limit_us > 0)
-        reply.list_is.cpu_us = pending->used_us;
-    if (reply.type == MESSAGE_LIST_IS)
-        echo_key(&pending->query.read, page->by_key, &reply.list_is.key, &reply.list_is.prefix);
-    checkpoints_offer(api, &pending->query.read, &reply);
+    build_page_reply(api, pending, page, &reply);
     downloads_finish_read(api, pending, page->rows.size, &reply);
+}
+
+/* The read must not wait for the network, because storage may still deliver the next slice, and
+ * that would be taken for the beginning of the page. */
+static void reply_slices_so_far(struct api *api, struct pending_read *pending)
+{
+    struct message reply;
+    build_page_reply(api, pending, &pending->slices->page, &reply);
+    reply_finish_read(api, pending, &reply);
 }
 
 void reads_on_page(struct api *api, struct pending_read *pending, const struct message_page *slice)
@@ -475,7 +490,7 @@ static void expire(struct api *api, struct pending_read *pending)
             pending_reads_advance(pending, api->pending_reads.seen_id);
         reads_query_storage(api, pending); /* this time, the page is the reply even if empty */
     } else if (pending->slices != NULL) {
-        reply_page(api, pending, &pending->slices->page); /* its next slice has waited too long */
+        reply_slices_so_far(api, pending); /* its next slice has waited too long */
     } else {
         reply_fail_read(api, pending, pending->verb == MESSAGE_PUT ? ERR_OPEN : ERR_TIMEOUT, NULL);
     }

@@ -15,6 +15,7 @@ static int tear_down(void **unused)
 {
     pending_reads_close(&api->pending_reads);
     downloads_close(api);
+    bytes_close(&api->texts.bytes);
     bytes_free(api);
     return 0;
 }
@@ -86,6 +87,56 @@ TEST(a_page_is_read_again_only_after_the_log_has_changed)
         ++*facts[i];
         CHECK(add_watch() > 0);
     }
+}
+
+static struct transfer_sample lose_packets(void *owner, struct transfer_id id)
+{
+    return (struct transfer_sample){1, true, true, 100, 50};
+}
+
+/* Fills all turns of the nearby clients that read the whole log. */
+static void congest_the_log(void)
+{
+    const struct transfer_sample first = {.has_counts = true};
+    for (uint64_t conn = 1; conn <= TRANSFERS_LIMIT_FIRST; conn++)
+        transfers_start(&api->downloads.transfers, (struct transfer_id){.conn = conn}, 0, &first,
+                        0);
+    transfers_tick(&api->downloads.transfers, 0, lose_packets, NULL, NULL);
+}
+
+static const uint8_t large_rows[2 * SHARED_PAGES_SMALL_BYTES];
+
+static bool waits_for_network(struct pending_read *pending)
+{
+    uint64_t ticket = pending->ticket;
+    downloads_finish_read(api, pending, sizeof large_rows,
+                          &(struct message){.type = MESSAGE_LIST_IS});
+    return pending_reads_find_query(&api->pending_reads, ticket) != NULL;
+}
+
+TEST(a_read_waits_only_for_clients_that_read_the_same_data)
+{
+    struct pending_read *by_id = add_read(MESSAGE_GET), *by_tags = add_read(MESSAGE_LIST);
+    by_id->query.read.exact = true;
+    by_tags->query.read.all_tags = (struct texts){.count = 1, .at = {SPAN_TEXT("other")}};
+    congest_the_log();
+    CHECK(waits_for_network(add_read(MESSAGE_LIST)));
+    CHECK(!waits_for_network(by_id));
+    CHECK(!waits_for_network(by_tags));
+}
+
+/* The client would get that slice as its page, and miss the changes of the earlier ones. */
+TEST(a_slice_that_arrives_after_its_deadline_is_ignored_on_a_congested_link)
+{
+    struct pending_read *list = add_read(MESSAGE_LIST);
+    uint64_t ticket = list->ticket;
+    CHECK(pending_reads_begin_slices(&api->pending_reads, list));
+    page_slices_add(
+        list->slices, &list->query.read,
+        &(struct message_page){.count = 1, .rows = SPAN(large_rows, sizeof large_rows)});
+    congest_the_log();
+    reads_expire(api);
+    CHECK(pending_reads_find_query(&api->pending_reads, ticket) == NULL);
 }
 
 TEST_MAIN_FIXTURE(set_up, tear_down)
