@@ -1,5 +1,5 @@
 """Consul's API at a gateway before three nodes, beside the leader of three durable Consul servers. The same wrk drives
-both, in turns, over 64 connections. With --before, also our own routes beside those of another build. Prints a line
+both, in turns, over 64 connections. With --before, also these and our own routes beside another build. Prints a line
 for each; needs root, wrk and consul."""
 import argparse
 import os
@@ -61,14 +61,18 @@ def start_ours(sandbox: harness.Sandbox, programs: str, name: str) -> Gateway:
     return gateway
 
 
-def beside_consul(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:
-    urls = [start_ours(sandbox, harness.tool.BIN, "gateway").url, durable_consuls(sandbox)[0].url]
+def compare_consul_api(sandbox: harness.Sandbox, other: str, urls: list[str], flags: argparse.Namespace) -> None:
     for name, key in PUTS:
         puts = load(sandbox, ("PUT", "/v1/kv/bench/", VALUE), flags.seconds, CHANGING % key)
-        compare(name, "Consul", urls, puts, flags.pairs)
+        compare(name, other, urls, puts, flags.pairs)
     gets = load(sandbox, ("GET", "/v1/kv/bench/one?consistent", ""), flags.seconds)
-    compare("consistent GET", "Consul", urls, gets, flags.pairs)
-    compare_wakes(urls, flags.pairs)
+    compare("consistent GET", other, urls, gets, flags.pairs)
+    compare_wakes(urls, other, flags.pairs)
+
+
+def beside_consul(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:
+    urls = [start_ours(sandbox, harness.tool.BIN, "gateway").url, durable_consuls(sandbox)[0].url]
+    compare_consul_api(sandbox, "Consul", urls, flags)
 
 
 def beside_before(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:
@@ -78,13 +82,14 @@ def beside_before(sandbox: harness.Sandbox, flags: argparse.Namespace) -> None:
                           ("linearizable reads", ("GET", "/keys/k?linearizable=1", "")),
                           ("local reads", ("GET", "/keys/k", ""))):
         compare("own routes, " + name, "before", urls, load(sandbox, request, flags.seconds), flags.pairs)
+    compare_consul_api(sandbox, "before", urls, flags)
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("--seconds", type=int, default=10)
     parser.add_argument("--pairs", type=int, default=5)
-    parser.add_argument("--before", metavar="DIR", help="build/bin of the commit to compare our own routes with")
+    parser.add_argument("--before", metavar="DIR", help="build/bin of the commit to compare with")
     flags = parser.parse_args()
     need_program("wrk")
     need_program("consul")

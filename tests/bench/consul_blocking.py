@@ -61,8 +61,8 @@ def wake_ms(url: str) -> float:
     return statistics.median(times)
 
 
-def compare_wakes(urls: list[str], pairs: int) -> None:
-    """Prints the median times at our URL and at Consul's, and the median of their ratios."""
+def compare_wakes(urls: list[str], other: str, pairs: int) -> None:
+    """Prints the median times at our URL and at the other one, and the median of their ratios."""
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
     for url in urls:
         for number in range(KEYS):
@@ -73,5 +73,5 @@ def compare_wakes(urls: list[str], pairs: int) -> None:
         times.append([wake_ms(url) for url in urls[::step]][::step])
     mine, theirs = (statistics.median(column) for column in zip(*times))
     ratio = statistics.median(first / second for first, second in times)
-    print("%-30s %7.1f ms, Consul %7.1f ms: %.2f times its time" % ("1000 blocking queries", mine, theirs, ratio),
+    print("%-30s %7.1f ms, %s %7.1f ms: %.2f times its time" % ("1000 blocking queries", mine, other, theirs, ratio),
           flush=True)

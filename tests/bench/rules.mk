@@ -87,7 +87,7 @@ bench-validators: all $(OUT)/tests/bench/validator_server
 
 # make bench-gateway      the gateway beside etcd's own and beside Consul; needs root, wrk, etcd-server and consul
 #                         GATEWAY="--seconds 2 --pairs 1" for less
-#                         BEFORE=DIR/build/bin also compares our own routes with those of another build
+#                         BEFORE=DIR/build/bin also compares each row with another build
 #                         CHANGEAGENT_BIN=DIR/build/bin measures the programs of another build
 .PHONY: bench-gateway
 bench-gateway: all
