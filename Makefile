@@ -61,16 +61,17 @@ $(error assertions are always on: NDEBUG is not allowed)
 endif
 
 # The folders of each program, with their subfolders.
+DELIVERY_SHARED := $(addprefix delivery/,format diff publish rollout release)
 FOLDERS_changeagentd              := supervisor common
 FOLDERS_changeagent-consensus     := consensus protocol common
 FOLDERS_changeagent-storage       := storage protocol common
 FOLDERS_changeagent-api           := api protocol common
 FOLDERS_changeagent-discovery     := discovery protocol common
 FOLDERS_changeagent-checkpointer  := checkpointer client/sqlite client/config client/c protocol common
-FOLDERS_changeagent-gateway       := gateway operations client/config client/c protocol common
+FOLDERS_changeagent-gateway       := gateway $(DELIVERY_SHARED) doctor client/config client/c protocol common
 FOLDERS_changeagent-validator     := validator protocol common
 FOLDERS_changeagent-outbox        := outbox client/config client/c protocol common
-FOLDERS_changeagent               := cmd/changeagent operations client/sqlite client/config client/c protocol common
+FOLDERS_changeagent               := cmd/changeagent delivery doctor client/program client/sqlite client/config client/c protocol common
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \
 	changeagent-checkpointer changeagent-gateway changeagent-outbox changeagent-validator
@@ -106,7 +107,8 @@ $(OUT)/%.o: %.c | $(OUT)/libraries-found
 	$(CC) $(CFLAGS_ALL) -c $< -o $@
 
 # What the tests link: the folders of all programs, and the verbs of the command line.
-ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client/c client/config client/sqlite operations checkpointer gateway outbox validator
+ARCHIVE_FOLDERS := common protocol consensus storage api discovery supervisor client/c client/config client/sqlite \
+	client/program delivery doctor checkpointer gateway outbox validator
 $(OUT)/libinternal.a: $(foreach f,$(ARCHIVE_FOLDERS),$(call objects,$(f)))
 	@mkdir -p $(@D) && rm -f $@ && $(AR) rcs $@ $^
 $(OUT)/libcommands.a: $(call objects,cmd/changeagent)

@@ -7,7 +7,7 @@
 #define STORAGE_APPLIED_ITEM_H
 
 #include "storage/log/work_item.h"
-#include "storage/state/state_buffer.h"
+#include "storage/flush/state_buffer.h"
 
 /* Gives an item for the entries from `first` up to the last one applied. */
 struct work_item *applied_item_new(const struct apply *apply, uint64_t first, struct span configs,

@@ -6,7 +6,7 @@
 
 #include "storage/maintenance/maintenance.h"
 #include "storage/snapshot_service.h"
-#include "storage/state/flush_pace.h"
+#include "storage/flush/flush_pace.h"
 
 struct flush_scheduler {
     const struct storage_context *context; /* borrowed, like the next five */

@@ -3,8 +3,8 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "storage/maintenance/retention_plan.h"
-#include "storage/state/deleted_keys.h"
-#include "storage/state/expiries.h"
+#include "storage/keys/deleted_keys.h"
+#include "storage/keys/expiries.h"
 
 /* Any entry makes apply forget them, but an idle cluster or one with a low disk appends none. */
 static bool has_forgettable_tags(const struct apply_mark *at, uint64_t now_ts)

@@ -6,7 +6,7 @@
 #include "protocol/net/link.h"
 #include "storage/apply/expiry.h"
 #include "storage/maintenance/retention_tags.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 /* To open it, zero it and set the first three fields. */
 struct removal_service {

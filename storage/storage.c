@@ -9,8 +9,8 @@
 #include "storage/journal_thread.h"
 #include "storage/log/segment.h"
 #include "storage/recovery/recovery.h"
-#include "storage/state/flush_pace.h"
-#include "storage/state/state_buffer.h"
+#include "storage/flush/flush_pace.h"
+#include "storage/flush/state_buffer.h"
 #include "storage/state_thread.h"
 
 #include <assert.h>

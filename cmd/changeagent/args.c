@@ -2,7 +2,7 @@
 
 #include "common/endpoint.h"
 #include "cmd/changeagent/forms.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/suggest.h"
 #include "common/keys.h"
 #include "common/quantity.h"

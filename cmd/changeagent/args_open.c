@@ -4,7 +4,7 @@
 #include "client/config/client_config.h"
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/bytes.h"
 #include "common/clock.h"
 #include "common/credentials.h"

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/confirm.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 
 #include <stdarg.h>
 #include <string.h>

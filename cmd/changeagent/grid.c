@@ -1,7 +1,7 @@
 #include "cmd/changeagent/grid.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/err.h"
 #include "common/text.h"
 #include "common/time_text.h"

@@ -1,8 +1,8 @@
 #include "cmd/changeagent/parts_hint.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/err.h"
-#include "operations/split_file.h"
+#include "delivery/format/split_file.h"
 
 void parts_hint_print(struct ca *ca, const char *command, const char *key, struct ca_point *at)
 {

@@ -2,13 +2,13 @@
 #include "cmd/changeagent/print.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/write_name.h"
 #include "common/json_out.h"
 #include "common/err.h"
 #include "common/time_text.h"
-#include "operations/writer.h"
+#include "delivery/diff/writer.h"
 
 #include <inttypes.h>
 #include <math.h>

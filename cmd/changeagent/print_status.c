@@ -1,6 +1,6 @@
 /* print_status.c - the state of nodes and the leader, as tables and as JSON. */
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "common/json_out.h"
 #include "protocol/wire.h"

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/srv_targets.h"
 
 #include "client/private.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/endpoint.h"
 #include "common/text.h"

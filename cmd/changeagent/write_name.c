@@ -1,7 +1,7 @@
 /* write_name.c - names of writes; see write_name.h. */
 #include "cmd/changeagent/write_name.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/err.h"
 #include "common/text.h"
 

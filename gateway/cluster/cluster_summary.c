@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/text.h"
-#include "operations/consumer_list.h"
+#include "delivery/rollout/consumer_list.h"
 
 enum {
     CHEAP_CONSUMERS = 1000, /* with more, a summary is kept for KEEP_MS */

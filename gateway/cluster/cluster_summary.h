@@ -3,7 +3,7 @@
 #ifndef GATEWAY_CLUSTER_CLUSTER_SUMMARY_H
 #define GATEWAY_CLUSTER_CLUSTER_SUMMARY_H
 
-#include "operations/unfinished.h"
+#include "delivery/release/unfinished.h"
 
 enum {
     SUMMARY_GROUPS_MAX = 50, /* not counting the group of all other consumers */

@@ -1,6 +1,6 @@
 #include "gateway/cluster/node_probe.h"
 
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 #include "protocol/export/change_json.h"
 
 #include <stdio.h>

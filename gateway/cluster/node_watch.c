@@ -4,7 +4,7 @@
 
 #include "common/clock.h"
 #include "common/text.h"
-#include "operations/status_counter.h"
+#include "doctor/status_counter.h"
 
 #include <stdio.h>
 

@@ -5,7 +5,7 @@
 #include "client/private.h"
 #include "common/clock.h"
 #include "common/time_parse.h"
-#include "operations/doctor_rules.h"
+#include "doctor/doctor_rules.h"
 #include "protocol/tables/settings.h"
 
 #include <poll.h>

@@ -6,7 +6,7 @@
 #define GATEWAY_CLUSTER_TABLE_CACHE_H
 
 #include "gateway/cluster/cluster_handle.h"
-#include "operations/doctor_facts.h"
+#include "doctor/doctor_facts.h"
 
 #include <pthread.h>
 

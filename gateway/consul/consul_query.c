@@ -5,7 +5,7 @@
 #include "gateway/consul/key_parts.h"
 #include "gateway/consul/query_rule.h"
 #include "gateway/consul/consul_wire.h"
-#include "operations/release_plan.h"
+#include "delivery/format/release_plan.h"
 
 enum { ATTEMPTS_MAX = 3, SHARED_BYTES_MIN = 1024 };
 

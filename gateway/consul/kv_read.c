@@ -6,7 +6,7 @@
 #include "gateway/consul/consul_wire.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/key_tree.h"
-#include "operations/release_plan.h"
+#include "delivery/format/release_plan.h"
 
 #include <stdio.h>
 

@@ -2,8 +2,8 @@
 
 #include "common/hash.h"
 #include "common/text.h"
-#include "operations/release_plan.h"
-#include "operations/row_header.h"
+#include "delivery/format/release_plan.h"
+#include "delivery/format/row_header.h"
 
 #include <assert.h>
 

@@ -1,6 +1,6 @@
 #include "gateway/consul/plan_guess.h"
 
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 
 static enum err read_key(void *owner, struct span key, plan_visit *visit, void *visitor)
 {

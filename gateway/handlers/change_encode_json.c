@@ -3,7 +3,7 @@
 #include "common/json_scan.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 #include "protocol/export/change_json.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"

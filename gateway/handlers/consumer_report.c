@@ -7,7 +7,7 @@
 #include "common/utf8.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
-#include "operations/consumer_list.h"
+#include "delivery/rollout/consumer_list.h"
 #include "protocol/log/cursor.h"
 #include "protocol/tables/consumer_reports.h"
 

@@ -7,11 +7,11 @@
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
-#include "operations/prefix_marker.h"
-#include "operations/prefix_put.h"
-#include "operations/release.h"
-#include "operations/rollback.h"
-#include "operations/row_lock.h"
+#include "delivery/format/prefix_marker.h"
+#include "delivery/publish/prefix_put.h"
+#include "delivery/release/release.h"
+#include "delivery/publish/rollback.h"
+#include "delivery/format/row_lock.h"
 
 #include <stdio.h>
 #include <string.h>

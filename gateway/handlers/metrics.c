@@ -5,7 +5,7 @@
 
 #include "gateway/cluster/gateway.h"
 #include "gateway/handlers/metrics_text.h"
-#include "operations/status_counter.h"
+#include "doctor/status_counter.h"
 #include "protocol/latency.h"
 
 #include <math.h>

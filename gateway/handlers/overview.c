@@ -2,7 +2,7 @@
 
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/release_view.h"
-#include "operations/status_counter.h"
+#include "doctor/status_counter.h"
 
 struct examination {
     struct doctor_node nodes[WATCH_NODES_MAX];

@@ -4,8 +4,8 @@
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
-#include "operations/fleet.h"
-#include "operations/release_plan.h"
+#include "delivery/rollout/fleet.h"
+#include "delivery/format/release_plan.h"
 
 #include <stdlib.h>
 

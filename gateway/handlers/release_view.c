@@ -5,8 +5,8 @@
 #include "gateway/handlers/change_encode_json.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
-#include "operations/release.h"
-#include "operations/split_file.h"
+#include "delivery/release/release.h"
+#include "delivery/format/split_file.h"
 
 #include <stdio.h>
 

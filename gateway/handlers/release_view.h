@@ -3,7 +3,7 @@
 #define GATEWAY_HANDLERS_RELEASE_VIEW_H
 
 #include "gateway/http/http_request.h"
-#include "operations/unfinished.h"
+#include "delivery/release/unfinished.h"
 
 /* Writes how far a publish has come, into an object that is open. */
 void release_view_write_progress(struct json_out *json, const struct unfinished *publish,

@@ -1,7 +1,7 @@
 #include "gateway/handlers/validator_info.h"
 
 #include "gateway/cluster/read_job.h"
-#include "operations/validator_state.h"
+#include "doctor/validator_state.h"
 #include "protocol/tables/validator_failure.h"
 
 #include <stdio.h>

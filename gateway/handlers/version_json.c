@@ -1,8 +1,8 @@
 #include "gateway/handlers/version_json.h"
 
 #include "gateway/cluster/cluster_access.h"
-#include "operations/row_header.h"
-#include "operations/writer.h"
+#include "delivery/format/row_header.h"
+#include "delivery/diff/writer.h"
 #include "protocol/export/change_json.h"
 
 static void write_writer_name(struct json_out *json, struct ca_bytes writer,

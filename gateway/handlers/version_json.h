@@ -5,9 +5,9 @@
 #define GATEWAY_HANDLERS_VERSION_JSON_H
 
 #include "client/operate.h"
-#include "operations/differences.h"
-#include "operations/put_history.h"
-#include "operations/writer.h"
+#include "delivery/diff/differences.h"
+#include "delivery/diff/put_history.h"
+#include "delivery/diff/writer.h"
 #include "gateway/http/tokens.h"
 
 /* Finds the names of writers. Set `cache.ca` and `rights`, and zero the rest. Only a token that may

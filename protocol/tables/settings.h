@@ -21,7 +21,7 @@
  * forgotten, and a condition can name a prefix.
  * Level 5: named consumers have long names, prefixes and failures (consumer_reports.h).
  * Level 6: a condition on a prefix covers any number of keys, tags can be forgotten, and a snapshot
- * may have the table of storage/state/tombstones.h.
+ * may have the table of storage/keys/tombstones.h.
  * Level 7: consumers can expire, and rejected reports are recorded (consumer_reports.h). The names
  * of writers are stored.
  * Level 8: a condition can name the history of its id, and a put can have more conditions. */

@@ -7,7 +7,7 @@
  * A key is due when its log time has passed, and the leader's monotonic clock has also run for the
  * TTL, or for TTL_GUARANTEED_S, since it applied the change and since it took office. The second
  * rule keeps a jump of the clocks from ending a lock early, and gives holders time to renew after
- * an election. The keys are listed in storage/state/expiries.h. */
+ * an election. The keys are listed in storage/keys/expiries.h. */
 #ifndef STORAGE_APPLY_EXPIRY_H
 #define STORAGE_APPLY_EXPIRY_H
 

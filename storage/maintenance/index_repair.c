@@ -3,7 +3,7 @@
 #include "common/clock.h"
 #include "common/log.h"
 #include "storage/file/disk_space.h"
-#include "storage/state/index_rebuild.h"
+#include "storage/flush/index_rebuild.h"
 #include "storage/state/saved_runs.h"
 
 /* Reads wait during a step, so it is followed by a pause that is this many times as long. */

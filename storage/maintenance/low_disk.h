@@ -6,8 +6,8 @@
 #ifndef STORAGE_MAINTENANCE_LOW_DISK_H
 #define STORAGE_MAINTENANCE_LOW_DISK_H
 
-#include "storage/state/past_discard.h"
-#include "storage/state/state_writer.h"
+#include "storage/keys/past_discard.h"
+#include "storage/flush/state_writer.h"
 
 /* Zeroed at first. */
 struct low_disk {

@@ -1,7 +1,7 @@
 #include "storage/maintenance/maintenance.h"
 
 #include "common/log.h"
-#include "storage/state/deleted_keys.h"
+#include "storage/keys/deleted_keys.h"
 #include "storage/state/state_damage.h"
 
 enum { REPAIR_STEPS = 4 };

@@ -16,7 +16,7 @@
 #include "storage/maintenance/segment_repair.h"
 #include "storage/maintenance/value_repair.h"
 #include "storage/state/state_shrink.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 /* In each round the state thread takes some items from its queue, then does one step of work, such
  * as a slice of the digest of a file. No step runs during a flush, so the next flush waits for

@@ -9,7 +9,7 @@
 
 #include "storage/file/slow_delete.h"
 #include "storage/index/segment_set.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 enum { SEGMENT_PURGE_RETRY_MS = 5000 }; /* after a value could not be read */
 

@@ -6,7 +6,7 @@
 #ifndef STORAGE_MAINTENANCE_VALUE_REPAIR_H
 #define STORAGE_MAINTENANCE_VALUE_REPAIR_H
 
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 struct value_repair {
     uint64_t next;    /* the log index from which corrupt segments are searched */

@@ -8,7 +8,7 @@
 
 #include "storage/index/index_reader.h"
 #include "storage/index/index_remains.h"
-#include "storage/state/past_values.h"
+#include "storage/keys/past_values.h"
 #include "storage/state/state.h"
 #include "storage/state/state_load.h"
 

@@ -7,7 +7,7 @@
 
 #include "protocol/net/link.h"
 #include "storage/index/query_count.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 struct read_service {
     struct state_writer *writer;

@@ -12,7 +12,7 @@
 #include "storage/file/store_copy.h"
 #include "storage/snapshot/snapshot_dir.h"
 #include "storage/state/state_check.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 
 enum {
     SNAPSHOT_KEPT_MS = 600000,    /* after the last use */

@@ -71,7 +71,8 @@ class Product:
 
     def build_c_consumer(self):
         sources = [path for folder in ("client", "protocol", "common")
-                   for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
+                   for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)
+                   if not path.startswith("client/program/")]
         objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
         run("gcc", "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
             *([] if self.has_keys else ["-DWITHOUT_KEYS"]),

@@ -8,7 +8,7 @@ $(FUZZERS): build/fuzz/%: build/fuzz/tests/fuzz/%.o $(FUZZ_SOURCES:%.c=build/fuz
 	$(CC) $(FLAGS_fuzz) -fsanitize=fuzzer -pthread $^ $(LIBS) -o $@
 
 CONSUL_FUZZ_SOURCES := $(patsubst %,gateway/consul/%.c,fields kv_ops layout plan session_record txn_ops) gateway/http/consul_params.c
-CONSUL_FUZZ_SOURCES += gateway/cluster/cluster_access.c operations/row_header.c $(wildcard client/config/*.c client/c/*.c client/c/*/*.c)
+CONSUL_FUZZ_SOURCES += gateway/cluster/cluster_access.c delivery/format/row_header.c $(wildcard client/config/*.c client/c/*/*.c)
 build/fuzz/consul_fuzz: $(CONSUL_FUZZ_SOURCES:%.c=build/fuzz/%.o)
 
 .PHONY: fuzz fuzz-programs

@@ -4,8 +4,8 @@
 #ifndef TESTS_KIT_RELEASE_CLUSTER_KIT_H
 #define TESTS_KIT_RELEASE_CLUSTER_KIT_H
 
-#include "operations/prefix_marker.h"
-#include "operations/release_plan.h"
+#include "delivery/format/prefix_marker.h"
+#include "delivery/format/release_plan.h"
 #include "tests/kit/test.h"
 
 #include <inttypes.h>

@@ -4,7 +4,7 @@
 #ifndef TESTS_KIT_RELEASE_MACHINE_KIT_H
 #define TESTS_KIT_RELEASE_MACHINE_KIT_H
 
-#include "cmd/changeagent/sync/trial_rules.h"
+#include "delivery/release/trial_rules.h"
 #include "tests/kit/release_cluster_kit.h"
 
 enum { HEALTH_INTERVAL_MS = 1000, STALE_MS = 10000, SILENCE_MS = 30000 };

@@ -3,7 +3,7 @@
 #ifndef TESTS_KIT_RELEASE_PUBLISHER_KIT_H
 #define TESTS_KIT_RELEASE_PUBLISHER_KIT_H
 
-#include "operations/release_rules.h"
+#include "delivery/release/release_rules.h"
 #include "tests/kit/release_writer_kit.h"
 
 enum { SLICES = 2 };

@@ -3,7 +3,7 @@
 #ifndef TESTS_KIT_RELEASE_WRITER_KIT_H
 #define TESTS_KIT_RELEASE_WRITER_KIT_H
 
-#include "operations/prefix_steps.h"
+#include "delivery/publish/prefix_steps.h"
 #include "tests/kit/release_cluster_kit.h"
 
 struct writer {

@@ -2,7 +2,7 @@
 #include "cmd/changeagent/admin/authority_folder.h"
 #include "cmd/changeagent/admin/credentials_text.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "client/operate.h"
 #include "common/clock.h"

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/admin/authority_folder.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/file.h"
 #include "common/text.h"
 #include "common/time_text.h"

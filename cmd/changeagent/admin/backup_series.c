@@ -1,7 +1,7 @@
 #include "cmd/changeagent/admin/backup_series.h"
 
 #include "cmd/changeagent/admin/node_backup.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/file.h"
 #include "common/text.h"

@@ -1,7 +1,7 @@
 /* client.c - the verbs client and key: clients that connect with a key, and the files of keys. */
 #include "cmd/changeagent/admin/credentials_text.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/keys.h"

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/admin/credentials_text.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/json_out.h"
 
 #include <stdlib.h>

@@ -2,12 +2,12 @@
  * reads. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/json_out.h"
-#include "operations/doctor_disasters.h"
-#include "operations/doctor_facts.h"
+#include "doctor/doctor_disasters.h"
+#include "doctor/doctor_facts.h"
 
 #include <stdio.h>
 

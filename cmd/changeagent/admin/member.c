@@ -1,7 +1,7 @@
 /* member.c - the verb member: shows and changes the members of the cluster. */
 #include "cmd/changeagent/admin/find_node.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/clock.h"

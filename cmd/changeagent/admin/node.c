@@ -1,13 +1,13 @@
 /* node.c - the verbs leader and node: leadership, and operations on one node. */
 #include "client/private.h"
 #include "cmd/changeagent/backup_list.h"
-#include "cmd/changeagent/exec.h"
+#include "client/program/exec.h"
 #include "cmd/changeagent/admin/backup_series.h"
 #include "cmd/changeagent/admin/find_node.h"
 #include "cmd/changeagent/admin/node_backup.h"
 #include "cmd/changeagent/admin/node_catchup.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/clock.h"

@@ -6,7 +6,7 @@
 #include "cmd/changeagent/admin/node_backup.h"
 
 #include "client/private.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/bytes.h"
 #include "common/clock.h"
 #include "common/digest.h"

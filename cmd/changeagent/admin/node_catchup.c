@@ -1,10 +1,10 @@
 /* node_catchup.c - the verb node catchup. Its figures are counters in the status of the node. */
 #include "cmd/changeagent/admin/node_catchup.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/clock.h"
 #include "common/progress.h"
-#include "operations/status_counter.h"
+#include "doctor/status_counter.h"
 
 enum { POLL_MS = 200 };
 

@@ -1,9 +1,9 @@
 /* print_members.c - the members of the cluster, as a table and as JSON. */
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/grid.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/json_out.h"
-#include "operations/doctor_rules.h"
+#include "doctor/doctor_rules.h"
 
 #include <inttypes.h>
 

@@ -7,7 +7,7 @@
 #include "cmd/changeagent/bench/cpu_usage.h"
 #include "cmd/changeagent/bench/histogram.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/bytes.h"

@@ -2,10 +2,10 @@
 
 #include "cmd/changeagent/data/change_variables.h"
 #include "cmd/changeagent/data/orphan.h"
-#include "cmd/changeagent/exec.h"
+#include "client/program/exec.h"
 #include "cmd/changeagent/first_process.h"
-#include "cmd/changeagent/print_text.h"
-#include "cmd/changeagent/stop_signal.h"
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
 #include "common/clock.h"
 #include "common/err.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/data/change_line.h"
 
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 #include "protocol/log/tag.h"
 #include "protocol/wire.h"
 

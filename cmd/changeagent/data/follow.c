@@ -7,7 +7,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/json_out.h"
 #include "common/time_parse.h"
-#include "operations/consumer_list.h"
+#include "delivery/rollout/consumer_list.h"
 
 #include <signal.h>
 #include <stdio.h>

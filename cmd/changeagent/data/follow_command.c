@@ -4,8 +4,8 @@
 #include "cmd/changeagent/data/follow_error.h"
 #include "cmd/changeagent/first_process.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
-#include "cmd/changeagent/stop_signal.h"
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
 #include "common/bytes.h"
 #include "common/err.h"
 

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/data/follow_error.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 
 int follow_error_report(const struct args *args, const struct ca_error *error)
 {

@@ -4,7 +4,7 @@
 #include "cmd/changeagent/data/import_resume.h"
 #include "cmd/changeagent/data/line_reader.h"
 #include "cmd/changeagent/data/put_headers.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/digest.h"
 #include "common/progress.h"

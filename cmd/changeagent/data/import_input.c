@@ -1,6 +1,6 @@
 #include "cmd/changeagent/data/import_input.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/bytes.h"
 #include "common/file.h"
 #include "common/utf8.h"

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/data/import_resume.h"
 
 #include "cmd/changeagent/args.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
 

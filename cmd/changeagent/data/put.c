@@ -1,6 +1,6 @@
 /* put.c - the verb put: writes one change, or one for each line of a file. */
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/data/put_changes.h"
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/data/put_lines.h"

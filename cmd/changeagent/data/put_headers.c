@@ -3,7 +3,7 @@
 #include "common/bytes.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 
 #include <string.h>
 

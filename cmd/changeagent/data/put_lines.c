@@ -2,7 +2,7 @@
 
 #include "cmd/changeagent/data/line_reader.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/write_name.h"
 #include "protocol/log/change.h"
 

@@ -1,11 +1,11 @@
 #include "cmd/changeagent/data/put_terms.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/write_name.h"
 #include "common/bytes.h"
 #include "common/text.h"
 #include "common/time_parse.h"
-#include "operations/prefix_batch.h"
+#include "delivery/publish/prefix_batch.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
 #include "protocol/log/ttl.h"

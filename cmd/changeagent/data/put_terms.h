@@ -4,7 +4,7 @@
 #define CMD_CHANGEAGENT_DATA_PUT_TERMS_H
 
 #include "cmd/changeagent/args.h"
-#include "operations/prefix_check.h"
+#include "delivery/publish/prefix_check.h"
 
 /* Both options are for the library, and point to the rest. Zeroed is closed. */
 struct put_terms {

@@ -2,7 +2,7 @@
 #include "client/private.h"
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 
 #include "common/text.h"

@@ -5,7 +5,7 @@
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_writer.h"
 #include "cmd/changeagent/point.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"

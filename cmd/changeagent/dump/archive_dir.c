@@ -1,5 +1,5 @@
 #include "cmd/changeagent/dump/archive_dir.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 
 #include "common/bytes.h"
 #include "common/file.h"

@@ -1,7 +1,7 @@
 /* dump.c - the verb dump: writes every change up to the present head, as lines or binary. */
 #include "cmd/changeagent/dump/dump_writer.h"
 #include "cmd/changeagent/point.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"

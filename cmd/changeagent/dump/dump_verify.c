@@ -1,7 +1,7 @@
 #include "cmd/changeagent/dump/dump_verify.h"
 
 #include "cmd/changeagent/dump/dump_reader.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/progress.h"
 #include "common/text.h"

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/dump/dump_writer.h"
 
 #include "cmd/changeagent/args.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/err.h"
 #include "common/progress.h"
 #include "protocol/export/dump_mode.h"

@@ -8,7 +8,7 @@
 #include "cmd/changeagent/dump/dump_reader.h"
 #include "cmd/changeagent/dump/load_warning.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"
@@ -17,8 +17,8 @@
 #include "common/text.h"
 #include "common/time_parse.h"
 #include "common/time_text.h"
-#include "operations/doctor_rules.h"
-#include "operations/row_header.h"
+#include "doctor/doctor_rules.h"
+#include "delivery/format/row_header.h"
 #include "protocol/log/cursor.h"
 
 #include <errno.h>

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/dump/load_warning.h"
 
 #include "common/time_text.h"
-#include "operations/doctor_rules.h"
+#include "doctor/doctor_rules.h"
 
 #include <inttypes.h>
 #include <stdio.h>

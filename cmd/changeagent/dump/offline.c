@@ -4,8 +4,8 @@
 #include "cmd/changeagent/dump/archive_dir.h"
 #include "cmd/changeagent/dump/dump_salvage.h"
 #include "cmd/changeagent/dump/dump_verify.h"
-#include "cmd/changeagent/exec.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/exec.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/program_path.h"
 

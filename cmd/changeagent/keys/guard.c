@@ -1,6 +1,6 @@
 #include "cmd/changeagent/keys/guard.h"
 
-#include "cmd/changeagent/exec.h"
+#include "client/program/exec.h"
 #include "cmd/changeagent/keys/tripwire.h"
 #include "common/clock.h"
 #include "common/err.h"

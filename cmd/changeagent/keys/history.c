@@ -2,15 +2,15 @@
 #include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/keys/writer_names.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
 #include "common/json_out.h"
 #include "common/text.h"
-#include "operations/put_history.h"
-#include "operations/row_header.h"
-#include "operations/writer.h"
+#include "delivery/diff/put_history.h"
+#include "delivery/format/row_header.h"
+#include "delivery/diff/writer.h"
 
 #include <inttypes.h>
 

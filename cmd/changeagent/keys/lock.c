@@ -6,7 +6,7 @@
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/data/put_terms.h"
 #include "cmd/changeagent/keys/guard.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/err.h"

@@ -1,11 +1,11 @@
 #include "cmd/changeagent/keys/print_difference.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/err.h"
 #include "common/json_out.h"
 #include "common/text.h"
-#include "operations/split_file.h"
+#include "delivery/format/split_file.h"
 
 #include <inttypes.h>
 

@@ -3,7 +3,7 @@
 #define CMD_CHANGEAGENT_KEYS_PRINT_DIFFERENCE_H
 
 #include "cmd/changeagent/args.h"
-#include "operations/differences.h"
+#include "delivery/diff/differences.h"
 
 #include <stdio.h>
 

@@ -1,7 +1,7 @@
 /* watch.c - the verb watch: prints the current state of a prefix, and then every change. */
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/json_out.h"

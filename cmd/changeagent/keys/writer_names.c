@@ -1,7 +1,7 @@
 #include "cmd/changeagent/keys/writer_names.h"
 
 #include "cmd/changeagent/admin/authority_folder.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "common/file.h"
 #include "common/text.h"
 

@@ -1,8 +1,8 @@
 #include "cmd/changeagent/publish/file_row.h"
 
 #include "common/file.h"
-#include "operations/differences.h"
-#include "operations/row_header.h"
+#include "delivery/diff/differences.h"
+#include "delivery/format/row_header.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 

@@ -1,8 +1,8 @@
 #include "cmd/changeagent/publish/large_files.h"
 
 #include "common/digest.h"
-#include "operations/row_header.h"
-#include "operations/split_file.h"
+#include "delivery/format/row_header.h"
+#include "delivery/format/split_file.h"
 
 #include <errno.h>
 #include <fcntl.h>

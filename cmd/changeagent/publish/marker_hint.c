@@ -1,6 +1,6 @@
 #include "cmd/changeagent/publish/marker_hint.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 
 #include <signal.h>
 #include <stdio.h>

@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_MARKER_HINT_H
 #define CMD_CHANGEAGENT_PUBLISH_MARKER_HINT_H
 
-#include "operations/prefix_write.h"
+#include "delivery/publish/prefix_write.h"
 
 /* Calls prefix_write_run. If the write needs a marker, SIGINT, SIGTERM and SIGHUP meanwhile print
  * that the prefix may be incomplete, and then have their usual effect. `remedy` completes the

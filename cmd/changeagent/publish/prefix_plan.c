@@ -2,14 +2,14 @@
 
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/marker_hint.h"
 #include "cmd/changeagent/verb_table.h"
 #include "cmd/changeagent/write_name.h"
 #include "common/progress.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "operations/split_file.h"
+#include "delivery/format/split_file.h"
 #include "protocol/tables/settings.h"
 
 #include <errno.h>

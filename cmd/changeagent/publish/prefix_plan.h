@@ -9,8 +9,8 @@
 
 #include "cmd/changeagent/keys/print_difference.h"
 #include "cmd/changeagent/publish/rollout_wait.h"
-#include "operations/prefix_batch.h"
-#include "operations/prefix_write.h"
+#include "delivery/publish/prefix_batch.h"
+#include "delivery/publish/prefix_write.h"
 #include "protocol/log/cursor.h"
 
 /* Set the first four members, and zero the rest. */

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/publish/print_fleet.h"
 
 #include "cmd/changeagent/print_name.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/publish/rollout_causes.h"
 #include "common/json_out.h"

@@ -3,7 +3,7 @@
 #define CMD_CHANGEAGENT_PUBLISH_PRINT_FLEET_H
 
 #include "cmd/changeagent/args.h"
-#include "operations/fleet.h"
+#include "delivery/rollout/fleet.h"
 
 #include <stdio.h>
 

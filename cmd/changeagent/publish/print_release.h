@@ -4,7 +4,7 @@
 
 #include "cmd/changeagent/publish/prefix_plan.h"
 #include "common/progress.h"
-#include "operations/release.h"
+#include "delivery/release/release.h"
 
 /* Draws how many machines have answered, if stderr is a terminal. */
 void print_release_progress(struct progress *progress, const struct release_plan *plan,

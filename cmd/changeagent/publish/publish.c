@@ -4,7 +4,7 @@
  * untouched. */
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/file_row.h"
 #include "cmd/changeagent/publish/large_files.h"
 #include "cmd/changeagent/publish/path_pattern.h"
@@ -17,10 +17,10 @@
 #include "common/progress.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "operations/past_marks.h"
-#include "operations/row_header.h"
-#include "operations/row_lock.h"
-#include "operations/split_file.h"
+#include "delivery/diff/past_marks.h"
+#include "delivery/format/row_header.h"
+#include "delivery/format/row_lock.h"
+#include "delivery/format/split_file.h"
 #include "protocol/log/conditions.h"
 #include "protocol/tables/settings.h"
 

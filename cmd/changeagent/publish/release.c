@@ -1,6 +1,6 @@
 /* release.c - the command release: shows, continues or ends the staged release of a prefix. */
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"
 #include "cmd/changeagent/publish/release_drive.h"
 #include "cmd/changeagent/verbs.h"

@@ -2,10 +2,10 @@
 
 #include "client/private.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"
 #include "cmd/changeagent/publish/release_promotion.h"
-#include "cmd/changeagent/stop_signal.h"
+#include "client/program/stop_signal.h"
 #include "common/clock.h"
 
 enum { PAUSE_MIN_MS = 10, PAUSE_MAX_MS = 1000, OUTAGE_MAX_MS = 120000, HISTORY_ROWS = 200 };

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/publish/release_promotion.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/marker_hint.h"
 #include "common/clock.h"
 #include "common/progress.h"

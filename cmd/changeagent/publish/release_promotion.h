@@ -4,7 +4,7 @@
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
 
 #include "cmd/changeagent/publish/prefix_plan.h"
-#include "operations/release.h"
+#include "delivery/release/release.h"
 
 /* A live writer rewrites its marker with every put, which is far more often than this. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };

@@ -1,11 +1,11 @@
 #include "cmd/changeagent/publish/release_start.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/release_drive.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
-#include "operations/release.h"
+#include "delivery/release/release.h"
 #include "protocol/log/ttl.h"
 
 #include <inttypes.h>

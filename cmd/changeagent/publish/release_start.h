@@ -7,7 +7,7 @@
 
 #include "cmd/changeagent/publish/prefix_plan.h"
 #include "cmd/changeagent/publish/source_tree.h"
-#include "operations/release_plan.h"
+#include "delivery/format/release_plan.h"
 
 /* Checks --stages and the flags that depend on it, and stores them in a zeroed plan. `rollout` gets
  * the flags that apply to --wait-for. */

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/publish/renewal_check.h"
 
 #include "common/text.h"
-#include "operations/differences.h"
+#include "delivery/diff/differences.h"
 #include "protocol/log/certificate.h"
 
 /* The certificate borrows from `body`. */

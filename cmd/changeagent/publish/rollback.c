@@ -1,14 +1,14 @@
 /* rollback.c - the command rollback: restores the keys under a prefix to an earlier point. */
-#include "operations/rollback.h"
+#include "delivery/publish/rollback.h"
 #include "cmd/changeagent/confirm.h"
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/prefix_plan.h"
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/verbs.h"
-#include "operations/row_header.h"
-#include "operations/row_lock.h"
+#include "delivery/format/row_header.h"
+#include "delivery/format/row_lock.h"
 
 #include <inttypes.h>
 

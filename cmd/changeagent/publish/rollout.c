@@ -1,10 +1,10 @@
 /* rollout.c - the command rollout: shows which consumers have a change. */
 #include "cmd/changeagent/point.h"
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/rollout_wait.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
-#include "operations/put_history.h"
+#include "delivery/diff/put_history.h"
 
 static bool read_point(const struct args *args, struct ca_point *point)
 {

@@ -1,6 +1,6 @@
 #include "cmd/changeagent/publish/rollout_causes.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 
 #include <stdlib.h>
 

@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 
-#include "operations/fleet.h"
+#include "delivery/rollout/fleet.h"
 
 #include <stdio.h>
 

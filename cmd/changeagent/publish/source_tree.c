@@ -1,11 +1,11 @@
 #include "cmd/changeagent/publish/source_tree.h"
 
-#include "cmd/changeagent/print_text.h"
+#include "client/program/print_text.h"
 #include "cmd/changeagent/publish/path_pattern.h"
 #include "common/digest.h"
 #include "common/text.h"
 #include "common/utf8.h"
-#include "operations/split_file.h"
+#include "delivery/format/split_file.h"
 #include "protocol/log/change.h"
 
 #include <dirent.h>

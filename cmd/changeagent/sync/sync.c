@@ -1,9 +1,9 @@
 /* sync.c - the command sync: checks its arguments, locks the target, and starts the loop. */
 #include "client/private.h"
-#include "cmd/changeagent/print_text.h"
-#include "cmd/changeagent/stop_signal.h"
-#include "cmd/changeagent/sync/sync_loop.h"
-#include "cmd/changeagent/sync/trial.h"
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
+#include "delivery/sync/sync_loop.h"
+#include "delivery/sync/trial.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/quantity.h"
 #include "common/text.h"

@@ -3,7 +3,7 @@
 #include "tests/kit/threads_kit.h"
 
 #include "tests/kit/disk_kit.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 #include "tests/kit/index_kit.h"
 
 enum { DISK_MIB = 64, PUTS = 3000 };

@@ -1,6 +1,6 @@
 /* page_encoder_test.c - what the node compresses, the client reads; and the client checks sizes. */
 #include "api/core/page_encoder.h"
-#include "client/c/page_decoder.h"
+#include "client/c/watch/page_decoder.h"
 #include "common/clock.h"
 #include "tests/kit/test.h"
 

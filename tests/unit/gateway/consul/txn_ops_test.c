@@ -3,7 +3,7 @@
 
 #include "common/text.h"
 #include "gateway/consul/session_plan.h"
-#include "operations/row_header.h"
+#include "delivery/format/row_header.h"
 #include "protocol/log/conditions.h"
 #include "tests/kit/test.h"
 

@@ -1,7 +1,7 @@
 /* snapshot_test.c - made while the node works, sent in slices, resumed, checked, installed. */
 #include "common/log.h"
 #include "tests/kit/snapshot_kit.h"
-#include "storage/state/state_writer.h"
+#include "storage/flush/state_writer.h"
 #include "storage/snapshot/snapshot.h"
 
 #include <fcntl.h>

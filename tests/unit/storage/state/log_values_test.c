@@ -1,5 +1,5 @@
 /* log_values_test.c - damage to the list of references is found before a trim relies on it. */
-#include "storage/state/collection.h"
+#include "storage/keys/collection.h"
 #include "storage/state/state_check.h"
 #include "tests/kit/storage_kit.h"
 

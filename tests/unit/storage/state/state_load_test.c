@@ -2,8 +2,8 @@
 #include "protocol/log/change.h"
 #include "storage/state/state_check.h"
 #include "storage/state/state_load.h"
-#include "storage/state/key_flush.h"
-#include "storage/state/tombstones.h"
+#include "storage/flush/key_flush.h"
+#include "storage/keys/tombstones.h"
 #include "tests/kit/storage_kit.h"
 
 static struct kit kit;

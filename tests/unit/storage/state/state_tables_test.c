@@ -2,7 +2,7 @@
  * a file that never had one. */
 #include "storage/state/state_tables.h"
 
-#include "storage/state/state_buffer.h"
+#include "storage/flush/state_buffer.h"
 #include "storage/state/state_check.h"
 #include "tests/kit/checkpoints_kit.h"
 #include "tests/kit/test.h"

@@ -1,7 +1,7 @@
 /* node backup, against a node whose snapshot takes longer than the timeout of a call. */
 #include "cmd/changeagent/admin/node_backup.h"
 
-#include "client/c/client.h"
+#include "client/c/handle/client.h"
 #include "tests/kit/test.h"
 
 #include <stdio.h>

@@ -1,0 +1,167 @@
+/* consumer_page.c - lists named consumers, a page at a time. */
+#include "client/c/handle/client.h"
+
+#include "client/c/calls/reply_rows.h"
+#include "protocol/tables/consumer_listing.h"
+
+#include <stdlib.h>
+
+/* ---- replies --------------------------------------------------------------------------------- */
+
+/* The strings of a page follow its rows in the same allocation. */
+struct row_reader {
+    struct ca_consumer_info info;
+    char *strings;
+};
+
+static const char *keep_string(struct row_reader *reader, struct span text)
+{
+    char *string = reader->strings;
+    memcpy(string, text.data, text.size);
+    string[text.size] = '\0';
+    reader->strings += text.size + 1;
+    return string;
+}
+
+static enum ca_consumer_state state_by_name(struct span name)
+{
+    if (span_is(name, "has"))
+        return CA_CONSUMER_HAS;
+    if (span_is(name, "failed"))
+        return CA_CONSUMER_FAILED;
+    return span_is(name, "behind") ? CA_CONSUMER_BEHIND : CA_CONSUMER_UNKNOWN;
+}
+
+static void copy_field(void *row, struct span key, const struct wire_value *value)
+{
+    struct row_reader *reader = row;
+    if (value->kind == WIRE_U64 && span_is(key, "expire_s"))
+        reader->info.expire_s = (uint32_t)value->number;
+    if (value->kind != WIRE_TEXT)
+        return;
+    if (span_is(key, "name"))
+        reader->info.name = keep_string(reader, value->bytes);
+    else if (span_is(key, "prefix"))
+        reader->info.prefix = keep_string(reader, value->bytes);
+    else if (span_is(key, "failure"))
+        reader->info.failure = keep_string(reader, value->bytes);
+    else if (span_is(key, "state"))
+        reader->info.state = state_by_name(value->bytes);
+}
+
+static const struct reply_column columns[] = {
+    REPLY_COLUMN("position", WIRE_U64, row_reader, info.position),
+    REPLY_COLUMN("acked", WIRE_U64, row_reader, info.acked),
+    REPLY_COLUMN("hold_s", WIRE_U64, row_reader, info.hold_s),
+    REPLY_COLUMN("failed_at", WIRE_U64, row_reader, info.failed_at),
+    REPLY_COLUMN("live", WIRE_U64, row_reader, info.live),
+    REPLY_COLUMN("starting", WIRE_BOOL, row_reader, info.is_starting),
+    REPLY_COLUMN("rejected", WIRE_BOOL, row_reader, info.is_rejected),
+    {0},
+};
+
+/* A string with its NUL is no longer than its msgpack encoding. */
+static enum err copy_rows(struct ca_consumer_page *page, struct span rest)
+{
+    const struct reply_rows rows = {.columns = columns, .copy = copy_field};
+    struct wire_value array;
+    if (!wire_next(&rest, &array) || array.kind != WIRE_ARRAY || array.number > rest.size)
+        return ERR_BAD_MESSAGE;
+    page->at = malloc(array.number * sizeof *page->at + rest.size + 1);
+    if (page->at == NULL)
+        return ERR_NOMEM;
+    struct row_reader reader = {.strings = (char *)(page->at + array.number)};
+    while (page->count < array.number) {
+        reader.info = (struct ca_consumer_info){0};
+        if (!reply_rows_copy_row(&rows, &rest, &reader) || reader.info.name == NULL)
+            return ERR_BAD_MESSAGE;
+        page->at[page->count++] = reader.info;
+    }
+    return ERR_NONE;
+}
+
+static enum err copy_page(void *into, const struct message *reply)
+{
+    const struct message_consumer_page_is *is = &reply->consumer_page_is;
+    *(struct ca_consumer_page *)into = (struct ca_consumer_page){
+        .at_end = is->at_end, .first_id = is->first_id, .last_id = is->last_id, .now = is->born};
+    return copy_rows(into, is->consumers);
+}
+
+static enum err copy_unpaged(void *into, const struct message *reply)
+{
+    const struct message_consumers_are *are = &reply->consumers_are;
+    *(struct ca_consumer_page *)into = (struct ca_consumer_page){
+        .at_end = true, .first_id = are->first_id, .last_id = are->last_id, .now = are->born};
+    return copy_rows(into, are->consumers);
+}
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static enum ca_code read_page(struct ca *ca, const struct ca_consumer_query *query,
+                              struct ca_consumer_page *page)
+{
+    struct client_request *request = requests_open(ca, MESSAGE_CONSUMER_PAGE);
+    if (request == NULL)
+        return client_no_memory(ca);
+    struct message_consumer_page *asked = &request->message.consumer_page;
+    *asked = (struct message_consumer_page){.pattern = client_text(query->pattern),
+                                            .after = client_text(query->after),
+                                            .limit = query->limit,
+                                            .change = query->change};
+    asked->consistency = client_consistency(ca, &asked->max_lag_ms);
+    return client_call(ca, request, copy_page, page);
+}
+
+static void keep_requested(struct ca_consumer_page *page, const struct ca_consumer_query *query)
+{
+    uint32_t kept = 0;
+    for (uint32_t i = 0; i < page->count; i++) {
+        struct span name = SPAN_TEXT(page->at[i].name);
+        if (span_compare(name, client_text(query->after)) > 0 &&
+            consumer_listing_matches(client_text(query->pattern), name))
+            page->at[kept++] = page->at[i];
+    }
+    page->at_end = query->limit == 0 || kept <= query->limit;
+    page->count = page->at_end ? kept : query->limit;
+}
+
+/* All consumers of a cluster with an older node fit into one reply. */
+static enum ca_code read_unpaged(struct ca *ca, const struct ca_consumer_query *query,
+                                 struct ca_consumer_page *page)
+{
+    struct client_request *request = requests_open(ca, MESSAGE_CONSUMERS);
+    if (request == NULL)
+        return client_no_memory(ca);
+    struct message_consumers *asked = &request->message.consumers;
+    asked->consistency = client_consistency(ca, &asked->max_lag_ms);
+    enum ca_code code = client_call(ca, request, copy_unpaged, page);
+    if (code == CA_OK)
+        keep_requested(page, query);
+    return code;
+}
+
+enum ca_code ca_consumer_page(struct ca *ca, const struct ca_consumer_query *query,
+                              struct ca_consumer_page *page)
+{
+    static const struct ca_consumer_query all;
+    query = query != NULL ? query : &all;
+    *page = (struct ca_consumer_page){0};
+    if (client_text(query->pattern).size > 2 * CONSUMER_LONG_NAME_MAX ||
+        client_text(query->after).size > CONSUMER_LONG_NAME_MAX)
+        return client_fail(ca, CA_USAGE, ERR_LIMIT,
+                           "a pattern must have at most 256 characters, and a name at most 128");
+    enum ca_code code = read_page(ca, query, page);
+    if (code == CA_REFUSED && query->change == 0 &&
+        strcmp(ca->error.name, err_name(ERR_UNSUPPORTED)) == 0)
+        code = read_unpaged(ca, query, page);
+    if (code != CA_OK)
+        ca_consumer_page_close(page);
+    return code;
+}
+
+void ca_consumer_page_close(struct ca_consumer_page *page)
+{
+    free(page->at);
+    *page = (struct ca_consumer_page){0};
+}

@@ -1,0 +1,190 @@
+#include "client/checkpoint.h"
+
+#include "client/c/checkpoint/checkpoint_file.h"
+#include "client/c/follow/checkpoint_loader.h"
+#include "client/c/follow/stream_state.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <limits.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/file.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { STEP_MS = 1000 };
+
+/* ---- followers ------------------------------------------------------------------------------- */
+
+enum ca_code ca_follow_state(struct ca *ca, const struct ca_follow_options *options,
+                             struct ca_follow **follow)
+{
+    struct ca_follow_options own = *options;
+    *follow = NULL;
+    if (options->since != 0 || options->now || options->all_count > 0 || options->no_count > 0)
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "a follower of the state accepts a cursor and tags, but not since, now, "
+                           "all_tags or no_tags");
+    if (own.cursor != NULL && own.cursor[0] == '\0')
+        own.cursor = NULL; /* saved before the state was complete */
+    enum ca_code code = ca_follow_open(ca, &own, follow);
+    if (code == CA_OK)
+        code = stream_state_open(*follow, own.cursor != NULL);
+    if (code != CA_OK) {
+        ca_follow_close(*follow);
+        *follow = NULL;
+    }
+    return code;
+}
+
+/* ---- files ----------------------------------------------------------------------------------- */
+
+/* The file gets its name when it is complete. Until then it is PATH.part, which the next call
+ * continues. Only its owner can read it until it is known to contain no private value. */
+struct target {
+    const char *path;
+    char *part;
+    int fd; /* -1: not open */
+};
+
+static enum ca_code fail_about(struct ca *ca, const char *path, enum err err, const char *reason)
+{
+    char detail[sizeof ca->error.detail];
+    snprintf(detail, sizeof detail, "%.120s: %s", path, reason);
+    return client_fail(ca, checkpoint_loader_code(err), err, detail);
+}
+
+static enum ca_code target_open(struct target *target, struct ca *ca, const char *path)
+{
+    size_t size = strlen(path) + sizeof ".part";
+    *target = (struct target){.path = path, .part = malloc(size), .fd = -1};
+    if (target->part == NULL)
+        return client_no_memory(ca);
+    snprintf(target->part, size, "%s.part", path);
+    target->fd = open(target->part, O_RDWR | O_CREAT | O_CLOEXEC, 0600);
+    if (target->fd < 0)
+        return fail_about(ca, target->part, ERR_IO, strerror(errno));
+    if (flock(target->fd, LOCK_EX | LOCK_NB) != 0)
+        return client_fail(ca, CA_REFUSED, ERR_LOCKED, "another process is loading this file");
+    (void)fchmod(target->fd, 0600); /* it may have existed; some file systems have no modes */
+    return CA_OK;
+}
+
+/* Only a new file shows the effect of a default ACL, and a library must not touch the umask. */
+static void target_widen_mode(const struct target *target)
+{
+    char probe[PATH_MAX];
+    struct stat info;
+    if (snprintf(probe, sizeof probe, "%s~", target->part) >= PATH_MAX)
+        return;
+    (void)unlink(probe);
+    int fd = open(probe, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0666);
+    if (fd < 0)
+        return;
+    if (fstat(fd, &info) == 0)
+        (void)fchmod(target->fd, info.st_mode & 0666);
+    close(fd);
+    (void)unlink(probe);
+}
+
+static enum ca_code target_finish(struct target *target, struct ca *ca)
+{
+    if (!checkpoint_file_may_be_private(target->part))
+        target_widen_mode(target);
+    bool is_synced = fsync(target->fd) == 0;
+    if (is_synced && rename(target->part, target->path) == 0)
+        return CA_OK;
+    int cause = errno;
+    if (!is_synced) /* a second sync would succeed without writing the lost pages */
+        (void)unlink(target->part);
+    return fail_about(ca, target->path, cause == ENOSPC ? ERR_NOSPACE : ERR_IO, strerror(cause));
+}
+
+static void target_close(struct target *target)
+{
+    if (target->fd >= 0)
+        close(target->fd);
+    free(target->part);
+}
+
+/* What was loaded so far is kept where the rest may still come. */
+static enum ca_code give_up(struct target *target, struct ca *ca, enum err err, const char *reason)
+{
+    if (err == ERR_CORRUPT || err == ERR_VERSION || lseek(target->fd, 0, SEEK_END) == 0)
+        (void)unlink(target->part);
+    if (err == ERR_NOSPACE || err == ERR_IO)
+        return fail_about(ca, target->part, err, reason);
+    return client_fail(ca, checkpoint_loader_code(err), err, reason);
+}
+
+/* Rejects a file of a later format. That is no matter for who has no SQLite to read it with. */
+static enum err check_format(struct checkpoint_loader *loader, const char *path)
+{
+    static const struct texts all;
+    struct checkpoint_file *file;
+    enum err err = checkpoint_file_open(&file, path, &all);
+    bool is_usable = err != ERR_VERSION && err != ERR_CORRUPT;
+    if (!is_usable)
+        checkpoint_loader_reject(loader, err, checkpoint_file_reason(file));
+    checkpoint_file_close(file);
+    return is_usable ? ERR_NONE : ERR_BUSY;
+}
+
+static enum err load_newest(struct checkpoint_loader *loader, const char *path)
+{
+    for (;;) {
+        enum err err = checkpoint_loader_step(loader, STEP_MS);
+        if (err == ERR_NONE)
+            err = check_format(loader, path);
+        if (err != ERR_BUSY)
+            return err;
+        client_poll(loader->ca, 0);
+    }
+}
+
+enum ca_code ca_checkpoint_get(struct ca *ca, const char *scope, const char *path,
+                               struct ca_checkpoint *checkpoint)
+{
+    struct checkpoint_loader loader;
+    struct target target;
+    *checkpoint = (struct ca_checkpoint){0};
+    if (scope == NULL || path == NULL)
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST, "a scope and a path are needed");
+    enum ca_code code = target_open(&target, ca, path);
+    if (code == CA_OK) {
+        checkpoint_loader_open(&loader, ca, scope, false, target.fd, CLIENT_ANY);
+        enum err err = load_newest(&loader, target.part);
+        if (err == ERR_NONE)
+            *checkpoint = *loader.checkpoint;
+        code =
+            err == ERR_NONE ? target_finish(&target, ca)
+            : err == ERR_NOT_FOUND
+                ? give_up(
+                      &target, ca, err,
+                      "no checkpoint of this scope is listed from which the log can be continued")
+                : give_up(&target, ca, err, loader.reason);
+        checkpoint_loader_close(&loader);
+    }
+    target_close(&target);
+    return code;
+}
+
+enum ca_code ca_checkpoint_load(struct ca *ca, const struct ca_checkpoint *checkpoint,
+                                const char *path)
+{
+    struct checkpoint_fetch fetch;
+    struct target target;
+    enum err err;
+    enum ca_code code = target_open(&target, ca, path);
+    if (code == CA_OK) {
+        checkpoint_fetch_open(&fetch, checkpoint, target.fd, true, ca->options.timeout_ms);
+        while ((err = checkpoint_fetch_step(&fetch, STEP_MS)) == ERR_BUSY)
+            client_poll(ca, 0);
+        code =
+            err == ERR_NONE ? target_finish(&target, ca) : give_up(&target, ca, err, fetch.reason);
+        checkpoint_fetch_close(&fetch);
+    }
+    target_close(&target);
+    return code;
+}

@@ -1,0 +1,565 @@
+/* stream.c - followers: reads the live stream of a node, reads pages to fill gaps, and moves to
+ * another node when this one is silent. What is returned is decided in follow.c. */
+#include "client/c/follow/stream.h"
+
+#include "client/c/follow/stream_place.h"
+#include "client/c/follow/stream_state.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+#include <stdlib.h>
+
+/* ---- requesting pages ------------------------------------------------------------------------ */
+
+/* Pages of the log for followers: to catch up, and where there is no stream. */
+
+enum { LIST_LIMIT = 2000, BLOCK_MS = 5000 };
+
+/* Ends the follower. */
+static void stream_fail(struct ca_follow *follow, enum ca_code code, enum err err)
+{
+    follow->error.code = code;
+    client_describe_error(&follow->error, err, NULL);
+}
+
+/* A node that lags refuses, with E_AHEAD, the position that another node has shown to us. */
+static bool may_catch_up(struct ca_follow *follow, const struct ca_error *error, uint64_t now)
+{
+    if (strcmp(error->name, err_name(ERR_AHEAD)) != 0)
+        return false;
+    if (follow->position.history[0] != 0) /* it has compared that first */
+        follow->position.start[0] = 0;
+    if (follow->ahead_due_ms == 0)
+        follow->ahead_due_ms = now + follow->ca->options.timeout_ms;
+    return now < follow->ahead_due_ms;
+}
+
+/* The changes behind its position were cut, but they may all have been of other tags. A new
+ * subscription tells: what is in the socket now may be older than this reply. */
+static void on_truncated(struct ca_follow *follow, const struct ca_error *error)
+{
+    follow->truncated = *error;
+    follow->position.start[0] = 0;
+    follow_on_truncated(&follow->core);
+    sub_socket_close(&follow->socket);
+    follow->slot = CLIENT_ANY;
+}
+
+static void start_at_oldest(struct ca_follow *follow, uint64_t first_id, uint64_t now)
+{
+    follow_begin(&follow->core, follow->topics.count, first_id - 1, now);
+    position_move(&follow->position, first_id - 1, (struct span){0});
+    follow->pause_ms = 0;
+}
+
+/* A follower ends only with errors that a retry cannot change. */
+static void list_failed(struct ca_follow *follow, const struct ca_error *error)
+{
+    uint64_t now = clock_now_ms();
+    bool is_passing = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER ||
+                      client_forgives(follow->ca, error, &follow->was_denied);
+    follow->pause_ms = now + STREAM_LAG_MS;
+    if (error->code == CA_TRUNCATED && follow->from_oldest && error->first_id > 0)
+        start_at_oldest(follow, error->first_id, now);
+    else if (error->code == CA_TRUNCATED && follow->topics.tags > 0 && !follow->topics.by_pages)
+        on_truncated(follow, error);
+    else if (client_awaits_repair(follow->ca, error))
+        follow->pause_ms = now + ERROR_REPAIR_PAUSE_MS;
+    else if (!is_passing && !may_catch_up(follow, error, now))
+        follow->error = *error;
+}
+
+static void on_page(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct ca_follow *follow = request->owner;
+    follow->request = NULL;
+    if (reply == NULL) {
+        list_failed(follow, &request->result.error);
+        return;
+    }
+    enum err err = position_accepts_page(&follow->position, reply->list_is.next)
+                       ? page_open(reply->list_is.changes, false, &follow->page)
+                       : ERR_HISTORY;
+    if (err != ERR_NONE) {
+        stream_fail(follow, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err);
+        return;
+    }
+    page_set_info(follow->page, &reply->list_is);
+    follow->next_row = 0;
+    follow->was_denied = false;
+    follow->has_had_page = true;
+    if (follow->from_oldest && reply->list_is.first_id > follow->core.position + 1)
+        start_at_oldest(follow, reply->list_is.first_id, clock_now_ms());
+    follow->from_oldest = false;
+    follow->position.start[0] = 0;
+    follow->ahead_due_ms = 0;
+}
+
+/* For a follower that starts at the head of the log. */
+static void on_head(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct ca_follow *follow = request->owner;
+    follow->request = NULL;
+    if (reply == NULL) {
+        list_failed(follow, &request->result.error);
+        return;
+    }
+    follow_begin(&follow->core, follow->topics.count, reply->head_is.id, clock_now_ms());
+    position_move(&follow->position, reply->head_is.id, reply->head_is.hash);
+    (void)position_accepts_page(&follow->position, reply->head_is.cursor);
+    follow->from_now = false;
+}
+
+/* Without a stream, the node waits with its reply until there is a change. It must have a leader,
+ * unless it is a replica and no other node can be reached (stale_nodes.h). */
+static void wait_for_match(const struct ca_follow *follow, struct client_request *request)
+{
+    const struct ca_options *options = &follow->ca->options;
+    struct message_list *list = &request->message.list;
+    list->consistency = SPAN_TEXT("bounded");
+    list->max_lag_ms = FOLLOW_CONTACT_MS;
+    if (follow->core.state == FOLLOW_LIVE)
+        list->block_ms = options->timeout_ms / 2 < BLOCK_MS ? options->timeout_ms / 2 : BLOCK_MS;
+    request->patience_ms = options->patience_ms + list->block_ms;
+}
+
+/* The node may have another history, as after a restore. Given a cursor, it compares, and does not
+ * wait for ids that its log may never reach. */
+static void prove_position(struct ca_follow *follow)
+{
+    static const uint8_t not_compared[HASH_SIZE];
+    struct position at = follow->position;
+    if (at.history[0] == 0 || follow->ahead_due_ms != 0)
+        return;
+    if (!at.has_hash || at.id != follow->core.position)
+        position_move(&at, follow->core.position, SPAN(not_compared, HASH_SIZE));
+    span_to_string(follow->position.start, sizeof follow->position.start,
+                   SPAN_TEXT(position_print(&at, follow->ca->cluster, at.history)));
+}
+
+/* The reply fills follow->page, or `error`. */
+static void stream_request_page(struct ca_follow *follow)
+{
+    struct ca *ca = follow->ca;
+    struct client_request *request = requests_open(ca, MESSAGE_LIST);
+    if (request == NULL)
+        return; /* too many requests: the next step tries again */
+    struct message_list *list = &request->message.list;
+    prove_position(follow);
+    list->since = follow->core.position;
+    list->cursor = SPAN_TEXT(follow->position.start);
+    list->limit = LIST_LIMIT;
+    request->page_bytes = &follow->page_bytes;
+    requests_set_page_size(request);
+    list->min_id = follow->core.target;
+    for (uint32_t i = 0; i < follow->topics.tags; i++)
+        list->tags.at[list->tags.count++] = topics_tag(&follow->topics, i);
+    list->all_tags = follow->topics.all_tags;
+    list->no_tags = follow->topics.no_tags;
+    list->key = SPAN_TEXT(follow->key);
+    list->prefix = SPAN_TEXT(follow->prefix);
+    request->was_supported = follow->has_had_page;
+    request->is_for_follower = request->is_background = true;
+    if (follow->topics.by_pages)
+        wait_for_match(follow, request);
+    request->preferred = follow->slot;
+    follow->request = request;
+    requests_start(ca, request, on_page, follow);
+}
+
+/* The reply moves the position to the head of the log. */
+static void stream_request_head(struct ca_follow *follow)
+{
+    struct client_request *request = requests_open(follow->ca, MESSAGE_HEAD);
+    if (request == NULL)
+        return;
+    request->message.head.min_id = follow->ca->seen;
+    request->is_background = true;
+    follow->request = request;
+    requests_start(follow->ca, request, on_head, follow);
+}
+
+/* ---- moving to a node ------------------------------------------------------------------------ */
+
+enum { STEP_MS = 50, MOVE_MS = 1000, SAMPLE_MS = 500 };
+enum { JOIN_ALLOWANCES = 3 /* libzmq needs five round trips to subscribe */ };
+
+static bool subscribe_all(struct ca_follow *follow)
+{
+    if (sub_socket_subscribe(&follow->socket, SPAN("h", 1)) != ERR_NONE)
+        return false;
+    for (uint32_t i = 0; i < follow->topics.count; i++)
+        if (sub_socket_subscribe(&follow->socket, follow->topics.at[i]) != ERR_NONE)
+            return false;
+    return true;
+}
+
+/* Frames that are still in the old socket are lost. The next page contains their changes. */
+static bool move_to(struct ca_follow *follow, uint32_t slot, uint64_t now)
+{
+    struct ca *ca = follow->ca;
+    sub_socket_close(&follow->socket);
+    follow->slot = CLIENT_ANY;
+    follow->tried = slot;
+    follow->moved_ms = now;
+    if (ca->nodes[slot].stream[0] == 0) {
+        if (follow->core.state == FOLLOW_TRUNCATED)
+            follow->error = follow->truncated; /* no stream will tell */
+        return false;
+    }
+    struct curve_keys_text keys = ca->keys;
+    char server_key[KEY_TEXT_SIZE];
+    if (keys.server != NULL) { /* the one that this node has proved */
+        keys_print(ca->nodes[slot].conn.server_key, server_key);
+        keys.server = server_key;
+    }
+    if (ca->context == NULL)
+        ca->context = sub_socket_context_open();
+    enum err err = ca->context == NULL ? ERR_NOMEM
+                                       : sub_socket_open(&follow->socket, ca->context,
+                                                         ca->nodes[slot].stream, &keys);
+    if (err != ERR_NONE || !subscribe_all(follow)) {
+        client_log(ca, "no stream at", ca->nodes[slot].stream);
+        sub_socket_close(&follow->socket);
+        return false;
+    }
+    zmtp_socket_watch(&ca->socket, follow->socket.fd);
+    follow->slot = slot;
+    follow_moved(&follow->core, now);
+    return true;
+}
+
+static bool should_move(const struct ca_follow *follow, uint64_t now)
+{
+    if (follow->slot == CLIENT_ANY)
+        return follow->moved_ms == 0 || now >= follow->moved_ms + STEP_MS;
+    bool gone = follow->ca->endpoints.at[follow->slot].state != ENDPOINT_READY;
+    if (gone)
+        return follow->core.state == FOLLOW_LIVE && now >= follow->moved_ms + STEP_MS;
+    uint64_t allowance_ms = client_allowance_ms(&follow->ca->nodes[follow->slot]) *
+                            (follow_is_joined(&follow->core) ? 1 : JOIN_ALLOWANCES);
+    return follow_is_silent(&follow->core, sub_or_zero(now, allowance_ms)) &&
+           now >= follow->moved_ms + MOVE_MS;
+}
+
+/* A large change takes long on a slow link, and the heartbeats wait behind it. */
+static void note_arriving(struct ca_follow *follow, uint64_t now)
+{
+    if (follow->slot == CLIENT_ANY ||
+        now < max_u64(follow->core.heard_ms, follow->sampled_ms) + SAMPLE_MS)
+        return;
+    follow->sampled_ms = now;
+    if (sub_socket_is_receiving(&follow->socket))
+        follow_on_bytes(&follow->core, now);
+}
+
+static void find_node(struct ca_follow *follow, uint64_t now)
+{
+    struct ca *ca = follow->ca;
+    uint32_t slot;
+    note_arriving(follow, now);
+    if (!should_move(follow, now))
+        return;
+    if (!endpoints_next(&ca->endpoints, follow->tried, &slot))
+        return;
+    if (follow->slot != CLIENT_ANY)
+        client_log(ca, "follower leaves silent node", ca->nodes[follow->slot].endpoint);
+    move_to(follow, slot, now);
+}
+
+/* ---- delivering pages ------------------------------------------------------------------------ */
+
+static bool deliver(struct ca_follow *follow, const struct ca_row *row, const struct ca_row **out)
+{
+    position_move(&follow->position, row->id, SPAN(row->hash.data, row->hash.size));
+    client_note_seen(follow->ca, row->id);
+    *out = row;
+    return true;
+}
+
+/* The page is kept until the call after its last row, because its rows are lent to the caller. */
+static bool deliver_page(struct ca_follow *follow, uint64_t now, const struct ca_row **out)
+{
+    struct ca_page_info info;
+    while (follow->next_row < ca_page_count(follow->page)) {
+        const struct ca_row *row = ca_page_row(follow->page, follow->next_row++);
+        if (follow_on_row(&follow->core, row->id) == FOLLOW_DELIVER)
+            return deliver(follow, row, out);
+    }
+    ca_page_info(follow->page, &info);
+    bool live = follow_on_page_end(&follow->core, info.scanned_to, info.at_end, now);
+    if (!live && info.at_end)
+        follow->pause_ms = now + STREAM_LAG_MS; /* it lags behind the node of the stream */
+    position_move_to(&follow->position, info.next);
+    ca_page_close(follow->page);
+    follow->page = NULL;
+    return false;
+}
+
+/* ---- the stream ------------------------------------------------------------------------------ */
+
+static void fill_row(struct ca_follow *follow, const struct message_event *event)
+{
+    follow->row = (struct ca_row){
+        .id = event->id,
+        .ts = event->ts,
+        .type = event->type,
+        .has_key = event->key.size > 0,
+        .removes = event->delete,
+        .data_size = event->data.size,
+        .key = client_bytes(event->key),
+        .ctype = client_bytes(event->ctype),
+        .data = client_bytes(event->data),
+        .hash = client_bytes(event->hash),
+        .headers = client_bytes(event->headers),
+        .writer = client_bytes(event->writer),
+        .unchecked = event->unchecked,
+        .tags = follow->row_tags,
+        .tag_count = event->tags.count,
+    };
+    for (uint32_t i = 0; i < event->tags.count; i++)
+        follow->row_tags[i] = client_bytes(event->tags.at[i]);
+}
+
+static void on_progress(struct ca_follow *follow, uint32_t slot,
+                        const struct message_progress *progress, uint64_t now)
+{
+    if (!position_accepts_history(&follow->position, progress->history)) {
+        stream_fail(follow, CA_REFUSED, ERR_HISTORY);
+        return;
+    }
+    if (slot == follow->topics.count)
+        follow_on_heartbeat(&follow->core, progress->head, progress->contact_ms, now);
+    else if (follow_on_progress(&follow->core, slot, progress->head, progress->prev, now) ==
+             FOLLOW_MISSED)
+        follow->error = follow->truncated;
+}
+
+/* True: its change is to be returned. */
+static bool on_event(struct ca_follow *follow, uint32_t slot, const struct message_event *event,
+                     uint64_t now)
+{
+    if (slot == follow->topics.count)
+        return false;
+    enum follow_verdict verdict = follow_on_event(&follow->core, slot, event->id, event->prev, now);
+    if (verdict == FOLLOW_MISSED)
+        follow->error = follow->truncated;
+    return verdict == FOLLOW_DELIVER;
+}
+
+static bool deliver_stream(struct ca_follow *follow, uint64_t now, const struct ca_row **out)
+{
+    struct span topic, body;
+    struct message message;
+    while (follow->core.state != FOLLOW_CATCHING_UP && follow->error.code == CA_OK &&
+           follow->slot != CLIENT_ANY && sub_socket_receive(&follow->socket, &topic, &body)) {
+        if (message_decode_map(body, &message, NULL) != ERR_NONE)
+            continue;
+        uint32_t slot = topics_slot(&follow->topics, topic);
+        if (message.type == MESSAGE_PROGRESS) {
+            on_progress(follow, slot, &message.progress, now);
+        } else if (message.type == MESSAGE_EVENT && on_event(follow, slot, &message.event, now)) {
+            fill_row(follow, &message.event);
+            return deliver(follow, &follow->row, out);
+        }
+    }
+    return false;
+}
+
+/* ---- rights ---------------------------------------------------------------------------------- */
+
+/* Who may read only some tags gets no stream: the pages of `list` have what it may read. */
+static void use_pages(struct ca_follow *follow, uint64_t now)
+{
+    sub_socket_close(&follow->socket);
+    follow->slot = CLIENT_ANY;
+    follow->topics.by_pages = true;
+    follow->topics.count = 0;
+    follow_begin(&follow->core, 0, follow->core.position, now);
+}
+
+static void check_rights(struct ca_follow *follow, uint64_t now)
+{
+    const struct ca *ca = follow->ca;
+    if (ca->denied && follow->error.code == CA_OK) {
+        stream_fail(follow, CA_REFUSED, ERR_DENIED);
+        if (ca->denial[0] != '\0')
+            span_to_string(follow->error.detail, sizeof follow->error.detail,
+                           SPAN_TEXT(ca->denial));
+    }
+    if (ca->reads_some && !follow->topics.by_pages)
+        use_pages(follow, now);
+}
+
+/* ---- the next change ------------------------------------------------------------------------- */
+
+static bool step(struct ca_follow *follow, const struct ca_row **row)
+{
+    uint64_t now = clock_now_ms();
+    check_rights(follow, now);
+    follow->is_held_back = stream_place_holds_back(follow, now);
+    if (!follow->is_held_back && follow->page != NULL && deliver_page(follow, now, row))
+        return true;
+    if (!follow->is_held_back && follow->page == NULL && deliver_stream(follow, now, row))
+        return true;
+    stream_place_done(follow); /* the position may have passed changes that do not match */
+    if (follow->page != NULL || follow->error.code != CA_OK || !stream_place_is_known(follow) ||
+        follow->needs_reset)
+        return false;
+    if (!follow->topics.by_pages && !follow->is_held_back) /* unread, any stream seems silent */
+        find_node(follow, now);
+    if (follow->request != NULL || now < follow->pause_ms)
+        return false;
+    if (follow->from_now)
+        stream_request_head(follow);
+    else if (follow->core.state == FOLLOW_CATCHING_UP || follow->topics.by_pages)
+        stream_request_page(follow);
+    return false;
+}
+
+static uint32_t next_wait(uint64_t end)
+{
+    uint64_t now = clock_now_ms();
+    return now >= end ? 0 : end - now < STEP_MS ? (uint32_t)(end - now) : STEP_MS;
+}
+
+static enum ca_code next(struct ca_follow *follow, uint64_t end, const struct ca_row **row)
+{
+    struct ca *ca = follow->ca;
+    for (;;) {
+        if (stream_state_is_due(follow)) {
+            enum ca_code code = stream_state_next(follow, next_wait(end), row);
+            if (code != CA_AGAIN || clock_now_ms() >= end)
+                return code;
+            continue;
+        }
+        if (follow->error.code == CA_OK && step(follow, row))
+            return CA_OK;
+        if (stream_state_is_due(follow))
+            continue;
+        if (follow->error.code != CA_OK)
+            return client_fail_as(ca, &follow->error);
+        uint64_t now = clock_now_ms();
+        if (client_poll(ca, 0) > 0 || (follow->page != NULL && !follow->is_held_back))
+            continue;
+        if (now >= end)
+            return CA_AGAIN;
+        bool live = follow->core.state != FOLLOW_CATCHING_UP && follow->slot != CLIENT_ANY;
+        if (!live || follow->is_held_back || !sub_socket_readable(&follow->socket))
+            client_poll(ca, (uint32_t)(end - now));
+    }
+}
+
+enum ca_code ca_follow_next(struct ca_follow *follow, uint32_t wait_ms, const struct ca_row **row)
+{
+    uint64_t now = clock_now_ms();
+    *row = NULL;
+    stream_place_enter(follow, now);
+    enum ca_code code = next(follow, now + wait_ms, row);
+    stream_place_leave(follow);
+    return code;
+}
+
+/* ---- open and close -------------------------------------------------------------------------- */
+
+static enum ca_code open_parts(struct ca_follow *follow, const struct ca_follow_options *options)
+{
+    enum ca_code code = topics_open(&follow->topics, options);
+    if (code == CA_OK)
+        code = position_open(&follow->position, options);
+    if (code == CA_OK)
+        follow_begin(&follow->core, follow->topics.count, follow->position.id, clock_now_ms());
+    return code == CA_OK ? stream_place_open(follow, options) : code;
+}
+
+enum ca_code ca_follow_open(struct ca *ca, const struct ca_follow_options *options,
+                            struct ca_follow **gives)
+{
+    *gives = NULL;
+    struct ca_follow *follow = calloc(1, sizeof *follow);
+    if (follow == NULL)
+        return client_fail(ca, CA_NOMEM, ERR_NOMEM, NULL);
+    follow->ca = ca;
+    follow->slot = CLIENT_ANY;
+    follow->tried = ca->endpoints.count - 1;
+    follow->from_now = options->now;
+    follow->from_oldest =
+        options->since == CA_SINCE_OLDEST && options->cursor == NULL && !options->now;
+    follow->next = ca->follows;
+    ca->follows = follow;
+    enum ca_code code = open_parts(follow, options);
+    if (code == CA_OK)
+        *gives = follow;
+    else
+        ca_follow_close(follow);
+    return code == CA_OK
+               ? CA_OK
+               : client_fail(
+                     ca, code, code == CA_NOMEM ? ERR_NOMEM : ERR_BAD_REQUEST,
+                     "a follower accepts at most 64 tags of 1 to 256 bytes, a valid cursor, and a "
+                     "consumer name with 1 to 128 characters from a-z, A-Z, 0-9, '.', '_' and '-'");
+}
+
+enum ca_code ca_follow_open_keys(struct ca *ca, const struct ca_follow_options *options,
+                                 const struct ca_key_filter *filter, struct ca_follow **opened)
+{
+    *opened = NULL;
+    enum ca_code code = filter != NULL ? client_check_filter(ca, filter) : CA_OK;
+    if (code == CA_OK)
+        code = ca_follow_open(ca, options, opened);
+    if (code != CA_OK || filter == NULL)
+        return code;
+    struct ca_follow *follow = *opened;
+    span_to_string(follow->key, sizeof follow->key, client_text(filter->key));
+    span_to_string(follow->prefix, sizeof follow->prefix, client_text(filter->prefix));
+    if (follow->key[0] != 0 || follow->prefix[0] != 0)
+        use_pages(follow, clock_now_ms()); /* the stream has no topics for keys */
+    return CA_OK;
+}
+
+const char *ca_follow_cursor(struct ca_follow *follow)
+{
+    if (!stream_place_is_known(follow))
+        return "";
+    return position_print(&follow->position, follow->ca->cluster, follow->ca->history);
+}
+
+void ca_follow_ack(struct ca_follow *follow)
+{
+    stream_place_done(follow);
+}
+
+uint64_t ca_follow_id(const struct ca_follow *follow)
+{
+    return follow->core.position;
+}
+
+uint64_t ca_follow_healed(const struct ca_follow *follow)
+{
+    return follow->core.gaps;
+}
+
+bool ca_follow_live(const struct ca_follow *follow)
+{
+    return follow->core.state == FOLLOW_LIVE && follow_is_joined(&follow->core) &&
+           follow->page == NULL && !follow->is_held_back;
+}
+
+void ca_follow_close(struct ca_follow *follow)
+{
+    if (follow == NULL)
+        return;
+    stream_place_close(follow);
+    for (struct ca_follow **at = &follow->ca->follows; *at != NULL; at = &(*at)->next)
+        if (*at == follow) {
+            *at = follow->next;
+            break;
+        }
+    if (follow->request != NULL)
+        requests_cancel(follow->ca, follow->request);
+    stream_state_close(follow);
+    sub_socket_close(&follow->socket);
+    ca_page_close(follow->page);
+    topics_close(&follow->topics);
+    free(follow);
+}

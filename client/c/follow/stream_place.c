@@ -1,0 +1,367 @@
+#include "client/c/follow/stream_place.h"
+
+#include "client/c/calls/reply_rows.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "protocol/tables/consumer_reports.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { SEND_MS = 1000, RETRY_MS = 200, POLL_MS = 10, CHECK_MS = 10000, END_MS = 2000 };
+
+enum place_phase {
+    PLACE_READING,     /* the stored position is not known yet */
+    PLACE_REGISTERING, /* there is none, and the start is being stored */
+    PLACE_RUNNING,
+    PLACE_REMOVING,  /* before a reset */
+    PLACE_SUSPENDED, /* during a reset */
+};
+
+struct stream_place {
+    char name[CONSUMER_LONG_NAME_MAX + 1];
+    uint64_t hold_s; /* CONSUMER_UNCHANGED: none is set */
+    enum place_phase phase;
+    bool was_denied;         /* the last request */
+    bool has_done, has_sent; /* 0 is a position like any other */
+    struct client_request *request;
+    uint64_t done, sending, sent; /* change ids: all up to here */
+    uint64_t due_ms, renew_ms;    /* no message before; one at the latest, for the hold */
+    uint64_t acked;               /* log time of our last message; 0: not known */
+    uint64_t check_ms;            /* when to look for other users of the name */
+    uint64_t left_ms, poll_ms;    /* when the program got control; when to receive next */
+    uint64_t wait_until_ms;       /* the next change waits for the position until then */
+};
+
+static bool has_news(const struct stream_place *place)
+{
+    return place->phase == PLACE_RUNNING && place->has_done &&
+           (!place->has_sent || place->done > place->sent);
+}
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+struct row {
+    struct span name; /* lent by the reply */
+    uint64_t position, acked;
+};
+
+static void copy_field(void *into, struct span key, const struct wire_value *value)
+{
+    struct row *row = into;
+    if (span_is(key, "name") && value->kind == WIRE_TEXT)
+        row->name = value->bytes;
+    else if (span_is(key, "position") && value->kind == WIRE_U64)
+        row->position = value->number;
+    else if (span_is(key, "acked") && value->kind == WIRE_U64)
+        row->acked = value->number;
+}
+
+/* True: the consumer has a place already. */
+static bool find(struct span rest, const char *name, struct row *row)
+{
+    const struct reply_rows rows = {.copy = copy_field};
+    struct wire_value array;
+    if (!wire_next(&rest, &array) || array.kind != WIRE_ARRAY)
+        return false;
+    for (uint64_t i = 0; i < array.number; i++) {
+        *row = (struct row){0};
+        if (!reply_rows_copy_row(&rows, &rest, row))
+            return false;
+        if (span_is(row->name, name))
+            return true;
+    }
+    return false;
+}
+
+static void start_at(struct ca_follow *follow, const struct row *row, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    follow->from_now = follow->from_oldest = follow->needs_reset = false;
+    follow->position = (struct position){.id = row->position};
+    (void)position_accepts_history(&follow->position, SPAN_TEXT(follow->ca->history));
+    follow_begin(&follow->core, follow->topics.count, row->position, now);
+    place->phase = PLACE_RUNNING;
+    place->has_done = place->has_sent = true;
+    place->done = place->sent = row->position;
+}
+
+/* A new consumer begins where the options say. */
+static void on_read(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct ca_follow *follow = request->owner;
+    struct stream_place *place = follow->place;
+    struct row row;
+    uint64_t now = clock_now_ms();
+    place->request = NULL;
+    if (reply == NULL) {
+        place->due_ms = now + RETRY_MS;
+        if (!error_is_temporary(&request->result.error) &&
+            !client_forgives(follow->ca, &request->result.error, &place->was_denied))
+            follow->error = request->result.error;
+    } else if (find(reply->consumers_are.consumers, place->name, &row)) {
+        start_at(follow, &row, now);
+    } else {
+        place->phase = PLACE_REGISTERING;
+    }
+}
+
+/* Each message sets `acked` of the row, so another value than ours shows another writer. */
+static void on_checked(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct stream_place *place = ((struct ca_follow *)request->owner)->place;
+    struct row row;
+    char about[CLIENT_TEXT_MAX];
+    place->request = NULL;
+    if (reply == NULL || reply->consumers_are.born < place->acked)
+        return;
+    if (find(reply->consumers_are.consumers, place->name, &row) && row.acked == place->acked)
+        return;
+    snprintf(about, sizeof about,
+             "%s: another process uses this name, or its position was changed or removed; this "
+             "follower continues, and overwrites the position",
+             place->name);
+    client_log(ca, "consumer", about);
+}
+
+static void request_row(struct ca_follow *follow, const char *consistency,
+                        client_request_done *done)
+{
+    struct stream_place *place = follow->place;
+    place->request = requests_open(follow->ca, MESSAGE_CONSUMERS);
+    if (place->request == NULL)
+        return;
+    place->request->message.consumers.consistency = client_text(consistency);
+    place->request->message.consumers.name = SPAN_TEXT(place->name);
+    place->request->is_background = true;
+    requests_start(follow->ca, place->request, done, follow);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+/* The program counts on its place: it must know if that is never stored. */
+static bool is_for_ever(const struct ca_error *error)
+{
+    static const enum err errs[] = {ERR_UNSUPPORTED, ERR_DENIED, ERR_LIMIT, ERR_BAD_REQUEST};
+    for (size_t i = 0; i < COUNT_OF(errs); i++)
+        if (strcmp(error->name, err_name(errs[i])) == 0)
+            return true;
+    return false;
+}
+
+/* A start that the cluster rejects is left to the first read, which reports what is wrong. */
+static void on_sent(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct ca_follow *follow = request->owner;
+    struct stream_place *place = follow->place;
+    const struct ca_error *error = &request->result.error;
+    place->request = NULL;
+    place->acked = reply != NULL ? reply->put_done.ts : 0;
+    if (reply != NULL) {
+        place->sent = place->sending;
+        place->has_sent = true;
+        place->was_denied = false;
+    } else if (client_forgives(follow->ca, error, &place->was_denied)) {
+        place->due_ms = clock_now_ms() + RETRY_MS;
+        return;
+    } else if (is_for_ever(error)) {
+        follow->error = *error;
+    } else {
+        client_log(ca, "the position of a consumer was not stored:", error->detail);
+    }
+    if (place->phase != PLACE_REGISTERING || (reply == NULL && error_is_temporary(error)))
+        return;
+    place->phase = PLACE_RUNNING;
+    place->due_ms = 0;
+}
+
+static void on_removed(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct stream_place *place = ((struct ca_follow *)request->owner)->place;
+    place->request = NULL;
+    if (reply != NULL || !error_is_temporary(&request->result.error))
+        place->phase = PLACE_SUSPENDED;
+}
+
+static bool send_body(struct ca_follow *follow, const struct consumer_report *body,
+                      client_request_done *done)
+{
+    struct ca *ca = follow->ca;
+    struct client_request *request;
+    if (put_open(ca, NULL, &request) != CA_OK)
+        return false;
+    request->message.put.consumer = true;
+    consumer_reports_encode(body, &request->buffer);
+    if (put_set_body(ca, request) != CA_OK)
+        return false;
+    follow->place->request = request;
+    request->is_background = true;
+    requests_start(ca, request, done, follow);
+    return true;
+}
+
+static void send_place(struct ca_follow *follow, uint64_t position, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    char history[POSITION_HISTORY_SIZE];
+    position_copy_history(&follow->position, follow->ca->history, history);
+    const struct consumer_report body = {.name = SPAN_TEXT(place->name),
+                                         .history = SPAN_TEXT(history),
+                                         .position = position,
+                                         .hold_s = place->hold_s};
+    place->due_ms = now + SEND_MS;
+    if (body.history.size == 0 || !send_body(follow, &body, on_sent))
+        return;
+    place->sending = position;
+    if (place->hold_s != CONSUMER_UNCHANGED)
+        place->renew_ms = now + place->hold_s * 1000 / 3;
+}
+
+static void step_running(struct ca_follow *follow, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    bool renews = place->hold_s != CONSUMER_UNCHANGED && place->has_done && now >= place->renew_ms;
+    if (!has_news(place) && !renews)
+        return;
+    if (place->acked == 0 || now < place->check_ms) {
+        send_place(follow, place->done, now);
+        return;
+    }
+    place->check_ms = now + CHECK_MS;
+    request_row(follow, NULL, on_checked);
+}
+
+/* Requests or sends the position if that is due. */
+static void step(struct ca_follow *follow, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    if (place == NULL || place->request != NULL || now < place->due_ms)
+        return;
+    if (place->phase == PLACE_READING) {
+        /* A node that lags may not have the last place yet, and some changes would come again. */
+        request_row(follow, "linearizable", on_read);
+    } else if (place->phase == PLACE_REGISTERING && stream_has_start(follow)) {
+        send_place(follow, follow->position.id, now);
+    } else if (place->phase == PLACE_REMOVING) {
+        const struct consumer_report body = {.name = SPAN_TEXT(place->name)};
+        (void)send_body(follow, &body, on_removed);
+    } else if (place->phase == PLACE_RUNNING) {
+        step_running(follow, now);
+    }
+}
+
+static void wait_for_reply(struct ca_follow *follow, uint64_t end)
+{
+    while (follow->place->request != NULL && clock_now_ms() < end)
+        client_poll(follow->ca, 10);
+}
+
+/* ---- public ---------------------------------------------------------------------------------- */
+
+enum ca_code stream_place_open(struct ca_follow *follow, const struct ca_follow_options *options)
+{
+    if (options->consumer == NULL)
+        return CA_OK;
+    if (!consumer_reports_is_name(SPAN_TEXT(options->consumer)) ||
+        options->hold_s > CONSUMER_HOLD_S_MAX)
+        return CA_USAGE;
+    follow->place = calloc(1, sizeof *follow->place);
+    if (follow->place == NULL)
+        return CA_NOMEM;
+    span_to_string(follow->place->name, sizeof follow->place->name, SPAN_TEXT(options->consumer));
+    follow->place->hold_s = options->hold_s > 0 ? options->hold_s : CONSUMER_UNCHANGED;
+    follow->tick = step;
+    return CA_OK;
+}
+
+bool stream_place_is_known(const struct ca_follow *follow)
+{
+    return follow->place == NULL || follow->place->phase != PLACE_READING;
+}
+
+bool stream_place_holds_back(struct ca_follow *follow, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    if (place == NULL)
+        return false;
+    step(follow, now);
+    if (place->request != NULL && now >= place->poll_ms) {
+        place->poll_ms = now + POLL_MS;
+        client_poll(follow->ca, 0);
+    }
+    if (place->phase != PLACE_RUNNING)
+        return place->phase != PLACE_SUSPENDED;
+    if (!has_news(place))
+        place->wait_until_ms = 0;
+    return now < place->wait_until_ms;
+}
+
+/* After a long absence the node may have closed the connection, and the next absence may begin
+ * before another one is open. The position would then never arrive. A change that has waited
+ * already does not wait again. */
+void stream_place_enter(struct ca_follow *follow, uint64_t now)
+{
+    struct stream_place *place = follow->place;
+    stream_place_done(follow);
+    if (place == NULL || place->left_ms == 0 || now < place->left_ms + SEND_MS ||
+        follow->is_held_back)
+        return;
+    place->wait_until_ms = now + SEND_MS;
+    place->due_ms = 0;
+}
+
+void stream_place_leave(struct ca_follow *follow)
+{
+    if (follow->place != NULL)
+        follow->place->left_ms = clock_now_ms();
+}
+
+void stream_place_done(struct ca_follow *follow)
+{
+    struct stream_place *place = follow->place;
+    if (place == NULL || place->phase != PLACE_RUNNING)
+        return;
+    if (!place->has_done || follow->position.id > place->done)
+        place->done = follow->position.id;
+    place->has_done = true;
+}
+
+void stream_place_suspend(struct ca_follow *follow, bool forget)
+{
+    struct stream_place *place = follow->place;
+    if (place == NULL)
+        return;
+    if (place->request != NULL)
+        requests_cancel(follow->ca, place->request);
+    place->phase = forget ? PLACE_REMOVING : PLACE_SUSPENDED;
+    place->has_done = place->has_sent = false;
+    place->due_ms = place->acked = 0;
+}
+
+void stream_place_resume(struct ca_follow *follow)
+{
+    if (follow->place != NULL)
+        follow->place->phase = PLACE_RUNNING;
+}
+
+void stream_place_close(struct ca_follow *follow)
+{
+    struct stream_place *place = follow->place;
+    uint64_t now = clock_now_ms();
+    if (place == NULL)
+        return;
+    follow->tick = NULL;
+    if (has_news(place)) {
+        bool is_in_flight = place->request != NULL && place->sending == place->done &&
+                            place->request->message.type == MESSAGE_PUT;
+        if (!is_in_flight && place->request != NULL)
+            requests_cancel(follow->ca, place->request); /* a late one moves nothing back */
+        if (!is_in_flight)
+            send_place(follow, place->done, now);
+        wait_for_reply(follow, now + END_MS);
+    }
+    if (place->request != NULL)
+        requests_cancel(follow->ca, place->request);
+    free(place);
+    follow->place = NULL;
+}

@@ -1,0 +1,340 @@
+#include "client/c/follow/stream_state.h"
+
+#include "client/c/checkpoint/checkpoint_file.h"
+#include "client/c/follow/checkpoint_loader.h"
+#include "client/c/follow/stream_place.h"
+#include "common/temporary_file.h"
+#include "common/clock.h"
+
+#include <errno.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum { PAUSE_MS = 1000, PAUSE_MS_MAX = 30000, BUSY_MS = 1, IDLE_MS = 100 };
+
+enum phase {
+    PHASE_LOG,        /* the log is read; errors may lead to a reset */
+    PHASE_LOAD,       /* finds and copies a checkpoint; the caller still has its old rows */
+    PHASE_FIRST_PAGE, /* there is no checkpoint; the log is read, and its first page resets */
+    PHASE_ROWS,       /* returns the rows of the checkpoint */
+    PHASE_END,        /* of the follower: follow->error says why */
+};
+
+struct stream_state {
+    enum phase phase;
+    struct texts tags;     /* asked for; lent by follow->topics */
+    struct ca_error cause; /* of the reset; zero: there was no cursor */
+    bool forgets_position; /* of a named consumer, once there is a checkpoint to reset it to */
+    struct temporary_file copy;
+    struct checkpoint_loader loader;
+    struct checkpoint_file *file;
+    char cursor[sizeof((struct ca_checkpoint *)0)->cursor]; /* where the log goes on */
+    uint64_t due_ms;                                        /* no attempt before this */
+    uint32_t pause_ms;                                      /* after the next failure */
+    uint64_t reset_ms;                                      /* when the caller was last told */
+    uint64_t loaded_id; /* the last checkpoint was as of this change */
+};
+
+/* ---- to a reset ------------------------------------------------------------------------------ */
+
+static bool needs_reset(const struct ca_error *error)
+{
+    return error->code == CA_TRUNCATED || strcmp(error->name, err_name(ERR_HISTORY)) == 0 ||
+           strcmp(error->name, err_name(ERR_AHEAD)) == 0;
+}
+
+/* Ends all that is under way; the position stays. */
+static void leave_log(struct ca_follow *follow)
+{
+    if (follow->request != NULL)
+        requests_cancel(follow->ca, follow->request);
+    ca_page_close(follow->page);
+    sub_socket_close(&follow->socket);
+    follow->page = NULL;
+    follow->slot = CLIENT_ANY;
+    follow->from_now = follow->needs_reset = false;
+    follow->error = follow->truncated = (struct ca_error){0};
+    follow_moved(&follow->core, clock_now_ms());
+}
+
+static enum ca_code end_with(struct ca_follow *follow, enum ca_code code, enum err err,
+                             const char *detail)
+{
+    struct ca *ca = follow->ca;
+    (void)client_fail(ca, code, err, detail);
+    ca->error.first_id = follow->state->loader.list.first_id;
+    follow->error = ca->error;
+    follow->state->phase = PHASE_END;
+    follow->busy_ms = 0;
+    return code;
+}
+
+static void open_loader(struct ca_follow *follow, uint32_t node)
+{
+    struct stream_state *state = follow->state;
+    bool one_tag = state->tags.count == 1;
+    const char *scope = one_tag ? (const char *)state->tags.at[0].data : "*";
+    checkpoint_loader_open(&state->loader, follow->ca, scope, one_tag, state->copy.fd, node);
+    follow->busy_ms = BUSY_MS; /* until the log is read again */
+}
+
+/* The copy cannot be written. */
+static enum ca_code end_with_copy(struct ca_follow *follow, enum err err, const char *reason)
+{
+    char detail[200];
+    snprintf(detail, sizeof detail, "the checkpoint must fit in TMPDIR (default /var/tmp): %.140s",
+             reason);
+    return end_with(follow, CA_REFUSED, err, detail);
+}
+
+static enum ca_code begin_load(struct ca_follow *follow)
+{
+    struct stream_state *state = follow->state;
+    state->cause = follow->error;
+    if (state->cause.code == CA_TRUNCATED && state->loaded_id == follow->core.position &&
+        state->loaded_id > 0)
+        client_log(follow->ca, "checkpoint loaded too late:",
+                   "the changes after it were trimmed in the meantime; every_s of the checkpointer "
+                   "is too short");
+    if (state->cause.code == CA_REFUSED) /* other reads must not wait for ids of a lost history */
+        follow->ca->seen = 0;
+    stream_place_suspend(follow, state->cause.code == CA_REFUSED);
+    /* Another node may prove the trim harmless, and let a half loaded consumer resume. */
+    state->forgets_position =
+        follow->place != NULL && state->cause.code == CA_TRUNCATED && state->tags.count > 0;
+    leave_log(follow);
+    state->phase = PHASE_LOAD;
+    state->due_ms = state->reset_ms + PAUSE_MS;
+    if (temporary_file_open(&state->copy) == ERR_NONE) {
+        open_loader(follow, CLIENT_ANY);
+        return CA_AGAIN;
+    }
+    return end_with_copy(follow, ERR_IO, strerror(errno));
+}
+
+/* ---- the reset ------------------------------------------------------------------------------- */
+
+static void close_copy(struct stream_state *state)
+{
+    checkpoint_file_close(state->file);
+    checkpoint_loader_close(&state->loader);
+    temporary_file_close(&state->copy);
+    state->file = NULL;
+}
+
+/* Without a checkpoint, the log is read from its first change on. A caller that is reset drops its
+ * rows, so the reset waits until a page has shown that no match was trimmed. */
+static enum ca_code start_without(struct ca_follow *follow)
+{
+    struct stream_state *state = follow->state;
+    bool is_cut = state->loader.list.first_id > 1 && state->tags.count == 0;
+    if (is_cut || state->cause.code == CA_TRUNCATED)
+        return end_with(follow, CA_TRUNCATED, ERR_TRUNCATED,
+                        "the log was trimmed, and no checkpoint is listed to start from: run "
+                        "changeagent-checkpointer, or follow the log from its oldest change");
+    close_copy(state);
+    follow->position = (struct position){0};
+    follow_begin(&follow->core, follow->topics.count, 0, clock_now_ms());
+    state->phase = PHASE_FIRST_PAGE;
+    follow->busy_ms = 0;
+    return CA_AGAIN;
+}
+
+static enum ca_code reset_to_start(struct ca_follow *follow)
+{
+    follow->state->phase = PHASE_LOG;
+    follow->state->reset_ms = clock_now_ms();
+    follow->position.has_hash = true;
+    stream_place_resume(follow);
+    return CA_RESET;
+}
+
+/* The cursor stays empty until the last row. */
+static void go_on_behind(struct ca_follow *follow)
+{
+    struct stream_state *state = follow->state;
+    const struct ca_follow_options options = {.cursor = state->cursor};
+    follow->position = (struct position){0};
+    if (position_open(&follow->position, &options) == CA_OK)
+        (void)position_accepts_page(&follow->position, SPAN_TEXT(state->cursor));
+    client_note_seen(follow->ca, state->loaded_id);
+    stream_place_resume(follow);
+}
+
+static enum err open_file(struct stream_state *state)
+{
+    TRY(temporary_file_name(&state->copy));
+    return checkpoint_file_open(&state->file, state->copy.path, &state->tags);
+}
+
+/* Once the copy is complete. A large file is searched in several calls. */
+static enum ca_code start_with(struct ca_follow *follow)
+{
+    struct stream_state *state = follow->state;
+    const struct ca_checkpoint *checkpoint = state->loader.checkpoint;
+    struct cursor cursor;
+    enum err err = cursor_parse(SPAN_TEXT(checkpoint->cursor), &cursor);
+    if (err == ERR_NONE && state->file == NULL)
+        err = open_file(state);
+    if (err == ERR_NONE && state->forgets_position) {
+        state->forgets_position = false;
+        stream_place_suspend(follow, true);
+        return CA_AGAIN;
+    }
+    if (err == ERR_NONE)
+        err = checkpoint_file_find_last(state->file);
+    if (err == ERR_BUSY)
+        return CA_AGAIN;
+    if (err == ERR_VERSION || err == ERR_CORRUPT) {
+        checkpoint_loader_reject(&state->loader, err, checkpoint_file_reason(state->file));
+        checkpoint_file_close(state->file);
+        state->file = NULL;
+        return CA_AGAIN;
+    }
+    if (err != ERR_NONE)
+        return end_with(follow, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err,
+                        err == ERR_UNSUPPORTED ? "libsqlite3.so.0 is missing" : NULL);
+    memcpy(state->cursor, checkpoint->cursor, sizeof state->cursor);
+    state->loaded_id = cursor.id;
+    state->pause_ms = 0;
+    follow_begin(&follow->core, follow->topics.count, cursor.id, clock_now_ms());
+    follow->position = (struct position){0};
+    state->phase = PHASE_ROWS;
+    if (checkpoint_file_last_id(state->file) == 0)
+        go_on_behind(follow);
+    return CA_RESET;
+}
+
+/* ---- loading --------------------------------------------------------------------------------- */
+
+/* Damage is repaired by the checkpointer, and servers return. */
+static bool may_pass(enum err err)
+{
+    return err == ERR_CORRUPT ||
+           (err_retryable(err) && err != ERR_NOSPACE && err != ERR_NOMEM && err != ERR_SYSTEM);
+}
+
+/* Another node may know a newer list. */
+static enum ca_code pause(struct ca_follow *follow)
+{
+    struct stream_state *state = follow->state;
+    uint32_t node = CLIENT_ANY;
+    (void)endpoints_next(&follow->ca->endpoints, state->loader.node % CLIENT_ANY, &node);
+    checkpoint_loader_close(&state->loader);
+    open_loader(follow, node);
+    state->pause_ms = state->pause_ms == 0 ? PAUSE_MS : 2 * state->pause_ms;
+    if (state->pause_ms > PAUSE_MS_MAX)
+        state->pause_ms = PAUSE_MS_MAX;
+    state->due_ms = clock_now_ms() + state->pause_ms;
+    return CA_AGAIN;
+}
+
+static enum ca_code load(struct ca_follow *follow, uint32_t wait_ms)
+{
+    struct stream_state *state = follow->state;
+    uint64_t now = clock_now_ms();
+    bool is_early = stream_place_holds_back(follow, now) || now < state->due_ms;
+    follow->busy_ms = is_early ? IDLE_MS : BUSY_MS;
+    if (is_early) {
+        client_poll(follow->ca, wait_ms);
+        return CA_AGAIN;
+    }
+    client_poll(follow->ca, 0);
+    if (state->file != NULL)
+        return start_with(follow);
+    enum err err = checkpoint_loader_step(&state->loader, wait_ms);
+    if (err == ERR_BUSY)
+        return CA_AGAIN;
+    if (err == ERR_NONE)
+        return start_with(follow);
+    if (err == ERR_NOT_FOUND || err == ERR_UNKNOWN_VERB)
+        return start_without(follow);
+    if (may_pass(err))
+        return pause(follow);
+    if (err == ERR_NOSPACE || err == ERR_IO)
+        return end_with_copy(follow, err, state->loader.reason);
+    return end_with(follow, checkpoint_loader_code(err), err, state->loader.reason);
+}
+
+/* ---- rows ------------------------------------------------------------------------------------ */
+
+/* The last row stays lent until the next call, which then closes the file. */
+static enum ca_code next_row(struct ca_follow *follow, const struct ca_row **row)
+{
+    struct stream_state *state = follow->state;
+    enum err err = checkpoint_file_next(state->file, row);
+    if (err == ERR_BUSY) {
+        client_poll(follow->ca, 0);
+        return CA_AGAIN;
+    }
+    if (err != ERR_NONE)
+        return end_with(follow, checkpoint_loader_code(err), err,
+                        "the copy of the checkpoint cannot be read");
+    if (*row != NULL) {
+        if ((*row)->id == checkpoint_file_last_id(state->file))
+            go_on_behind(follow);
+        return CA_OK;
+    }
+    close_copy(state);
+    state->phase = PHASE_LOG;
+    follow->busy_ms = 0;
+    return CA_AGAIN;
+}
+
+/* ---- for stream.c ---------------------------------------------------------------------------- */
+
+bool stream_state_is_due(const struct ca_follow *follow)
+{
+    const struct stream_state *state = follow->state;
+    if (state == NULL || state->phase == PHASE_END)
+        return false;
+    if (state->phase == PHASE_FIRST_PAGE)
+        return follow->page != NULL || needs_reset(&follow->error);
+    return state->phase != PHASE_LOG || needs_reset(&follow->error) ||
+           (follow->needs_reset && follow->error.code == CA_OK && stream_place_is_known(follow));
+}
+
+enum ca_code stream_state_next(struct ca_follow *follow, uint32_t wait_ms,
+                               const struct ca_row **row)
+{
+    enum ca_code code;
+    switch (follow->state->phase) {
+    case PHASE_LOAD:
+        code = load(follow, wait_ms);
+        if (code == CA_RESET)
+            follow->state->reset_ms = clock_now_ms();
+        return code;
+    case PHASE_ROWS:
+        return next_row(follow, row);
+    case PHASE_FIRST_PAGE:
+        return follow->page != NULL ? reset_to_start(follow) : begin_load(follow);
+    default:
+        return begin_load(follow);
+    }
+}
+
+enum ca_code stream_state_open(struct ca_follow *follow, bool has_cursor)
+{
+    struct stream_state *state = follow->state = calloc(1, sizeof *state);
+    if (state == NULL)
+        return client_no_memory(follow->ca);
+    state->copy.fd = -1;
+    for (uint32_t i = 0; i < follow->topics.tags; i++)
+        state->tags.at[state->tags.count++] = topics_tag(&follow->topics, i);
+    if (has_cursor)
+        return CA_OK;
+    follow->position.has_hash = false; /* there is no cursor before the reset */
+    follow->needs_reset = true;
+    if (!stream_place_is_known(follow))
+        return CA_OK;
+    enum ca_code code = begin_load(follow);
+    return code == CA_AGAIN ? CA_OK : code;
+}
+
+void stream_state_close(struct ca_follow *follow)
+{
+    if (follow->state != NULL)
+        close_copy(follow->state);
+    free(follow->state);
+    follow->state = NULL;
+}

@@ -1,0 +1,79 @@
+#include "client/c/handle/client.h"
+
+#include "common/clock.h"
+
+#include <stdio.h>
+
+enum { WAIT_MS = 2000 };
+
+static void log_reason(struct ca *ca, enum err error)
+{
+    char text[2 * CLIENT_TEXT_MAX - 16] = "", foreign[NODE_LIST_FOREIGN_MAX];
+    size_t used = 0;
+    if (error != ERR_NONE)
+        used = (size_t)snprintf(text, sizeof text, "%s: %s", err_name(error), err_sentence(error));
+    if (ca->srv.failure != NULL && used < sizeof text)
+        used += (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",
+                                 ca->srv.endpoint, ca->srv.failure);
+    for (uint32_t slot = 0; slot < ca->endpoints.count && used < sizeof text; slot++) {
+        const struct node *node = &ca->nodes[slot];
+        const char *failure =
+            node->conn.refusals > 0 ? "the key is not accepted" : node->conn.failure;
+        if (ca->endpoints.at[slot].state == ENDPOINT_FOREIGN)
+            failure = node_list_describe_foreign(ca, slot, foreign);
+        if (failure != NULL || error == ERR_NONE)
+            used +=
+                (size_t)snprintf(text + used, sizeof text - used, "%s%s: %s", used > 0 ? "; " : "",
+                                 node->endpoint, failure != NULL ? failure : "no reply");
+    }
+    client_log(ca, "waits:", text);
+}
+
+/* A request that a node has, for the first time or with bytes in motion, is merely on its way. */
+void wait_log_note(struct ca *ca, const struct client_request *request)
+{
+    const struct attempt *attempt = &request->attempt;
+    if (attempt->state == ATTEMPT_SENT &&
+        (attempt->count == 1 ||
+         client_is_transferring(&ca->nodes[request->slot], clock_now_ms(), WAIT_MS)))
+        return;
+    ca->wait_log.is_stuck = true;
+    ca->wait_log.error = attempt->has_error ? attempt->error : ERR_NONE;
+}
+
+/* Followers read a stream, and need no request while all is well. */
+static bool has_lost_followers(const struct ca *ca)
+{
+    uint32_t slot;
+    return ca->follows != NULL && !endpoints_next(&ca->endpoints, 0, &slot);
+}
+
+void wait_log_tick(struct ca *ca, uint64_t now_ms)
+{
+    struct wait_log *wait = &ca->wait_log;
+    if (!wait->is_stuck && !has_lost_followers(ca)) {
+        if (ca->request_count == 0 && !(wait->logged && wait->has_timed_out))
+            wait_log_end(ca);
+        return;
+    }
+    if (wait->since_ms == 0)
+        wait->since_ms = now_ms;
+    if ((!wait->logged || wait->has_news) && now_ms - wait->since_ms >= WAIT_MS) {
+        wait->logged = true;
+        wait->has_news = false;
+        log_reason(ca, wait->error);
+    }
+    wait->is_stuck = false;
+    wait->error = ERR_NONE;
+}
+
+void wait_log_end(struct ca *ca)
+{
+    char text[32];
+    if (ca->wait_log.logged) {
+        snprintf(text, sizeof text, "%llu s",
+                 (unsigned long long)(clock_now_ms() - ca->wait_log.since_ms) / 1000);
+        client_log(ca, "continues after", text);
+    }
+    ca->wait_log = (struct wait_log){0};
+}

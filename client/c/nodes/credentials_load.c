@@ -1,0 +1,180 @@
+#include "client/c/nodes/credentials_load.h"
+
+#include "client/private.h"
+#include "protocol/log/certificate.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <stdio.h>
+#include <sys/file.h>
+#include <unistd.h>
+
+static bool reject(char wrong[CREDENTIALS_WRONG_MAX], const char *path, const char *reason)
+{
+    snprintf(wrong, CREDENTIALS_WRONG_MAX, "%.200s: %s", path, reason);
+    return false;
+}
+
+/* ---- renewals -------------------------------------------------------------------------------- */
+
+static bool is_subset(const uint8_t (*keys)[KEY_SIZE], uint32_t count,
+                      const uint8_t (*known)[KEY_SIZE], uint32_t known_count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t at = 0;
+        while (at < known_count && memcmp(keys[i], known[at], KEY_SIZE) != 0)
+            at++;
+        if (at == known_count)
+            return false;
+    }
+    return true;
+}
+
+/* Returns why the credentials do not work with this key, or NULL. */
+static const char *find_fault(const struct credentials *credentials, const uint8_t key[KEY_SIZE],
+                              uint64_t *until)
+{
+    SCOPED(bytes) body = {.soft = true};
+    struct authorities authorities = {.count = credentials->authority_count};
+    struct certificate certificate;
+    const char *reason;
+    memcpy(authorities.at, credentials->authorities, sizeof authorities.at);
+    if (authorities.count == 0)
+        return "it names no authority; sign the name again";
+    if (certificate_verify(SPAN_TEXT(credentials->certificate), &authorities, &body, &reason) !=
+            ERR_NONE ||
+        certificate_read(bytes_span(&body), &certificate, &reason) != ERR_NONE)
+        return reason;
+    if (memcmp(certificate.key, key, KEY_SIZE) != 0 ||
+        memcmp(credentials->public_key, key, KEY_SIZE) != 0)
+        return "it is for another key than the one in the key file";
+    *until = certificate.until;
+    return NULL;
+}
+
+/* Returns why `next` may not replace `last`, or NULL. An older certificate is rejected, because a
+ * rollback or a restore would otherwise lock the client out. */
+static const char *find_objection(const struct credentials *last, const struct credentials *next)
+{
+    uint64_t until = 0, last_until = 0;
+    const char *fault = find_fault(next, last->public_key, &until);
+    if (fault != NULL)
+        return fault;
+    if (!is_subset(next->authorities, next->authority_count, last->authorities,
+                   last->authority_count))
+        return "it names another authority";
+    if (!is_subset(next->server_keys, next->server_key_count, last->server_keys,
+                   last->server_key_count))
+        return "it names another cluster key";
+    if (strcmp(next->certificate, last->certificate) != 0 &&
+        find_fault(last, last->public_key, &last_until) == NULL && until < last_until)
+        return "it expires before the certificate in use";
+    return NULL;
+}
+
+static void renew(const char *path, struct credentials *last, char wrong[CREDENTIALS_WRONG_MAX])
+{
+    SCOPED(credentials) next = {0};
+    if (credentials_read(&next, path, wrong) != ERR_NONE)
+        return;
+    const char *objection =
+        credentials_are_public(&next) ? find_objection(last, &next) : "it contains a secret";
+    if (objection != NULL)
+        reject(wrong, path, objection);
+    else
+        *last = next;
+}
+
+/* ---- KEYFILE.cred ---------------------------------------------------------------------------- */
+
+/* Several processes may share the key. If one of them holds the lock, it writes the same file. */
+static void save(const struct credentials *credentials, const char *key_file, const char *path,
+                 char wrong[CREDENTIALS_WRONG_MAX])
+{
+    int fd = open(key_file, O_RDONLY | O_CLOEXEC);
+    if (fd < 0)
+        return;
+    bool is_busy = flock(fd, LOCK_EX | LOCK_NB) != 0 && errno == EWOULDBLOCK;
+    if (!is_busy && credentials_write(credentials, path) != ERR_NONE && wrong[0] == '\0')
+        snprintf(wrong, CREDENTIALS_WRONG_MAX, "%.200s: the renewal cannot be saved here: %s", path,
+                 strerror(errno));
+    close(fd);
+}
+
+static void forget_secret(struct credentials *credentials)
+{
+    explicit_bzero(credentials->secret_key, KEY_SIZE);
+    credentials->has_secret = false;
+}
+
+/* Reads a file that is trusted, provided that it belongs to the key. */
+static enum err read_trusted(const char *path, const uint8_t key[KEY_SIZE], struct credentials *to,
+                             char wrong[CREDENTIALS_WRONG_MAX])
+{
+    uint64_t until;
+    wrong[0] = '\0';
+    TRY(credentials_read(to, path, wrong));
+    forget_secret(to);
+    const char *fault = find_fault(to, key, &until);
+    return fault == NULL || reject(wrong, path, fault) ? ERR_NONE : ERR_CONFIG;
+}
+
+static bool choose(const char *path, const char *key_file, const uint8_t key[KEY_SIZE],
+                   const struct credentials *current, struct credentials *found,
+                   char wrong[CREDENTIALS_WRONG_MAX])
+{
+    SCOPED(credentials) saved = {0};
+    char saved_path[CREDENTIALS_PATH_MAX];
+    snprintf(saved_path, sizeof saved_path, "%.4090s.cred", key_file);
+    enum err err = read_trusted(saved_path, key, &saved, wrong);
+    bool has_current = current != NULL && memcmp(current->public_key, key, KEY_SIZE) == 0;
+    if (err != ERR_NONE && !has_current)
+        return err == ERR_NOT_FOUND && read_trusted(path, key, found, wrong) == ERR_NONE;
+    bool prefers_current =
+        has_current && (err != ERR_NONE || find_objection(&saved, current) == NULL);
+    *found = prefers_current ? *current : saved;
+    forget_secret(found);
+    wrong[0] = '\0';
+    renew(path, found, wrong);
+    if (err == ERR_NONE && strcmp(found->certificate, saved.certificate) != 0)
+        save(found, key_file, saved_path, wrong);
+    return true;
+}
+
+static bool load_with_key(const char *path, const char *key_file, const struct credentials *current,
+                          struct credentials *found, char wrong[CREDENTIALS_WRONG_MAX])
+{
+    SCOPED(keys) keys = {0};
+    if (credentials_read_key(keys.secret_key, key_file, wrong) != ERR_NONE)
+        return false;
+    curve_keys_complete(keys.public_key, keys.secret_key);
+    bool has_found = choose(path, key_file, keys.public_key, current, found, wrong);
+    memcpy(found->secret_key, keys.secret_key, KEY_SIZE);
+    found->has_secret = true;
+    return has_found;
+}
+
+bool credentials_load(const char *path, const char *key_file, const struct credentials *current,
+                      struct credentials *found, char wrong[CREDENTIALS_WRONG_MAX])
+{
+    wrong[0] = '\0';
+    if (key_file != NULL)
+        return load_with_key(path, key_file, current, found, wrong);
+    if (credentials_read(found, path, wrong) != ERR_NONE)
+        return false;
+    return found->has_secret ||
+           reject(
+               wrong, path,
+               "it has no secret key, because the key was made elsewhere; give its key file too");
+}
+
+bool credentials_inspect(const char *path, const char *key_file, struct credentials_facts *facts)
+{
+    SCOPED(credentials) found = {0};
+    _Static_assert(sizeof facts->reason == CREDENTIALS_WRONG_MAX, "the reason fits");
+    if (!credentials_load(path, key_file, NULL, &found, facts->reason))
+        return false;
+    facts->is_server = strcmp(found.role, "server") == 0;
+    facts->until_s = certificate_until(SPAN_TEXT(found.certificate));
+    return true;
+}

@@ -1,0 +1,17 @@
+/* credentials_load.h - finds the credentials that a client uses.
+ *
+ * Without a key file, they are those in the credentials file. With one, that file has no secret and
+ * may come from the cluster itself, so it is not trusted: it must be a renewal of the last good
+ * one. KEYFILE.cred, if it exists, keeps the last good one across restarts. */
+#ifndef CLIENT_C_NODES_CREDENTIALS_LOAD_H
+#define CLIENT_C_NODES_CREDENTIALS_LOAD_H
+
+#include "common/credentials.h"
+
+/* Fills `found`, including its secret key, and updates KEYFILE.cred. `key_file` may be NULL, and so
+ * may `current`, the credentials in use. Returns false if there are no usable credentials. `wrong`
+ * then has the reason; after success it is empty, or has a warning. */
+bool credentials_load(const char *path, const char *key_file, const struct credentials *current,
+                      struct credentials *found, char wrong[CREDENTIALS_WRONG_MAX]);
+
+#endif

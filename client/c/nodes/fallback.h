@@ -1,0 +1,25 @@
+/* fallback.h - a second endpoint for a node whose port is not known (fallback_add in private.h).
+ *
+ * It is tried when the first one fails or is slow. The endpoint that first completes a handshake
+ * remains the endpoint of the node. */
+#ifndef CLIENT_C_NODES_FALLBACK_H
+#define CLIENT_C_NODES_FALLBACK_H
+
+#include "client/changeagent.h"
+#include "protocol/zmtp/zmtp_socket.h"
+
+struct node;
+
+struct fallback {
+    struct conn conn; /* nothing is sent on it */
+    char endpoint[ADDRESS_TEXT_MAX];
+    uint64_t due_ms; /* when to connect at the latest */
+};
+
+void fallback_tick(struct ca *ca, uint64_t now_ms);
+void fallback_close(struct node *node);
+
+/* Returns the connection of the node whose handshakes were rejected more often in a row. */
+const struct conn *fallback_most_rejected(const struct node *node);
+
+#endif

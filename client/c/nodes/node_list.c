@@ -1,0 +1,175 @@
+#include "client/c/nodes/node_list.h"
+
+#include "client/c/handle/client.h"
+#include "client/private.h"
+#include "common/text.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+/* ---- adding nodes ---------------------------------------------------------------------------- */
+
+/* `slot` is the first unused one, or that of an obsolete node. The endpoint is valid. */
+static enum err connect_node(struct ca *ca, uint32_t slot, const char *endpoint)
+{
+    struct node *node = &ca->nodes[slot];
+    const uint8_t *server = ca->keys.server != NULL ? ca->server_key : NULL;
+    conn_close(&node->conn);
+    *node = (struct node){.conn.user = node};
+    span_to_string(node->endpoint, sizeof node->endpoint, SPAN_TEXT(endpoint));
+    ca->endpoints.at[slot] = (struct endpoint){0};
+    TRY(conn_connect(&ca->socket, &node->conn, node->endpoint, server));
+    ca->endpoints.count += slot == ca->endpoints.count;
+    ca->socket.is_patient = ca->endpoints.count > 1;
+    return ERR_NONE;
+}
+
+/* Returns the count of slots if the endpoint has none. */
+static uint32_t find_slot(const struct ca *ca, struct span endpoint)
+{
+    uint32_t slot = 0;
+    while (slot < ca->endpoints.count && !span_is(endpoint, ca->nodes[slot].endpoint))
+        slot++;
+    return slot;
+}
+
+static bool is_obsolete(const struct ca *ca, uint32_t slot)
+{
+    return ca->endpoints.at[slot].sources == 0 && !ca->nodes[slot].conn.up;
+}
+
+static void add_node(struct ca *ca, enum endpoint_source source, struct span endpoint)
+{
+    char text[ADDRESS_TEXT_MAX];
+    struct address address;
+    uint32_t slot = 0;
+    while (slot < ca->endpoints.count && !is_obsolete(ca, slot))
+        slot++;
+    if (slot == ENDPOINTS_MAX || endpoint.size >= sizeof text)
+        return;
+    span_to_string(text, sizeof text, endpoint);
+    if (address_parse(text, false, &address) == ERR_CONFIG ||
+        connect_node(ca, slot, text) != ERR_NONE)
+        return;
+    ca->endpoints.at[slot].sources = source;
+    client_log(ca, "another node:", text);
+}
+
+void node_list_update(struct ca *ca, enum endpoint_source source, const struct span *endpoints,
+                      uint32_t count)
+{
+    struct endpoint *at = ca->endpoints.at;
+    for (uint32_t slot = 0; slot < ca->endpoints.count && count > 0; slot++) {
+        at[slot].sources &= ~(uint32_t)source;
+        for (uint32_t i = 0; i < count; i++)
+            if (span_is(endpoints[i], ca->nodes[slot].endpoint))
+                at[slot].sources |= source;
+    }
+    for (uint32_t i = 0; i < count; i++) {
+        if (find_slot(ca, endpoints[i]) == ca->endpoints.count)
+            add_node(ca, source, endpoints[i]);
+        uint32_t slot = find_slot(ca, endpoints[i]);
+        if (source == ENDPOINT_FROM_DNS && slot < ca->endpoints.count)
+            at[slot].rank = i;
+    }
+}
+
+void node_list_tick(struct ca *ca, uint64_t now_ms)
+{
+    struct span endpoints[SRV_TARGETS_MAX];
+    uint32_t count = srv_name_tick(ca, now_ms, endpoints);
+    node_list_update(ca, ENDPOINT_FROM_DNS, endpoints, count);
+    fallback_tick(ca, now_ms);
+}
+
+/* ---- single nodes ---------------------------------------------------------------------------- */
+
+const char *node_list_endpoint(const struct ca *ca, uint32_t slot)
+{
+    return slot < ca->endpoints.count ? ca->nodes[slot].endpoint : "";
+}
+
+uint32_t node_list_current(const struct ca *ca)
+{
+    return ca->endpoints.current;
+}
+
+/* ---- why nodes cannot be reached ------------------------------------------------------------- */
+
+static void append_reason(char *text, size_t capacity, const char *endpoint, const char *reason)
+{
+    size_t used = strlen(text);
+    if (reason == NULL)
+        return;
+    int size = snprintf(text + used, capacity - used, "; %s: %s", endpoint, reason);
+    if ((size_t)size >= capacity - used)
+        text[used] = '\0';
+}
+
+static const char *failure_of(const struct conn *conn)
+{
+    bool is_first_lookup = conn->failure == NULL && conn->state == CONN_LOOKUP;
+    return is_first_lookup ? "the name server has not replied yet" : conn->failure;
+}
+
+const char *node_list_describe_foreign(const struct ca *ca, uint32_t slot,
+                                       char text[NODE_LIST_FOREIGN_MAX])
+{
+    snprintf(text, NODE_LIST_FOREIGN_MAX, "it belongs to another cluster, %s instead of %s",
+             ca->nodes[slot].cluster, ca->cluster);
+    return text;
+}
+
+void node_list_explain(const struct ca *ca, uint32_t only, char *text, size_t capacity)
+{
+    if (only == CLIENT_ANY)
+        append_reason(text, capacity, ca->srv.endpoint, ca->srv.failure);
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        const struct node *node = &ca->nodes[slot];
+        if (only == CLIENT_ANY ? is_obsolete(ca, slot) : slot != only)
+            continue;
+        char foreign[NODE_LIST_FOREIGN_MAX];
+        append_reason(text, capacity, node->endpoint,
+                      ca->endpoints.at[slot].state == ENDPOINT_FOREIGN
+                          ? node_list_describe_foreign(ca, slot, foreign)
+                          : failure_of(&node->conn));
+        if (node->fallback != NULL && node->fallback->conn.failure != node->conn.failure)
+            append_reason(text, capacity, node->fallback->endpoint, node->fallback->conn.failure);
+    }
+}
+
+/* ---- open and close -------------------------------------------------------------------------- */
+
+static enum ca_code add_given(struct ca *ca, const char *endpoint)
+{
+    uint32_t slot = ca->endpoints.count;
+    if (string_starts_with(endpoint, "srv://"))
+        return srv_name_open(&ca->srv, endpoint, ca->keys.server != NULL) ? CA_OK : CA_USAGE;
+    enum err err = connect_node(ca, slot, endpoint);
+    if (err != ERR_NONE)
+        return err == ERR_CONFIG ? CA_USAGE : CA_NOMEM;
+    ca->endpoints.at[slot].sources = ENDPOINT_FROM_PROGRAM;
+    return CA_OK;
+}
+
+enum ca_code node_list_open(struct ca *ca, const char *const *endpoints, size_t count)
+{
+    ca->nodes = calloc(ENDPOINTS_MAX, sizeof *ca->nodes); /* connections must stay where they are */
+    if (ca->nodes == NULL)
+        return CA_NOMEM;
+    for (size_t i = 0; i < count; i++) {
+        enum ca_code code = add_given(ca, endpoints[i]);
+        if (code != CA_OK)
+            return code;
+    }
+    zmtp_socket_tick(&ca->socket); /* begins to connect, in the background */
+    return CA_OK;
+}
+
+void node_list_close(struct ca *ca)
+{
+    srv_name_close(&ca->srv);
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++)
+        fallback_close(&ca->nodes[slot]);
+    free(ca->nodes);
+}

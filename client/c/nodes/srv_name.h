@@ -1,0 +1,39 @@
+/* srv_name.h - the endpoint srv://NAME of a handle: looks up the SRV records of the name, and
+ * repeats that as they expire. */
+#ifndef CLIENT_C_NODES_SRV_NAME_H
+#define CLIENT_C_NODES_SRV_NAME_H
+
+#include "client/changeagent.h"
+#include "protocol/net/srv_lookup.h"
+
+enum { SRV_NAME_POLL_MS = 5 };
+
+/* Zeroed: the handle has no such endpoint. */
+struct srv_name {
+    char endpoint[ADDRESS_TEXT_MAX];
+    struct srv_lookup *lookup; /* NULL: none is in progress */
+    bool has_ended;            /* `lookup` is only kept for its answer */
+    const char *failure;       /* why the last lookup found no servers; NULL: it found some */
+    uint64_t ended_ms;         /* when the last lookup ended */
+    uint64_t ttl_ms;           /* how long its answer is valid */
+    uint64_t found_ms;         /* when servers were first found; 0: never */
+    uint16_t fallback_port;    /* for the addresses of a name without SRV records; 0: it had some */
+};
+
+/* Begins the first lookup. Returns false if the name is invalid, or if one is already open. */
+bool srv_name_open(struct srv_name *srv, const char *endpoint, bool has_keys);
+void srv_name_close(struct srv_name *srv);
+
+/* Begins a lookup when the last answer expires, and once a second while no node replies. When one
+ * has found servers, returns their count, and fills `endpoints` in the order of preference. They
+ * are borrowed until the next call. */
+uint32_t srv_name_tick(struct ca *ca, uint64_t now_ms, struct span endpoints[SRV_TARGETS_MAX]);
+
+/* Returns true if there is a name, and DNS has never listed a server for it. */
+bool srv_name_is_pending(const struct srv_name *srv);
+
+/* Returns true for a moment after the first answer, while a server that DNS prefers to the current
+ * one is still connecting. */
+bool srv_name_awaits_preferred(const struct ca *ca);
+
+#endif

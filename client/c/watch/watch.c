@@ -1,0 +1,226 @@
+#include "client/c/watch/watch.h"
+
+#include "common/clock.h"
+#include "common/text.h"
+
+#include <stdlib.h>
+
+enum {
+    BLOCK_MS = 5000, /* a quiet prefix is synced this often */
+    PAUSE_MS = 50,   /* after a failure, and after a stale page without changes */
+};
+
+/* ---- requests -------------------------------------------------------------------------------- */
+
+static void on_failure(struct ca_watch *watch, const struct ca_error *error)
+{
+    bool is_transient = error->code == CA_TIMEOUT || error->code == CA_NO_LEADER ||
+                        client_forgives(watch->ca, error, &watch->was_denied);
+    if (is_transient)
+        watch->pause_ms = clock_now_ms() + PAUSE_MS;
+    else if (client_awaits_repair(watch->ca, error))
+        watch->pause_ms = clock_now_ms() + ERROR_REPAIR_PAUSE_MS;
+    else
+        watch->error = *error;
+}
+
+/* The first reply to a request has no `since`. If it arrives twice, its id may be in the past. */
+static bool is_next_page(const struct watch_step *step, const struct message_watch_page *reply)
+{
+    return reply->since != 0 ? reply->since == step->id : !reply->more || reply->id >= step->id;
+}
+
+/* Returns false if the page is not used. If one before it was lost, the next request repeats both.
+ */
+static bool accept_page(struct ca *ca, struct client_request *request,
+                        const struct message_watch_page *reply)
+{
+    struct ca_watch *watch = request->owner;
+    struct watch_step *step = &watch->step;
+    struct ca_page *page;
+    if (watch->error.code != CA_OK || !is_next_page(step, reply))
+        return false;
+    enum err err = bytes_reserve(&watch->received, sizeof(struct ca_page *)) == NULL
+                       ? ERR_NOMEM
+                       : watch_step_accept(ca, request, reply, step, &page);
+    if (err != ERR_NONE) {
+        client_set_error(&watch->error, err == ERR_NOMEM ? CA_NOMEM : CA_REFUSED, err, NULL);
+        return false;
+    }
+    bytes_append(&watch->received, &page, sizeof(struct ca_page *));
+    request->message.watch_keys.cursor = SPAN_TEXT(step->cursor); /* for a retry */
+    watch->was_denied = false;
+    if (step->synced)
+        step->block_ms = BLOCK_MS;
+    if (step->stale && ca_page_count(page) == 0)
+        watch->pause_ms = clock_now_ms() + PAUSE_MS;
+    return true;
+}
+
+static void on_reply(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct ca_watch *watch = request->owner;
+    watch->request = NULL;
+    if (reply == NULL)
+        on_failure(watch, &request->result.error);
+    else
+        accept_page(ca, request, &reply->watch_page);
+}
+
+static void start_request(struct ca_watch *watch)
+{
+    struct client_request *request = watch_step_open_request(watch->ca, &watch->step);
+    if (request == NULL) { /* the handle has too many requests */
+        watch->pause_ms = clock_now_ms() + PAUSE_MS;
+        return;
+    }
+    watch->request = request;
+    request->message.watch_keys.push = true;
+    request->push = accept_page;
+    request->is_background = true;
+    request->page_bytes = &watch->step.bytes;
+    requests_start(watch->ca, request, on_reply, watch);
+    /* The handle's timeout may be shorter than a long poll. */
+    request->attempt.deadline_ms += request->message.watch_keys.block_ms;
+}
+
+/* ---- events ---------------------------------------------------------------------------------- */
+
+static struct ca_watch_event take_event(struct watch_events *events)
+{
+    if (events->reset) {
+        events->reset = false;
+        return (struct ca_watch_event){.kind = CA_WATCH_RESET};
+    }
+    if (events->next_row < ca_page_count(events->page))
+        return (struct ca_watch_event){.kind = CA_WATCH_CHANGE,
+                                       .row = ca_page_row(events->page, events->next_row++)};
+    events->synced = false;
+    return (struct ca_watch_event){.kind = CA_WATCH_SYNCED,
+                                   .id = events->id,
+                                   .cursor = events->cursor,
+                                   .stale = events->stale};
+}
+
+/* Returns the oldest page that was received, or NULL. */
+static struct ca_page *take_page(struct bytes *received)
+{
+    struct ca_page *page = NULL;
+    if (received->size == 0)
+        return NULL;
+    memcpy(&page, received->data, sizeof(struct ca_page *));
+    received->size -= sizeof(struct ca_page *);
+    memmove(received->data, received->data + sizeof(struct ca_page *), received->size);
+    return page;
+}
+
+/* Pages that were pushed while the caller was busy form one group, with one synced event. If more
+ * pages follow, the node reads the next one while the caller works on this one. */
+static void turn_page(struct ca_watch *watch)
+{
+    const struct watch_step *step = &watch->step;
+    struct watch_events *events = &watch->events;
+    ca_page_close(events->page);
+    *events = (struct watch_events){.page = take_page(&watch->received)};
+    if (events->page == NULL || watch->received.size > 0)
+        return;
+    *events = (struct watch_events){.page = events->page,
+                                    .reset = step->reset,
+                                    .synced = step->synced,
+                                    .stale = step->stale,
+                                    .id = step->id};
+    span_to_string(events->cursor, sizeof events->cursor, SPAN_TEXT(step->cursor));
+    if (!step->synced && watch_needs_request(watch, clock_now_ms())) {
+        start_request(watch);
+        client_poll(watch->ca, 0);
+    }
+}
+
+/* Returns CA_OK when watch->events has an event. */
+static enum ca_code wait_for_event(struct ca_watch *watch, uint32_t wait_ms)
+{
+    uint64_t end_ms = clock_now_ms() + wait_ms;
+    for (;;) {
+        turn_page(watch);
+        if (watch_has_event(&watch->events))
+            return CA_OK;
+        if (watch->received.size > 0)
+            continue;
+        if (watch->error.code != CA_OK) {
+            watch->has_reported_error = true;
+            return client_fail_as(watch->ca, &watch->error);
+        }
+        uint64_t now_ms = clock_now_ms();
+        if (watch_needs_request(watch, now_ms))
+            start_request(watch);
+        if (client_poll(watch->ca, 0) > 0 || watch_is_due(watch, now_ms))
+            continue;
+        if (now_ms >= end_ms)
+            return CA_AGAIN;
+        client_poll(watch->ca, (uint32_t)(end_ms - now_ms));
+    }
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+enum ca_code ca_watch_open(struct ca *ca, const struct ca_watch_options *options,
+                           struct ca_watch **opened)
+{
+    const char *prefix = options != NULL ? options->prefix : NULL;
+    const char *cursor = options != NULL ? options->cursor : NULL;
+    *opened = NULL;
+    enum ca_code code = watch_step_check(ca, prefix, cursor);
+    if (code != CA_OK)
+        return code;
+    struct ca_watch *watch = calloc(1, sizeof *watch);
+    if (watch == NULL)
+        return client_no_memory(ca);
+    code = watch_report_open(ca, options, watch);
+    if (code != CA_OK) {
+        free(watch);
+        return code;
+    }
+    span_to_string(watch->prefix, sizeof watch->prefix, client_text(prefix));
+    span_to_string(watch->step.cursor, sizeof watch->step.cursor, client_text(cursor));
+    watch->step.prefix = watch->prefix;
+    watch->received.soft = true;
+    uint32_t random;
+    txid_draw(ca->txids, (uint8_t *)&random, sizeof random);
+    endpoints_draw(&ca->endpoints, random);
+    watch->ca = ca;
+    watch->next = ca->watches;
+    ca->watches = watch;
+    *opened = watch;
+    return CA_OK;
+}
+
+enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
+                           const struct ca_watch_event **event)
+{
+    *event = NULL;
+    enum ca_code code = watch_has_event(&watch->events) ? CA_OK : wait_for_event(watch, wait_ms);
+    if (code != CA_OK)
+        return code;
+    watch->event = take_event(&watch->events);
+    watch_report_note(watch->report, &watch->event);
+    *event = &watch->event;
+    return CA_OK;
+}
+
+void ca_watch_close(struct ca_watch *watch)
+{
+    if (watch == NULL)
+        return;
+    struct ca_watch **link = &watch->ca->watches;
+    while (*link != watch)
+        link = &(*link)->next;
+    *link = watch->next;
+    if (watch->request != NULL)
+        requests_cancel(watch->ca, watch->request);
+    watch_report_close(watch->report);
+    while (watch->received.size > 0)
+        ca_page_close(take_page(&watch->received));
+    bytes_close(&watch->received);
+    ca_page_close(watch->events.page);
+    free(watch);
+}

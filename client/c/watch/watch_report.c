@@ -1,0 +1,379 @@
+#include "client/c/watch/watch_report.h"
+
+#include "client/c/watch/watch.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "common/utf8.h"
+#include "protocol/log/cursor.h"
+#include "protocol/tables/consumer_reports.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+enum {
+    SEND_MS = 1000,       /* at least this long between two reports */
+    REJECTED_MS = 180000, /* after an error that a quick retry would meet again */
+    IDLE_MS = 3600000,
+    IDLE_JITTER_MS = 600000,
+};
+
+struct synced_state {
+    uint64_t id, history;
+};
+
+struct watch_report {
+    struct ca *ca;
+    struct ca_watch *watch;
+    char name[CONSUMER_LONG_NAME_MAX + 1];
+    uint32_t hold_s, expire_s;
+    bool announces;
+    bool is_starting; /* no state was acknowledged or failed since the start or a reset */
+    bool has_signed_off;
+
+    struct synced_state synced; /* the last synced event */
+    bool has_synced;
+    bool has_changes, was_reset; /* since the last synced event */
+    bool is_new_state;           /* `synced` has changes that were not acknowledged or failed yet */
+    bool is_reset_state;         /* there was a reset between `used` and `synced` */
+
+    struct synced_state used, failed;
+    bool has_used;
+    char failure[CONSUMER_FAILURE_MAX + 1]; /* empty: none */
+    uint64_t live;
+    uint64_t version,
+        move_version; /* count what must be reported; the last one that needs `move` */
+
+    struct client_request *request;
+    uint64_t sending, stored;        /* versions */
+    uint64_t not_before_ms, idle_ms; /* when the next report may be sent; when it must be */
+    struct ca_error rejection;       /* of the last report, if a quick retry would not help */
+    bool was_denied;
+    bool sends_start, sends_level_7; /* what the request contains */
+    uint64_t older_until_ms;         /* until then, the cluster is taken to be below level 7 */
+};
+
+/* ---- sending --------------------------------------------------------------------------------- */
+
+static uint64_t idle_interval_ms(const struct watch_report *report)
+{
+    uint32_t random;
+    txid_draw(report->ca->txids, (uint8_t *)&random, sizeof random);
+    uint64_t interval_ms = IDLE_MS - IDLE_JITTER_MS / 2 + random % IDLE_JITTER_MS;
+    if (report->expire_s > 0)
+        interval_ms = min_u64(interval_ms, report->expire_s * UINT64_C(1000) / 3);
+    return report->hold_s > 0 ? min_u64(interval_ms, report->hold_s * UINT64_C(1000) / 3)
+                              : interval_ms;
+}
+
+static bool is_error(const struct ca_error *error, enum err err)
+{
+    return strcmp(error->name, err_name(err)) == 0;
+}
+
+/* An older node takes the fields that it does not know for a malformed body. */
+static bool is_too_new(const struct ca_error *error)
+{
+    return is_error(error, ERR_UNSUPPORTED) || is_error(error, ERR_BAD_REQUEST);
+}
+
+/* The report is sent again without the fields of level 7, unless it has no others. */
+static void on_older_cluster(struct watch_report *report)
+{
+    report->older_until_ms = clock_now_ms() + REJECTED_MS;
+    report->not_before_ms = 0;
+    if (report->sends_start) {
+        report->stored = report->sending;
+        report->idle_ms = report->older_until_ms;
+    }
+}
+
+static void on_rejected(struct watch_report *report, const struct ca_error *error)
+{
+    char about[2 * CLIENT_TEXT_MAX];
+    report->rejection = *error;
+    report->not_before_ms = clock_now_ms() + REJECTED_MS;
+    if (is_too_new(error))
+        client_set_error(&report->rejection, CA_REFUSED, ERR_UNSUPPORTED,
+                         "reports of watchers need cluster.feature_level 5; upgrade all servers");
+    if (is_error(error, ERR_HISTORY))
+        return; /* the watch is about to learn of the restore */
+    snprintf(about, sizeof about, "%s: the report was not stored: %s", report->name,
+             report->rejection.detail);
+    client_log(report->ca, "consumer", about);
+}
+
+static uint64_t due_ms(const struct watch_report *report)
+{
+    if (report->version == 0 || report->request != NULL ||
+        (report->has_signed_off && report->stored == report->version))
+        return UINT64_MAX;
+    return max_u64(report->not_before_ms, report->version > report->stored ? 0 : report->idle_ms);
+}
+
+static void on_sent(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct watch_report *report = request->owner;
+    const struct ca_error *error = &request->result.error;
+    report->request = NULL;
+    if (reply != NULL || (report->has_signed_off && is_error(error, ERR_NOT_FOUND))) {
+        report->stored = report->sending;
+        report->idle_ms = clock_now_ms() + idle_interval_ms(report);
+        report->was_denied = false;
+        if (report->sends_start && !report->is_starting)
+            report->not_before_ms = 0;
+    } else if (report->sends_level_7 && is_too_new(error)) {
+        on_older_cluster(report);
+    } else if (error->code == CA_REFUSED && !error_is_repairable(error) &&
+               !client_forgives(ca, error, &report->was_denied)) {
+        on_rejected(report, error);
+    }
+    report->watch->tick_due_ms = due_ms(report);
+}
+
+/* A position of an earlier history is left out: it may not exist in the present one. */
+static struct consumer_report state_body(const struct watch_report *report, char history[17])
+{
+    const struct synced_state *last = report->failure[0] != '\0' ? &report->failed : &report->used;
+    bool has_position = report->has_used && report->used.history == last->history;
+    snprintf(history, 17, "%016" PRIx64, last->history);
+    return (struct consumer_report){
+        .name = SPAN_TEXT(report->name),
+        .history = SPAN_TEXT(history),
+        .position = has_position ? report->used.id : CONSUMER_UNCHANGED,
+        .hold_s = report->hold_s > 0 ? report->hold_s : CONSUMER_UNCHANGED,
+        .move = has_position && report->move_version > report->stored,
+        .prefix = SPAN_TEXT(report->watch->prefix),
+        .failure = SPAN_TEXT(report->failure),
+        .failed_at = report->failed.id,
+    };
+}
+
+static void encode(struct watch_report *report, uint64_t now_ms, struct bytes *out)
+{
+    char history[17];
+    struct consumer_report body = {.name = SPAN_TEXT(report->name),
+                                   .position = CONSUMER_UNCHANGED,
+                                   .hold_s = CONSUMER_UNCHANGED};
+    if (report->is_starting) {
+        body.starting = true;
+        body.prefix = SPAN_TEXT(report->watch->prefix);
+        body.expire_s = report->expire_s;
+    } else if (!report->has_signed_off) {
+        bool is_older = now_ms < report->older_until_ms;
+        body = state_body(report, history);
+        body.live = is_older ? 0 : report->live;
+        body.expire_s = is_older ? 0 : report->expire_s;
+    }
+    report->sends_start = body.starting;
+    report->sends_level_7 = body.starting || body.live > 0 || body.expire_s > 0;
+    consumer_reports_encode(&body, out);
+}
+
+static void send_report(struct watch_report *report, uint64_t now_ms)
+{
+    struct client_request *request;
+    report->not_before_ms = now_ms + SEND_MS;
+    report->rejection = (struct ca_error){0};
+    if (put_open(report->ca, NULL, &request) != CA_OK)
+        return;
+    request->message.put.consumer = true;
+    request->is_background = true;
+    encode(report, now_ms, &request->buffer);
+    if (put_set_body(report->ca, request) != CA_OK)
+        return;
+    report->request = request;
+    report->sending = report->version;
+    requests_start(report->ca, request, on_sent, report);
+}
+
+static void tick(struct ca_watch *watch, uint64_t now_ms)
+{
+    if (now_ms >= due_ms(watch->report))
+        send_report(watch->report, now_ms);
+    watch->tick_due_ms = due_ms(watch->report);
+}
+
+/* ---- what the program says ------------------------------------------------------------------- */
+
+/* Cuts the text at a character boundary, and replaces bytes that are not UTF-8. */
+static void copy_reason(char to[CONSUMER_FAILURE_MAX + 1], const char *reason)
+{
+    struct span rest = SPAN_TEXT(reason != NULL && reason[0] != '\0' ? reason : "failed");
+    size_t used = 0;
+    while (rest.size > 0) {
+        size_t size = utf8_first_size(rest);
+        struct span character = size > 0 ? SPAN(rest.data, size) : SPAN_TEXT("?");
+        if (used + character.size > CONSUMER_FAILURE_MAX)
+            break;
+        memcpy(to + used, character.data, character.size);
+        used += character.size;
+        rest = SPAN(rest.data + character.size, rest.size - character.size);
+    }
+    to[used] = '\0';
+}
+
+static void set_failure(struct ca_watch *watch, const char *failure, uint64_t live)
+{
+    struct watch_report *report = watch->report;
+    if (report->is_new_state || report->is_starting || report->live != live ||
+        strcmp(report->failure, failure) != 0)
+        report->version++;
+    if (report->is_starting && report->sends_start && report->stored == report->sending)
+        report->not_before_ms = 0;
+    report->is_new_state = report->is_starting = false;
+    report->live = live;
+    span_to_string(report->failure, sizeof report->failure, SPAN_TEXT(failure));
+    if (is_error(&report->rejection, ERR_HISTORY) && report->version > report->sending)
+        report->not_before_ms = 0;
+    tick(watch, clock_now_ms());
+    if (report->request != NULL)
+        client_poll(report->ca, 0);
+}
+
+static void announce(struct watch_report *report)
+{
+    if (!report->announces || report->is_starting || report->has_signed_off)
+        return;
+    report->is_starting = true;
+    report->version++;
+    if (report->rejection.code == CA_OK || is_error(&report->rejection, ERR_HISTORY))
+        report->not_before_ms = 0;
+    report->watch->tick_due_ms = due_ms(report);
+}
+
+static void on_synced(struct watch_report *report, const struct ca_watch_event *event)
+{
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
+        return;
+    if (report->has_synced && cursor.history != report->synced.history) {
+        announce(report); /* the backup may be older than this consumer, or than its rejection */
+        report->not_before_ms = 0;
+        report->watch->tick_due_ms = due_ms(report);
+    }
+    report->is_new_state |=
+        report->has_changes || !report->has_synced || cursor.history != report->synced.history;
+    report->is_reset_state |= report->was_reset;
+    report->synced = (struct synced_state){event->id, cursor.history};
+    report->has_synced = true;
+    report->has_changes = report->was_reset = false;
+}
+
+/* ---- public ---------------------------------------------------------------------------------- */
+
+enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
+                               struct ca_watch *watch)
+{
+    if (options == NULL || options->consumer == NULL)
+        return CA_OK;
+    if (!consumer_reports_is_name(SPAN_TEXT(options->consumer)))
+        return client_fail(ca, CA_USAGE, ERR_BAD_REQUEST,
+                           "the name of a consumer must have 1 to 128 characters from a-z, A-Z, "
+                           "0-9, '.', '_' and '-'");
+    if (options->hold_s > CONSUMER_HOLD_S_MAX)
+        return client_fail(ca, CA_USAGE, ERR_LIMIT, consumers_hold_rule);
+    if (options->expire_s > CONSUMER_EXPIRE_S_MAX ||
+        (options->expire_s > 0 && options->expire_s < CONSUMER_EXPIRE_S_MIN))
+        return client_fail(ca, CA_USAGE, ERR_LIMIT, consumer_reports_expiry_rule);
+    struct watch_report *report = calloc(1, sizeof *report);
+    if (report == NULL)
+        return client_no_memory(ca);
+    *report = (struct watch_report){.ca = ca,
+                                    .watch = watch,
+                                    .hold_s = options->hold_s,
+                                    .expire_s = options->expire_s,
+                                    .announces = options->announce};
+    span_to_string(report->name, sizeof report->name, SPAN_TEXT(options->consumer));
+    watch->report = report;
+    watch->tick = tick;
+    announce(report);
+    return CA_OK;
+}
+
+void watch_report_close(struct watch_report *report)
+{
+    if (report != NULL && report->request != NULL)
+        requests_cancel(report->ca, report->request);
+    free(report);
+}
+
+void watch_report_note(struct watch_report *report, const struct ca_watch_event *event)
+{
+    if (report == NULL)
+        return;
+    if (event->kind == CA_WATCH_SYNCED) {
+        on_synced(report, event);
+        return;
+    }
+    report->has_changes = true;
+    report->was_reset |= event->kind == CA_WATCH_RESET;
+    if (event->kind == CA_WATCH_RESET)
+        announce(report);
+}
+
+void ca_watch_ack(struct ca_watch *watch)
+{
+    struct watch_report *report = watch->report;
+    if (report == NULL || !report->has_synced || report->has_signed_off)
+        return;
+    if (!report->has_used || report->is_reset_state)
+        report->move_version = ++report->version;
+    report->used = report->synced;
+    report->has_used = true;
+    report->is_reset_state = false;
+    set_failure(watch, "", 0);
+}
+
+void ca_watch_fail(struct ca_watch *watch, const char *reason)
+{
+    ca_watch_fail_live(watch, reason, 0);
+}
+
+void ca_watch_fail_live(struct ca_watch *watch, const char *reason, uint64_t live_id)
+{
+    struct watch_report *report = watch->report;
+    char failure[CONSUMER_FAILURE_MAX + 1];
+    if (report == NULL || !report->has_synced || report->has_signed_off)
+        return;
+    copy_reason(failure, reason);
+    report->failed = report->synced;
+    set_failure(watch, failure, live_id);
+}
+
+enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms)
+{
+    struct watch_report *report = watch->report;
+    uint64_t end_ms = clock_now_ms() + wait_ms;
+    if (report == NULL)
+        return CA_OK;
+    if (report->version > report->sending && report->rejection.code == CA_OK)
+        report->not_before_ms = 0;
+    if (report->expire_s > 0) { /* keeps the name alive */
+        tick(watch, clock_now_ms());
+        client_poll(watch->ca, 0);
+    }
+    while (report->version > report->stored) {
+        uint64_t now_ms = clock_now_ms();
+        tick(watch, now_ms);
+        if (report->rejection.code != CA_OK)
+            return client_fail_as(watch->ca, &report->rejection);
+        if (now_ms >= end_ms)
+            return client_fail(watch->ca, CA_TIMEOUT, ERR_TIMEOUT,
+                               "the report of the consumer was not stored in time");
+        client_poll(watch->ca, (uint32_t)(end_ms - now_ms));
+    }
+    return CA_OK;
+}
+
+enum ca_code ca_watch_sign_off(struct ca_watch *watch, uint32_t wait_ms)
+{
+    struct watch_report *report = watch->report;
+    if (report == NULL)
+        return CA_OK;
+    report->has_signed_off = true;
+    report->is_starting = false;
+    report->rejection = (struct ca_error){0};
+    report->version++;
+    return ca_watch_flush(watch, wait_ms);
+}

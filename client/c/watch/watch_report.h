@@ -1,0 +1,24 @@
+/* watch_report.h - the reports of a watch that is a named consumer.
+ *
+ * A report tells the cluster which state the program uses, or which one it could not use. It is
+ * sent at the start, after a state that differs from the one before, and otherwise rarely, so that
+ * an idle fleet does not fill the log. A report that fails never ends the watch. */
+#ifndef CLIENT_C_WATCH_WATCH_REPORT_H
+#define CLIENT_C_WATCH_WATCH_REPORT_H
+
+#include "client/c/handle/client.h"
+
+struct watch_report;
+
+/* Sets watch->report and watch->tick if the options name a consumer. Returns CA_USAGE or CA_NOMEM.
+ */
+enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *options,
+                               struct ca_watch *watch);
+
+/* The functions below accept NULL. */
+void watch_report_close(struct watch_report *report);
+
+/* To be called for each event that the program receives. */
+void watch_report_note(struct watch_report *report, const struct ca_watch_event *event);
+
+#endif

@@ -1,0 +1,34 @@
+/* print_text.h - text from elsewhere, as a terminal may show it.
+ *
+ * Control characters (also U+0080 to U+009F, which terminals obey as well) and what is not UTF-8
+ * become a dot. */
+#ifndef CLIENT_PROGRAM_PRINT_TEXT_H
+#define CLIENT_PROGRAM_PRINT_TEXT_H
+
+#include "common/bytes.h"
+
+#include <stdio.h>
+
+/* Writes the whole text. */
+void print_text(FILE *file, struct span text);
+
+/* Appends at most `max` bytes of the text, without half a character at the end. */
+void print_text_append(struct bytes *out, struct span text, size_t max);
+
+/* Returns how many columns the text takes on a terminal: two for a wide character, and none for a
+ * combining one. */
+size_t print_text_width(struct span text);
+
+/* Writes the whole text, with \xNN instead of a dot for each such byte. Tabs are kept. */
+void print_escaped(FILE *file, struct span text);
+
+/* Appends what print_escaped writes. */
+void print_escaped_append(struct bytes *out, struct span text);
+
+/* Makes a text so in place. */
+void print_text_clean(char *text);
+
+/* Writes a line on stderr: "changeagent: " and the message. */
+void print_stderr(const char *format, ...) __attribute__((format(printf, 1, 2)));
+
+#endif

@@ -1,0 +1,26 @@
+/* stop_signal.h - notes SIGTERM and SIGINT, so that a command can stop between two steps. */
+#ifndef CLIENT_PROGRAM_STOP_SIGNAL_H
+#define CLIENT_PROGRAM_STOP_SIGNAL_H
+
+#include <stdbool.h>
+
+enum { STOP_SIGNAL_MESSAGE_SIZE = 4096 };
+
+/* Installs the handlers. A daemon also stops at SIGHUP, and ignores SIGPIPE, SIGUSR1 and SIGUSR2.
+ * Returns false with errno set. */
+bool stop_signal_install(bool is_daemon);
+
+/* For a command without those handlers: the signal still ends the process, but first writes a copy
+ * of this text to stderr. */
+void stop_signal_set_message(const char *text);
+
+/* Returns the signal that has asked the process to stop, or 0. */
+int stop_signal_received(void);
+
+/* Returns how many such signals have arrived. */
+int stop_signal_count(void);
+
+/* Waits until `fd` is readable, the time has passed, or a stop was requested. `fd` may be -1. */
+void stop_signal_wait(int fd, int wait_ms);
+
+#endif

@@ -1,0 +1,225 @@
+#include "delivery/diff/differences.h"
+
+#include "common/utf8.h"
+#include "delivery/format/row_header.h"
+#include "delivery/diff/unified_diff.h"
+
+enum { PAGE_ROWS = 10000 };
+
+static bool has_same_tags(const struct ca_row *one, const struct ca_row *other)
+{
+    if (one->tag_count != other->tag_count)
+        return false;
+    for (uint32_t i = 0; i < one->tag_count; i++)
+        if (!span_equal(SPAN_OF(one->tags[i]), SPAN_OF(other->tags[i])))
+            return false;
+    return true;
+}
+
+struct header_walk {
+    struct ca_bytes rest, name, value;
+    const char *ignored;
+    bool ignores_message;
+};
+
+static bool next_header(struct header_walk *walk)
+{
+    while (ca_header_next(&walk->rest, &walk->name, &walk->value)) {
+        struct span name = SPAN_OF(walk->name);
+        if (!span_is(name, ROLLBACK_HEADER) &&
+            !(walk->ignores_message && span_is(name, MESSAGE_HEADER)) &&
+            !(walk->ignored != NULL && span_is(name, walk->ignored)))
+            return true;
+    }
+    return false;
+}
+
+/* Returns true if `other` has each of the headers, in any order. */
+static bool are_headers_in(struct header_walk walk, const struct ca_row *other)
+{
+    while (next_header(&walk)) {
+        struct ca_bytes rest = other->headers, name, value;
+        bool is_found = false;
+        while (!is_found && ca_header_next(&rest, &name, &value))
+            is_found = span_equal(SPAN_OF(name), SPAN_OF(walk.name)) &&
+                       span_equal(SPAN_OF(value), SPAN_OF(walk.value));
+        if (!is_found)
+            return false;
+    }
+    return true;
+}
+
+static bool has_same_headers(const struct ca_row *one, const struct ca_row *other,
+                             const char *ignored)
+{
+    if (span_equal(SPAN_OF(one->headers), SPAN_OF(other->headers)))
+        return true;
+    struct header_walk walk = {.rest = one->headers,
+                               .ignored = ignored,
+                               .ignores_message = row_header(one, ROLLBACK_HEADER).size > 0 ||
+                                                  row_header(other, ROLLBACK_HEADER).size > 0};
+    if (!are_headers_in(walk, other))
+        return false;
+    walk.rest = other->headers;
+    return are_headers_in(walk, one);
+}
+
+unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
+                                    const char *ignored)
+{
+    if (from == NULL || to == NULL)
+        return DIFFERENCE_DATA;
+    return (span_equal(SPAN_OF(from->data), SPAN_OF(to->data)) ? 0U : DIFFERENCE_DATA) |
+           (from->type == to->type ? 0U : DIFFERENCE_TYPE) |
+           (span_equal(SPAN_OF(from->ctype), SPAN_OF(to->ctype)) ? 0U : DIFFERENCE_CTYPE) |
+           (has_same_tags(from, to) ? 0U : DIFFERENCE_TAGS) |
+           (has_same_headers(from, to, ignored) ? 0U : DIFFERENCE_HEADERS);
+}
+
+unsigned differences_compare(const struct ca_row *from, const struct ca_row *to)
+{
+    return differences_compare_except(from, to, NULL);
+}
+
+static enum ca_code peek_key(const struct differences *differences, struct differences_side *side)
+{
+    if (side->has_asked)
+        return CA_OK;
+    enum ca_code code =
+        ca_get_key_at(differences->ca, differences->prefix, &side->point, &side->page);
+    side->has_asked = code == CA_OK || code == CA_NOT_FOUND;
+    return side->has_asked ? CA_OK : code;
+}
+
+static enum ca_code peek_prefix(const struct differences *differences,
+                                struct differences_side *side)
+{
+    while (side->page == NULL || side->next == ca_page_count(side->page)) {
+        struct ca_page_info info = {.next_key = differences->after};
+        struct ca_page *page;
+        if (side->page != NULL)
+            ca_page_info(side->page, &info);
+        if (info.at_end)
+            break;
+        const struct ca_scan scan = {.prefix = differences->prefix,
+                                     .after = info.next_key,
+                                     .after_size = info.next_key_size,
+                                     .limit = PAGE_ROWS};
+        enum ca_code code = ca_scan_at(differences->ca, &scan, &side->point, &page);
+        if (code != CA_OK)
+            return code;
+        ca_page_close(side->page);
+        side->page = page;
+        side->next = 0;
+    }
+    return CA_OK;
+}
+
+enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
+                              const struct ca_row **row)
+{
+    enum ca_code code = (differences->is_key ? peek_key : peek_prefix)(differences, side);
+    *row = code == CA_OK && side->page != NULL ? ca_page_row(side->page, side->next) : NULL;
+    return code;
+}
+
+enum ca_code differences_find_head(struct ca *ca, struct ca_point *point)
+{
+    struct ca_head head;
+    enum ca_code code = ca_head(ca, &head);
+    if (code == CA_OK)
+        *point = (struct ca_point){.id = head.id};
+    return code;
+}
+
+enum ca_code differences_next_key(struct differences *differences, struct difference *difference)
+{
+    const struct ca_row *from, *to;
+    enum ca_code code = differences_peek(differences, &differences->from, &from);
+    if (code != CA_OK)
+        return code;
+    /* Both points must be in one history. */
+    memcpy(differences->to.point.history, differences->from.point.history,
+           sizeof differences->to.point.history);
+    code = differences_peek(differences, &differences->to, &to);
+    if (code != CA_OK)
+        return code;
+    if (from == NULL && to == NULL)
+        return CA_AGAIN;
+    int order = from == NULL ? 1
+                : to == NULL ? -1
+                             : span_compare(SPAN_OF(from->key), SPAN_OF(to->key));
+    differences->from.next += order <= 0;
+    differences->to.next += order >= 0;
+    *difference = (struct difference){.key = SPAN_OF(order <= 0 ? from->key : to->key),
+                                      .from = order <= 0 ? from : NULL,
+                                      .to = order >= 0 ? to : NULL};
+    difference->parts = differences_compare(difference->from, difference->to);
+    return CA_OK;
+}
+
+enum ca_code differences_next(struct differences *differences, struct difference *difference)
+{
+    enum ca_code code;
+    do
+        code = differences_next_key(differences, difference);
+    while (code == CA_OK && difference->parts == 0);
+    return code;
+}
+
+void differences_close(struct differences *differences)
+{
+    ca_page_close(differences->from.page);
+    ca_page_close(differences->to.page);
+    differences->from.page = differences->to.page = NULL;
+}
+
+/* ---- describing a difference ----------------------------------------------------------------- */
+
+const char *difference_part_name(unsigned bit)
+{
+    static const char *const names[DIFFERENCE_PARTS] = {"data", "type", "ctype", "tags", "headers"};
+    return names[bit];
+}
+
+void difference_write_parts(const struct difference *difference, struct json_out *json)
+{
+    json_out_begin(json, "differs", '[');
+    for (unsigned bit = 0; bit < DIFFERENCE_PARTS; bit++)
+        if (difference->parts & (1U << bit))
+            json_out_string(json, NULL, difference_part_name(bit));
+    json_out_end(json, ']');
+}
+
+struct span difference_data(const struct ca_row *row)
+{
+    return row != NULL ? SPAN_OF(row->data) : SPAN("", 0);
+}
+
+bool difference_is_private(const struct difference *difference)
+{
+    return difference->keeps_mark || row_is_private(difference->from) ||
+           row_is_private(difference->to);
+}
+
+bool difference_is_secret(const struct difference *difference)
+{
+    return difference->keeps_mark || row_is_secret(difference->from) ||
+           row_is_secret(difference->to);
+}
+
+static bool is_text(struct span data)
+{
+    return data.size == 0 || (utf8_is_valid(data) && memchr(data.data, '\0', data.size) == NULL);
+}
+
+bool difference_hunks(const struct difference *difference, struct bytes *hunks)
+{
+    struct span from = difference_data(difference->from), to = difference_data(difference->to);
+    if (span_equal(from, to))
+        return true;
+    if (!is_text(from) || !is_text(to))
+        return false;
+    unified_diff(from, to, hunks);
+    return true;
+}

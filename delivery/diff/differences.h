@@ -1,0 +1,90 @@
+/* differences.h - finds the keys under a prefix that differ between two points.
+ *
+ * Both states are read page by page in the order of the keys, so memory does not grow with the
+ * number of keys. */
+#ifndef DELIVERY_DIFF_DIFFERENCES_H
+#define DELIVERY_DIFF_DIFFERENCES_H
+
+#include "client/changeagent.h"
+#include "common/json_out.h"
+
+enum difference_part {
+    DIFFERENCE_DATA = 1,
+    DIFFERENCE_TYPE = 2,
+    DIFFERENCE_CTYPE = 4,
+    DIFFERENCE_TAGS = 8,
+    DIFFERENCE_HEADERS = 16,
+};
+
+enum { DIFFERENCE_PARTS = 5 };
+
+/* A row with the id 0 stands for a local file. */
+struct difference {
+    struct span key;
+    const struct ca_row *from, *to; /* NULL: the key is absent at that point */
+    unsigned parts;                 /* that differ; only DIFFERENCE_DATA if one row is NULL */
+    bool keeps_mark; /* the key is private, and stays so although `to` is not marked */
+};
+
+struct differences_side {
+    struct ca_point point;
+    struct ca_page *page;
+    uint32_t next;  /* row of the page */
+    bool has_asked; /* for a single key */
+};
+
+/* Set the first four members and both points, and zero the rest. */
+struct differences {
+    struct ca *ca;
+    const char *prefix;
+    bool is_key;       /* `prefix` is exactly one key */
+    const char *after; /* only keys after this one; NULL: all */
+    struct differences_side from, to;
+};
+
+/* Returns the parts in which two rows differ. One of them may be NULL. The mark and the message of
+ * a rollback describe the put and not the value, so they are no difference. */
+unsigned differences_compare(const struct ca_row *from, const struct ca_row *to);
+
+/* The same without the header `ignored`, which may be NULL. */
+unsigned differences_compare_except(const struct ca_row *from, const struct ca_row *to,
+                                    const char *ignored);
+
+/* Finds the next row of one side, or NULL after the last one. The row is borrowed until the caller
+ * has incremented `side->next` and calls again. Returns an error of ca_scan_at. */
+enum ca_code differences_peek(const struct differences *differences, struct differences_side *side,
+                              const struct ca_row **row);
+
+/* Sets a point to the newest change. With a linearizable handle, that includes every write that the
+ * cluster has acknowledged. */
+enum ca_code differences_find_head(struct ca *ca, struct ca_point *point);
+
+/* Returns the next difference, which is borrowed until the next call. Returns CA_AGAIN after the
+ * last one, or an error of ca_scan_at. */
+enum ca_code differences_next(struct differences *differences, struct difference *difference);
+
+/* The same, but it also returns the keys that do not differ, so that the caller can limit its work.
+ */
+enum ca_code differences_next_key(struct differences *differences, struct difference *difference);
+void differences_close(struct differences *differences);
+
+/* Returns the name of the part 1 << bit. */
+const char *difference_part_name(unsigned bit);
+
+/* Writes the names of the parts that differ as the array `differs`. */
+void difference_write_parts(const struct difference *difference, struct json_out *json);
+
+/* Returns the data of a row, or an empty span for NULL. */
+struct span difference_data(const struct ca_row *row);
+
+/* Returns true if the key is private on either side. */
+bool difference_is_private(const struct difference *difference);
+
+/* Returns true if it is, or if either side contains a private key. Its hunks must then not be shown
+ * unless the user asks for them. */
+bool difference_is_secret(const struct difference *difference);
+
+/* Appends the hunks of a unified diff of the data. Returns false if it differs and is not text. */
+bool difference_hunks(const struct difference *difference, struct bytes *hunks);
+
+#endif

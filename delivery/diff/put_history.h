@@ -1,0 +1,42 @@
+/* put_history.h - lists the puts that have changed keys under a prefix, newest first.
+ *
+ * The changes of a put have the same log time, and no two puts do. They are read without their
+ * data, and found through the index of keys. The name of a writer comes from writer.h. */
+#ifndef DELIVERY_DIFF_PUT_HISTORY_H
+#define DELIVERY_DIFF_PUT_HISTORY_H
+
+#include "client/changeagent.h"
+#include "common/bytes.h"
+
+/* Describes only those changes of a put that are under the prefix. Any writer can set the headers
+ * from which the token, the message and the mark of a rollback are taken. */
+struct put_summary {
+    uint64_t first_id, last_id, ts;
+    uint64_t count;         /* of changes; 0: there are no more puts */
+    uint64_t deleted_count; /* of these */
+    struct ca_bytes writer; /* as in struct ca_row */
+    struct span token, message;
+    bool is_rollback;
+    uint64_t rollback_to; /* the id of the point that was restored */
+};
+
+/* Set the first three members, and zero the rest. */
+struct put_history {
+    struct ca *ca;
+    const char *prefix;
+    uint64_t before; /* 0: start with the newest put; else `first_id` of the last one seen */
+
+    uint64_t first_id; /* of the log, once a page was read; above 1, older puts may be missing */
+    struct ca_page *page;
+    uint32_t slot;
+    bool at_end;
+    struct bytes writer, token, message;
+};
+
+/* Reads the next put, whose strings are borrowed until the next call. Returns the errors of
+ * ca_list_keys, except CA_TRUNCATED: the history ends where the log begins. */
+enum ca_code put_history_next(struct put_history *history, struct put_summary *put);
+
+void put_history_close(struct put_history *history);
+
+#endif

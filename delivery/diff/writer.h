@@ -1,0 +1,35 @@
+/* writer.h - identifies the client that wrote a change. */
+#ifndef DELIVERY_DIFF_WRITER_H
+#define DELIVERY_DIFF_WRITER_H
+
+#include "client/operate.h"
+#include "common/bytes.h"
+
+enum { WRITER_KEY_ID_SIZE = 21 };
+
+/* The log keeps the first half of a writer's public key. Its key id is the first half of the Z85
+ * text. */
+void writer_key_id(struct ca_bytes writer, char key_id[WRITER_KEY_ID_SIZE]);
+
+/* Returns the name of the listed client with this key id, which is borrowed, or NULL. */
+const char *writer_client_name(const struct ca_clients *clients, struct span key_id);
+
+enum { WRITER_CACHE_MAX = 64 };
+
+/* The names that were looked up last. Set `ca`, and zero the rest. */
+struct writer_cache {
+    struct ca *ca;
+    struct {
+        char key_id[WRITER_KEY_ID_SIZE], name[CA_WRITER_NAME_SIZE];
+    } at[WRITER_CACHE_MAX];
+    uint32_t next;   /* the slot to replace */
+    bool has_failed; /* the cluster is not asked again; only `clients` is used */
+    struct ca_clients clients;
+};
+
+/* Returns the name of the writer of a row, which is borrowed until the next call. It is empty if
+ * the cluster does not know it, does not show it to this client, or does not reply. Nodes of
+ * earlier releases know only the listed clients, and show them only to operators. */
+struct span writer_name(struct writer_cache *cache, struct ca_bytes writer);
+
+#endif

@@ -1,0 +1,60 @@
+/* release_body.h - PURE: the changes of a staged release as a series of slices.
+ *
+ * Each change is its size in four bytes, followed by the body of a put with only that change. The
+ * series is cut without regard to the changes. Both directions hold at most one slice and one
+ * change in memory. */
+#ifndef DELIVERY_FORMAT_RELEASE_BODY_H
+#define DELIVERY_FORMAT_RELEASE_BODY_H
+
+#include "delivery/format/release_plan.h"
+
+enum { RELEASE_SLICE_BYTES = 512 << 10 };
+
+/* A zeroed encoder is empty. */
+struct release_encoder {
+    struct bytes pending;
+    size_t taken;       /* bytes of `pending` that were returned */
+    size_t private_end; /* in `pending`, of the last private change */
+    uint64_t slices;    /* that were returned */
+    struct sha256_state sha256;
+};
+
+struct release_slice {
+    uint64_t number; /* the first is 0 */
+    struct span data;
+    bool is_private;
+};
+
+/* Adds a change. Call release_encoder_next afterwards until it returns false. */
+void release_encoder_add(struct release_encoder *encoder, const struct change *change);
+
+/* Returns the next full slice, or with `is_last` also the rest. It is borrowed until the next call.
+ */
+bool release_encoder_next(struct release_encoder *encoder, bool is_last,
+                          struct release_slice *slice);
+
+/* Sets `slices` and `sha256` of the plan, after the last slice. */
+void release_encoder_end(struct release_encoder *encoder, struct release_plan *plan);
+void release_encoder_close(struct release_encoder *encoder);
+
+/* A zeroed decoder is empty. */
+struct release_decoder {
+    struct bytes pending;
+    size_t taken;
+    uint64_t slices; /* that were added, which is the number of the next one */
+    bool is_corrupt;
+    struct sha256_state sha256;
+};
+
+/* Adds the next slice. Call release_decoder_next afterwards until it returns false. */
+void release_decoder_add(struct release_decoder *decoder, struct span slice);
+
+/* Returns the next complete change, which is borrowed until the next slice is added. Nothing may
+ * take effect before release_decoder_end has accepted the body. */
+bool release_decoder_next(struct release_decoder *decoder, struct change *change);
+
+/* Returns true if the slices were exactly the body of the plan. */
+bool release_decoder_end(struct release_decoder *decoder, const struct release_plan *plan);
+void release_decoder_close(struct release_decoder *decoder);
+
+#endif

@@ -1,0 +1,364 @@
+#include "delivery/format/release_plan.h"
+
+#include "common/json_out.h"
+#include "common/json_scan.h"
+#include "common/text.h"
+#include "protocol/log/cursor.h"
+#include "protocol/log/ttl.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+#include <stdlib.h>
+
+#define PLAN_SUFFIX "/plan"
+
+enum { OVERDUE_MARGIN_S = 30, MEMBERS_STEP = 256 };
+
+static const char *const state_names[] = {[RELEASE_CALLING] = "calling",
+                                          [RELEASE_RUNNING] = "running",
+                                          [RELEASE_PROMOTED] = "promoted",
+                                          [RELEASE_ABORTED] = "aborted"};
+
+static const char *const cause_names[] = {[RELEASE_CAUSE_NONE] = "",
+                                          [RELEASE_CAUSE_REQUEST] = "request",
+                                          [RELEASE_CAUSE_FAILED] = "failed",
+                                          [RELEASE_CAUSE_SILENT] = "silent",
+                                          [RELEASE_CAUSE_TOO_FEW] = "too_few",
+                                          [RELEASE_CAUSE_CHANGED] = "changed",
+                                          [RELEASE_CAUSE_INCOMPLETE] = "incomplete",
+                                          [RELEASE_CAUSE_REJECTED] = "rejected"};
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE])
+{
+    snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s" PLAN_SUFFIX, prefix);
+}
+
+void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE])
+{
+    snprintf(key, RELEASE_KEY_SIZE, RELEASE_ROOT "%s/body/%" PRIu64, prefix, slice);
+}
+
+struct span release_plan_prefix_of(struct span key)
+{
+    const struct span root = SPAN_TEXT(RELEASE_ROOT);
+    if (!span_starts_with(key, root))
+        return SPAN("", 0);
+    struct span rest = SPAN(key.data + root.size, key.size - root.size);
+    return span_ends_with(rest, SPAN_TEXT("/" PLAN_SUFFIX))
+               ? SPAN(rest.data, rest.size - strlen(PLAN_SUFFIX))
+               : SPAN("", 0);
+}
+
+bool release_plan_is_watched(const char *watched_prefix)
+{
+    return watched_prefix != NULL && release_plan_prefix_of(SPAN_TEXT(watched_prefix)).size > 0;
+}
+
+/* ---- stages and fingerprints ----------------------------------------------------------------- */
+
+static bool parse_stage(struct span text, struct release_stage *stage)
+{
+    *stage = (struct release_stage){.text = text, .kind = RELEASE_STAGE_PATTERN};
+    if (span_ends_with(text, SPAN_TEXT("%"))) {
+        stage->kind = RELEASE_STAGE_PERCENT;
+        return parse_u64(SPAN(text.data, text.size - 1), &stage->amount) && stage->amount > 0 &&
+               stage->amount <= 100;
+    }
+    if (parse_u64(text, &stage->amount)) {
+        stage->kind = RELEASE_STAGE_COUNT;
+        return stage->amount > 0;
+    }
+    for (size_t i = 0; i < text.size; i++)
+        if (text.data[i] <= ' ' || text.data[i] > '~')
+            return false;
+    return text.size > 0;
+}
+
+uint32_t release_plan_parse_stages(const char *text,
+                                   struct release_stage stages[RELEASE_STAGES_MAX])
+{
+    struct span rest = SPAN_TEXT(text);
+    uint32_t count = 0;
+    if (rest.size >= RELEASE_STAGES_SIZE || span_ends_with(rest, SPAN_TEXT(",")))
+        return 0;
+    while (rest.size > 0)
+        if (count == RELEASE_STAGES_MAX ||
+            !parse_stage(span_take_until(&rest, ','), &stages[count++]))
+            return 0;
+    return count;
+}
+
+void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id)
+{
+    fingerprint->keys++;
+    fingerprint->highest_id = max_u64(fingerprint->highest_id, id);
+}
+
+bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other)
+{
+    return one.keys == other.keys && one.highest_id == other.highest_id;
+}
+
+/* ---- JSON ------------------------------------------------------------------------------------ */
+
+/* For each stage, the names that it adds. */
+static void encode_members(const struct release_plan *plan, struct json_out *json)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    json_out_begin(json, "members", '[');
+    for (uint32_t stage = 1; stage <= count; stage++) {
+        json_out_begin(json, NULL, '[');
+        for (size_t i = 0; i < plan->member_count; i++)
+            if (plan->members[i].stage == stage)
+                json_out_string(json, NULL, plan->members[i].name);
+        json_out_end(json, ']');
+    }
+    json_out_end(json, ']');
+}
+
+void release_plan_encode(const struct release_plan *plan, struct bytes *out)
+{
+    struct json_out json = {.to = out};
+    char history[17];
+    snprintf(history, sizeof history, "%016" PRIx64, plan->history);
+    json_out_begin(&json, NULL, '{');
+    json_out_number(&json, "format", RELEASE_FORMAT);
+    json_out_string(&json, "id", plan->id);
+    json_out_string(&json, "state", state_names[plan->state]);
+    json_out_number(&json, "stage", plan->stage);
+    json_out_flag(&json, "passed", plan->has_passed);
+    json_out_flag(&json, "hurried", plan->is_hurried);
+    json_out_string(&json, "cause", cause_names[plan->cause]);
+    json_out_string(&json, "reason", plan->reason);
+    json_out_string(&json, "stages", plan->stages);
+    json_out_number(&json, "bake_s", plan->bake_s);
+    json_out_number(&json, "wait_s", plan->wait_s);
+    json_out_number(&json, "expire_s", plan->expire_s);
+    json_out_number(&json, "expect", plan->expect);
+    json_out_number(&json, "tolerate_percent", plan->tolerate_percent);
+    json_out_flag(&json, "no_promote", plan->no_promote);
+    json_out_flag(&json, "large", plan->is_large);
+    json_out_string(&json, "history", history);
+    json_out_number(&json, "base", plan->base);
+    json_out_number(&json, "keys", plan->fingerprint.keys);
+    json_out_number(&json, "highest_id", plan->fingerprint.highest_id);
+    json_out_hex(&json, "tree", SPAN(plan->tree, HASH_SIZE));
+    json_out_number(&json, "slices", plan->slices);
+    json_out_hex(&json, "sha256", SPAN(plan->sha256, HASH_SIZE));
+    encode_members(plan, &json);
+    json_out_end(&json, '}');
+}
+
+/* Returns the value of a member, or an empty span. */
+static struct span find(struct span object, const char *wanted)
+{
+    struct span name, value;
+    while (json_next_member(&object, &name, &value))
+        if (span_is(SPAN(name.data + 1, name.size - 2), wanted))
+            return value;
+    return SPAN("", 0);
+}
+
+static bool is_kind(struct span value, uint8_t first)
+{
+    return value.size > 0 && value.data[0] == first;
+}
+
+static bool decode_string(struct span value, char *to, size_t capacity)
+{
+    SCOPED(bytes) text = {0};
+    return is_kind(value, '"') && json_decode_text(value, &text) &&
+           span_to_string(to, capacity, bytes_span(&text));
+}
+
+static bool decode_number(struct span value, uint64_t max, uint64_t *number)
+{
+    return parse_u64(value, number) && *number <= max;
+}
+
+static bool decode_hash(struct span value, uint8_t hash[HASH_SIZE])
+{
+    char text[2 * HASH_SIZE + 1];
+    return decode_string(value, text, sizeof text) && hex_decode(SPAN_TEXT(text), hash, HASH_SIZE);
+}
+
+/* Returns the position of the value among the names, or `count`. */
+static size_t decode_name(struct span value, const char *const *names, size_t count)
+{
+    char text[16];
+    size_t slot = decode_string(value, text, sizeof text) ? 0 : count;
+    while (slot < count && strcmp(text, names[slot]) != 0)
+        slot++;
+    return slot;
+}
+
+static bool decode_members(struct release_plan *plan, struct span stages)
+{
+    struct span names, value;
+    char name[RELEASE_NAME_SIZE];
+    if (!is_kind(stages, '['))
+        return false;
+    for (uint32_t stage = 1; json_next_item(&stages, &names); stage++) {
+        if (!is_kind(names, '['))
+            return false;
+        while (json_next_item(&names, &value)) {
+            if (!decode_string(value, name, sizeof name))
+                return false;
+            release_plan_add_member(plan, SPAN_TEXT(name), stage);
+        }
+    }
+    release_plan_sort_members(plan);
+    return true;
+}
+
+static bool decode_flags(struct release_plan *plan, struct span object)
+{
+    plan->no_promote = span_is(find(object, "no_promote"), "true");
+    plan->is_large = span_is(find(object, "large"), "true");
+    return decode_string(find(object, "stages"), plan->stages, sizeof plan->stages) &&
+           decode_number(find(object, "bake_s"), TTL_MAX_S, &plan->bake_s) &&
+           decode_number(find(object, "wait_s"), TTL_MAX_S, &plan->wait_s) &&
+           decode_number(find(object, "expire_s"), TTL_MAX_S, &plan->expire_s) &&
+           parse_u64(find(object, "expect"), &plan->expect) &&
+           decode_number(find(object, "tolerate_percent"), 99, &plan->tolerate_percent);
+}
+
+static bool decode_progress(struct release_plan *plan, struct span object)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint64_t stage, count = release_plan_parse_stages(plan->stages, stages);
+    size_t state = decode_name(find(object, "state"), state_names, COUNT_OF(state_names));
+    size_t cause = decode_name(find(object, "cause"), cause_names, COUNT_OF(cause_names));
+    if (count == 0 || state == COUNT_OF(state_names) ||
+        !decode_number(find(object, "stage"), count, &stage))
+        return false;
+    plan->state = (enum release_state)state;
+    plan->cause = cause < COUNT_OF(cause_names) ? (enum release_cause)cause : RELEASE_CAUSE_NONE;
+    plan->stage = (uint32_t)stage;
+    plan->has_passed = span_is(find(object, "passed"), "true");
+    plan->is_hurried = span_is(find(object, "hurried"), "true");
+    return decode_string(find(object, "reason"), plan->reason, sizeof plan->reason);
+}
+
+static bool decode_identity(struct release_plan *plan, struct span object)
+{
+    char history[17];
+    uint8_t id[RELEASE_ID_SIZE / 2];
+    return decode_string(find(object, "id"), plan->id, sizeof plan->id) &&
+           hex_decode(SPAN_TEXT(plan->id), id, sizeof id) &&
+           decode_string(find(object, "history"), history, sizeof history) &&
+           cursor_parse_history(SPAN_TEXT(history), &plan->history) &&
+           parse_u64(find(object, "base"), &plan->base) &&
+           parse_u64(find(object, "keys"), &plan->fingerprint.keys) &&
+           parse_u64(find(object, "highest_id"), &plan->fingerprint.highest_id) &&
+           decode_hash(find(object, "tree"), plan->tree) &&
+           parse_u64(find(object, "slices"), &plan->slices) &&
+           decode_hash(find(object, "sha256"), plan->sha256);
+}
+
+bool release_plan_decode(struct release_plan *plan, struct span text)
+{
+    struct json_fault fault;
+    uint64_t format;
+    release_plan_close(plan);
+    struct span object = json_check(text, &fault) ? json_trim(text) : SPAN("", 0);
+    if (is_kind(object, '{') && parse_u64(find(object, "format"), &format) &&
+        format == RELEASE_FORMAT && decode_identity(plan, object) && decode_flags(plan, object) &&
+        decode_progress(plan, object) && decode_members(plan, find(object, "members")))
+        return true;
+    release_plan_close(plan);
+    return false;
+}
+
+/* ---- members --------------------------------------------------------------------------------- */
+
+void release_plan_copy(struct release_plan *to, const struct release_plan *from)
+{
+    release_plan_close(to);
+    *to = *from;
+    to->members = NULL;
+    to->member_count = 0;
+    for (size_t i = 0; i < from->member_count; i++)
+        release_plan_add_member(to, SPAN_TEXT(from->members[i].name), from->members[i].stage);
+}
+
+void release_plan_close(struct release_plan *plan)
+{
+    bytes_free(plan->members);
+    *plan = (struct release_plan){0};
+}
+
+void release_plan_add_member(struct release_plan *plan, struct span name, uint32_t stage)
+{
+    if (plan->member_count % MEMBERS_STEP == 0)
+        plan->members =
+            bytes_resize(plan->members, plan->member_count + MEMBERS_STEP, sizeof *plan->members);
+    struct release_member *member = &plan->members[plan->member_count++];
+    *member = (struct release_member){.stage = stage};
+    span_to_string(member->name, sizeof member->name, name);
+}
+
+/* A member begins with its name. */
+static int compare_names(const void *one, const void *other)
+{
+    return strcmp(one, other);
+}
+
+void release_plan_sort_members(struct release_plan *plan)
+{
+    if (plan->member_count > 0)
+        qsort(plan->members, plan->member_count, sizeof *plan->members, compare_names);
+}
+
+uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name)
+{
+    if (plan->member_count == 0)
+        return 0;
+    const struct release_member *member =
+        bsearch(name, plan->members, plan->member_count, sizeof *member, compare_names);
+    return member != NULL ? member->stage : 0;
+}
+
+bool release_plan_is_member(const struct release_plan *plan, const char *name)
+{
+    uint32_t stage = release_plan_stage_of(plan, name);
+    return stage > 0 && stage <= plan->stage;
+}
+
+/* ---- state ----------------------------------------------------------------------------------- */
+
+static bool is_unfinished(const struct release_plan *plan)
+{
+    return plan->state == RELEASE_CALLING || plan->state == RELEASE_RUNNING;
+}
+
+bool release_plan_is_open(const struct release_plan *plan, uint64_t history)
+{
+    return is_unfinished(plan) && plan->history == history;
+}
+
+uint64_t release_plan_bake_s(const struct release_plan *plan)
+{
+    return plan->is_hurried ? 0 : plan->bake_s;
+}
+
+uint64_t release_plan_ttl_s(const struct release_plan *plan)
+{
+    return is_unfinished(plan) ? min_u64(plan->bake_s + plan->expire_s, TTL_MAX_S) : 0;
+}
+
+/* Each slice gets a second to be written or read. */
+bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s)
+{
+    uint64_t bake_s = plan->state == RELEASE_RUNNING ? release_plan_bake_s(plan) : 0;
+    return is_unfinished(plan) && !plan->has_passed &&
+           sub_or_zero(age_s, plan->slices) > bake_s + plan->wait_s + OVERDUE_MARGIN_S;
+}
+
+const char *release_state_name(enum release_state state)
+{
+    return state_names[state];
+}

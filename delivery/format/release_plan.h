@@ -1,0 +1,144 @@
+/* release_plan.h - PURE: the plan of a staged release, and the keys that hold it.
+ *
+ * For the prefix web/, the plan is the JSON value of .release/web//plan. The changes wait beside it
+ * (release_body.h) until they are promoted. What a publisher does next is in release_rules.h.
+ *
+ * A machine NAME watches the plan's key as the consumer NAME.release, and answers with reports:
+ *
+ *   plan                      acknowledged                  failure
+ *   none, or not open         the machine exists            -
+ *   calling                   it is ready                   it is left out
+ *   running, for a member     it has passed this plan       its trial has failed
+ *   running, for the others   ignored                       ignored */
+#ifndef DELIVERY_FORMAT_RELEASE_PLAN_H
+#define DELIVERY_FORMAT_RELEASE_PLAN_H
+
+#include "common/err.h"
+#include "common/hash.h"
+#include "protocol/log/change.h"
+
+#define RELEASE_ROOT            ".release/"
+#define RELEASE_CONSUMER_SUFFIX ".release"
+
+enum {
+    RELEASE_FORMAT = 1,
+    RELEASE_KEY_SIZE = CHANGE_KEY_MAX + 1,
+    RELEASE_PREFIX_MAX = CHANGE_KEY_MAX - 32, /* leaves room for the rest of each key */
+    RELEASE_ID_SIZE = 17,                     /* 16 hex digits */
+    RELEASE_NAME_SIZE = 129,
+    RELEASE_REASON_SIZE = 512,
+    RELEASE_STAGES_MAX = 32,
+    RELEASE_STAGES_SIZE = 1024,
+};
+
+enum release_state { RELEASE_CALLING, RELEASE_RUNNING, RELEASE_PROMOTED, RELEASE_ABORTED };
+
+/* Why a release was aborted. */
+enum release_cause {
+    RELEASE_CAUSE_NONE,
+    RELEASE_CAUSE_REQUEST, /* release abort, the console, or a plain publish or rollback */
+    RELEASE_CAUSE_FAILED,
+    RELEASE_CAUSE_SILENT,
+    RELEASE_CAUSE_TOO_FEW,
+    RELEASE_CAUSE_CHANGED,    /* the prefix */
+    RELEASE_CAUSE_INCOMPLETE, /* the body */
+    RELEASE_CAUSE_REJECTED,   /* the cluster did not accept the body or the promotion */
+};
+
+/* Identifies a state of a prefix. Every key counts, also one with a TTL. */
+struct release_fingerprint {
+    uint64_t keys, highest_id;
+};
+
+struct release_member {
+    char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
+    uint32_t stage;               /* that adds it; the first is 1 */
+};
+
+/* A zeroed plan is empty. Only `members` is allocated. */
+struct release_plan {
+    char id[RELEASE_ID_SIZE];
+    enum release_state state;
+    uint32_t stage;  /* 0 while calling, and then from 1 */
+    bool has_passed; /* all stages, and it waits for `release promote` */
+    bool is_hurried; /* by `release promote`: this stage has no bake, and is the last */
+    enum release_cause cause;
+    char reason[RELEASE_REASON_SIZE];
+
+    char stages[RELEASE_STAGES_SIZE]; /* as given to --stages */
+    uint64_t bake_s, wait_s, expire_s, expect, tolerate_percent;
+    bool no_promote, is_large;
+
+    uint64_t history, base; /* the diff was read at the change `base` of this history */
+    struct release_fingerprint fingerprint; /* at `base` */
+    uint8_t tree[HASH_SIZE];                /* digest of the files and --delete */
+    uint64_t slices;
+    uint8_t sha256[HASH_SIZE]; /* of the body */
+
+    /* In the order of their names. A plan that is calling or promoted has none. */
+    struct release_member *members;
+    size_t member_count;
+};
+
+/* One item of --stages. */
+struct release_stage {
+    struct span text;
+    enum { RELEASE_STAGE_PATTERN, RELEASE_STAGE_COUNT, RELEASE_STAGE_PERCENT } kind;
+    uint64_t amount;
+};
+
+/* Write the key of the plan, which is also the prefix that a machine watches, and the key of a
+ * slice. `prefix` ends in a slash, and has at most RELEASE_PREFIX_MAX bytes. */
+void release_plan_key(const char *prefix, char key[RELEASE_KEY_SIZE]);
+void release_plan_slice_key(const char *prefix, uint64_t slice, char key[RELEASE_KEY_SIZE]);
+
+/* Returns the prefix whose plan has this key, or an empty span. It is borrowed from `key`. */
+struct span release_plan_prefix_of(struct span key);
+
+/* Returns true for the watched prefix of a consumer NAME.release. It may be NULL. */
+bool release_plan_is_watched(const char *watched_prefix);
+
+/* Splits the value of --stages, from which `stages` borrow. Returns their number, or 0 if the text
+ * is not valid. */
+uint32_t release_plan_parse_stages(const char *text,
+                                   struct release_stage stages[RELEASE_STAGES_MAX]);
+
+/* Counts a key whose newest change is `id`. */
+void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id);
+bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other);
+
+void release_plan_encode(const struct release_plan *plan, struct bytes *out);
+
+/* Replaces `plan`. Returns false if the text is not a plan of RELEASE_FORMAT. */
+bool release_plan_decode(struct release_plan *plan, struct span text);
+
+/* Replaces `to` by a copy with its own members. */
+void release_plan_copy(struct release_plan *to, const struct release_plan *from);
+void release_plan_close(struct release_plan *plan);
+
+/* Adds a machine that is not yet a member. Call release_plan_sort_members after the last one. */
+void release_plan_add_member(struct release_plan *plan, struct span name, uint32_t stage);
+void release_plan_sort_members(struct release_plan *plan);
+
+/* Returns the stage that adds a machine, or 0. */
+uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name);
+
+/* Returns true if the machine belongs to the current stage or to an earlier one. */
+bool release_plan_is_member(const struct release_plan *plan, const char *name);
+
+/* Returns true if the plan is calling or running, and is of this history. */
+bool release_plan_is_open(const struct release_plan *plan, uint64_t history);
+
+/* Returns how long a machine must be healthy before it acknowledges this plan. */
+uint64_t release_plan_bake_s(const struct release_plan *plan);
+
+/* Returns the TTL of the plan's key, or 0 if it has none. */
+uint64_t release_plan_ttl_s(const struct release_plan *plan);
+
+/* Returns true if a publisher would have replaced an open plan that was written `age_s` ago. */
+bool release_plan_is_overdue(const struct release_plan *plan, uint64_t age_s);
+
+/* The name in JSON, such as "running". */
+const char *release_state_name(enum release_state state);
+
+#endif

@@ -1,0 +1,47 @@
+#include "delivery/format/row_header.h"
+
+#include "protocol/log/ttl.h"
+
+enum { PEM_LABEL_BYTES_MAX = 64 };
+
+/* The line may start anywhere, because keys are also embedded in JSON and YAML. */
+static bool has_private_key(struct span data)
+{
+    const struct span begin = SPAN_TEXT("-----BEGIN "), kind = SPAN_TEXT("PRIVATE KEY");
+    while (data.size > 0) {
+        const uint8_t *found = memmem(data.data, data.size, begin.data, begin.size);
+        if (found == NULL)
+            break;
+        data = SPAN(found + begin.size, data.size - (size_t)(found - data.data) - begin.size);
+        struct span rest = SPAN(data.data, min_u64(data.size, PEM_LABEL_BYTES_MAX));
+        struct span label = span_take_until(&rest, '-');
+        if (memmem(label.data, label.size, kind.data, kind.size) != NULL)
+            return true;
+    }
+    return false;
+}
+
+struct span row_header(const struct ca_row *row, const char *name)
+{
+    struct ca_bytes headers = row->headers, found, value;
+    while (ca_header_next(&headers, &found, &value))
+        if (span_is(SPAN_OF(found), name))
+            return SPAN_OF(value);
+    return SPAN("", 0);
+}
+
+bool row_has_ttl(const struct ca_row *row)
+{
+    return row != NULL &&
+           ttl_of(&(struct change){.key = SPAN_OF(row->key), .headers = SPAN_OF(row->headers)}) > 0;
+}
+
+bool row_is_private(const struct ca_row *row)
+{
+    return row != NULL && private_mark_is_in(SPAN_OF(row->headers));
+}
+
+bool row_is_secret(const struct ca_row *row)
+{
+    return row != NULL && (row_is_private(row) || has_private_key(SPAN_OF(row->data)));
+}

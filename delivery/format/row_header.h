@@ -1,0 +1,28 @@
+/* row_header.h - finds a header of a change, and names the headers that commands interpret. */
+#ifndef DELIVERY_FORMAT_ROW_HEADER_H
+#define DELIVERY_FORMAT_ROW_HEADER_H
+
+#include "client/changeagent.h"
+#include "common/bytes.h"
+#include "protocol/log/private_mark.h"
+
+#define MESSAGE_HEADER  "changeagent-message"
+#define TOKEN_HEADER    "http-client" /* set by the gateway, but any writer can set it too */
+#define MODE_HEADER     "mode"
+#define MODE_EXECUTABLE "0755"
+#define ROLLBACK_HEADER "changeagent-rollback" /* the id of the point, in decimal */
+
+/* Returns the value, which is borrowed from the row, or an empty span. */
+struct span row_header(const struct ca_row *row, const char *name);
+
+/* Returns false if the row is NULL or does not expire. */
+bool row_has_ttl(const struct ca_row *row);
+
+/* Returns true if the row is marked as private, and false for NULL. */
+bool row_is_private(const struct ca_row *row);
+
+/* Returns true if the data must not be printed unless the user asks for it: the row is marked as
+ * private, or its data contains a PEM private key. Returns false for NULL. */
+bool row_is_secret(const struct ca_row *row);
+
+#endif

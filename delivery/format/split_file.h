@@ -1,0 +1,51 @@
+/* split_file.h - PURE: how a file that is too large for one key is stored in several.
+ *
+ * The file NAME has no key of its own. NAME//index holds {"size":…,"sha256":"…","parts":[0,7,2]},
+ * and has the headers of the file. The file consists of the values of NAME//0, NAME//7 and NAME//2,
+ * in this order. A number may occur more than once. */
+#ifndef DELIVERY_FORMAT_SPLIT_FILE_H
+#define DELIVERY_FORMAT_SPLIT_FILE_H
+
+#include "common/hash.h"
+
+enum {
+    SPLIT_FILE_BYTES_MAX = 256 << 20,
+    SPLIT_PART_BYTES_MIN = 64 << 10, /* except for the last part */
+    SPLIT_PART_BYTES_MAX = 512 << 10,
+};
+
+enum split_key { SPLIT_KEY_NONE, SPLIT_KEY_INDEX, SPLIT_KEY_PART };
+
+struct split_index {
+    uint64_t size;
+    uint8_t sha256[HASH_SIZE];
+    uint32_t *parts;
+    uint32_t part_count;
+};
+
+/* Classifies a key. Unless it is SPLIT_KEY_NONE, `name` is the key that the file would have, which
+ * is borrowed from `key`. `number` is set for a part, and may be NULL. */
+enum split_key split_file_parse_key(struct span key, struct span *name, uint32_t *number);
+
+/* Returns the key that the file of an index or a part would have, if that has at least
+ * `prefix_size` bytes, and otherwise `key`. */
+struct span split_file_name(struct span key, size_t prefix_size);
+
+/* Replace the content of `key`, and return it as a string. Its NUL is not counted in `key->size`.
+ */
+const char *split_file_index_key(struct span name, struct bytes *key);
+const char *split_file_part_key(struct span name, uint32_t number, struct bytes *key);
+
+/* Returns the size of the first part of `data`, which has at least `size_max` bytes unless it is
+ * the end of the file. The cut depends only on the 64 bytes before it, so an insertion changes few
+ * parts. */
+size_t split_file_cut(struct span data, size_t size_max);
+
+void split_index_encode(const struct split_index *index, struct bytes *json);
+
+/* Returns false if the value is not an index. Unknown members are ignored. The caller closes the
+ * index in either case. */
+bool split_index_decode(struct span json, struct split_index *index);
+void split_index_close(struct split_index *index);
+
+#endif

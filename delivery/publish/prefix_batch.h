@@ -1,0 +1,62 @@
+/* prefix_batch.h - the changes under a prefix as one put or several, and how they are rehearsed and
+ * written. */
+#ifndef DELIVERY_PUBLISH_PREFIX_BATCH_H
+#define DELIVERY_PUBLISH_PREFIX_BATCH_H
+
+#include "delivery/publish/prefix_changes.h"
+#include "delivery/publish/prefix_check.h"
+#include "delivery/publish/prefix_put.h"
+
+enum { PREFIX_ATTEMPTS_MAX = 30 }; /* of a put that only locks keep from succeeding */
+
+/* Set the first five members, and zero the rest. It must not be moved afterwards. */
+struct prefix_batch {
+    struct ca *ca;
+    const char *prefix;
+    bool in_parts; /* begin another put when one is full */
+    bool is_large; /* there are no `parts`; `changes` is written with prefix_write.h */
+    struct change_limits limits;
+    struct prefix_changes
+        changes;           /* empty with `in_parts`, and incomplete if the put does not fit */
+    const char *violation; /* the first one, with `is_large` */
+    struct prefix_put *parts;
+    uint32_t part_count;
+    uint64_t count;    /* of changes */
+    struct bytes keys; /* of the changes, each after its size */
+};
+
+/* Reads the limits that a node applies to a new put. Returns an error of ca_settings. */
+enum ca_code prefix_batch_read_limits(struct ca *ca, struct change_limits *limits);
+
+/* Returns `history` if a cluster with these limits accepts it in a condition, and otherwise 0. */
+uint64_t prefix_batch_history(const struct change_limits *limits, uint64_t history);
+
+/* Copies the change. Returns false if its put exceeds the limits; it is still counted. */
+bool prefix_batch_add(struct prefix_batch *batch, const struct change *change);
+bool prefix_batch_has_key(const struct prefix_batch *batch, struct span key);
+
+/* Checks puts that fit with the rules of a node. Returns a constant sentence about the first
+ * violation, or NULL. */
+const char *prefix_batch_check(const struct prefix_batch *batch);
+
+/* Has permissions and validators applied to each put, which changes no key but may store the data
+ * in the log files. `result->error` is CA_OK if all puts would be accepted. */
+void prefix_batch_rehearse(const struct prefix_batch *batch, struct ca_result *result);
+
+/* Writes one put, unless a key under the prefix has changed after `base` in a way that counts for
+ * `needs`, or a restore has discarded `base` of `history`. After CA_CONFLICT in `result`, the
+ * verdict says why; PREFIX_UNCHANGED then means that locks were written during every attempt. */
+enum prefix_verdict prefix_batch_write(const struct prefix_batch *batch, uint32_t part,
+                                       uint64_t base, uint64_t history,
+                                       const struct prefix_needs *needs, struct ca_result *result);
+void prefix_batch_close(struct prefix_batch *batch);
+
+/* Sends the body of a put, and waits for its result. */
+void prefix_batch_send_body(struct ca *ca, const struct bytes *body, struct ca_result *result);
+
+/* The same for a body whose condition cannot hold; that failure becomes CA_OK. It first waits until
+ * `*next_ms`, which starts as 0, and then advances it if the handle has a rate limit. */
+void prefix_batch_rehearse_body(struct ca *ca, const struct bytes *body, uint64_t *next_ms,
+                                struct ca_result *result);
+
+#endif

@@ -1,0 +1,49 @@
+/* prefix_put.h - builds a put that resolves differences under a prefix, on the condition
+ * that the prefix has not changed since they were read.
+ *
+ * The put is encoded here, because keys and headers may contain a NUL that struct ca_change cannot
+ * carry. */
+#ifndef DELIVERY_PUBLISH_PREFIX_PUT_H
+#define DELIVERY_PUBLISH_PREFIX_PUT_H
+
+#include "delivery/diff/differences.h"
+#include "protocol/log/change.h"
+
+/* Set the first four members, which are borrowed, and zero the rest. */
+struct prefix_put {
+    const char *prefix;
+    bool is_key; /* `prefix` is exactly one key */
+    const struct change_limits *limits;
+    struct span deletion_headers; /* encoded; may be empty */
+    struct bytes changes;         /* encoded; discarded when they no longer fit */
+    uint64_t count, changes_size; /* of all changes that were added */
+};
+
+/* Adds the change that gives a key the state `difference->to`. It is counted even if the put
+ * exceeds its limits. */
+void prefix_put_add(struct prefix_put *put, const struct difference *difference);
+
+/* The same in two steps, for a caller that checks or amends the change. It borrows from the
+ * difference. */
+void prefix_put_change(const struct prefix_put *put, const struct difference *difference,
+                       struct change *change);
+void prefix_put_add_change(struct prefix_put *put, const struct change *change);
+
+/* Returns true if the put is within its limits, or would be with one more change. */
+bool prefix_put_fits(const struct prefix_put *put);
+bool prefix_put_has_room(const struct prefix_put *put, const struct change *change);
+
+/* Returns the size of the body, with the longest encoding of its condition. */
+uint64_t prefix_put_size(const struct prefix_put *put);
+
+/* Appends the body of a put that fits. It takes effect unless a key under the prefix has changed
+ * after `base`. With `is_key`, `base` must be the newest change of the key, or 0 if it is absent.
+ * `history` is as in struct condition. */
+void prefix_put_encode(const struct prefix_put *put, uint64_t base, uint64_t history,
+                       struct bytes *body);
+
+/* Appends the body with a condition that cannot hold. */
+void prefix_put_encode_rehearsal(const struct prefix_put *put, struct bytes *body);
+void prefix_put_close(struct prefix_put *put);
+
+#endif

@@ -1,0 +1,60 @@
+/* prefix_steps.h - PURE: the order and the conditions of the puts behind a marker.
+ *
+ * Every put ends with a change of the prefix's own marker, on the condition that the marker is as
+ * the previous put left it. A writer therefore stops if another one has taken over, or if a restore
+ * has discarded one of its puts. The requests are sent by prefix_write.h. */
+#ifndef DELIVERY_PUBLISH_PREFIX_STEPS_H
+#define DELIVERY_PUBLISH_PREFIX_STEPS_H
+
+#include "delivery/format/prefix_marker.h"
+
+enum prefix_step_kind {
+    PREFIX_STEP_CLAIM,
+    PREFIX_STEP_CHECK,    /* no put: fails if a key other than the marker changed after `since` */
+    PREFIX_STEP_BEGIN,    /* the marker gets its base; a promotion writes its plan in this put */
+    PREFIX_STEP_MARK,     /* the items are the markers with these numbers, which are written */
+    PREFIX_STEP_CHANGE,   /* the items are the changes */
+    PREFIX_STEP_UNMARK,   /* the items are markers, which are deleted */
+    PREFIX_STEP_END,      /* deletes the marker */
+    PREFIX_STEP_WITHDRAW, /* deletes a claim after a failure */
+    PREFIX_STEP_DONE,     /* this kind and the following ones are final */
+    PREFIX_STEP_FAILED,   /* no key other than the marker was changed */
+    PREFIX_STEP_STOPPED,  /* the prefix may be incomplete */
+};
+
+struct prefix_step {
+    enum prefix_step_kind kind;
+    uint64_t marker_id; /* condition: the marker's newest change; 0: it is absent */
+    bool has_since;     /* condition: no key under the prefix has changed after `since` */
+    uint64_t since;
+    uint64_t first, end;         /* the put has one or more of these items, from the first on */
+    bool removes_marker;         /* otherwise it writes `marker` */
+    struct prefix_marker marker; /* of the prefix */
+};
+
+/* Set the first four members, and zero the rest. */
+struct prefix_steps {
+    const struct prefix_markers *markers; /* as read at `diff_id`, and covering all changes */
+    const char *tree;
+    uint64_t diff_id, change_count;
+    enum prefix_step_kind kind;
+    /* For markers that have none: the id before the claim. The check shows that the prefix was then
+     * as at `diff_id`, at which a publish of a shorter prefix may have been unfinished. */
+    uint64_t base;
+    uint64_t last_id; /* of the previous put, and so of the marker */
+    uint64_t written; /* items of this kind */
+};
+
+struct prefix_step prefix_steps_next(const struct prefix_steps *steps);
+
+/* Returns the value for the marker with this number. */
+struct prefix_marker prefix_steps_marker(const struct prefix_steps *steps, uint32_t number);
+
+/* Reports that the step has succeeded with `count` items, and that its put ended at `last_id`. Both
+ * are ignored after a check. */
+void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t last_id);
+
+/* Reports that the step has failed, or that its outcome is unknown. */
+void prefix_steps_fail(struct prefix_steps *steps);
+
+#endif

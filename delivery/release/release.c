@@ -1,0 +1,379 @@
+#include "delivery/release/release.h"
+
+#include "common/text.h"
+#include "delivery/format/prefix_marker.h"
+#include "protocol/log/conditions.h"
+#include "protocol/log/cursor.h"
+#include "protocol/log/private_mark.h"
+#include "protocol/log/ttl.h"
+#include "protocol/wire.h"
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix)
+{
+    char key[RELEASE_KEY_SIZE];
+    struct ca_page *page = NULL;
+    struct ca_head head;
+    struct cursor cursor = {0};
+    release_plan_key(prefix, key);
+    release_plan_close(&release->plan);
+    enum ca_code code = ca_get_key(ca, key, &page);
+    const struct ca_row *row = code == CA_OK ? ca_page_row(page, 0) : NULL;
+    release->has_plan = row != NULL && release_plan_decode(&release->plan, SPAN_OF(row->data));
+    release->change = row != NULL ? row->id : 0;
+    release->written_ns = row != NULL ? row->ts : 0;
+    ca_page_close(page);
+    if (code != CA_OK && code != CA_NOT_FOUND)
+        return code;
+    code = ca_head(ca, &head);
+    if (code == CA_OK && cursor_parse(SPAN_TEXT(head.cursor), &cursor) == ERR_NONE) {
+        release->history = cursor.history;
+        release->head = head.id;
+    }
+    return code;
+}
+
+static void close_reports(struct release *release)
+{
+    consumer_list_close(&release->consumers);
+    bytes_free(release->reports);
+    release->reports = NULL;
+    release->report_count = 0;
+}
+
+enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
+                                  uint64_t change)
+{
+    const struct ca_consumer_page *all = &release->consumers.all;
+    const struct span suffix = SPAN_TEXT(RELEASE_CONSUMER_SUFFIX);
+    const struct fleet fleet = {.change = change};
+    char key[RELEASE_KEY_SIZE];
+    release_plan_key(prefix, key);
+    close_reports(release);
+    enum ca_code code =
+        consumer_list_read(&release->consumers, ca, "*" RELEASE_CONSUMER_SUFFIX, change);
+    if (code != CA_OK)
+        return code;
+    release->reports = bytes_zeroed(all->count + 1, sizeof *release->reports);
+    for (const struct ca_consumer_info *info = all->at; info < all->at + all->count; info++) {
+        struct span name = SPAN_TEXT(info->name);
+        if (info->prefix == NULL || strcmp(info->prefix, key) != 0 || !span_ends_with(name, suffix))
+            continue;
+        struct release_report *report = &release->reports[release->report_count++];
+        span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));
+        report->state = change != 0 ? fleet_state(&fleet, info) : ROLLOUT_BEHIND;
+        /* A machine that fails after it has acknowledged the plan still has that change. */
+        if (report->state == ROLLOUT_HAS && info->failure != NULL && info->failed_at >= change)
+            report->state = ROLLOUT_FAILED;
+        report->failure =
+            report->state == ROLLOUT_FAILED || info->is_rejected ? info->failure : NULL;
+    }
+    return CA_OK;
+}
+
+void release_close(struct release *release)
+{
+    close_reports(release);
+    release_plan_close(&release->plan);
+    *release = (struct release){0};
+}
+
+bool release_is_open(const struct release *release)
+{
+    return release->has_plan && release_plan_is_open(&release->plan, release->history);
+}
+
+const char *release_state(const struct release *release)
+{
+    const struct release_plan *plan = &release->plan;
+    bool is_void = release_plan_is_open(plan, plan->history) && !release_is_open(release);
+    return is_void ? "void" : release_state_name(plan->state);
+}
+
+const char *release_machine_state(const struct release *release,
+                                  const struct release_report *report)
+{
+    static const char *const calling[] = {
+        [ROLLOUT_HAS] = "ready", [ROLLOUT_BEHIND] = "silent", [ROLLOUT_FAILED] = "left_out"};
+    static const char *const running[] = {
+        [ROLLOUT_HAS] = "passed", [ROLLOUT_BEHIND] = "trying", [ROLLOUT_FAILED] = "failed"};
+    const struct release_plan *plan = &release->plan;
+    if (!release_is_open(release))
+        return "idle";
+    if (plan->state == RELEASE_CALLING)
+        return calling[report->state];
+    if (release_plan_is_member(plan, report->name))
+        return running[report->state];
+    return release_plan_stage_of(plan, report->name) > 0 ? "waiting" : "left_out";
+}
+
+static void write_stages(const struct release_plan *plan, struct json_out *json)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    json_out_begin(json, "stages", '[');
+    for (uint32_t stage = 1; stage <= count; stage++) {
+        uint64_t machines = 0;
+        for (size_t i = 0; i < plan->member_count; i++)
+            machines += plan->members[i].stage <= stage;
+        json_out_begin(json, NULL, '{');
+        json_out_text(json, "stage", stages[stage - 1].text);
+        json_out_number(json, "machines", machines);
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
+void release_write_machines(const struct release *release, struct json_out *json)
+{
+    json_out_begin(json, "machines", '[');
+    for (size_t i = 0; i < release->report_count; i++) {
+        const struct release_report *report = &release->reports[i];
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "name", report->name);
+        json_out_string(json, "state", release_machine_state(release, report));
+        json_out_number(json, "stage", release_plan_stage_of(&release->plan, report->name));
+        if (report->failure != NULL)
+            json_out_string(json, "failure", report->failure);
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
+void release_write_status(const struct release *release, struct json_out *json)
+{
+    const struct release_plan *plan = &release->plan;
+    json_out_string(json, "id", plan->id);
+    json_out_string(json, "state", release_state(release));
+    json_out_number(json, "stage", plan->stage);
+    json_out_string(json, "reason", plan->reason);
+    json_out_flag(json, "passed", plan->has_passed);
+    json_out_number(json, "base", plan->base);
+    json_out_time(json, "written", "written_time", release->written_ns);
+    json_out_number(json, "bake_s", release_plan_bake_s(plan));
+    write_stages(plan, json);
+    release_write_machines(release, json);
+}
+
+enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct release_plan *plan,
+                               void (*visit)(void *owner, const struct change *change), void *owner,
+                               bool *is_complete)
+{
+    SCOPED(release_decoder) decoder = {0};
+    *is_complete = false;
+    while (decoder.slices < plan->slices && !decoder.is_corrupt) {
+        char key[RELEASE_KEY_SIZE];
+        struct ca_page *page = NULL;
+        struct change change;
+        release_plan_slice_key(prefix, decoder.slices, key);
+        enum ca_code code = ca_get_key(ca, key, &page);
+        if (code != CA_OK)
+            return code == CA_NOT_FOUND ? CA_OK : code;
+        release_decoder_add(&decoder, SPAN_OF(ca_page_row(page, 0)->data));
+        ca_page_close(page);
+        while (release_decoder_next(&decoder, &change)) {
+            if (!span_starts_with(change.key, SPAN_TEXT(prefix)))
+                return CA_OK;
+            if (visit != NULL)
+                visit(owner, &change);
+        }
+    }
+    *is_complete = release_decoder_end(&decoder, plan);
+    return CA_OK;
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void encode_header(struct bytes *out, const char *name, struct span value)
+{
+    wire_pack_map(out, 1);
+    wire_pack_text(out, SPAN_TEXT(name));
+    wire_pack_text(out, value);
+}
+
+void release_plan_change(const char *prefix, const struct release_plan *plan, struct bytes *storage,
+                         struct change *change)
+{
+    char key[RELEASE_KEY_SIZE], digits[U64_DIGITS_MAX];
+    uint64_t ttl_s = release_plan_ttl_s(plan);
+    release_plan_key(prefix, key);
+    bytes_assign(storage, SPAN_TEXT(key));
+    size_t headers_at = storage->size;
+    if (ttl_s > 0)
+        encode_header(storage, TTL_HEADER, SPAN(digits, format_u64(ttl_s, digits)));
+    size_t data_at = storage->size;
+    release_plan_encode(plan, storage);
+    *change = (struct change){.has_key = true,
+                              .key = SPAN(storage->data, headers_at),
+                              .ctype = SPAN_TEXT("application/json"),
+                              .headers = SPAN(storage->data + headers_at, data_at - headers_at),
+                              .data = SPAN(storage->data + data_at, storage->size - data_at)};
+}
+
+static void encode_put(const char *prefix, uint64_t plan_change, const struct change *changes,
+                       uint32_t count, struct bytes *body)
+{
+    SCOPED(bytes) expect = {0};
+    char key[RELEASE_KEY_SIZE];
+    release_plan_key(prefix, key);
+    conditions_encode_begin(&expect, 1);
+    conditions_encode(&expect, &(struct condition){.name = SPAN_TEXT(key), .id = plan_change});
+    const struct change_terms terms = {.expect = bytes_span(&expect),
+                                       .feature_level = CHANGE_LEVEL_KEYS};
+    change_body_begin_on(body, &terms, count);
+    for (uint32_t i = 0; i < count; i++)
+        change_body_add(body, &changes[i]);
+}
+
+enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change,
+                         const struct change *changes, uint32_t count, struct ca_result *result)
+{
+    SCOPED(bytes) body = {0};
+    encode_put(prefix, plan_change, changes, count, &body);
+    if (ca_put_body(ca, NULL, (struct ca_bytes){body.data, body.size}, NULL, NULL) != CA_OK)
+        *result = (struct ca_result){.error = *ca_last_error(ca)};
+    else
+        while (ca_next(ca, result) != CA_OK)
+            ca_poll(ca, 1000);
+    return result->error.code;
+}
+
+enum ca_code release_put_plan(struct ca *ca, const char *prefix,
+                              const struct release_action *action, struct ca_result *result)
+{
+    SCOPED(bytes) storage = {0};
+    struct change change;
+    release_plan_change(prefix, &action->plan, &storage, &change);
+    return release_put(ca, prefix, action->plan_change, &change, 1, result);
+}
+
+enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
+                               const struct release_slice *slice, struct ca_result *result)
+{
+    SCOPED(bytes) headers = {0};
+    char key[RELEASE_KEY_SIZE];
+    release_plan_slice_key(prefix, slice->number, key);
+    if (slice->is_private)
+        encode_header(&headers, PRIVATE_HEADER, SPAN_TEXT(PRIVATE_VALUE));
+    const struct change change = {.has_key = true,
+                                  .key = SPAN_TEXT(key),
+                                  .headers = bytes_span(&headers),
+                                  .data = slice->data};
+    return release_put(ca, prefix, plan_change, &change, 1, result);
+}
+
+/* A scan would download the slices. They are written in ascending order and deleted in descending
+ * order, so those that exist are always the first ones, and a search finds their number. */
+static enum ca_code count_slices(struct ca *ca, const char *prefix, uint64_t *count)
+{
+    uint64_t absent = UINT64_MAX;
+    for (*count = 0; *count < absent;) {
+        char key[RELEASE_KEY_SIZE];
+        struct ca_page *page = NULL;
+        uint64_t slice = absent == UINT64_MAX ? 2 * *count : *count + (absent - *count) / 2;
+        release_plan_slice_key(prefix, slice, key);
+        enum ca_code code = ca_get_key(ca, key, &page);
+        ca_page_close(page);
+        if (code == CA_OK)
+            *count = slice + 1;
+        else if (code == CA_NOT_FOUND)
+            absent = slice;
+        else
+            return code;
+    }
+    return CA_OK;
+}
+
+enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t plan_change,
+                                 struct ca_result *result)
+{
+    enum { DELETIONS_PER_PUT = 16 };
+    uint64_t left;
+    *result = (struct ca_result){0};
+    if (count_slices(ca, prefix, &left) != CA_OK)
+        result->error = *ca_last_error(ca);
+    while (result->error.code == CA_OK && left > 0) {
+        char keys[DELETIONS_PER_PUT][RELEASE_KEY_SIZE];
+        struct change changes[DELETIONS_PER_PUT];
+        uint32_t count = 0;
+        for (; count < DELETIONS_PER_PUT && left > 0; count++) {
+            release_plan_slice_key(prefix, --left, keys[count]);
+            changes[count] =
+                (struct change){.has_key = true, .key = SPAN_TEXT(keys[count]), .removes = true};
+        }
+        release_put(ca, prefix, plan_change, changes, count, result);
+    }
+    return result->error.code;
+}
+
+enum ca_code release_delete_claim(struct ca *ca, const char *prefix, uint64_t before,
+                                  struct ca_result *result)
+{
+    SCOPED(bytes) key = {0};
+    struct ca_page *page = NULL;
+    struct ca_expect claim = {.key = prefix_marker_key(SPAN_TEXT(prefix), &key)};
+    *result = (struct ca_result){0};
+    enum ca_code code = ca_get_key(ca, claim.key, &page);
+    const struct ca_row *row = code == CA_OK ? ca_page_row(page, 0) : NULL;
+    if (row != NULL && row->id < before && !prefix_marker_decode(SPAN_OF(row->data)).has_base)
+        claim.id = row->id;
+    ca_page_close(page);
+    if (claim.id == 0)
+        return code == CA_NOT_FOUND ? CA_OK : code;
+    return ca_put_with(ca, NULL, &(struct ca_put_options){.expect = &claim, .expect_count = 1},
+                       &(struct ca_change){.key = claim.key, .removes = true}, 1, result);
+}
+
+/* Returns CA_CONFLICT if the plan was written meanwhile. */
+static enum ca_code try_abort(struct ca *ca, const char *prefix, struct release_run *run,
+                              struct release_abort *request)
+{
+    SCOPED(release) release = {0};
+    struct release_action action = {0};
+    struct ca_result result = {0};
+    if (release_read(&release, ca, prefix) != CA_OK) {
+        request->error = *ca_last_error(ca);
+        return request->error.code;
+    }
+    const struct release_facts facts = {.history = release.history,
+                                        .plan = release.has_plan ? &release.plan : NULL,
+                                        .plan_change = release.change};
+    memcpy(request->found_id, release.plan.id, RELEASE_ID_SIZE);
+    request->found_change = release.change;
+    release_rules_next(run, &facts, &action);
+    request->outcome = action.step == RELEASE_STOP ? action.outcome : RELEASE_IS_ABORTED;
+    if (action.step != RELEASE_STOP && release_put_plan(ca, prefix, &action, &result) == CA_OK) {
+        struct ca_result ignored; /* the next release deletes what remains */
+        memcpy(request->aborted_id, action.plan.id, RELEASE_ID_SIZE);
+        release_delete_body(ca, prefix, result.last_id, &ignored);
+    }
+    request->error = result.error;
+    release_plan_close(&action.plan);
+    if (request->error.code == CA_OK && request->outcome == RELEASE_IS_ABORTED &&
+        release.plan.is_large && !request->keeps_claim) {
+        uint64_t aborted = action.step == RELEASE_STOP ? release.change : result.last_id;
+        if (release_delete_claim(ca, prefix, aborted, &result) != CA_OK)
+            request->error = *ca_last_error(ca);
+    }
+    return request->error.code;
+}
+
+enum ca_code release_abort(struct ca *ca, const char *prefix, struct release_abort *request)
+{
+    struct release_run run = {.intent = RELEASE_INTENT_ABORT};
+    enum ca_code code;
+    request->aborted_id[0] = '\0';
+    span_to_string(run.plan.reason, sizeof run.plan.reason, SPAN_TEXT(request->reason));
+    if (request->id != NULL &&
+        !span_to_string(run.plan.id, sizeof run.plan.id, SPAN_TEXT(request->id))) {
+        request->outcome = RELEASE_IS_OTHER;
+        request->error = (struct ca_error){0};
+        return CA_OK;
+    }
+    do
+        code = try_abort(ca, prefix, &run, request);
+    while (code == CA_CONFLICT);
+    release_plan_close(&run.plan);
+    return code;
+}

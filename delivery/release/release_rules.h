@@ -1,0 +1,113 @@
+/* release_rules.h - PURE: decides the next step of the publisher of a staged release.
+ *
+ * The caller reads the facts, performs the action, and repeats that until the action is
+ * RELEASE_STOP. After a put whose condition did not hold, it only reads the facts again. */
+#ifndef DELIVERY_RELEASE_RELEASE_RULES_H
+#define DELIVERY_RELEASE_RELEASE_RULES_H
+
+#include "delivery/format/release_plan.h"
+#include "delivery/rollout/rollout.h"
+
+/* The call ends when no further machine has answered for this long. */
+enum { RELEASE_QUIET_MS = 5000 };
+
+enum release_intent {
+    RELEASE_INTENT_START, /* resumes an open release of the same tree */
+    RELEASE_INTENT_RESUME,
+    RELEASE_INTENT_PROMOTE,
+    RELEASE_INTENT_ABORT,
+};
+
+enum release_outcome {
+    RELEASE_IS_PROMOTED,
+    RELEASE_HAS_PASSED, /* all stages, with `no_promote` */
+    RELEASE_IS_ABORTED, /* see `cause` and `reason` of the run's plan */
+    RELEASE_HAS_EXPIRED,
+    RELEASE_IS_VOID,     /* the cluster was restored */
+    RELEASE_IS_MISSING,  /* there is no release */
+    RELEASE_IS_OTHER,    /* another release is open, or the id differs */
+    RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
+};
+
+/* The answer of a machine: ROLLOUT_BEHIND is silence. */
+struct release_report {
+    char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
+    enum rollout_state state;
+    const char *failure; /* may be NULL */
+};
+
+/* Read the reports first, so that whatever made a machine answer is among the other facts. */
+struct release_facts {
+    uint64_t now_ms;
+    const struct release_report *reports; /* of all machines that are known */
+    size_t report_count;
+    uint64_t reports_change; /* the change for which their states were determined */
+    uint64_t history;
+    const struct release_plan *plan; /* the stored one; NULL if there is none, or it is not valid */
+    uint64_t plan_change;            /* the last change of its key; 0 if the key does not exist */
+    /* These two are about the plan that release_rules_subject returns. */
+    bool has_prefix_changed; /* after `base` */
+    bool is_body_complete;
+};
+
+/* One publisher. Set `intent`, and zero the rest. RELEASE_INTENT_START needs the whole `plan`, in
+ * the state RELEASE_CALLING. The others accept only the release `plan.id`, unless that is empty,
+ * and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
+struct release_run {
+    enum release_intent intent;
+    struct release_plan plan;      /* as it was last written or seen */
+    uint64_t change;               /* of this publisher's last write of the plan; 0: none */
+    bool has_joined;               /* it has written the plan, or tried to take it over */
+    bool no_promote;               /* what this publisher wants, whatever others write */
+    bool owns_body;                /* it has begun the release, and has yet to write the body */
+    uint64_t since_ms;             /* when it wrote the plan or the body */
+    uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
+};
+
+enum release_step {
+    RELEASE_WAIT,
+    RELEASE_WRITE_PLAN, /* write `plan` */
+    RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
+    RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
+    RELEASE_STOP,
+};
+
+/* A zeroed action is empty. Close `plan` at the end. */
+struct release_action {
+    enum release_step step;
+    struct release_plan plan;
+    uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
+    bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
+    enum release_outcome outcome; /* of RELEASE_STOP */
+};
+
+/* The answers of the members of a running plan, or of all machines during the call. */
+struct release_tally {
+    uint64_t total, passed, failed, silent;
+    const struct release_report *first_failed; /* or NULL */
+};
+
+/* Returns the plan of the release that this run is about, given the stored one. Both may be NULL.
+ */
+const struct release_plan *release_rules_subject(const struct release_run *run,
+                                                 const struct release_plan *stored,
+                                                 uint64_t history);
+
+/* Replaces `action` by the next step. */
+void release_rules_next(struct release_run *run, const struct release_facts *facts,
+                        struct release_action *action);
+
+/* Records that the action has succeeded. `change` is the id that the plan's key got, and is ignored
+ * after RELEASE_WRITE_BODY. */
+void release_rules_done(struct release_run *run, const struct release_action *action,
+                        uint64_t change, uint64_t now_ms);
+
+/* Replaces `action` by the abort of a run that has written its plan, after the cluster has rejected
+ * the body or the promotion. */
+void release_rules_reject(const struct release_run *run, const char *reason,
+                          struct release_action *action);
+
+struct release_tally release_rules_tally(const struct release_plan *plan,
+                                         const struct release_report *reports, size_t count);
+
+#endif

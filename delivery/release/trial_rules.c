@@ -1,0 +1,329 @@
+#include "delivery/release/trial_rules.h"
+
+#include "common/bytes.h"
+
+#include <string.h>
+
+/* ---- questions ------------------------------------------------------------------------------- */
+
+static bool is_open(const struct trial_plan *plan)
+{
+    return plan->state == TRIAL_PLAN_CALLING || plan->state == TRIAL_PLAN_RUNNING;
+}
+
+static bool is_joined(const struct trial_rules *rules, const struct trial_plan *plan)
+{
+    return strcmp(plan->release, rules->joined.release) == 0 &&
+           plan->history == rules->joined.history;
+}
+
+static bool is_joined_and_open(const struct trial_rules *rules, const struct trial_plan *plan)
+{
+    return is_open(plan) && is_joined(rules, plan);
+}
+
+static bool are_equal(struct trial_fingerprint one, struct trial_fingerprint other)
+{
+    return one.keys == other.keys && one.highest_id == other.highest_id;
+}
+
+static bool has_base(const struct trial_rules *rules, const struct trial_facts *facts)
+{
+    return facts->history == rules->joined.history &&
+           are_equal(facts->fingerprint, rules->joined.fingerprint);
+}
+
+static bool has_candidate(const struct trial_rules *rules)
+{
+    return rules->phase >= TRIAL_BUILT && rules->phase <= TRIAL_FOLLOWED;
+}
+
+/* A watch may skip the promotion if the next release follows immediately. The base of that release
+ * shows that the watch on the prefix is about to deliver a state, which ends the trial. */
+static bool is_overtaken(const struct trial_rules *rules)
+{
+    const struct trial_plan *plan = &rules->plan;
+    return plan->history == rules->joined.history && !is_joined(rules, plan) &&
+           !are_equal(plan->fingerprint, rules->joined.fingerprint);
+}
+
+static uint64_t bake_end_ms(const struct trial_rules *rules)
+{
+    return max_u64(rules->reloaded_ms, rules->arrived_ms) + rules->plan.bake_ms;
+}
+
+/* The end of the bake brings the next run forward, but a reload always gets one interval. */
+static uint64_t health_due_ms(const struct trial_rules *rules)
+{
+    uint64_t regular_ms = rules->health_ms + rules->interval_ms;
+    if (rules->has_passed)
+        return regular_ms;
+    return min_u64(regular_ms,
+                   max_u64(bake_end_ms(rules), rules->reloaded_ms + rules->interval_ms));
+}
+
+/* ---- transitions ----------------------------------------------------------------------------- */
+
+static void join_new_release(struct trial_rules *rules)
+{
+    if (has_candidate(rules) || !is_open(&rules->plan) || is_joined(rules, &rules->plan))
+        return;
+    rules->joined = rules->plan;
+    rules->phase = TRIAL_IDLE;
+    rules->failure = TRIAL_SILENT;
+    rules->retry_ms = 0;
+}
+
+/* The first reason stays. */
+static void fail(struct trial_rules *rules, enum trial_answer reason)
+{
+    if (rules->failure == TRIAL_SILENT)
+        rules->failure = reason;
+}
+
+static void leave_release(struct trial_rules *rules)
+{
+    rules->phase = TRIAL_DONE;
+    join_new_release(rules);
+}
+
+static enum trial_step step_at(struct trial_rules *rules, const struct trial_facts *facts,
+                               uint64_t due_ms, enum trial_step step)
+{
+    if (facts->now_ms >= due_ms)
+        return step;
+    rules->due_ms = min_u64(rules->due_ms, due_ms);
+    return TRIAL_WAIT;
+}
+
+/* ---- the next step --------------------------------------------------------------------------- */
+
+static enum trial_step next_at_call(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    if (rules->plan.state != TRIAL_PLAN_CALLING || !has_base(rules, facts) || !facts->is_live)
+        return TRIAL_WAIT;
+    return step_at(rules, facts, rules->retry_ms,
+                   rules->phase == TRIAL_IDLE ? TRIAL_HEALTH : TRIAL_CONFIRM);
+}
+
+static enum trial_step next_when_ready(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    if (rules->plan.state != TRIAL_PLAN_RUNNING || !rules->plan.is_member)
+        return TRIAL_WAIT;
+    if (!has_base(rules, facts)) {
+        fail(rules, TRIAL_PREFIX_CHANGED);
+        leave_release(rules);
+        return TRIAL_WAIT;
+    }
+    return facts->is_live ? step_at(rules, facts, facts->rest_end_ms, TRIAL_BUILD) : TRIAL_WAIT;
+}
+
+static enum trial_step next_when_built(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    if (facts->is_stopping)
+        fail(rules, TRIAL_STOPPED);
+    if (!is_joined_and_open(rules, &rules->plan))
+        fail(rules, TRIAL_RELEASE_ENDED);
+    if (!has_base(rules, facts))
+        fail(rules, TRIAL_PREFIX_CHANGED);
+    if (rules->failure != TRIAL_SILENT)
+        return TRIAL_DISCARD;
+    return rules->phase == TRIAL_BUILT ? TRIAL_CONFIRM : TRIAL_SWITCH;
+}
+
+/* A new state of the prefix may be the promotion, so it comes before any reason to revert. */
+static enum trial_step next_in_trial(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    bool is_restored = facts->history != rules->joined.history;
+    if (rules->promoted_id != 0)
+        return step_at(rules, facts, rules->retry_ms, TRIAL_KEEP);
+    if (!is_restored && !has_base(rules, facts) && !rules->has_followed && !facts->is_stopping)
+        return TRIAL_FOLLOW;
+    if (facts->is_stopping)
+        fail(rules, TRIAL_STOPPED);
+    if (is_restored || (!is_joined_and_open(rules, &rules->plan) && !is_overtaken(rules)))
+        fail(rules, TRIAL_RELEASE_ENDED);
+    if (facts->now_ms >= rules->contact_ms + TRIAL_SILENCE_MS)
+        fail(rules, TRIAL_CUT_OFF);
+    if (rules->failure != TRIAL_SILENT)
+        return step_at(rules, facts, rules->retry_ms, TRIAL_REVERT);
+    rules->due_ms = rules->contact_ms + TRIAL_SILENCE_MS;
+    return step_at(rules, facts, health_due_ms(rules), TRIAL_HEALTH);
+}
+
+/* ---- outcomes -------------------------------------------------------------------------------- */
+
+static void finish_health(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    if (rules->phase == TRIAL_IDLE) {
+        rules->phase = outcome->is_ok ? TRIAL_HEALTHY : TRIAL_IDLE;
+        rules->failure = outcome->is_ok ? TRIAL_SILENT : TRIAL_STEP_FAILED;
+        rules->retry_ms = outcome->is_ok ? 0 : outcome->end_ms + rules->interval_ms;
+        return;
+    }
+    rules->health_ms = outcome->end_ms;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_STEP_FAILED);
+    else if (outcome->begin_ms >= bake_end_ms(rules))
+        rules->has_passed = true;
+}
+
+/* Only a plan that is still calling proves that no earlier process has tried this release. */
+static void finish_first_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    if (!outcome->is_ok) {
+        rules->retry_ms = outcome->end_ms + TRIAL_RETRY_MS;
+    } else if (outcome->plan.state == TRIAL_PLAN_CALLING && is_joined(rules, &outcome->plan)) {
+        rules->phase = TRIAL_READY;
+    } else {
+        fail(rules, TRIAL_NOT_READY);
+        leave_release(rules);
+    }
+}
+
+static void finish_second_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->phase = TRIAL_CONFIRMED;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_STEP_FAILED);
+    else if (!is_joined_and_open(rules, &outcome->plan))
+        fail(rules, TRIAL_RELEASE_ENDED);
+}
+
+static void finish_build(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->phase = TRIAL_BUILT;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_STEP_FAILED);
+}
+
+static void finish_switch(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->phase = TRIAL_TRYING;
+    rules->reloaded_ms = rules->health_ms = rules->contact_ms = outcome->end_ms;
+    rules->has_passed = rules->has_followed = false;
+    rules->promoted_id = rules->retry_ms = 0;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_STEP_FAILED);
+}
+
+static void finish_follow(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->has_followed = true;
+    fail(rules, TRIAL_PREFIX_CHANGED);
+    if (outcome->is_ok)
+        rules->phase = TRIAL_FOLLOWED;
+}
+
+static void finish_trial(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    if (outcome->is_ok)
+        leave_release(rules);
+    else
+        rules->retry_ms = outcome->end_ms + TRIAL_RETRY_MS;
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good)
+{
+    *rules = (struct trial_rules){.interval_ms = interval_ms, .due_ms = UINT64_MAX};
+    if (has_good) {
+        rules->phase = TRIAL_TRYING;
+        rules->failure = TRIAL_STOPPED;
+        rules->has_followed = true;
+    }
+}
+
+void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
+                     bool is_stale, uint64_t now_ms)
+{
+    bool is_void = plan->state == TRIAL_PLAN_UNREADABLE || plan->history != history;
+    const struct trial_plan seen = is_void ? (struct trial_plan){0} : *plan;
+    rules->has_event = true;
+    rules->is_ignored = is_void && (is_open(plan) || plan->state == TRIAL_PLAN_UNREADABLE);
+    if (seen.change != rules->plan.change || seen.history != rules->plan.history) {
+        rules->arrived_ms = now_ms;
+        rules->has_passed = false;
+    }
+    rules->plan = seen;
+    if (!is_stale && is_joined_and_open(rules, &seen))
+        rules->contact_ms = now_ms;
+    if (rules->phase == TRIAL_TRYING && seen.state == TRIAL_PLAN_PROMOTED &&
+        is_joined(rules, &seen)) {
+        rules->promoted_id = seen.change;
+        rules->promoted_history = history;
+    }
+    join_new_release(rules);
+}
+
+enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    rules->due_ms = UINT64_MAX;
+    if (rules->phase == TRIAL_FOLLOWED)
+        return step_at(rules, facts, rules->retry_ms, TRIAL_KEEP);
+    if (rules->phase == TRIAL_TRYING)
+        return next_in_trial(rules, facts);
+    if (has_candidate(rules))
+        return next_when_built(rules, facts);
+    if (facts->is_stopping || rules->phase == TRIAL_DONE || !is_open(&rules->plan))
+        return TRIAL_WAIT;
+    return rules->phase == TRIAL_READY ? next_when_ready(rules, facts) : next_at_call(rules, facts);
+}
+
+void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    switch (outcome->step) {
+    case TRIAL_WAIT:
+        break;
+    case TRIAL_HEALTH:
+        finish_health(rules, outcome);
+        break;
+    case TRIAL_CONFIRM:
+        (rules->phase == TRIAL_HEALTHY ? finish_first_confirm : finish_second_confirm)(rules,
+                                                                                       outcome);
+        break;
+    case TRIAL_BUILD:
+        finish_build(rules, outcome);
+        break;
+    case TRIAL_DISCARD:
+        leave_release(rules);
+        break;
+    case TRIAL_SWITCH:
+        finish_switch(rules, outcome);
+        break;
+    case TRIAL_FOLLOW:
+        finish_follow(rules, outcome);
+        break;
+    case TRIAL_KEEP:
+    case TRIAL_REVERT:
+        finish_trial(rules, outcome);
+        break;
+    }
+}
+
+/* An ignored plan is not acknowledged, because its publisher would take that for a pass. */
+enum trial_answer trial_rules_answer(const struct trial_rules *rules)
+{
+    const struct trial_plan *plan = &rules->plan;
+    if (!rules->has_event)
+        return TRIAL_SILENT;
+    if (!is_open(plan))
+        return rules->is_ignored ? TRIAL_IGNORED : TRIAL_ACKNOWLEDGE;
+    if (!is_joined(rules, plan))
+        return TRIAL_SILENT;
+    if (rules->failure != TRIAL_SILENT)
+        return rules->failure;
+    if (plan->state == TRIAL_PLAN_CALLING)
+        return rules->phase == TRIAL_READY ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
+    if (plan->is_member && rules->phase < TRIAL_READY)
+        return TRIAL_NOT_READY;
+    return rules->phase == TRIAL_TRYING && rules->has_passed ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
+}
+
+bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts)
+{
+    bool is_before_promotion =
+        facts->history == rules->promoted_history && facts->id < rules->promoted_id;
+    return !has_candidate(rules) && !is_before_promotion;
+}

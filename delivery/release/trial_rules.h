@@ -1,0 +1,124 @@
+/* trial_rules.h - PURE: decides how one machine takes part in a staged release.
+ *
+ * The caller passes each synced event of the watch on the plan to trial_rules_see. It asks
+ * trial_rules_next for a step, performs it, and passes the outcome to trial_rules_finish; no event
+ * comes in between. After either, trial_rules_answer says what to report for the last event. The
+ * steps are performed in trial.h. */
+#ifndef DELIVERY_RELEASE_TRIAL_RULES_H
+#define DELIVERY_RELEASE_TRIAL_RULES_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { TRIAL_SILENCE_MS = 30000, TRIAL_RETRY_MS = 1000, TRIAL_RELEASE_MAX = 64 };
+
+struct trial_fingerprint {
+    uint64_t keys, highest_id;
+};
+
+enum trial_plan_state {
+    TRIAL_PLAN_NONE,
+    TRIAL_PLAN_UNREADABLE, /* of another format */
+    TRIAL_PLAN_CALLING,
+    TRIAL_PLAN_RUNNING,
+    TRIAL_PLAN_PROMOTED,
+    TRIAL_PLAN_ABORTED,
+};
+
+/* What a plan means for this machine. Zeroed: there is none. */
+struct trial_plan {
+    enum trial_plan_state state;
+    char release[TRIAL_RELEASE_MAX + 1];
+    uint64_t change;  /* that wrote this version of the plan */
+    uint64_t history; /* that the plan names */
+    struct trial_fingerprint fingerprint;
+    uint64_t bake_ms;
+    bool is_member; /* of the current stage or an earlier one */
+};
+
+struct trial_facts {
+    uint64_t now_ms;
+    /* The last complete state of the prefix that the copy has stored. */
+    uint64_t history, id;
+    struct trial_fingerprint fingerprint;
+    bool is_live;         /* the directory was brought to that state, and reloaded */
+    uint64_t rest_end_ms; /* no trial begins earlier */
+    bool is_stopping;
+};
+
+enum trial_step {
+    TRIAL_WAIT,    /* for an event, or until `due_ms` */
+    TRIAL_HEALTH,  /* run the health command */
+    TRIAL_CONFIRM, /* read the plan linearizably */
+    TRIAL_BUILD,   /* verify the body, build the copy plus the changes, and run the check */
+    TRIAL_DISCARD, /* remove what was built */
+    TRIAL_SWITCH,  /* point `good` at the live version, switch, and reload */
+    TRIAL_FOLLOW,  /* bring the directory to the copy, comparing all files; `good` stays */
+    TRIAL_KEEP,    /* drop `good` */
+    TRIAL_REVERT,  /* rename `good` to the directory, and reload; only the rename can fail */
+};
+
+struct trial_outcome {
+    enum trial_step step;
+    bool is_ok;
+    uint64_t begin_ms, end_ms;
+    struct trial_plan plan; /* TRIAL_CONFIRM: what was read */
+};
+
+/* What is reported for the plan. All values from TRIAL_STEP_FAILED on are failures. */
+enum trial_answer {
+    TRIAL_SILENT,
+    TRIAL_ACKNOWLEDGE,
+    TRIAL_STEP_FAILED, /* the caller knows why */
+    TRIAL_IGNORED,     /* the plan has another history or format */
+    TRIAL_NOT_READY,
+    TRIAL_PREFIX_CHANGED,
+    TRIAL_CUT_OFF,
+    TRIAL_STOPPED,
+    TRIAL_RELEASE_ENDED,
+};
+
+enum trial_phase {
+    TRIAL_IDLE,
+    TRIAL_HEALTHY, /* at the call; the plan is not confirmed yet */
+    TRIAL_READY,
+    TRIAL_BUILT,
+    TRIAL_CONFIRMED,
+    TRIAL_TRYING,
+    TRIAL_FOLLOWED, /* the directory equals the copy, and `good` still exists */
+    TRIAL_DONE,     /* with this release */
+};
+
+struct trial_rules {
+    uint64_t interval_ms;
+    enum trial_phase phase;
+    enum trial_answer failure; /* in the release `joined`; TRIAL_SILENT: none */
+    struct trial_plan plan;    /* of the last event; zeroed if it is ignored */
+    struct trial_plan joined;  /* the release to which `phase` refers */
+    bool has_event, is_ignored;
+    bool has_passed;     /* the bake of `plan` */
+    bool has_followed;   /* TRIAL_FOLLOW was attempted in this trial */
+    uint64_t arrived_ms; /* of `plan` */
+    uint64_t reloaded_ms, contact_ms, health_ms, retry_ms;
+    uint64_t promoted_id, promoted_history; /* the change that promoted a tried release, or 0 */
+    uint64_t due_ms;                        /* after TRIAL_WAIT; UINT64_MAX: never */
+};
+
+/* `has_good` says that an earlier process has left a trial unfinished. */
+void trial_rules_open(struct trial_rules *rules, uint64_t interval_ms, bool has_good);
+
+/* `history` and `is_stale` are those of the synced event. */
+void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, uint64_t history,
+                     bool is_stale, uint64_t now_ms);
+
+/* With `is_stopping`, the process may exit after TRIAL_WAIT. */
+enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_facts *facts);
+void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome);
+
+enum trial_answer trial_rules_answer(const struct trial_rules *rules);
+
+/* Returns true if, apart from the steps above, the directory may be brought to the copy and
+ * reloaded. After TRIAL_KEEP and TRIAL_REVERT, the next update must compare all files. */
+bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts);
+
+#endif

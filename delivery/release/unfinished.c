@@ -1,0 +1,181 @@
+#include "delivery/release/unfinished.h"
+
+#include "common/clock.h"
+#include "common/string_table.h"
+#include "common/text.h"
+#include "delivery/format/prefix_marker.h"
+
+enum {
+    MARKER_PATIENCE_S = 60, /* each put of a large publish rewrites its marker */
+    PAGE_BYTES = 64 << 10,  /* less than a slice, so that a page ends at the first one */
+    WATCHED_MS = 200,       /* for the prefixes that only a consumer names */
+};
+
+struct search {
+    struct unfinished_list *list;
+    struct ca *ca;
+    struct string_table examined; /* prefixes */
+};
+
+static void search_close(struct search *search)
+{
+    string_table_close(&search->examined);
+}
+
+static uint64_t age_s(uint64_t written_ns, uint64_t now_ns)
+{
+    return (now_ns - min_u64(written_ns, now_ns)) / 1000000000;
+}
+
+static enum ca_code unless_denied(const struct ca *ca, enum ca_code code)
+{
+    bool is_denied = code != CA_OK && strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
+    return is_denied ? CA_OK : code;
+}
+
+static bool is_prefix(struct span text)
+{
+    return text.size > 0 && text.size <= RELEASE_PREFIX_MAX && text.data[text.size - 1] == '/' &&
+           memchr(text.data, '\0', text.size) == NULL;
+}
+
+static void add(struct unfinished_list *list, const struct unfinished *publish)
+{
+    uint32_t slot = list->count;
+    if (slot < UNFINISHED_MAX)
+        list->count++;
+    else if (publish->is_lost)
+        for (slot = 0; slot < UNFINISHED_MAX && list->at[slot].is_lost;)
+            slot++;
+    if (slot < UNFINISHED_MAX)
+        list->at[slot] = *publish;
+}
+
+/* ---- markers --------------------------------------------------------------------------------- */
+
+static enum ca_code examine(struct search *search, struct span prefix)
+{
+    SCOPED(bytes) key = {0};
+    struct ca_page *page = NULL;
+    if (!is_prefix(prefix) || string_table_find(&search->examined, prefix) != STRING_TABLE_NONE)
+        return CA_OK;
+    string_table_add(&search->examined, prefix);
+    enum ca_code code = ca_get_key(search->ca, prefix_marker_key(prefix, &key), &page);
+    if (code == CA_OK) {
+        uint64_t idle_s = age_s(ca_page_row(page, 0)->ts, ca_log_time(search->ca));
+        struct unfinished publish = {
+            .is_large = true, .is_lost = idle_s >= MARKER_PATIENCE_S, .idle_s = idle_s};
+        span_to_string(publish.prefix, sizeof publish.prefix, prefix);
+        add(search->list, &publish);
+    }
+    ca_page_close(page);
+    return code == CA_NOT_FOUND ? CA_OK : unless_denied(search->ca, code);
+}
+
+static enum ca_code examine_watched(struct search *search, const struct ca_consumer_page *consumers)
+{
+    uint64_t until_ms = clock_now_ms() + WATCHED_MS;
+    enum ca_code code = CA_OK;
+    for (uint32_t i = 0; code == CA_OK && i < consumers->count && clock_now_ms() < until_ms; i++)
+        if (consumers->at[i].prefix != NULL)
+            code = examine(search, SPAN_TEXT(consumers->at[i].prefix));
+    return code;
+}
+
+/* ---- the keys of releases -------------------------------------------------------------------- */
+
+/* Returns the prefix that a key under RELEASE_ROOT is about, or an empty span. */
+static struct span prefix_of(struct span key)
+{
+    size_t root = strlen(RELEASE_ROOT);
+    const uint8_t *end = memmem(key.data, key.size, "//", 2);
+    bool has_prefix = end != NULL && end > key.data + root;
+    return SPAN(key.data + root, has_prefix ? (size_t)(end + 1 - key.data) - root : 0);
+}
+
+/* A plan that claims to be open is read again, to learn whether it is from before a restore. */
+static enum ca_code add_plan(struct search *search, const struct ca_row *row)
+{
+    SCOPED(release) release = {0};
+    struct unfinished publish = {0};
+    struct span prefix = release_plan_prefix_of(SPAN(row->key.data, row->key.size));
+    if (!is_prefix(prefix) ||
+        !release_plan_decode(&release.plan, SPAN(row->data.data, row->data.size)) ||
+        !release_plan_is_open(&release.plan, release.plan.history))
+        return CA_OK;
+    span_to_string(publish.prefix, sizeof publish.prefix, prefix);
+    enum ca_code code = release_read(&release, search->ca, publish.prefix);
+    if (code == CA_OK && release_is_open(&release)) {
+        unfinished_describe(&publish, &release, ca_log_time(search->ca));
+        add(search->list, &publish);
+    }
+    return code;
+}
+
+/* Moves a position among the slices of a body past them, because 0 follows / in ASCII. */
+static void skip_body(struct bytes *after)
+{
+    static const char body[] = "//body/";
+    uint8_t *found = memmem(after->data, after->size, body, strlen(body));
+    if (found == NULL)
+        return;
+    after->size = (size_t)(found - after->data) + strlen(body);
+    after->data[after->size - 1] = '0';
+}
+
+static enum ca_code read_page(struct search *search, struct bytes *after, bool *at_end)
+{
+    struct ca_page *page;
+    struct ca_page_info info;
+    *bytes_reserve(after, 1) = '\0';
+    const struct ca_scan scan = {.prefix = RELEASE_ROOT,
+                                 .after = after->size > 0 ? (const char *)after->data : NULL,
+                                 .after_size = after->size,
+                                 .bytes = PAGE_BYTES};
+    enum ca_code code = ca_scan(search->ca, &scan, &page);
+    if (code != CA_OK)
+        return code;
+    for (uint32_t i = 0; code == CA_OK && i < ca_page_count(page); i++) {
+        const struct ca_row *row = ca_page_row(page, i);
+        code = add_plan(search, row);
+        if (code == CA_OK)
+            code = examine(search, prefix_of(SPAN(row->key.data, row->key.size)));
+    }
+    ca_page_info(page, &info);
+    *at_end = info.at_end;
+    bytes_assign(after, SPAN(info.next_key, info.next_key_size));
+    if (!info.at_end)
+        skip_body(after);
+    ca_page_close(page);
+    return code;
+}
+
+static enum ca_code read_releases(struct search *search)
+{
+    SCOPED(bytes) after = {0};
+    enum ca_code code = CA_OK;
+    for (bool at_end = false; code == CA_OK && !at_end;)
+        code = read_page(search, &after, &at_end);
+    return unless_denied(search->ca, code);
+}
+
+void unfinished_describe(struct unfinished *publish, const struct release *release, uint64_t now_ns)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    const struct release_plan *plan = &release->plan;
+    publish->idle_s = age_s(release->written_ns, now_ns);
+    publish->is_lost = release_is_open(release) && release_plan_is_overdue(plan, publish->idle_s);
+    publish->state = plan->state;
+    publish->stage = plan->stage;
+    publish->stage_count = release_plan_parse_stages(plan->stages, stages);
+    publish->has_passed = plan->has_passed;
+}
+
+enum ca_code unfinished_read(struct unfinished_list *list, struct ca *ca,
+                             const struct ca_consumer_page *consumers)
+{
+    SCOPED(search) search = {.list = list, .ca = ca};
+    random_fill(search.examined.key, sizeof search.examined.key);
+    enum ca_code code = read_releases(&search);
+    return code == CA_OK ? examine_watched(&search, consumers) : code;
+}

@@ -1,0 +1,37 @@
+/* unfinished.h - finds the open releases and the unfinished large publishes of a cluster.
+ *
+ * Markers cannot be found without reading all keys, so only some prefixes are examined: those that
+ * have a plan or an announcement under RELEASE_ROOT, and those that named consumers watch. */
+#ifndef DELIVERY_RELEASE_UNFINISHED_H
+#define DELIVERY_RELEASE_UNFINISHED_H
+
+#include "delivery/release/release.h"
+
+enum { UNFINISHED_MAX = 100 };
+
+struct unfinished {
+    char prefix[RELEASE_KEY_SIZE];
+    bool is_large; /* it has a marker; otherwise it is a release */
+    bool is_lost;  /* a running publisher would have written by now */
+    uint64_t idle_s;
+    /* Of a release. */
+    enum release_state state;
+    uint32_t stage, stage_count;
+    bool has_passed;
+};
+
+/* If there are more, those that have lost their publisher are preferred. */
+struct unfinished_list {
+    struct unfinished at[UNFINISHED_MAX];
+    uint32_t count;
+};
+
+/* Describes a release that has a plan, except for its prefix. `now_ns` is log time. Pure. */
+void unfinished_describe(struct unfinished *publish, const struct release *release,
+                         uint64_t now_ns);
+
+/* Fills an empty list, without what this client may not read. Returns the errors of ca_scan. */
+enum ca_code unfinished_read(struct unfinished_list *list, struct ca *ca,
+                             const struct ca_consumer_page *consumers);
+
+#endif

@@ -1,0 +1,25 @@
+/* consumer_list.h - reads all pages of named consumers into one list. */
+#ifndef DELIVERY_ROLLOUT_CONSUMER_LIST_H
+#define DELIVERY_ROLLOUT_CONSUMER_LIST_H
+
+#include "client/operate.h"
+#include "common/bytes.h"
+#include "common/err.h"
+#include "common/json_out.h"
+
+/* A zeroed list is empty. */
+struct consumer_list {
+    struct ca_consumer_page all; /* the rows of all pages, with the other fields of the last one */
+    struct bytes pages;          /* struct ca_consumer_page; they own the strings */
+};
+
+/* Reads the consumers whose names match `pattern`, which may be NULL, into an empty list. With a
+ * `change` other than 0, each has a state. Returns the errors of ca_consumer_page. */
+enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
+                                uint64_t change);
+void consumer_list_close(struct consumer_list *list);
+
+/* Writes those of live, expire_s, starting and rejected that are set, into an open object. */
+void consumer_list_write_details(struct json_out *json, const struct ca_consumer_info *info);
+
+#endif

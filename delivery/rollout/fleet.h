@@ -1,0 +1,46 @@
+/* fleet.h - reads which consumers have a change. */
+#ifndef DELIVERY_ROLLOUT_FLEET_H
+#define DELIVERY_ROLLOUT_FLEET_H
+
+#include "client/operate.h"
+#include "common/json_out.h"
+#include "delivery/rollout/consumer_list.h"
+#include "delivery/rollout/rollout.h"
+
+/* Set `change`, the options of `rollout` and any filters, and zero the rest. */
+struct fleet {
+    uint64_t change;
+    struct rollout rollout;
+    bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
+    const void *owner;
+    const char *prefix; /* only consumers that can receive keys under it count; NULL: all */
+    bool is_at_head;
+    uint64_t now_ns; /* log time, to compare with `acked` */
+    struct consumer_list list;
+    struct bytes consumers; /* those that are counted; they borrow from the list */
+    struct bytes others;    /* those that `prefix` leaves out */
+    uint64_t rejected;      /* of those that are behind */
+};
+
+/* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
+ * plans. Returns an error of ca_consumer_page. */
+enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern);
+
+/* The same for the newest change, to which it sets `change`. A consumer whose last report was a
+ * failure counts as failed, even if that was about an earlier change. Works with older nodes too.
+ */
+enum ca_code fleet_open_at_head(struct fleet *fleet, struct ca *ca, const char *pattern);
+
+/* Returns a consumer that is counted, in the order of the names, or NULL after the last one. */
+const struct ca_consumer_info *fleet_consumer(const struct fleet *fleet, size_t slot);
+const struct ca_consumer_info *fleet_other(const struct fleet *fleet, size_t slot);
+enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consumer_info *info);
+
+/* Returns true if the consumer can receive keys that begin with `prefix`. */
+bool fleet_follows(const struct ca_consumer_info *info, const char *prefix);
+
+/* Writes the result and the number of consumers in each state, into an object that is open. */
+void fleet_write_counts(const struct fleet *fleet, struct json_out *json);
+void fleet_close(struct fleet *fleet);
+
+#endif

@@ -1,0 +1,55 @@
+#include "delivery/rollout/rollout.h"
+
+enum { NS_PER_S = 1000000000 };
+
+bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
+                 uint64_t now_ns)
+{
+    uint64_t age_s = now_ns > acked_ns ? (now_ns - acked_ns) / NS_PER_S : 0;
+    if (rollout->seen_within_s > 0 && age_s >= rollout->seen_within_s) {
+        rollout->ignored++;
+        return false;
+    }
+    rollout->counts[state]++;
+    return true;
+}
+
+uint64_t rollout_total(const struct rollout *rollout)
+{
+    return rollout->counts[ROLLOUT_HAS] + rollout->counts[ROLLOUT_BEHIND] +
+           rollout->counts[ROLLOUT_FAILED];
+}
+
+enum rollout_result rollout_result(const struct rollout *rollout)
+{
+    if (rollout_total(rollout) == 0)
+        return ROLLOUT_NO_CONSUMERS;
+    if (rollout->counts[ROLLOUT_FAILED] > 0)
+        return ROLLOUT_HAS_FAILURES;
+    if (rollout->counts[ROLLOUT_BEHIND] > 0 || rollout_total(rollout) < rollout->expected)
+        return ROLLOUT_INCOMPLETE;
+    return ROLLOUT_COMPLETE;
+}
+
+bool rollout_is_pending(const struct rollout *rollout)
+{
+    enum rollout_result result = rollout_result(rollout);
+    return result == ROLLOUT_INCOMPLETE ||
+           (result == ROLLOUT_NO_CONSUMERS && rollout->expected > 0);
+}
+
+const char *rollout_state_name(enum rollout_state state)
+{
+    static const char *const names[] = {
+        [ROLLOUT_HAS] = "has", [ROLLOUT_BEHIND] = "behind", [ROLLOUT_FAILED] = "failed"};
+    return names[state];
+}
+
+const char *rollout_result_name(enum rollout_result result)
+{
+    static const char *const names[] = {[ROLLOUT_COMPLETE] = "complete",
+                                        [ROLLOUT_INCOMPLETE] = "incomplete",
+                                        [ROLLOUT_HAS_FAILURES] = "failed",
+                                        [ROLLOUT_NO_CONSUMERS] = "no_consumers"};
+    return names[result];
+}

@@ -1,0 +1,43 @@
+/* rollout.h - PURE: decides from the states of consumers how far a rollout has come.
+ *
+ * Whether a single consumer has a change is decided by the node that lists it. */
+#ifndef DELIVERY_ROLLOUT_ROLLOUT_H
+#define DELIVERY_ROLLOUT_ROLLOUT_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum rollout_state { ROLLOUT_HAS, ROLLOUT_BEHIND, ROLLOUT_FAILED, ROLLOUT_STATES };
+
+enum rollout_result {
+    ROLLOUT_COMPLETE,     /* all consumers have the change, and there are enough of them */
+    ROLLOUT_INCOMPLETE,   /* some are behind, or fewer than expected */
+    ROLLOUT_HAS_FAILURES, /* whatever the states of the others */
+    ROLLOUT_NO_CONSUMERS,
+};
+
+/* Set the first two members, and zero the rest. */
+struct rollout {
+    uint64_t expected;      /* the minimum number of consumers */
+    uint64_t seen_within_s; /* consumers that have not reported for longer are ignored; 0: none */
+    uint64_t counts[ROLLOUT_STATES], ignored;
+};
+
+/* Counts a consumer whose last report was at the log time `acked_ns`. Returns false if it is
+ * ignored. */
+bool rollout_add(struct rollout *rollout, enum rollout_state state, uint64_t acked_ns,
+                 uint64_t now_ns);
+
+/* Returns the number of consumers, without those that are ignored. */
+uint64_t rollout_total(const struct rollout *rollout);
+enum rollout_result rollout_result(const struct rollout *rollout);
+
+/* Returns true if a caller that may wait should ask again. Consumers that have never reported are
+ * awaited only if they are expected, so that a mistyped pattern fails immediately. */
+bool rollout_is_pending(const struct rollout *rollout);
+
+/* The names in JSON, such as "behind" and "no_consumers". */
+const char *rollout_state_name(enum rollout_state state);
+const char *rollout_result_name(enum rollout_result result);
+
+#endif

@@ -1,0 +1,65 @@
+#include "delivery/sync/copy_mode.h"
+
+#include <errno.h>
+#include <limits.h>
+#include <stdio.h>
+#include <sys/stat.h>
+
+static const char has_private_sql[] =
+    "SELECT EXISTS (SELECT 1 FROM changes WHERE " DATABASE_IS_PRIVATE ")";
+
+/* An application may own the file. That is an error only if the mode must keep readers out. */
+static bool set_mode(const char *path, mode_t mode)
+{
+    struct stat info;
+    if (lstat(path, &info) != 0)
+        return errno == ENOENT;
+    return !S_ISREG(info.st_mode) || (info.st_mode & ALLPERMS) == mode || chmod(path, mode) == 0 ||
+           errno == ENOENT || (errno == EPERM && (mode & S_IROTH) != 0);
+}
+
+/* The database comes first, because SQLite creates the other files with its mode. */
+static enum err set_modes(struct database *database, mode_t mode)
+{
+    static const char *const suffixes[] = {"", "-journal", "-wal", "-shm"};
+    for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+        char path[PATH_MAX + 16];
+        snprintf(path, sizeof path, "%s%s", sqlite3_db_filename(database->db, "main"), suffixes[i]);
+        if (!set_mode(path, mode))
+            return failure_set_errno(database->failure, "set the mode of", path);
+    }
+    return ERR_NONE;
+}
+
+static bool has_only_owner(const struct database *database)
+{
+    struct stat info;
+    return lstat(sqlite3_db_filename(database->db, "main"), &info) != 0 ||
+           (info.st_mode & (S_IRWXG | S_IRWXO)) == 0;
+}
+
+/* Free pages and a WAL keep values that were deleted or rolled back. Returns ERR_BUSY if a reader
+ * prevents their removal. */
+static enum err erase_old_values(struct database *database)
+{
+    uint64_t is_busy;
+    TRY(database_run(database, "VACUUM main"));
+    TRY(database_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
+    return is_busy != 0 ? ERR_BUSY : ERR_NONE;
+}
+
+enum err copy_mode_restrict(struct database *database, mode_t mode)
+{
+    return set_modes(database, mode & S_IRWXU);
+}
+
+enum err copy_mode_update(struct database *database, mode_t mode, bool *is_restricted)
+{
+    uint64_t has_private;
+    TRY(database_number(database, has_private_sql, &has_private));
+    bool widens = has_private == 0 && (mode & ~(mode_t)S_IRWXU) != 0 && has_only_owner(database);
+    enum err err = widens ? erase_old_values(database) : ERR_NONE;
+    TRY(err == ERR_BUSY ? ERR_NONE : err);
+    *is_restricted = has_private != 0 || err == ERR_BUSY;
+    return *is_restricted ? copy_mode_restrict(database, mode) : set_modes(database, mode);
+}

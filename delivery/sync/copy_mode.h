@@ -1,0 +1,17 @@
+/* copy_mode.h - the permissions of an SQLite file that other programs read. While the file or its
+ * journal may contain a private value, only the owner has any. */
+#ifndef DELIVERY_SYNC_COPY_MODE_H
+#define DELIVERY_SYNC_COPY_MODE_H
+
+#include "delivery/sync/sqlite_file.h"
+
+#include <sys/types.h>
+
+/* Call this before a private value is written. Returns ERR_IO. */
+MUST_USE enum err copy_mode_restrict(struct database *database, mode_t mode);
+
+/* Gives the file `mode` if nothing private is left in it, and restricts it otherwise. No
+ * transaction may be open. Returns the errors of database.h. */
+MUST_USE enum err copy_mode_update(struct database *database, mode_t mode, bool *is_restricted);
+
+#endif

@@ -1,0 +1,12 @@
+/* file_name.h - PURE: decides whether a key can be the name of a file in a synced directory. */
+#ifndef DELIVERY_SYNC_FILE_NAME_H
+#define DELIVERY_SYNC_FILE_NAME_H
+
+#include "common/bytes.h"
+
+/* `name` is the key without its prefix. Returns NULL if it is a relative path that stays inside the
+ * directory and is the only spelling of that path. Otherwise returns the rest of a sentence that
+ * begins with "a key". Conflicts between two keys are found in version_tree.c. */
+const char *file_name_problem(struct span name);
+
+#endif

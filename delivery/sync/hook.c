@@ -1,0 +1,243 @@
+#include "delivery/sync/hook.h"
+
+#include "client/program/exec.h"
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
+#include "delivery/sync/output_summary.h"
+#include "delivery/sync/tree_walk.h"
+#include "common/clock.h"
+#include "common/file.h"
+#include "common/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <limits.h>
+#include <signal.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/mman.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+enum { GRACE_MS = 2000, REPORT_MS = 500 };
+
+/* Zeroed is closed. */
+struct process {
+    const struct hook *hook;
+    const struct hook_call *call;
+    char id[U64_DIGITS_MAX + 1];
+    pid_t parent, pid;
+    int read_fd, write_fd;
+    bool is_in_line; /* its output so far does not end in a newline */
+    struct output_summary output;
+};
+
+static void close_fd(int *fd)
+{
+    if (*fd > 0)
+        close(*fd);
+    *fd = 0;
+}
+
+/* ---- in the child ---------------------------------------------------------------------------- */
+
+/* A minimal root file system may have no /dev/null. */
+static int open_empty_input(void)
+{
+    int fd = open("/dev/null", O_RDONLY | O_CLOEXEC);
+    return fd >= 0 ? fd : memfd_create("empty", MFD_CLOEXEC);
+}
+
+/* The shell dies with `sync`, because the next `sync` runs the command again. */
+static bool prepare_shell(const void *owner)
+{
+    const struct process *process = owner;
+    const struct hook_call *call = process->call;
+    if (call->view != NULL && !private_view_enter(call->view))
+        return false;
+    umask(process->hook->umask);
+    return setpgid(0, 0) == 0 && prctl(PR_SET_PDEATHSIG, SIGKILL) == 0 &&
+           getppid() == process->parent && dup2(open_empty_input(), STDIN_FILENO) >= 0 &&
+           dup2(process->write_fd, STDOUT_FILENO) >= 0 &&
+           dup2(process->write_fd, STDERR_FILENO) >= 0 &&
+           setenv("CHANGEAGENT_DIR", call->directory, 1) == 0 &&
+           (call->source == NULL || setenv("CHANGEAGENT_SOURCE", call->source, 1) == 0) &&
+           setenv("CHANGEAGENT_ID", process->id, 1) == 0;
+}
+
+static bool prepare_cat(const void *owner)
+{
+    const struct process *process = owner;
+    return setpgid(0, 0) == 0 && fcntl(process->read_fd, F_SETFL, 0) == 0 &&
+           dup2(process->read_fd, STDIN_FILENO) >= 0 && dup2(STDERR_FILENO, STDOUT_FILENO) >= 0;
+}
+
+/* ---- the process ----------------------------------------------------------------------------- */
+
+/* Returns an errno. */
+static int process_open(struct process *process)
+{
+    const char *const argv[] = {"/bin/sh", "-c", process->hook->command, NULL};
+    int ends[2];
+    if (pipe2(ends, O_CLOEXEC) != 0)
+        return errno;
+    process->read_fd = ends[0];
+    process->write_fd = ends[1];
+    if (fcntl(process->read_fd, F_SETFL, O_NONBLOCK) != 0)
+        return errno;
+    int error = exec_child(argv, NULL, prepare_shell, process, &process->pid);
+    close_fd(&process->write_fd);
+    return error;
+}
+
+static void process_close(struct process *process)
+{
+    close_fd(&process->read_fd);
+    close_fd(&process->write_fd);
+    output_summary_close(&process->output);
+}
+
+/* One read takes all that a pipe can hold. The pipe is closed when it has no writer left. */
+static void copy_output(struct process *process)
+{
+    uint8_t buffer[KiB(64)];
+    ssize_t size = process->read_fd > 0 ? read(process->read_fd, buffer, sizeof buffer) : -1;
+    if (size == 0)
+        close_fd(&process->read_fd);
+    if (size <= 0)
+        return;
+    output_summary_add(&process->output, SPAN(buffer, (size_t)size));
+    (void)file_write_all(STDERR_FILENO, SPAN(buffer, (size_t)size));
+    process->is_in_line = buffer[size - 1] != '\n';
+}
+
+static bool is_interrupted(const struct process *process)
+{
+    return stop_signal_count() > process->call->ignored_stops;
+}
+
+/* Returns false if the process is still running at `end_ms`, or after a stop signal that counts. */
+static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_stop)
+{
+    uint64_t report_ms = clock_now_ms() + REPORT_MS;
+    while (
+        !exec_wait(process->pid, process->read_fd > 0 ? process->read_fd : -1, process->hook->ca)) {
+        copy_output(process);
+        if (process->call->watch != NULL && clock_now_ms() >= report_ms) {
+            (void)ca_watch_flush(process->call->watch, 0);
+            report_ms = clock_now_ms() + REPORT_MS;
+        }
+        if (clock_now_ms() >= end_ms || (can_stop && is_interrupted(process)))
+            return false;
+    }
+    return true;
+}
+
+static void terminate(struct process *process)
+{
+    kill(-process->pid, SIGTERM);
+    (void)wait_for_exit(process, clock_now_ms() + GRACE_MS, false);
+    kill(-process->pid, SIGKILL);
+}
+
+/* A service that the command has started may still have the pipe, and would be killed by SIGPIPE
+ * without a reader. cat(1) reads it for as long as necessary, even after `sync` has exited. */
+static void finish_output(struct process *process)
+{
+    const char *const argv[] = {"cat", NULL};
+    pid_t pid;
+    copy_output(process);
+    copy_output(process);
+    if (process->is_in_line)
+        (void)file_write_all(STDERR_FILENO, SPAN_TEXT("\n"));
+    if (process->read_fd > 0)
+        (void)exec_child(argv, NULL, prepare_cat, process, &pid);
+}
+
+/* ---- the result ------------------------------------------------------------------------------ */
+
+/* The report is stored in the cluster, and `publish` prints it. */
+static const char *mask_output(struct process *process, struct secret_mask *mask)
+{
+    const struct hook_call *call = process->call;
+    const char *const roots[] = {call->directory, call->source, call->live,
+                                 call->view != NULL ? call->view->candidate : NULL};
+    secret_mask_begin(mask, output_summary_finish(&process->output));
+    for (size_t i = 0; i < COUNT_OF(roots); i++)
+        if (roots[i] != NULL && mask->text[0] != '\0')
+            tree_walk_mask(roots[i], mask);
+    return mask->text;
+}
+
+static enum err describe(struct process *process, bool is_in_time, int status,
+                         struct failure *failure)
+{
+    struct secret_mask mask;
+    const char *output = mask_output(process, &mask);
+    const char *colon = output[0] != '\0' ? ": " : "";
+    char name[80];
+    snprintf(name, sizeof name, "%s%s", process->hook->name,
+             process->output.names_watched ? " (of the live files? see --check-at-dir)" : "");
+    if (process->output.names_watched)
+        print_stderr("sync: the output of the %s names %s, which still has the previous files. If "
+                     "the new files refer to it by an absolute path, add --check-at-dir",
+                     process->hook->name, process->call->live);
+    if (!is_in_time)
+        return failure_set(failure, ERR_REJECTED, "%s: timed out after %" PRIu64 " s%s%s", name,
+                           process->hook->timeout_s, colon, output);
+    if (WIFSIGNALED(status))
+        return failure_set(failure, ERR_REJECTED, "%s: killed by signal %d%s%s", name,
+                           WTERMSIG(status), colon, output);
+    if (output[0] != '\0')
+        return failure_set(failure, ERR_REJECTED, "%s: %s", name, output);
+    return failure_set(failure, ERR_REJECTED, "%s: exit code %d", name, WEXITSTATUS(status));
+}
+
+static enum err fail_to_start(const struct process *process, int error, struct failure *failure)
+{
+    const char *name = process->hook->name;
+    if (process->call->view == NULL || access("/bin/sh", X_OK) != 0)
+        return failure_set(failure, ERR_SYSTEM, "%s: cannot run /bin/sh: %s", name,
+                           strerror(error));
+    return failure_set(
+        failure, ERR_SYSTEM,
+        "%s: cannot create a mount namespace: %s; --check-at-dir needs root or user namespaces",
+        name, strerror(error));
+}
+
+enum err hook_run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
+{
+    SCOPED(process) process = {.hook = hook, .call = call, .parent = getpid()};
+    char directory[PATH_MAX], source[PATH_MAX], watched[PATH_MAX];
+    int status = -1;
+    if (hook->command == NULL)
+        return ERR_NONE;
+    hook_reap();
+    process.output.hidden[0] =
+        SPAN_TEXT(path_join(directory, sizeof directory, call->directory, ""));
+    if (call->source != NULL)
+        process.output.hidden[1] = SPAN_TEXT(path_join(source, sizeof source, call->source, ""));
+    if (call->live != NULL)
+        process.output.watched = SPAN_TEXT(path_join(watched, sizeof watched, call->live, ""));
+    format_u64(call->id, process.id);
+    int error = process_open(&process);
+    if (error != 0)
+        return fail_to_start(&process, error, failure);
+    bool is_in_time = wait_for_exit(&process, clock_now_ms() + 1000 * hook->timeout_s, true);
+    if (!is_in_time)
+        terminate(&process);
+    (void)waitpid(process.pid, &status, 0);
+    finish_output(&process);
+    if (is_in_time && status == 0)
+        return ERR_NONE;
+    return is_interrupted(&process) ? ERR_ABORTED : describe(&process, is_in_time, status, failure);
+}
+
+void hook_reap(void)
+{
+    while (waitpid(-1, NULL, WNOHANG) > 0)
+        continue;
+}

@@ -1,0 +1,41 @@
+/* hook.h - runs the command of --render, --check, --reload or --health.
+ *
+ * The command runs through `sh -c` in its own process group, with /dev/null as its input. Its
+ * output is copied to stderr. Nothing from the cluster becomes part of the command's text. */
+#ifndef DELIVERY_SYNC_HOOK_H
+#define DELIVERY_SYNC_HOOK_H
+
+#include "client/changeagent.h"
+#include "delivery/sync/private_view.h"
+
+#include <sys/types.h>
+
+struct hook {
+    const char *name;    /* such as "check" */
+    const char *command; /* NULL if none was given */
+    uint64_t timeout_s;
+    mode_t umask;
+    struct ca *ca; /* its connections are kept alive while the command runs */
+};
+
+struct hook_call {
+    struct ca_watch *watch;          /* its reports continue while the command runs; may be NULL */
+    const char *directory;           /* CHANGEAGENT_DIR */
+    const char *source;              /* CHANGEAGENT_SOURCE, or NULL */
+    uint64_t id;                     /* CHANGEAGENT_ID */
+    const struct private_view *view; /* the command runs in it, unless it is NULL */
+    const char *live;                /* a directory that the command must not read, or NULL */
+    int ignored_stops;               /* this many stop signals do not interrupt the command */
+};
+
+/* Returns ERR_REJECTED if the command fails or times out, with a summary of its output in
+ * `failure`; ERR_SYSTEM if it cannot be started; or ERR_ABORTED if it was interrupted by a stop
+ * signal. */
+MUST_USE enum err hook_run(const struct hook *hook, const struct hook_call *call,
+                           struct failure *failure);
+
+/* Collects the children that have exited. As the first process of a container, `sync` also inherits
+ * every orphan. */
+void hook_reap(void);
+
+#endif

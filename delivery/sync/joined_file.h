@@ -1,0 +1,19 @@
+/* joined_file.h - a large file, which is joined from the parts in the local copy and its overlay.
+ *
+ * Only one part is in memory at a time. The keys are described in delivery/format/split_file.h. */
+#ifndef DELIVERY_SYNC_JOINED_FILE_H
+#define DELIVERY_SYNC_JOINED_FILE_H
+
+#include "delivery/sync/sqlite_file.h"
+#include "delivery/format/split_file.h"
+
+/* Writes the parts of the file `name`, which includes the prefix. Returns ERR_CONFIG if a part is
+ * missing or the result does not match the index, ERR_ABORTED after a stop signal, ERR_IO, or the
+ * errors of database.h. */
+MUST_USE enum err joined_file_write(struct database *database, struct span name,
+                                    const struct split_index *index, int fd);
+
+/* Returns true if the rest of the file can be read, and has the SHA-256 of the index. */
+bool joined_file_equals(const struct split_index *index, int fd);
+
+#endif

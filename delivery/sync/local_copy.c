@@ -1,0 +1,375 @@
+#include "delivery/sync/local_copy.h"
+
+#include "client/program/print_text.h"
+#include "delivery/sync/copy_mode.h"
+#include "common/file.h"
+#include "common/text.h"
+#include "delivery/format/prefix_marker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { FORMAT_VERSION = 1 };
+
+/* The journal mode stays as it is. A reader of a WAL database needs write permission whenever no
+ * writer is running, so that is the application's choice. */
+static const char shared_sql[] = "PRAGMA main.synchronous = EXTRA;";
+
+static const char private_sql[] = "PRAGMA main.journal_mode = WAL;"
+                                  "PRAGMA main.journal_size_limit = 1048576;"
+                                  "PRAGMA main.wal_autocheckpoint = 200;"
+                                  "PRAGMA main.synchronous = FULL;";
+
+static const char temporary_sql[] =
+    "PRAGMA temp_store = FILE;"
+    "PRAGMA temp.auto_vacuum = FULL;"
+    "PRAGMA temp.journal_mode = OFF;"
+    "PRAGMA temp.secure_delete = OFF;"
+    "CREATE TEMP TABLE staged (" CHECKPOINT_COLUMNS ", removes, UNIQUE (key));"
+    "CREATE TEMP TABLE overlay (key TEXT PRIMARY KEY, removes, headers, data);"
+    "CREATE TEMP TABLE markers (key TEXT PRIMARY KEY, data);"
+    "INSERT INTO markers SELECT key, data FROM changes WHERE key GLOB '*" PREFIX_MARKER_NAME "';"
+    "CREATE TEMP TABLE changed (key TEXT PRIMARY KEY) WITHOUT ROWID;";
+
+static const char about_sql[] =
+    "SELECT (SELECT value FROM about WHERE name = 'prefix'),"
+    " (SELECT value FROM about WHERE name = 'cursor'),"
+    " (SELECT value FROM about WHERE name = 'rows'), user_version FROM pragma_user_version";
+
+static const char put_about_sql[] =
+    "INSERT OR REPLACE INTO about VALUES ('prefix', ?1), ('cursor', ?2), ('cluster', "
+    "lower(hex(?3))),"
+    " ('history', printf('%016x', ?4)), ('id', ?5), ('hash', lower(hex(?6))), ('rows', ?7),"
+    " ('scope', '*'), ('ts', coalesce((SELECT ts FROM changes ORDER BY id DESC LIMIT 1), 0))";
+
+/* ---- opening --------------------------------------------------------------------------------- */
+
+static const char *draft_path(const struct local_copy *copy, char path[PATH_MAX])
+{
+    return path_join(path, PATH_MAX, copy->options.state->temporary, "draft.db");
+}
+
+static enum err connect_to(struct local_copy *copy, const char *path, struct failure *failure)
+{
+    TRY(database_open(&copy->database, path, copy->options.state->temporary, failure));
+    if (!copy->options.is_private)
+        return ERR_NONE;
+    return database_run(&copy->database, "PRAGMA main.locking_mode = EXCLUSIVE");
+}
+
+static enum err prepare_statements(struct local_copy *copy)
+{
+    struct database *database = &copy->database;
+    TRY(database_run(database, temporary_sql));
+    TRY(database_prepare(database, "REPLACE INTO staged VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                         &copy->stage));
+    TRY(database_prepare(database, "SELECT rowid, key, removes FROM staged", &copy->each_staged));
+    TRY(database_prepare(database, "DELETE FROM changes WHERE key = ?", &copy->drop));
+    TRY(database_prepare(
+        database, "INSERT INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?",
+        &copy->insert));
+    TRY(database_prepare(database, "INSERT OR IGNORE INTO changed SELECT key FROM staged",
+                         &copy->mark));
+    TRY(database_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",
+                         &copy->overlay));
+    TRY(database_prepare(database, "INSERT OR IGNORE INTO changed VALUES (?)", &copy->mark_key));
+    TRY(database_prepare(database, "SELECT key, data FROM markers", &copy->each_marker));
+    TRY(database_prepare(database, "REPLACE INTO markers VALUES (?, ?)", &copy->put_marker));
+    TRY(database_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
+    return database_prepare(database, put_about_sql, &copy->put_about);
+}
+
+static enum err open_draft(struct local_copy *copy, struct failure *failure)
+{
+    char path[PATH_MAX];
+    local_copy_remove(draft_path(copy, path));
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, copy->options.mode);
+    if (fd < 0)
+        return failure_set_errno(failure, "create", path);
+    close(fd);
+    copy->is_draft = true;
+    TRY(connect_to(copy, path, failure));
+    TRY(database_run(&copy->database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF"));
+    TRY(database_run(&copy->database, checkpoint_tables_sql));
+    return prepare_statements(copy);
+}
+
+static enum err reject_foreign(const char *path, struct failure *failure)
+{
+    return failure_set(failure, ERR_DENIED,
+                       "%s was not created by sync; remove it, or choose another path", path);
+}
+
+static enum err report_removed(const char *path, struct failure *failure)
+{
+    return failure_set(failure, ERR_IO, "another program has removed %s", path);
+}
+
+static enum err read_about(struct local_copy *copy, struct failure *failure)
+{
+    sqlite3_stmt *about;
+    struct cursor parsed;
+    bool has_row;
+    int result = sqlite3_prepare_v2(copy->database.db, about_sql, -1, &about, NULL);
+    if (result == SQLITE_ERROR || result == SQLITE_NOTADB)
+        return reject_foreign(copy->options.path, failure);
+    TRY(database_check(&copy->database, result));
+    TRY(database_next(&copy->database, about, &has_row));
+    if (!has_row || sqlite3_column_type(about, 0) == SQLITE_NULL)
+        return reject_foreign(copy->options.path, failure);
+    if (sqlite3_column_int(about, 3) != FORMAT_VERSION)
+        return failure_set(failure, ERR_VERSION,
+                           "%s was written by a newer version; upgrade changeagent, or remove it",
+                           copy->options.path);
+    struct span cursor = database_column(about, 1);
+    if (span_is(database_column(about, 0), copy->options.prefix) &&
+        cursor_parse(cursor, &parsed) == ERR_NONE)
+        span_to_string(copy->cursor, sizeof copy->cursor, cursor);
+    copy->rows = (uint64_t)sqlite3_column_int64(about, 2);
+    return database_check(&copy->database, sqlite3_reset(about));
+}
+
+static enum err count_tables(struct database *database, const char *path, uint64_t *tables)
+{
+    enum err err = database_number(database, "SELECT count(*) FROM sqlite_master", tables);
+    if (err == ERR_CORRUPT && sqlite3_errcode(database->db) == SQLITE_NOTADB)
+        return reject_foreign(path, database->failure);
+    return err;
+}
+
+static enum err open_existing(struct local_copy *copy, struct failure *failure)
+{
+    uint64_t tables;
+    const struct local_copy_options *options = &copy->options;
+    TRY(local_copy_check_path(options->path, failure));
+    TRY(connect_to(copy, options->path, failure));
+    TRY(count_tables(&copy->database, options->path, &tables));
+    if (tables == 0) {
+        database_close(&copy->database);
+        return open_draft(copy, failure);
+    }
+    TRY(read_about(copy, failure));
+    TRY(options->is_private
+            ? copy_mode_restrict(&copy->database, options->mode)
+            : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
+    TRY(database_run(&copy->database, options->is_private ? private_sql : shared_sql));
+    return prepare_statements(copy);
+}
+
+/* ---- committing ------------------------------------------------------------------------------ */
+
+static enum err note_marker(struct local_copy *copy, const struct ca_row *row)
+{
+    sqlite3_stmt *statement = row->removes ? copy->drop_marker : copy->put_marker;
+    int result = checkpoint_tables_bind_text(statement, 1, SPAN_OF(row->key));
+    if (!row->removes)
+        result |= checkpoint_tables_bind_text(statement, 2, SPAN_OF(row->data));
+    TRY(database_check(&copy->database, result));
+    return database_execute(&copy->database, statement);
+}
+
+static enum err apply_staged_row(struct local_copy *copy)
+{
+    struct database *database = &copy->database;
+    sqlite3_stmt *row = copy->each_staged;
+    TRY(database_check(database,
+                       checkpoint_tables_bind_text(copy->drop, 1, database_column(row, 1))));
+    TRY(database_execute(database, copy->drop));
+    copy->rows -= (uint64_t)sqlite3_changes(database->db);
+    if (sqlite3_column_int(row, 2) != 0)
+        return ERR_NONE;
+    copy->rows++;
+    TRY(database_check(database,
+                       sqlite3_bind_int64(copy->insert, 1, sqlite3_column_int64(row, 0))));
+    return database_execute(database, copy->insert);
+}
+
+/* Row by row, because a single DELETE may keep the ids of all its rows in memory. */
+static enum err apply_staged(struct local_copy *copy)
+{
+    struct database *database = &copy->database;
+    if (copy->has_reset) {
+        TRY(database_run(database, "DELETE FROM changes"));
+        copy->rows = 0;
+        copy->all_changed = true;
+    }
+    for (bool has_row = true; has_row;) {
+        TRY(database_next(database, copy->each_staged, &has_row));
+        TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
+    }
+    if (copy->options.is_private && !copy->all_changed)
+        TRY(database_execute(database, copy->mark));
+    return database_run(database, "DELETE FROM staged");
+}
+
+static enum err put_about(struct local_copy *copy, const char *text)
+{
+    sqlite3_stmt *put = copy->put_about;
+    struct cursor cursor;
+    if (cursor_parse(SPAN_TEXT(text), &cursor) != ERR_NONE)
+        return failure_set(copy->database.failure, ERR_IO, "the node sent an invalid cursor");
+    int result = checkpoint_tables_bind_text(put, 1, SPAN_TEXT(copy->options.prefix));
+    result |= checkpoint_tables_bind_text(put, 2, SPAN_TEXT(text));
+    result |= sqlite3_bind_blob(put, 3, cursor.cluster, sizeof cursor.cluster, SQLITE_STATIC);
+    result |= sqlite3_bind_int64(put, 4, (sqlite3_int64)cursor.history);
+    result |= sqlite3_bind_int64(put, 5, (sqlite3_int64)cursor.id);
+    result |= sqlite3_bind_blob(put, 6, cursor.hash, sizeof cursor.hash, SQLITE_STATIC);
+    result |= sqlite3_bind_int64(put, 7, (sqlite3_int64)copy->rows);
+    TRY(database_check(&copy->database, result));
+    return database_execute(&copy->database, put);
+}
+
+/* The application may have the file open, so it must not be replaced. */
+static enum err fill_empty_file(struct local_copy *copy)
+{
+    const struct local_copy_options *options = &copy->options;
+    SCOPED(database) file = {0};
+    uint64_t tables;
+    TRY(local_copy_check_path(options->path, copy->database.failure));
+    TRY(database_open(&file, options->path, options->state->temporary, copy->database.failure));
+    TRY(count_tables(&file, options->path, &tables));
+    if (tables > 0)
+        return reject_foreign(options->path, file.failure);
+    TRY(database_run(&file, shared_sql));
+    if (copy->is_restricted || (options->mode & S_IROTH) == 0)
+        TRY(copy_mode_restrict(&file, options->mode));
+    sqlite3_backup *backup = sqlite3_backup_init(file.db, "main", copy->database.db, "main");
+    int result = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_NOMEM;
+    (void)sqlite3_backup_finish(backup);
+    return database_check(&file, result);
+}
+
+static enum err rename_draft(struct local_copy *copy)
+{
+    const struct local_copy_options options = copy->options;
+    struct failure *failure = copy->database.failure;
+    char draft[PATH_MAX], directory[PATH_MAX];
+    draft_path(copy, draft);
+    local_copy_close(copy);
+    if (!file_sync(draft))
+        return failure_set_errno(failure, "sync", draft);
+    if (access(options.path, F_OK) == 0)
+        return failure_set(failure, ERR_BUSY, "another program has just created %s", options.path);
+    local_copy_remove(options.path);
+    span_to_string(directory, sizeof directory, SPAN_TEXT(options.path));
+    if (rename(draft, options.path) != 0 || !file_sync(dirname(directory)))
+        return failure_set_errno(failure, "create", options.path);
+    return ERR_NONE;
+}
+
+static enum err publish_draft(struct local_copy *copy)
+{
+    const struct local_copy_options options = copy->options;
+    struct failure *failure = copy->database.failure;
+    char draft[PATH_MAX];
+    draft_path(copy, draft);
+    TRY(access(options.path, F_OK) == 0 ? fill_empty_file(copy) : rename_draft(copy));
+    local_copy_close(copy);
+    local_copy_remove(draft);
+    TRY(local_copy_open(copy, &options, failure));
+    return copy->is_draft ? report_removed(options.path, failure) : ERR_NONE;
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+enum err local_copy_check_path(const char *path, struct failure *failure)
+{
+    struct stat info;
+    return lstat(path, &info) != 0 || S_ISREG(info.st_mode) ? ERR_NONE
+                                                            : reject_foreign(path, failure);
+}
+
+enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
+                         struct failure *failure)
+{
+    struct stat info;
+    *copy = (struct local_copy){.options = *options, .all_changed = true};
+    if (lstat(options->path, &info) != 0)
+        return errno == ENOENT ? open_draft(copy, failure)
+                               : failure_set_errno(failure, "read", options->path);
+    return open_existing(copy, failure);
+}
+
+void local_copy_close(struct local_copy *copy)
+{
+    database_close(&copy->database);
+    bytes_close(&copy->tags);
+    bytes_close(&copy->headers);
+    *copy = (struct local_copy){0};
+}
+
+enum err local_copy_check_files(struct local_copy *copy)
+{
+    const struct local_copy_options *options = &copy->options;
+    int has_moved = 0;
+    (void)sqlite3_file_control(copy->database.db, "main", SQLITE_FCNTL_HAS_MOVED, &has_moved);
+    if (!has_moved && state_dir_is_intact(options->state))
+        return ERR_NONE;
+    return report_removed(has_moved ? options->path : options->state->path, copy->database.failure);
+}
+
+enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event)
+{
+    struct database *database = &copy->database;
+    if (sqlite3_get_autocommit(database->db))
+        TRY(database_run(database, "BEGIN"));
+    copy->has_staged = true;
+    if (event->kind == CA_WATCH_RESET) {
+        copy->has_reset = true;
+        return database_run(database, "DELETE FROM staged; DELETE FROM markers");
+    }
+    if (prefix_marker_is_key(SPAN_OF(event->row->key)))
+        TRY(note_marker(copy, event->row));
+    copy->has_private = copy->has_private || row_is_private(event->row);
+    int result = checkpoint_tables_bind_row(copy->stage, event->row, &copy->tags, &copy->headers);
+    result |= sqlite3_bind_int(copy->stage, 10, event->row->removes);
+    TRY(database_check(database, result));
+    return database_execute(database, copy->stage);
+}
+
+enum err local_copy_commit(struct local_copy *copy, const char *cursor)
+{
+    struct database *database = &copy->database;
+    if (!sqlite3_get_autocommit(database->db))
+        TRY(database_run(database, "COMMIT"));
+    if (copy->has_private && !copy->options.is_private) {
+        if (!copy->is_restricted && (copy->options.mode & S_IRWXU) != copy->options.mode)
+            print_stderr("sync: warning: only the owner can read %s while it has a private value",
+                         copy->options.path);
+        TRY(copy_mode_restrict(database, copy->options.mode));
+        copy->is_restricted = true;
+    }
+    /* Without the exclusive lock, SQLite could not move changed pages out of memory. */
+    TRY(database_run(database, "BEGIN EXCLUSIVE"));
+    TRY(apply_staged(copy));
+    TRY(put_about(copy, cursor));
+    TRY(database_run(database, "COMMIT"));
+    span_to_string(copy->cursor, sizeof copy->cursor, SPAN_TEXT(cursor));
+    copy->has_staged = copy->has_reset = copy->has_private = false;
+    if (copy->is_draft)
+        return publish_draft(copy);
+    return copy->is_restricted
+               ? copy_mode_update(database, copy->options.mode, &copy->is_restricted)
+               : ERR_NONE;
+}
+
+enum err local_copy_forget_changed(struct local_copy *copy)
+{
+    copy->all_changed = false;
+    return database_run(&copy->database, "DELETE FROM changed");
+}
+
+/* SQLite would apply a journal that is left over to the next database of that name. */
+void local_copy_remove(const char *path)
+{
+    static const char *const suffixes[] = {"", "-journal", "-wal", "-shm"};
+    for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
+        char name[PATH_MAX + 16];
+        snprintf(name, sizeof name, "%s%s", path, suffixes[i]);
+        (void)unlink(name);
+    }
+}

@@ -1,0 +1,71 @@
+/* local_copy.h - the keys under a prefix, in an SQLite file with the tables of a checkpoint.
+ *
+ * The file always holds a complete state and its cursor. Events of a watch are collected in a
+ * temporary table, which locks nothing and spills to disk, and become visible in one transaction.
+ * A new file gets its name only with its first state. A database without tables, as an application
+ * creates by opening the path, is filled in place.
+ *
+ * Errors are those of database.h. After an error, the caller must close the copy. */
+#ifndef DELIVERY_SYNC_LOCAL_COPY_H
+#define DELIVERY_SYNC_LOCAL_COPY_H
+
+#include "delivery/sync/sqlite_file.h"
+#include "delivery/sync/state_dir.h"
+#include "protocol/log/cursor.h"
+
+/* Everything is borrowed until the copy is closed. */
+struct local_copy_options {
+    const char *path, *prefix;
+    const struct state_dir *state;
+    mode_t mode;
+    /* The copy is the source of a directory: no other process reads it, and it tracks which keys
+     * have changed. */
+    bool is_private;
+};
+
+/* Zeroed is closed. */
+struct local_copy {
+    struct local_copy_options options;
+    struct database database;
+    sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
+    sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
+    /* `each_marker` returns the key and the value of the markers that would exist after a commit,
+     * and possibly other keys. */
+    sqlite3_stmt *each_marker, *put_marker, *drop_marker;
+    struct bytes tags, headers;
+    char cursor[CURSOR_TEXT_MAX]; /* of the stored state; empty if there is none for this prefix */
+    uint64_t rows;
+    bool is_draft;      /* the file is still in the temporary directory */
+    bool has_staged;    /* events that are not committed */
+    bool has_reset;     /* one of them is a reset */
+    bool has_private;   /* one of them is a private value */
+    bool is_restricted; /* see copy_mode.h */
+    /* Every key counts as changed. Otherwise the changed keys are in the table temp.changed. */
+    bool all_changed;
+};
+
+/* Returns ERR_DENIED if something other than a regular file has this path. */
+MUST_USE enum err local_copy_check_path(const char *path, struct failure *failure);
+
+/* Also returns ERR_DENIED if the file was not created by `sync`, or ERR_VERSION. */
+MUST_USE enum err local_copy_open(struct local_copy *copy, const struct local_copy_options *options,
+                                  struct failure *failure);
+void local_copy_close(struct local_copy *copy);
+
+/* Returns ERR_IO if the file or the state directory was removed or replaced. */
+MUST_USE enum err local_copy_check_files(struct local_copy *copy);
+
+/* Collects a reset or a change. */
+MUST_USE enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event);
+
+/* Stores the collected events and the cursor atomically and durably. After ERR_BUSY, the caller may
+ * call it again. */
+MUST_USE enum err local_copy_commit(struct local_copy *copy, const char *cursor);
+
+/* From here on, no key counts as changed. */
+MUST_USE enum err local_copy_forget_changed(struct local_copy *copy);
+
+/* Removes the file of a copy that is closed, and its journal. */
+void local_copy_remove(const char *path);
+
+#endif

@@ -1,0 +1,27 @@
+/* output_summary.h - PURE: reduces the output of a failed command to the part that explains the
+ * failure, because a report has room for only 200 bytes. Memory use is bounded. */
+#ifndef DELIVERY_SYNC_OUTPUT_SUMMARY_H
+#define DELIVERY_SYNC_OUTPUT_SUMMARY_H
+
+#include "common/bytes.h"
+
+/* Zeroed is closed. The caller sets the first two fields, which end with a slash or are empty. */
+struct output_summary {
+    struct span hidden[2]; /* directories that are removed from paths */
+    struct span watched;   /* another directory */
+    bool names_watched;    /* a line has contained it */
+    struct bytes line;     /* the line that has not ended yet */
+    struct bytes kept;     /* earlier lines, each with its newline */
+    size_t error_at;       /* the first line in `kept` that looks like an error */
+    bool has_error;
+};
+
+void output_summary_add(struct output_summary *summary, struct span output);
+
+/* Returns one line, which is borrowed until the summary is closed. Short output is complete. Longer
+ * output begins at the first line that looks like an error, or else has only the last lines. */
+const char *output_summary_finish(struct output_summary *summary);
+
+void output_summary_close(struct output_summary *summary);
+
+#endif

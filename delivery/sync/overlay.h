@@ -1,0 +1,24 @@
+/* overlay.h - changes that lie on top of the local copy without being stored in it.
+ *
+ * The functions of version_tree.h see the copy with its overlay. The overlay is a temporary table,
+ * which spills to disk and disappears when the copy is closed. It does not affect the file, the
+ * cursor or the number of rows of the copy. Errors are those of local_copy.h. */
+#ifndef DELIVERY_SYNC_OVERLAY_H
+#define DELIVERY_SYNC_OVERLAY_H
+
+#include "delivery/sync/local_copy.h"
+
+/* An SQL query for the rows of the copy with its overlay. */
+#define OVERLAY_SELECT(columns, condition)                                                       \
+    "SELECT " columns " FROM changes WHERE " condition                                           \
+    " AND key NOT IN (SELECT key FROM overlay) UNION ALL SELECT " columns " FROM overlay WHERE " \
+    "NOT removes AND " condition
+
+/* Copies the key, the headers and the data of a row, or that it removes its key. Also returns
+ * ERR_CONFIG if the key is outside the prefix; the copy then stays usable. */
+MUST_USE enum err overlay_add(struct local_copy *copy, const struct ca_row *row);
+
+/* Removes all changes of the overlay. Every key of the copy then counts as changed. */
+MUST_USE enum err overlay_clear(struct local_copy *copy);
+
+#endif

@@ -1,0 +1,18 @@
+/* private_view.h - lets one process and its children see a candidate at DIR, while all other
+ * processes still see the live version. It uses a mount namespace, and without the privilege for
+ * that also a user namespace, in which the user and the group keep their ids. */
+#ifndef DELIVERY_SYNC_PRIVATE_VIEW_H
+#define DELIVERY_SYNC_PRIVATE_VIEW_H
+
+#include "delivery/sync/state_dir.h"
+
+struct private_view {
+    const struct state_dir *state;
+    const char *candidate;
+    const char *linked; /* the version to which DIR points, which need not exist */
+};
+
+/* Must be called in a child process. Returns false with errno set. */
+bool private_view_enter(const struct private_view *view);
+
+#endif

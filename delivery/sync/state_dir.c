@@ -1,0 +1,123 @@
+#include "delivery/sync/state_dir.h"
+
+#include "delivery/sync/tree_walk.h"
+#include "common/file.h"
+#include "common/text.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <libgen.h>
+#include <stdio.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    PARENT_BYTES_MAX = 2048, /* leaves room in a path for a version and the longest key */
+    NAME_BYTES_MAX = 240,    /* leaves room in a name for suffixes such as "-journal" */
+};
+
+static enum err create(const struct state_dir *state, struct failure *failure)
+{
+    struct stat info;
+    if (mkdir(state->path, state->mode) == 0 ? !file_sync(state->parent) : errno != EEXIST)
+        return failure_set_errno(failure, "create", state->path);
+    if (lstat(state->path, &info) != 0)
+        return failure_set_errno(failure, "read", state->path);
+    if (!S_ISDIR(info.st_mode) || info.st_uid != geteuid())
+        return failure_set(
+            failure, ERR_DENIED,
+            "%s is not a directory of this user; run sync as its owner, or remove it", state->path);
+    return ERR_NONE;
+}
+
+/* Unlike flock, this lock is not shared with a child between fork and exec. */
+static enum err lock(struct state_dir *state, struct failure *failure)
+{
+    char path[PATH_MAX];
+    struct flock whole = {.l_type = F_WRLCK};
+    path_join(path, sizeof path, state->path, "lock");
+    state->lock_fd = open(path, O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
+    if (state->lock_fd < 0)
+        return failure_set_errno(failure, "open", path);
+    state->is_locked = fcntl(state->lock_fd, F_SETLK, &whole) == 0;
+    if (state->is_locked)
+        return ERR_NONE;
+    if (errno != EAGAIN && errno != EACCES)
+        return failure_set_errno(failure, "lock", path);
+    return failure_set(failure, ERR_LOCKED, "another sync is already running on %s; stop it first",
+                       state->target);
+}
+
+/* The set-group-ID bit stays, because it gives the files the group of their readers. */
+static bool set_mode(const char *path, mode_t mode)
+{
+    struct stat info;
+    return stat(path, &info) == 0 && ((info.st_mode & ACCESSPERMS) == mode ||
+                                      chmod(path, mode | (info.st_mode & S_ISGID)) == 0);
+}
+
+/* A default ACL takes the place of the umask. Only a new file shows its effect. */
+static bool find_allowed_modes(struct state_dir *state)
+{
+    char path[PATH_MAX];
+    struct stat info;
+    path_join(path, sizeof path, state->temporary, "probe");
+    if (mknod(path, S_IFREG | ACCESSPERMS, 0) != 0 || lstat(path, &info) != 0)
+        return false;
+    state->allowed = (info.st_mode & ACCESSPERMS) | S_IRWXU;
+    return unlink(path) == 0;
+}
+
+enum err state_dir_locate(struct state_dir *state, const char *target, struct failure *failure)
+{
+    char for_parent[PATH_MAX], for_name[PATH_MAX], own[NAME_MAX + 1];
+    span_to_string(for_parent, sizeof for_parent, SPAN_TEXT(target));
+    span_to_string(for_name, sizeof for_name, SPAN_TEXT(target));
+    const char *parent = dirname(for_parent), *name = basename(for_name);
+    if (strcmp(name, ".") == 0 || strcmp(name, "..") == 0 || strcmp(name, "/") == 0)
+        return failure_set(failure, ERR_CONFIG,
+                           "'%s' cannot be replaced; name a path that does not exist yet", target);
+    if (realpath(parent, state->parent) == NULL)
+        return failure_set_errno(failure, "use the parent directory", parent);
+    if (strlen(state->parent) > PARENT_BYTES_MAX || strlen(name) > NAME_BYTES_MAX)
+        return failure_set(failure, ERR_CONFIG, "the path is too long: %s", target);
+    const char *base = strcmp(state->parent, "/") == 0 ? "" : state->parent;
+    snprintf(own, sizeof own, ".%s.sync", name);
+    path_join(state->target, sizeof state->target, base, name);
+    path_join(state->path, sizeof state->path, base, own);
+    path_join(state->temporary, sizeof state->temporary, state->path, "tmp");
+    state->name = state->path + strlen(base) + 1;
+    return ERR_NONE;
+}
+
+enum err state_dir_open(struct state_dir *state, struct failure *failure)
+{
+    state_dir_close(state);
+    TRY(create(state, failure));
+    TRY(lock(state, failure));
+    if (!tree_walk_remove(state->temporary) || mkdir(state->temporary, 0700) != 0 ||
+        !find_allowed_modes(state))
+        return failure_set_errno(failure, "create", state->temporary);
+    if (!set_mode(state->path, state->mode & state->allowed))
+        return failure_set_errno(failure, "set the mode of", state->path);
+    return ERR_NONE;
+}
+
+void state_dir_close(struct state_dir *state)
+{
+    if (state->lock_fd > 0)
+        close(state->lock_fd);
+    state->lock_fd = 0;
+    state->is_locked = false;
+}
+
+bool state_dir_is_intact(const struct state_dir *state)
+{
+    char path[PATH_MAX];
+    struct stat held, named;
+    return state->is_locked && fstat(state->lock_fd, &held) == 0 &&
+           stat(path_join(path, sizeof path, state->path, "lock"), &named) == 0 &&
+           held.st_dev == named.st_dev && held.st_ino == named.st_ino &&
+           access(state->temporary, F_OK) == 0;
+}

@@ -1,0 +1,36 @@
+/* state_dir.h - the directory in which `sync` keeps its own files.
+ *
+ * For the target PARENT/NAME, a directory or an SQLite file, it is PARENT/.NAME.sync. It contains
+ * `lock`, which admits one process, and `tmp/`, which is emptied at each start. */
+#ifndef DELIVERY_SYNC_STATE_DIR_H
+#define DELIVERY_SYNC_STATE_DIR_H
+
+#include "delivery/sync/failure.h"
+
+#include <limits.h>
+#include <sys/types.h>
+
+/* Zeroed is closed. All paths are absolute. */
+struct state_dir {
+    char parent[PATH_MAX], target[PATH_MAX], path[PATH_MAX], temporary[PATH_MAX];
+    const char *name; /* the last component of `path` */
+    mode_t mode;
+    mode_t allowed; /* the permissions that a default ACL leaves to new files */
+    int lock_fd;
+    bool is_locked;
+};
+
+/* Fills in the paths, and writes nothing. Returns ERR_CONFIG or ERR_IO. */
+MUST_USE enum err state_dir_locate(struct state_dir *state, const char *target,
+                                   struct failure *failure);
+
+/* Creates the directory with its `mode` if necessary, and locks it. It may be called again if the
+ * directory is not intact. Returns ERR_LOCKED if another process has the lock, ERR_DENIED if the
+ * directory belongs to another user, or ERR_IO. */
+MUST_USE enum err state_dir_open(struct state_dir *state, struct failure *failure);
+void state_dir_close(struct state_dir *state);
+
+/* Returns false if it is not open, or if it or its lock was removed. */
+bool state_dir_is_intact(const struct state_dir *state);
+
+#endif

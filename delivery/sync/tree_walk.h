@@ -1,0 +1,37 @@
+/* tree_walk.h - operations on a tree that another program may have written to. Symbolic links are
+ * never followed. All functions that can fail return false with errno set. */
+#ifndef DELIVERY_SYNC_TREE_WALK_H
+#define DELIVERY_SYNC_TREE_WALK_H
+
+#include "delivery/sync/secret_mask.h"
+
+#include <stdbool.h>
+#include <stdint.h>
+
+struct tree_size {
+    uint64_t files;       /* everything that is not a directory */
+    uint64_t directories; /* without the root */
+    uint64_t empty_directories;
+};
+
+bool tree_walk_count(const char *root, struct tree_size *size);
+
+/* Returns true if both trees can be read, and have the same names, modes, owners and contents. */
+bool tree_walk_equal(const char *root, const char *other);
+
+/* Gives the owner all permissions for every directory, so that the tree can be moved or removed. */
+bool tree_walk_unlock(const char *root);
+
+/* Appends the names of the symbolic links whose target exists, each with a NUL. */
+bool tree_walk_list_links(const char *root, struct bytes *names);
+
+/* Makes the tree and its name durable. */
+bool tree_walk_sync(const char *root);
+
+/* Adds the files that only their owner can read to the mask. `root` may be a symbolic link. */
+void tree_walk_mask(const char *root, struct secret_mask *mask);
+
+/* Also removes read-only directories. A path that does not exist is no error. */
+bool tree_walk_remove(const char *root);
+
+#endif

@@ -1,0 +1,331 @@
+#include "delivery/sync/trial.h"
+
+#include "client/private.h"
+#include "client/program/print_text.h"
+#include "delivery/sync/overlay.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "delivery/release/release.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+enum { REOPEN_MS = 60000 };
+
+static const char *const reasons[] = {
+    [TRIAL_IGNORED] = "the plan is from before a restore, or from a newer version of changeagent",
+    [TRIAL_NOT_READY] = "not ready: sync was restarted, or has missed the call",
+    [TRIAL_PREFIX_CHANGED] = "the prefix has changed",
+    [TRIAL_CUT_OFF] = "no contact with the cluster for 30 s",
+    [TRIAL_STOPPED] = "sync was stopped",
+    [TRIAL_RELEASE_ENDED] = "the release was aborted, or has expired",
+};
+
+/* ---- reports --------------------------------------------------------------------------------- */
+
+static const char *reason_of(const struct trial *trial, enum trial_answer answer)
+{
+    return answer == TRIAL_STEP_FAILED ? trial->failure.text : reasons[answer];
+}
+
+/* The publisher is waiting, so the report does not wait for the library's next turn. */
+static void report(const struct trial *trial)
+{
+    enum trial_answer answer = trial_rules_answer(&trial->rules);
+    if (trial->watch == NULL || answer == TRIAL_SILENT)
+        return;
+    if (answer == TRIAL_ACKNOWLEDGE)
+        ca_watch_ack(trial->watch);
+    else
+        ca_watch_fail(trial->watch, reason_of(trial, answer));
+    (void)ca_watch_flush(trial->watch, 0);
+}
+
+/* ---- the plan -------------------------------------------------------------------------------- */
+
+static struct trial_plan summarize(const struct trial *trial, const struct release_plan *plan,
+                                   uint64_t change, bool is_readable)
+{
+    static const enum trial_plan_state states[] = {[RELEASE_CALLING] = TRIAL_PLAN_CALLING,
+                                                   [RELEASE_RUNNING] = TRIAL_PLAN_RUNNING,
+                                                   [RELEASE_PROMOTED] = TRIAL_PLAN_PROMOTED,
+                                                   [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
+    if (change == 0 || !is_readable)
+        return (struct trial_plan){.state = change == 0 ? TRIAL_PLAN_NONE : TRIAL_PLAN_UNREADABLE};
+    struct trial_plan summary = {
+        .state = states[plan->state],
+        .change = change,
+        .history = plan->history,
+        .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
+        .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
+        .is_member = release_plan_is_member(plan, trial->options.watch->consumer)};
+    span_to_string(summary.release, sizeof summary.release, SPAN_TEXT(plan->id));
+    return summary;
+}
+
+static void on_change(struct trial *trial, const struct ca_row *row)
+{
+    char key[RELEASE_KEY_SIZE];
+    release_plan_key(trial->options.watch->prefix, key);
+    if (!span_is(SPAN_OF(row->key), key))
+        return;
+    trial->staged_change = row->removes ? 0 : row->id;
+    trial->is_readable = !row->removes && release_plan_decode(&trial->staged, SPAN_OF(row->data));
+}
+
+static void on_synced(struct trial *trial, const struct ca_watch_event *event)
+{
+    struct cursor cursor = {0};
+    if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
+        cursor.history = 0;
+    release_plan_copy(&trial->plan, &trial->staged);
+    const struct trial_plan plan =
+        summarize(trial, &trial->plan, trial->staged_change, trial->is_readable);
+    trial_rules_see(&trial->rules, &plan, cursor.history, event->stale, clock_now_ms());
+    trial->has_warned = false;
+    report(trial);
+}
+
+/* A renewed certificate may have the permission, so the watch is opened again. */
+static void drop_watch(struct trial *trial)
+{
+    const struct ca_error *error = ca_last_error(trial->options.ca);
+    if (!trial->has_warned)
+        print_stderr("sync: warning: not taking part in staged releases, which needs --read-keys "
+                     "%s%s in the certificate: %s: %s",
+                     RELEASE_ROOT, trial->options.watch->prefix, error->name, error->detail);
+    trial->has_warned = true;
+    ca_watch_close(trial->watch);
+    trial->watch = NULL;
+    trial->open_ms = clock_now_ms() + REOPEN_MS;
+}
+
+static void open_watch(struct trial *trial)
+{
+    const struct ca_watch_options *main = trial->options.watch;
+    char key[RELEASE_KEY_SIZE], name[RELEASE_NAME_SIZE];
+    release_plan_key(main->prefix, key);
+    snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, main->consumer);
+    const struct ca_watch_options options = {
+        .prefix = key, .consumer = name, .expire_s = main->expire_s};
+    if (ca_watch_open(trial->options.ca, &options, &trial->watch) != CA_OK)
+        drop_watch(trial);
+}
+
+/* ---- reading from the cluster ---------------------------------------------------------------- */
+
+/* What the handle has seen may be from before a restore, and these reads do not depend on it. */
+static void begin_reads(struct ca *ca)
+{
+    seen_forget(ca);
+    reads_set_linearizable(ca, true);
+}
+
+static enum err end_reads(struct ca *ca, enum ca_code code, struct failure *failure)
+{
+    reads_set_linearizable(ca, false);
+    if (code == CA_OK)
+        return ERR_NONE;
+    return failure_set(failure, ERR_IO, "cannot read the release: %s: %s", ca_last_error(ca)->name,
+                       ca_last_error(ca)->detail);
+}
+
+static enum err confirm(const struct trial *trial, struct trial_plan *plan, struct failure *failure)
+{
+    struct ca *ca = trial->options.ca;
+    SCOPED(release) release = {0};
+    begin_reads(ca);
+    TRY(end_reads(ca, release_read(&release, ca, trial->options.watch->prefix), failure));
+    if (release.plan.history == release.history)
+        *plan = summarize(trial, &release.plan, release.change, release.has_plan);
+    return ERR_NONE;
+}
+
+struct body_reader {
+    struct local_copy *copy;
+    enum err err;
+};
+
+static void add_change(void *owner, const struct change *change)
+{
+    struct body_reader *reader = owner;
+    const struct ca_row row = {.has_key = true,
+                               .removes = change->removes,
+                               .key = {change->key.data, change->key.size},
+                               .data = {change->data.data, change->data.size},
+                               .headers = {change->headers.data, change->headers.size}};
+    if (reader->err == ERR_NONE)
+        reader->err = overlay_add(reader->copy, &row);
+}
+
+static enum err read_body(const struct trial *trial, struct failure *failure)
+{
+    struct ca *ca = trial->options.ca;
+    struct body_reader reader = {.copy = trial->options.copy};
+    bool is_complete = false;
+    begin_reads(ca);
+    enum ca_code code = release_read_body(ca, trial->options.watch->prefix, &trial->plan,
+                                          add_change, &reader, &is_complete);
+    TRY(end_reads(ca, code, failure));
+    TRY(reader.err);
+    if (!is_complete)
+        return failure_set(failure, ERR_CONFIG,
+                           "the changes of the release are missing, or do not match its plan");
+    return ERR_NONE;
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+/* The copy describes its errors in a failure of its own, so that one is used throughout. */
+static enum err build(const struct trial *trial, struct failure *failure)
+{
+    struct local_copy *copy = trial->options.copy;
+    struct failure *shared = copy->database.failure;
+    enum err err = read_body(trial, shared);
+    if (err == ERR_NONE)
+        err = directory_prepare(trial->options.directory, copy, trial->rules.plan.change, shared);
+    *failure = *shared;
+    enum err cleared = overlay_clear(copy);
+    if (err == ERR_NONE)
+        *failure = *shared;
+    return err != ERR_NONE ? err : cleared;
+}
+
+static enum err switch_and_reload(const struct trial *trial, struct failure *failure)
+{
+    struct directory *directory = trial->options.directory;
+    TRY(directory_try(directory, failure));
+    print_stderr("sync: trying release %s in %s", trial->rules.joined.release,
+                 directory->state->target);
+    return directory_needs_reload(directory) ? directory_reload(directory, failure) : ERR_NONE;
+}
+
+static enum err follow(const struct trial *trial, uint64_t id, struct failure *failure)
+{
+    struct local_copy *copy = trial->options.copy;
+    if (copy->cursor[0] == '\0')
+        return failure_set(failure, ERR_IO, "the copy of the keys cannot be read");
+    copy->all_changed = true;
+    enum err err = directory_update(trial->options.directory, copy, id, copy->database.failure);
+    *failure = *copy->database.failure;
+    return err;
+}
+
+static enum err keep(const struct trial *trial, struct failure *failure)
+{
+    TRY(version_set_drop_good(trial->options.directory->state, failure));
+    print_stderr("sync: the trial of release %s has ended; following the prefix",
+                 trial->rules.joined.release);
+    return ERR_NONE;
+}
+
+static enum err revert(const struct trial *trial, struct failure *failure)
+{
+    struct directory *directory = trial->options.directory;
+    TRY(directory_revert(directory, failure));
+    print_stderr("sync: reverted %s to change %" PRIu64 ": %s", directory->state->target,
+                 directory->live.id, reason_of(trial, trial->rules.failure));
+    return ERR_NONE;
+}
+
+static enum err perform(const struct trial *trial, const struct trial_facts *facts,
+                        struct trial_outcome *outcome, struct failure *failure)
+{
+    switch (outcome->step) {
+    case TRIAL_HEALTH:
+        return directory_check_health(trial->options.directory, failure);
+    case TRIAL_CONFIRM:
+        return confirm(trial, &outcome->plan, failure);
+    case TRIAL_BUILD:
+        return build(trial, failure);
+    case TRIAL_SWITCH:
+        return switch_and_reload(trial, failure);
+    case TRIAL_FOLLOW:
+        return follow(trial, facts->id, failure);
+    case TRIAL_KEEP:
+        return keep(trial, failure);
+    case TRIAL_REVERT:
+        return revert(trial, failure);
+    case TRIAL_DISCARD:
+        version_set_discard(trial->options.directory->state);
+        break;
+    case TRIAL_WAIT:
+        break;
+    }
+    return ERR_NONE;
+}
+
+/* During a trial, the first reason stays. */
+static void note_failure(struct trial *trial, enum err err, const struct failure *failure)
+{
+    const char *text = err == ERR_ABORTED ? reasons[TRIAL_STOPPED] : failure->text;
+    if (trial->rules.failure == TRIAL_SILENT || trial->rules.phase == TRIAL_IDLE)
+        failure_set(&trial->failure, err, "%s", text);
+    const char *release = trial->rules.joined.release;
+    print_stderr("sync: release %s: %s", release[0] != '\0' ? release : "of an earlier run", text);
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+void trial_open(struct trial *trial, const struct trial_options *options)
+{
+    const struct directory *directory = options->directory;
+    bool takes_part = directory != NULL && directory->health.command != NULL;
+    *trial = (struct trial){.options = *options, .open_ms = takes_part ? 0 : UINT64_MAX};
+    trial_rules_open(&trial->rules, options->interval_ms,
+                     directory != NULL && version_set_has_good(directory->state));
+}
+
+void trial_close(struct trial *trial)
+{
+    ca_watch_close(trial->watch);
+    trial->watch = NULL;
+    release_plan_close(&trial->staged);
+    release_plan_close(&trial->plan);
+}
+
+void trial_read(struct trial *trial)
+{
+    if (trial->watch == NULL && clock_now_ms() >= trial->open_ms)
+        open_watch(trial);
+    while (trial->watch != NULL) {
+        const struct ca_watch_event *event;
+        enum ca_code code = ca_watch_next(trial->watch, 0, &event);
+        if (code == CA_AGAIN)
+            return;
+        if (code != CA_OK)
+            drop_watch(trial);
+        else if (event->kind == CA_WATCH_RESET)
+            trial->staged_change = 0;
+        else if (event->kind == CA_WATCH_CHANGE)
+            on_change(trial, event->row);
+        else
+            on_synced(trial, event);
+    }
+}
+
+enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts)
+{
+    enum trial_answer before = trial_rules_answer(&trial->rules);
+    struct trial_outcome outcome = {.step = trial_rules_next(&trial->rules, facts),
+                                    .begin_ms = facts->now_ms};
+    struct failure failure = {0};
+    enum err err = perform(trial, facts, &outcome, &failure);
+    if (err != ERR_NONE)
+        note_failure(trial, err, &failure);
+    outcome.is_ok = err == ERR_NONE;
+    outcome.end_ms = clock_now_ms();
+    trial_rules_finish(&trial->rules, &outcome);
+    if (outcome.step != TRIAL_WAIT || trial_rules_answer(&trial->rules) != before)
+        report(trial);
+    return outcome.step;
+}
+
+/* A failure stays until the name expires, so that the publisher learns the reason. */
+void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms)
+{
+    bool has_failed = trial_rules_answer(&trial->rules) >= TRIAL_STEP_FAILED;
+    if (trial->watch != NULL)
+        (void)(signs_off && !has_failed ? ca_watch_sign_off : ca_watch_flush)(trial->watch,
+                                                                              wait_ms);
+}

@@ -1,0 +1,49 @@
+/* trial.h - takes part in the staged releases of a prefix: watches their plan, performs the steps
+ * that trial_rules.h decides on, and reports the result as the consumer NAME.release. */
+#ifndef DELIVERY_SYNC_TRIAL_H
+#define DELIVERY_SYNC_TRIAL_H
+
+#include "delivery/sync/directory.h"
+#include "delivery/release/trial_rules.h"
+#include "delivery/format/release_plan.h"
+
+enum { TRIAL_CONSUMER_MAX = RELEASE_NAME_SIZE - sizeof RELEASE_CONSUMER_SUFFIX };
+
+/* Everything is borrowed until the trial is closed. */
+struct trial_options {
+    struct ca *ca;
+    const struct ca_watch_options *watch; /* of the prefix */
+    struct local_copy *copy;              /* it may be closed at times */
+    /* NULL with --sqlite. Without a health command, the only step is to revert the trial of an
+     * earlier process. */
+    struct directory *directory;
+    uint64_t interval_ms;
+};
+
+struct trial {
+    struct trial_options options;
+    struct trial_rules rules;
+    struct ca_watch *watch;
+    uint64_t open_ms; /* when to open the watch if there is none */
+    bool has_warned;  /* that the plan cannot be watched */
+    /* The plan as of the last change, and of the last synced event. */
+    struct release_plan staged, plan;
+    uint64_t staged_change; /* 0: there is no plan */
+    bool is_readable;
+    struct failure failure; /* of the step that rules.failure refers to */
+};
+
+void trial_open(struct trial *trial, const struct trial_options *options);
+void trial_close(struct trial *trial);
+
+/* Handles the events of the plan that have arrived. */
+void trial_read(struct trial *trial);
+
+/* Performs one step, if any is due. Returns it, or TRIAL_WAIT. After TRIAL_KEEP and TRIAL_REVERT,
+ * the caller must reload the directory if it needs that, and update it. */
+enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts);
+
+/* Before the process exits: waits until the last report is stored, or removes the name. */
+void trial_flush(struct trial *trial, bool signs_off, uint32_t wait_ms);
+
+#endif

@@ -1,0 +1,246 @@
+#include "delivery/sync/version_set.h"
+
+#include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
+#include "delivery/sync/tree_walk.h"
+#include "common/clock.h"
+#include "common/file.h"
+#include "common/text.h"
+
+#include <dirent.h>
+#include <errno.h>
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum {
+    KEEP_EXTRA_MS = 1000, /* a version gets its time shortly before it is replaced */
+    PRUNE_MIN_MS = 1000,
+    MARKER_PATH_MAX = PATH_MAX + 8,
+};
+
+static const char placeholder_name[] = "versions/0-0-0000000000000000";
+
+static const char *marker_path(const char *version, char path[MARKER_PATH_MAX])
+{
+    snprintf(path, MARKER_PATH_MAX, "%s.reload", version);
+    return path;
+}
+
+static bool parse_name(const char *name, struct version *version)
+{
+    const char *first = strchr(name, '-'), *last = strrchr(name, '-');
+    uint8_t unique[8];
+    return first != last && parse_u64(SPAN(name, (size_t)(first - name)), &version->id) &&
+           parse_u64(SPAN(first + 1, (size_t)(last - first - 1)), &version->files) &&
+           hex_decode(SPAN_TEXT(last + 1), unique, sizeof unique);
+}
+
+/* Returns false with errno set, which is EINVAL if `link` is not a link to a version. */
+static bool read_link(const struct state_dir *state, const char *link, struct version *version)
+{
+    char text[PATH_MAX], start[PATH_MAX], versions[PATH_MAX];
+    *version = (struct version){0};
+    ssize_t size = readlink(link, text, sizeof text - 1);
+    if (size < 0)
+        return false;
+    text[size] = '\0';
+    path_join(start, sizeof start, state->name, "versions/");
+    errno = EINVAL;
+    if (!string_starts_with(text, start) || !parse_name(text + strlen(start), version))
+        return false;
+    path_join(versions, sizeof versions, state->path, "versions");
+    path_join(version->path, sizeof version->path, versions, text + strlen(start));
+    return true;
+}
+
+static bool read_own_link(const struct state_dir *state, const char *name, struct version *version)
+{
+    char link[PATH_MAX];
+    return read_link(state, path_join(link, sizeof link, state->path, name), version);
+}
+
+/* Returns true if `path` is the version or its marker. */
+static bool belongs_to(const char *path, const struct version *version)
+{
+    return version->path[0] != '\0' && string_starts_with(path, version->path);
+}
+
+static void remove_version(const char *path)
+{
+    char marker[MARKER_PATH_MAX];
+    (void)unlink(marker_path(path, marker));
+    if (!tree_walk_remove(path))
+        print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
+}
+
+/* A time in the future counts as well, so that a clock that was set back does not keep versions. */
+static uint64_t remaining_ms(const char *path, int64_t keep_ms)
+{
+    struct stat info;
+    if (lstat(path, &info) != 0)
+        return 0;
+    int64_t replaced_ms = (int64_t)info.st_mtim.tv_sec * 1000 + info.st_mtim.tv_nsec / 1000000;
+    int64_t age_ms = (int64_t)(clock_wall_ns(NULL) / 1000000) - replaced_ms;
+    return llabs(age_ms) < keep_ms ? (uint64_t)(keep_ms - age_ms) : 0;
+}
+
+enum err version_set_read_live(const struct state_dir *state, struct version *live,
+                               struct failure *failure)
+{
+    if (read_link(state, state->target, live) || errno == ENOENT)
+        return ERR_NONE;
+    if (errno != EINVAL)
+        return failure_set_errno(failure, "read", state->target);
+    return failure_set(failure, ERR_DENIED,
+                       "%s was not created by sync; move it away, or choose another path",
+                       state->target);
+}
+
+enum err version_set_begin(const struct state_dir *state, struct version *candidate,
+                           bool needs_reload, struct failure *failure)
+{
+    char name[80], path[MARKER_PATH_MAX], text[PATH_MAX];
+    /* The mode of the state directory decides who can reach the versions. */
+    path_join(path, sizeof path, state->path, "versions");
+    if (mkdir(path, 0755) == 0 ? !file_sync(state->path) : errno != EEXIST)
+        return failure_set_errno(failure, "create", path);
+    snprintf(name, sizeof name, "versions/%" PRIu64 "-%" PRIu64 "-%016" PRIx64, candidate->id,
+             candidate->files, random_u64());
+    path_join(candidate->path, sizeof candidate->path, state->path, name);
+    path_join(text, sizeof text, state->name, name);
+    if (symlink(text, path_join(path, sizeof path, state->path, "next")) != 0)
+        return failure_set_errno(failure, "create", path);
+    if (needs_reload && mknod(marker_path(candidate->path, path), S_IFREG | 0600, 0) != 0)
+        return failure_set_errno(failure, "create", path);
+    return ERR_NONE;
+}
+
+enum err version_set_link_placeholder(const struct state_dir *state, struct version *placeholder,
+                                      struct failure *failure)
+{
+    char text[PATH_MAX];
+    if (symlink(path_join(text, sizeof text, state->name, placeholder_name), state->target) != 0)
+        return failure_set_errno(failure, "create", state->target);
+    return version_set_read_live(state, placeholder, failure);
+}
+
+enum err version_set_switch(const struct state_dir *state, struct failure *failure)
+{
+    char next[PATH_MAX];
+    struct version live;
+    TRY(version_set_read_live(state, &live, failure));
+    if (!file_sync(state->path)) /* the link itself must be on disk before it is DIR */
+        return failure_set_errno(failure, "sync", state->path);
+    if (live.path[0] != '\0' && utimensat(AT_FDCWD, live.path, NULL, 0) != 0 && errno != ENOENT)
+        return failure_set_errno(failure, "set the time of", live.path);
+    if (rename(path_join(next, sizeof next, state->path, "next"), state->target) != 0)
+        return failure_set_errno(failure, "replace", state->target);
+    return file_sync(state->parent) ? ERR_NONE : failure_set_errno(failure, "sync", state->parent);
+}
+
+void version_set_discard(const struct state_dir *state)
+{
+    char next[PATH_MAX];
+    struct version candidate, live;
+    struct failure unused;
+    path_join(next, sizeof next, state->path, "next");
+    if (read_link(state, next, &candidate) &&
+        version_set_read_live(state, &live, &unused) != ERR_IO &&
+        strcmp(candidate.path, live.path) != 0)
+        remove_version(candidate.path);
+    (void)unlink(next);
+    if (read_link(state, state->target, &live) &&
+        span_ends_with(SPAN_TEXT(live.path), SPAN_TEXT(placeholder_name)))
+        (void)unlink(state->target);
+}
+
+enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
+                               bool needs_reload, struct failure *failure)
+{
+    char path[MARKER_PATH_MAX], text[PATH_MAX];
+    if (needs_reload && mknod(marker_path(live->path, path), S_IFREG | 0600, 0) != 0 &&
+        errno != EEXIST)
+        return failure_set_errno(failure, "create", path);
+    if (!file_sync(path_join(path, sizeof path, state->path, "versions")))
+        return failure_set_errno(failure, "sync", path);
+    path_join(text, sizeof text, state->name, live->path + strlen(state->path) + 1);
+    if (symlink(text, path_join(path, sizeof path, state->path, "good")) != 0 ||
+        !file_sync(state->path))
+        return failure_set_errno(failure, "create", path);
+    return ERR_NONE;
+}
+
+bool version_set_has_good(const struct state_dir *state)
+{
+    struct version good;
+    return read_own_link(state, "good", &good);
+}
+
+enum err version_set_drop_good(const struct state_dir *state, struct failure *failure)
+{
+    char link[PATH_MAX];
+    path_join(link, sizeof link, state->path, "good");
+    if (unlink(link) == 0 ? !file_sync(state->path) : errno != ENOENT)
+        return failure_set_errno(failure, "remove", link);
+    return ERR_NONE;
+}
+
+/* A program that does not know `good` may have removed its version. */
+enum err version_set_revert(const struct state_dir *state, struct failure *failure)
+{
+    char link[PATH_MAX];
+    struct version good, live;
+    if (!read_own_link(state, "good", &good) || (access(good.path, F_OK) != 0 && errno == ENOENT) ||
+        version_set_read_live(state, &live, failure) == ERR_DENIED)
+        return version_set_drop_good(state, failure);
+    (void)utimensat(AT_FDCWD, live.path, NULL, 0);
+    if (rename(path_join(link, sizeof link, state->path, "good"), state->target) != 0)
+        return failure_set_errno(failure, "replace", state->target);
+    if (!file_sync(state->parent) || !file_sync(state->path))
+        return failure_set_errno(failure, "sync", state->parent);
+    return ERR_NONE;
+}
+
+bool version_set_needs_reload(const struct version *version)
+{
+    char marker[MARKER_PATH_MAX];
+    return version->path[0] != '\0' &&
+           (access(marker_path(version->path, marker), F_OK) == 0 || errno != ENOENT);
+}
+
+void version_set_mark_reloaded(const struct version *version)
+{
+    char marker[MARKER_PATH_MAX];
+    (void)unlink(marker_path(version->path, marker));
+}
+
+uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s)
+{
+    char versions[PATH_MAX], path[PATH_MAX];
+    struct version live, good, candidate;
+    struct failure unused;
+    uint64_t keep_ms = 1000 * keep_s + KEEP_EXTRA_MS, next_ms = keep_ms;
+    if (version_set_read_live(state, &live, &unused) != ERR_NONE)
+        return next_ms;
+    (void)read_own_link(state, "good", &good);
+    (void)read_own_link(state, "next", &candidate);
+    DIR *listing = opendir(path_join(versions, sizeof versions, state->path, "versions"));
+    if (listing == NULL)
+        return next_ms;
+    for (struct dirent *entry; !stop_signal_received() && (entry = readdir(listing)) != NULL;) {
+        path_join(path, sizeof path, versions, entry->d_name);
+        if (entry->d_name[0] == '.' || belongs_to(path, &live) || belongs_to(path, &good) ||
+            belongs_to(path, &candidate))
+            continue;
+        uint64_t wait_ms = remaining_ms(path, (int64_t)keep_ms);
+        if (wait_ms == 0)
+            remove_version(path);
+        else
+            next_ms = min_u64(next_ms, wait_ms);
+    }
+    closedir(listing);
+    return max_u64(next_ms, PRUNE_MIN_MS);
+}

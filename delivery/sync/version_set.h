@@ -1,0 +1,63 @@
+/* version_set.h - the versions of a synced directory on disk, and the switch between them.
+ *
+ *   DIR                       symbolic link to the live version, relative to the parent of DIR
+ *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
+ *   STATE/versions/V.reload   exists until the reload command has succeeded for V
+ *   STATE/next                link to the candidate; renaming it to DIR is the switch
+ *   STATE/good                during a trial: link to the version to go back to
+ *
+ * All of this is created before the switch, so there is nothing to record after it, and a crash at
+ * any point leaves enough to continue. The modification time of a replaced version is the time at
+ * which it was replaced: removing old versions must work on a full disk. */
+#ifndef DELIVERY_SYNC_VERSION_SET_H
+#define DELIVERY_SYNC_VERSION_SET_H
+
+#include "delivery/sync/state_dir.h"
+
+#include <stdint.h>
+
+struct version {
+    char path[PATH_MAX]; /* empty if there is no such version */
+    uint64_t id, files;
+};
+
+/* Reads which version is live. Returns ERR_DENIED if DIR was not created by `sync`, or ERR_IO. The
+ * state directory need not be open. */
+MUST_USE enum err version_set_read_live(const struct state_dir *state, struct version *live,
+                                        struct failure *failure);
+
+/* Names a candidate with the given `id` and `files`; the caller then builds it at its path. It must
+ * be followed by a switch or by version_set_discard. Returns ERR_IO. */
+MUST_USE enum err version_set_begin(const struct state_dir *state, struct version *candidate,
+                                    bool needs_reload, struct failure *failure);
+
+/* Lets the missing DIR point to a version that never exists, so that a private view can fill it.
+ * version_set_discard removes the link again. Returns ERR_IO. */
+MUST_USE enum err version_set_link_placeholder(const struct state_dir *state,
+                                               struct version *placeholder,
+                                               struct failure *failure);
+
+/* Makes the candidate live, durably. Returns ERR_DENIED or ERR_IO; the switch may have happened. */
+MUST_USE enum err version_set_switch(const struct state_dir *state, struct failure *failure);
+
+/* Removes the candidate if there is one, also that of a process that has crashed. */
+void version_set_discard(const struct state_dir *state);
+
+/* Points `good` at the live version, durably. Everything that a revert needs is created here, so
+ * that it works on a full disk. Returns ERR_IO. */
+MUST_USE enum err version_set_mark_good(const struct state_dir *state, const struct version *live,
+                                        bool needs_reload, struct failure *failure);
+bool version_set_has_good(const struct state_dir *state);
+
+/* Both remove `good` durably, if it exists; a revert makes its version live. They return ERR_IO. */
+MUST_USE enum err version_set_drop_good(const struct state_dir *state, struct failure *failure);
+MUST_USE enum err version_set_revert(const struct state_dir *state, struct failure *failure);
+
+bool version_set_needs_reload(const struct version *version);
+void version_set_mark_reloaded(const struct version *version);
+
+/* Removes the versions that were replaced more than `keep_s` ago, except the good one.
+ * Returns the milliseconds until it should be called again. */
+uint64_t version_set_prune(const struct state_dir *state, uint64_t keep_s);
+
+#endif

@@ -1,0 +1,369 @@
+#include "delivery/sync/version_tree.h"
+
+#include "client/program/stop_signal.h"
+#include "delivery/sync/file_name.h"
+#include "delivery/sync/flush_list.h"
+#include "delivery/sync/joined_file.h"
+#include "delivery/sync/overlay.h"
+#include "common/file.h"
+#include "common/text.h"
+#include "delivery/format/prefix_marker.h"
+
+#include <errno.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+/* The time of a file comes from a clock that lags by up to one tick of the kernel. */
+enum { FILE_TIME_LAG_NS = 20000000 };
+
+/* Stores such as Consul mark a folder with an empty key that ends in a slash. It has no file. */
+#define IS_FILE "(substr(CAST(key AS BLOB), -1) != x'2f' OR length(data) > 0)"
+
+/* Each query returns keys in byte order, and whether they have changed. */
+static const char all_keys_sql[] = OVERLAY_SELECT("key, 1", IS_FILE) " ORDER BY key";
+static const char marked_keys_sql[] =
+    OVERLAY_SELECT("key, key IN changed", IS_FILE) " ORDER BY key";
+static const char changed_keys_sql[] = "SELECT key, 1 FROM changed";
+
+#define IS_EXECUTABLE DATABASE_HEADER(MODE_HEADER) " IS '" MODE_EXECUTABLE "'"
+
+static const char content_sql[] =
+    OVERLAY_SELECT("data, " IS_EXECUTABLE ", " DATABASE_IS_PRIVATE, "key = ?1 AND " IS_FILE);
+
+/* A pass over the keys. Zeroed is closed. */
+struct pass {
+    struct database *database;
+    struct failure *failure;
+    const struct file_modes *modes;
+    size_t prefix_size;
+    sqlite3_stmt *keys, *content;
+    uint64_t verified_ns;
+    int live_fd, new_fd;
+    struct flush_list written;
+    /* The current key. `name` is its file, and is valid only if there is no `problem`. */
+    struct span key;
+    bool is_index; /* of a large file */
+    const char *problem;
+    char name[PATH_MAX];
+    struct bytes directory; /* of the previous file, with its last slash */
+};
+
+struct content {
+    bool exists;
+    struct span data; /* borrowed until the next content is read */
+    mode_t mode;
+    struct split_index index; /* instead of `data`, for a large file */
+    bool has_index;           /* it is valid */
+};
+
+/* ---- keys ------------------------------------------------------------------------------------ */
+
+static enum err pass_open(struct pass *pass, struct local_copy *copy,
+                          const struct file_modes *modes, const char *live, const char *sql)
+{
+    pass->database = &copy->database;
+    pass->failure = copy->database.failure;
+    pass->modes = modes;
+    pass->prefix_size = strlen(copy->options.prefix);
+    pass->live_fd = live != NULL ? open(live, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
+    TRY(database_prepare(pass->database, copy->all_changed ? all_keys_sql : sql, &pass->keys));
+    return database_prepare(pass->database, content_sql, &pass->content);
+}
+
+static void pass_close(struct pass *pass)
+{
+    sqlite3_finalize(pass->keys);
+    sqlite3_finalize(pass->content);
+    if (pass->live_fd > 0)
+        close(pass->live_fd);
+    if (pass->new_fd > 0)
+        close(pass->new_fd);
+    flush_list_close(&pass->written);
+    bytes_close(&pass->directory);
+}
+
+static void content_close(struct content *content)
+{
+    split_index_close(&content->index);
+}
+
+static enum err next_row(struct pass *pass, bool *has_key)
+{
+    if (stop_signal_received())
+        return ERR_ABORTED;
+    TRY(database_next(pass->database, pass->keys, has_key));
+    if (!*has_key)
+        return ERR_NONE;
+    pass->key = database_column(pass->keys, 0);
+    if (pass->key.size < pass->prefix_size || pass->key.size >= sizeof pass->name)
+        return database_check(pass->database, SQLITE_CORRUPT);
+    return ERR_NONE;
+}
+
+static enum err find_value(struct pass *pass, bool *exists)
+{
+    sqlite3_reset(pass->content);
+    TRY(database_check(pass->database, checkpoint_tables_bind_text(pass->content, 1, pass->key)));
+    return database_next(pass->database, pass->content, exists);
+}
+
+static enum err read_content(struct pass *pass, struct content *content)
+{
+    TRY(find_value(pass, &content->exists));
+    if (content->exists) {
+        content->data = database_column(pass->content, 0);
+        bool is_executable = sqlite3_column_int(pass->content, 1) != 0;
+        content->mode = is_executable ? pass->modes->executable : pass->modes->plain;
+        if (sqlite3_column_int(pass->content, 2) != 0)
+            content->mode &= S_IRWXU;
+        content->has_index = pass->is_index && split_index_decode(content->data, &content->index);
+    }
+    return ERR_NONE;
+}
+
+/* A state with a claim is still complete. */
+static enum err is_claim(struct pass *pass, bool *result)
+{
+    bool exists = false;
+    if (prefix_marker_is_key(pass->key))
+        TRY(find_value(pass, &exists));
+    *result = exists && !prefix_marker_decode(database_column(pass->content, 0)).has_base;
+    return ERR_NONE;
+}
+
+/* Skips claims and the parts of large files. */
+static enum err next_key(struct pass *pass, bool *has_key)
+{
+    for (bool is_skipped = true; is_skipped;) {
+        TRY(next_row(pass, has_key));
+        if (!*has_key)
+            break;
+        struct span rest = SPAN(pass->key.data + pass->prefix_size,
+                                pass->key.size - pass->prefix_size),
+                    name;
+        enum split_key kind = split_file_parse_key(rest, &name, NULL);
+        pass->is_index = kind == SPLIT_KEY_INDEX;
+        name = pass->is_index ? name : rest;
+        pass->problem = prefix_marker_is_key(pass->key) ? "marks a large publish as incomplete"
+                                                        : file_name_problem(name);
+        span_to_string(pass->name, sizeof pass->name, name);
+        TRY(is_claim(pass, &is_skipped));
+        is_skipped = is_skipped || kind == SPLIT_KEY_PART;
+    }
+    return ERR_NONE;
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static bool has_bytes(int fd, struct span data)
+{
+    uint8_t buffer[KiB(64)];
+    for (size_t done = 0; done < data.size;) {
+        ssize_t size = read(fd, buffer, min_u64(sizeof buffer, data.size - done));
+        if (size <= 0 || memcmp(buffer, data.data + done, (size_t)size) != 0)
+            return false;
+        done += (size_t)size;
+    }
+    return true;
+}
+
+static bool has_content(const struct pass *pass, int fd, uint64_t size,
+                        const struct content *content)
+{
+    if (!pass->is_index)
+        return size == content->data.size && has_bytes(fd, content->data);
+    return content->has_index && size == content->index.size &&
+           joined_file_equals(&content->index, fd);
+}
+
+/* A file that cannot be read counts as different, so that it is replaced. */
+static bool equals_live_file(const struct pass *pass, const struct content *content)
+{
+    struct stat info;
+    if (!content->exists)
+        return fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0 ||
+               S_ISDIR(info.st_mode);
+    int fd = openat(pass->live_fd, pass->name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK);
+    if (fd < 0)
+        return false;
+    bool is_equal = fstat(fd, &info) == 0 && info.st_mode == (S_IFREG | content->mode) &&
+                    has_content(pass, fd, (uint64_t)info.st_size, content);
+    close(fd);
+    return is_equal;
+}
+
+/* ---- building -------------------------------------------------------------------------------- */
+
+static enum err reject_key(const struct pass *pass, const char *problem, struct span key)
+{
+    SCOPED(bytes) shown = {0};
+    for (size_t i = 0; i < key.size; i++)
+        bytes_append_span(&shown, key.data[i] == '\0' ? SPAN_TEXT("\\0") : SPAN(key.data + i, 1));
+    return failure_set(pass->failure, ERR_CONFIG, "a key %s: %.*s", problem, (int)shown.size,
+                       shown.size > 0 ? (const char *)shown.data : "");
+}
+
+/* `name` is the file of the current key, or one of its directories. */
+static enum err fail_to_create(const struct pass *pass, const char *name)
+{
+    SCOPED(bytes) keys = {0};
+    if (errno == ENAMETOOLONG || errno == EILSEQ)
+        return reject_key(pass, "is not a valid name on this file system", pass->key);
+    if (errno != EEXIST)
+        return failure_set_errno(pass->failure, "create", name);
+    bytes_append(&keys, pass->key.data, pass->prefix_size + strlen(name));
+    bytes_append_span(&keys, SPAN_TEXT(" and "));
+    bytes_append_span(&keys, pass->key);
+    bool is_twice = pass->is_index && pass->key.data[pass->prefix_size + strlen(name) + 1] == '/';
+    return reject_key(pass,
+                      is_twice ? "conflicts with a large file" : "is both a file and a directory",
+                      bytes_span(&keys));
+}
+
+/* In byte order, the keys of a directory are adjacent, and come after a file of the same name. */
+static enum err create_directories(struct pass *pass)
+{
+    char *name = pass->name;
+    size_t size = 0;
+    for (char *slash = strchr(name, '/'); slash != NULL; slash = strchr(slash + 1, '/')) {
+        size = (size_t)(slash - name) + 1;
+        if (span_starts_with(bytes_span(&pass->directory), SPAN(name, size)))
+            continue;
+        *slash = '\0';
+        if (mkdirat(pass->new_fd, name, pass->modes->directory) != 0)
+            return fail_to_create(pass, name);
+        flush_list_add(&pass->written, name);
+        *slash = '/';
+    }
+    bytes_clear(&pass->directory);
+    bytes_append(&pass->directory, name, size);
+    return ERR_NONE;
+}
+
+static enum err write_content(struct pass *pass, const struct content *content, int fd)
+{
+    if (!pass->is_index)
+        return file_write_all(fd, content->data)
+                   ? ERR_NONE
+                   : failure_set_errno(pass->failure, "write", pass->name);
+    if (!content->has_index)
+        return reject_key(pass, "is not a valid index of a large file", pass->key);
+    struct span name = SPAN(pass->key.data, pass->prefix_size + strlen(pass->name));
+    return joined_file_write(pass->database, name, &content->index, fd);
+}
+
+static enum err write_file(struct pass *pass, const struct content *content)
+{
+    int fd =
+        openat(pass->new_fd, pass->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, content->mode);
+    if (fd < 0)
+        return fail_to_create(pass, pass->name);
+    enum err err = write_content(pass, content, fd);
+    if (close(fd) != 0 && err == ERR_NONE)
+        return failure_set_errno(pass->failure, "write", pass->name);
+    TRY(err);
+    flush_list_add(&pass->written, pass->name);
+    return ERR_NONE;
+}
+
+static bool link_live_file(const struct pass *pass)
+{
+    return linkat(pass->live_fd, pass->name, pass->new_fd, pass->name, 0) == 0;
+}
+
+static bool is_live_file_untouched(const struct pass *pass)
+{
+    struct stat info;
+    if (fstatat(pass->live_fd, pass->name, &info, AT_SYMLINK_NOFOLLOW) != 0)
+        return false;
+    uint64_t modified_ns =
+        (uint64_t)info.st_mtim.tv_sec * 1000000000 + (uint64_t)info.st_mtim.tv_nsec;
+    return modified_ns + FILE_TIME_LAG_NS < pass->verified_ns &&
+           (info.st_mode == (S_IFREG | pass->modes->plain) ||
+            info.st_mode == (S_IFREG | pass->modes->executable));
+}
+
+/* If a link fails, for example because the live file was removed, the file is written again. */
+static enum err add_file(struct pass *pass)
+{
+    SCOPED(content) content = {0};
+    if (pass->problem != NULL)
+        return reject_key(pass, pass->problem, pass->key);
+    TRY(create_directories(pass));
+    bool has_live = pass->live_fd >= 0, has_changed = sqlite3_column_int(pass->keys, 1) != 0;
+    if (has_live && !has_changed && is_live_file_untouched(pass) && link_live_file(pass))
+        return ERR_NONE;
+    TRY(read_content(pass, &content));
+    if (!content.exists)
+        return database_check(pass->database, SQLITE_CORRUPT);
+    if (has_live && equals_live_file(pass, &content) && link_live_file(pass))
+        return ERR_NONE;
+    return write_file(pass, &content);
+}
+
+static enum err add_files(struct pass *pass, const char *path)
+{
+    if (mkdir(path, pass->modes->directory) == 0)
+        pass->new_fd = open(path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    if (pass->new_fd <= 0)
+        return failure_set_errno(pass->failure, "create", path);
+    for (bool has_key = true; has_key;) {
+        TRY(next_key(pass, &has_key));
+        TRY(has_key ? add_file(pass) : ERR_NONE);
+    }
+    return ERR_NONE;
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+enum err version_tree_count(struct local_copy *copy, uint64_t *files)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, NULL, NULL, all_keys_sql));
+    for (*files = 0;; ++*files) {
+        bool has_key;
+        TRY(next_key(&pass, &has_key));
+        if (!has_key)
+            return ERR_NONE;
+    }
+}
+
+enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
+                              const char *live, bool *differs)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, modes, live, changed_keys_sql));
+    *differs = pass.live_fd < 0;
+    while (!*differs) {
+        SCOPED(content) content = {0};
+        bool has_key;
+        TRY(next_key(&pass, &has_key));
+        if (!has_key)
+            break;
+        TRY(read_content(&pass, &content));
+        *differs = pass.problem != NULL ? content.exists : !equals_live_file(&pass, &content);
+    }
+    return ERR_NONE;
+}
+
+enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
+                            const char *path)
+{
+    SCOPED(pass) pass = {0};
+    TRY(pass_open(&pass, copy, modes, NULL, all_keys_sql));
+    return add_files(&pass, path);
+}
+
+enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
+                            const char *live, uint64_t verified_ns, const char *path)
+{
+    SCOPED(pass) pass = {.verified_ns = verified_ns};
+    TRY(pass_open(&pass, copy, modes, live, marked_keys_sql));
+    TRY(add_files(&pass, path));
+    flush_list_add(&pass.written, ".");
+    flush_list_add(&pass.written, "..");
+    if (!flush_list_sync(&pass.written, pass.new_fd))
+        return failure_set_errno(pass.failure, "sync", path);
+    return ERR_NONE;
+}

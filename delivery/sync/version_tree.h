@@ -1,0 +1,35 @@
+/* version_tree.h - one version of a synced directory: a tree with a file for each key of the local
+ * copy and its overlay. The index and the parts of a large file become one file.
+ *
+ * A file is written once. Later versions link to it, so neither its bytes nor its mode are ever
+ * changed. Where versions are kept, and which one is live, is in version_set.h. */
+#ifndef DELIVERY_SYNC_VERSION_TREE_H
+#define DELIVERY_SYNC_VERSION_TREE_H
+
+#include "delivery/sync/local_copy.h"
+
+struct file_modes {
+    mode_t plain, executable, directory;
+};
+
+/* Counts the keys that become files. Returns the errors of database.h, or ERR_ABORTED after a stop
+ * signal. */
+MUST_USE enum err version_tree_count(struct local_copy *copy, uint64_t *files);
+
+/* Checks whether the changed keys of the copy differ from their files in the tree `live`. Returns
+ * the errors of database.h, or ERR_ABORTED after a stop signal. */
+MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
+                                       const char *live, bool *differs);
+
+/* Like version_tree_build, for a temporary tree: it shares no files, and is not synced to disk. */
+MUST_USE enum err version_tree_write(struct local_copy *copy, const struct file_modes *modes,
+                                     const char *path);
+
+/* Creates the tree `path` and syncs it to disk. Files that are equal in the tree `live`, which may
+ * be NULL, become hard links. The file of an unchanged key is compared only if it was modified
+ * after `verified_ns`. The umask must be 0. Returns ERR_CONFIG if a key cannot be a file or a large
+ * file is corrupt, and otherwise the same errors; the caller then removes the tree. */
+MUST_USE enum err version_tree_build(struct local_copy *copy, const struct file_modes *modes,
+                                     const char *live, uint64_t verified_ns, const char *path);
+
+#endif

@@ -1,0 +1,28 @@
+/* doctor_disasters.h - PURE: the rules of doctor for a cluster that has lost its majority, a site
+ * or all its data. */
+#ifndef DOCTOR_DOCTOR_DISASTERS_H
+#define DOCTOR_DOCTOR_DISASTERS_H
+
+#include "doctor/doctor_rules.h"
+
+/* Returns true for a node whose history force-new-cluster has retired. */
+bool doctor_is_retired(const struct doctor_node *node);
+
+/* Returns true for a node that has no data, and cannot get any because no node with data knows a
+ * leader. */
+bool doctor_is_stranded(const struct doctor_facts *facts, const struct doctor_node *node);
+
+/* Writes `first`, and then how to continue from the node with the most data if that fails. */
+void doctor_advise_force(const struct doctor_facts *facts, const char *first,
+                         char remedy[DOCTOR_REMEDY_MAX]);
+
+/* Each adds at most one finding. */
+void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_node *node,
+                          const char *subject, struct doctor_findings *findings);
+void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_findings *findings);
+void doctor_judge_histories(const struct doctor_facts *facts, const char *cluster,
+                            struct doctor_findings *findings);
+void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_node *reference,
+                        struct doctor_findings *findings);
+
+#endif

@@ -1,0 +1,83 @@
+#include "doctor/doctor_facts.h"
+
+#include "common/text.h"
+#include "doctor/doctor_disasters.h"
+
+void doctor_ask_status(struct ca *ca, struct doctor_node *node)
+{
+    node->code = ca_status(ca, 0, &node->status);
+    if (node->code != CA_OK)
+        node->error = *ca_last_error(ca);
+}
+
+/* The hash of a change covers all before it, so one tells whether two logs are equal. */
+void doctor_ask_hash(struct ca *ca, uint64_t id, struct doctor_node *node)
+{
+    struct ca_page *page = NULL;
+    if (node->code == CA_OK && id > 0 && !doctor_is_retired(node) && node->status.last_id >= id &&
+        ca_get(ca, id, &page) == CA_OK && ca_page_count(page) == 1) {
+        struct ca_bytes hash = ca_page_row(page, 0)->hash;
+        if (2 * hash.size < sizeof node->hash)
+            hex_encode(hash.data, hash.size, node->hash);
+    }
+    ca_page_close(page);
+}
+
+/* Requests of this release are unknown to a node of an earlier one. */
+void doctor_ask_version(struct ca *ca, struct doctor_node *node)
+{
+    struct ca_consumers consumers = {0};
+    if (doctor_is_cut_off(node) || doctor_is_retired(node))
+        return;
+    if (node->code == CA_OK && ca_consumers(ca, &consumers) != CA_OK)
+        node->is_older = strcmp(ca_last_error(ca)->name, "E_UNKNOWN_VERB") == 0;
+    ca_consumers_close(&consumers);
+}
+
+uint64_t doctor_common_id(const struct doctor_node *nodes, uint32_t count)
+{
+    uint64_t common_id = 0;
+    for (uint32_t i = 0; i < count; i++) {
+        uint64_t last_id = nodes[i].code == CA_OK ? nodes[i].status.last_id : 0;
+        if (last_id > 0 && (common_id == 0 || last_id < common_id))
+            common_id = last_id;
+    }
+    return common_id;
+}
+
+/* Returns the table, or NULL if it could not be read. */
+static const void *result(enum ca_code code, const void *table, bool *is_silent)
+{
+    *is_silent = code == CA_TIMEOUT;
+    return code == CA_OK ? table : NULL;
+}
+
+bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct doctor_facts *facts)
+{
+    bool is_silent;
+    facts->members =
+        result(ca_members(ca, NULL, 0, 0, 0, &tables->members), &tables->members, &is_silent);
+    if (!is_silent)
+        facts->holders = result(ca_holders(ca, &tables->holders), &tables->holders, &is_silent);
+    if (!is_silent)
+        facts->settings = result(ca_settings(ca, &tables->settings), &tables->settings, &is_silent);
+    if (!is_silent)
+        facts->validators =
+            result(ca_validators(ca, &tables->validators), &tables->validators, &is_silent);
+    if (!is_silent)
+        facts->checkpoints =
+            result(ca_checkpoints(ca, &tables->checkpoints), &tables->checkpoints, &is_silent);
+    if (!is_silent)
+        facts->consumers = result(consumer_list_read(&tables->consumers, ca, NULL, 0),
+                                  &tables->consumers.all, &is_silent);
+    if (!is_silent)
+        facts->unfinished = result(unfinished_read(&tables->unfinished, ca, &tables->consumers.all),
+                                   &tables->unfinished, &is_silent);
+    return !is_silent;
+}
+
+void doctor_tables_close(struct doctor_tables *tables)
+{
+    ca_checkpoints_close(&tables->checkpoints);
+    consumer_list_close(&tables->consumers);
+}

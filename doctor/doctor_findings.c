@@ -1,0 +1,38 @@
+#include "doctor/doctor_findings.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+
+const char *doctor_level_name(enum doctor_level level)
+{
+    static const char *const names[] = {"ok", "warn", "bad"};
+    return names[level];
+}
+
+void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json)
+{
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "level", doctor_level_name(finding->level));
+    json_out_string(json, "subject", finding->subject);
+    json_out_string(json, "text", finding->text);
+    json_out_string(json, "remedy", finding->remedy);
+    json_out_end(json, '}');
+}
+
+void doctor_findings_add(struct doctor_findings *findings, enum doctor_level level,
+                         const char *subject, const char *remedy, const char *format, ...)
+{
+    va_list list;
+    if (level > findings->worst)
+        findings->worst = level;
+    if (findings->count == DOCTOR_FINDINGS_MAX)
+        return;
+    struct doctor_finding *finding = &findings->at[findings->count++];
+    finding->level = level;
+    finding->headline[0] = '\0';
+    snprintf(finding->remedy, sizeof finding->remedy, "%s", remedy);
+    snprintf(finding->subject, sizeof finding->subject, "%s", subject);
+    va_start(list, format);
+    vsnprintf(finding->text, sizeof finding->text, format, list);
+    va_end(list);
+}

@@ -1,0 +1,39 @@
+/* doctor_findings.h - PURE: the list of findings that the rules of doctor fill. */
+#ifndef DOCTOR_DOCTOR_FINDINGS_H
+#define DOCTOR_DOCTOR_FINDINGS_H
+
+#include "common/json_out.h"
+
+enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
+
+enum { DOCTOR_REMEDY_MAX = 512 };
+
+struct doctor_finding {
+    enum doctor_level level;
+    char subject[160]; /* a node, or "cluster" */
+    char text[600];
+    char headline[160];             /* a shorter form for the verdict, or empty */
+    char remedy[DOCTOR_REMEDY_MAX]; /* empty with DOCTOR_OK */
+};
+
+enum { DOCTOR_FINDINGS_MAX = 128 };
+
+/* Zeroed at first. What does not fit is left out, but counts for the worst level. */
+struct doctor_findings {
+    struct doctor_finding at[DOCTOR_FINDINGS_MAX];
+    uint32_t count;
+    enum doctor_level worst;
+};
+
+/* Returns "ok", "warn" or "bad". */
+const char *doctor_level_name(enum doctor_level level);
+
+/* Writes a finding as an object. */
+void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
+
+/* Adds a finding. The texts are copied. */
+__attribute__((format(printf, 5, 6))) void
+doctor_findings_add(struct doctor_findings *findings, enum doctor_level level, const char *subject,
+                    const char *remedy, const char *format, ...);
+
+#endif

@@ -1,0 +1,650 @@
+/* doctor_rules.c - what the members say of the cluster, what each node says of itself, and how far
+ * the nodes agree. */
+#include "doctor/doctor_rules.h"
+
+#include "common/err.h"
+#include "common/text.h"
+#include "doctor/doctor_disasters.h"
+#include "doctor/status_counter.h"
+#include "doctor/validator_state.h"
+#include "protocol/tables/settings.h"
+#include "protocol/tables/validator_failure.h"
+
+#include <stdarg.h>
+#include <stdio.h>
+#include <string.h>
+
+/* ---- members --------------------------------------------------------------------------------- */
+
+/* A node that does not reply is known by its endpoint alone. */
+static bool is_listed(const struct doctor_facts *facts, const struct ca_member *member)
+{
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct doctor_node *node = &facts->nodes[i];
+        if (node->code == CA_OK ? strcmp(node->status.node, member->node) == 0
+                                : strcmp(node->endpoint, member->api) == 0)
+            return true;
+    }
+    return false;
+}
+
+/* Members of a fixed list have no names; their nodes do. */
+static const char *name_of(const struct doctor_facts *facts, const struct ca_member *member)
+{
+    if (member->name[0] != '\0')
+        return member->name;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct ca_status *status = &facts->nodes[i].status;
+        if (facts->nodes[i].code == CA_OK && strcmp(status->node, member->node) == 0)
+            return status->name;
+    }
+    return member->api[0] != '\0' ? member->api : member->peer;
+}
+
+static bool is_down(const struct doctor_facts *facts, const struct ca_member *member)
+{
+    uint64_t limit_ms = facts->silent_ms > 0 ? facts->silent_ms : DOCTOR_SILENT_MS;
+    return member->has_progress && !member->leader && member->silent_ms > limit_ms;
+}
+
+static void judge_members(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    const struct ca_members *members = facts->members;
+    uint32_t voters = 0, down = 0;
+    for (uint32_t i = 0; members != NULL && i < members->count; i++) {
+        const struct ca_member *member = &members->at[i];
+        const char *name = name_of(facts, member);
+        if (strcmp(member->role, "none") == 0)
+            continue;
+        const char *address = name != member->api ? member->api : "";
+        bool votes = strcmp(member->role, "voter") == 0;
+        voters += votes;
+        down += votes && is_down(facts, member);
+        if (is_down(facts, member))
+            doctor_findings_add(findings, DOCTOR_BAD, name,
+                                "start the node; if its data is lost, start it with an empty data "
+                                "directory (without credentials, add --join); if the machine is "
+                                "permanently lost, remove it with `changeagent member remove`",
+                                "the leader has not heard from it for %llu s%s%.120s",
+                                (unsigned long long)member->silent_ms / 1000,
+                                address[0] != '\0' ? "; its address is " : "", address);
+        else if (!facts->finds_endpoints && !is_listed(facts, member) && member->api[0] != '\0')
+            doctor_findings_add(
+                findings, DOCTOR_WARN, name,
+                "add its address, so that clients keep working if the other nodes fail",
+                "is a member, but --endpoints does not name %.120s", member->api);
+    }
+    if (voters == 2 || (voters > 2 && down > 0 && voters - down == voters / 2 + 1))
+        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+                            voters == 2 ? "add a third voter" : "start the voters that are down",
+                            "%u of %u voters are up: if one more stops, nothing can be written",
+                            voters - down, voters);
+    if (members != NULL && !members->done && members->waits_for[0] != '\0')
+        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+                            "fix what it waits for, or cancel it with `changeagent member cancel`",
+                            "a change of the members waits for %.300s", members->waits_for);
+}
+
+/* ---- validators ------------------------------------------------------------------------------ */
+
+static void judge_validator(const struct ca_status *leader, const struct ca_validator *validator,
+                            struct doctor_findings *findings)
+{
+    uint64_t failure = validator_state_counter(leader, validator, "failure");
+    char reason[VALIDATOR_FAILURE_TEXT_MAX];
+    validator_failure_text(failure, reason);
+    if (validator_state(leader, validator) == VALIDATOR_DOWN)
+        doctor_findings_add(findings, validator->accepts_on_failure ? DOCTOR_WARN : DOCTOR_BAD,
+                            validator->name,
+                            "start the validator, or remove it with `changeagent validator remove`",
+                            "this validator does not reply at %.200s: %s", validator->url,
+                            validator->accepts_on_failure ? "puts are accepted without validation"
+                                                          : "puts that need it are rejected");
+    else if (failure != VALIDATOR_FAILURE_NONE)
+        doctor_findings_add(
+            findings, DOCTOR_WARN, validator->name,
+            "check the validator; this warning ends with its next successful request",
+            "the last request to this validator failed: %s", reason);
+}
+
+/* The leader asks them, so it knows which ones fail. */
+static void judge_validators(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    for (uint32_t i = 0; facts->validators != NULL && i < facts->validators->count; i++)
+        for (uint32_t j = 0; j < facts->count; j++) {
+            const struct doctor_node *node = &facts->nodes[j];
+            if (node->code == CA_OK && strcmp(node->status.role, "leader") == 0)
+                judge_validator(&node->status, &facts->validators->at[i], findings);
+        }
+}
+
+/* ---- what holds the log ---------------------------------------------------------------------- */
+
+uint64_t doctor_setting(const struct ca_settings *settings, const char *name)
+{
+    for (uint32_t i = 0; settings != NULL && i < settings->count; i++)
+        if (strcmp(settings->at[i].name, name) == 0)
+            return settings->at[i].value;
+    return 0;
+}
+
+static void judge_holders(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    for (uint32_t i = 0; facts->holders != NULL && i < facts->holders->count; i++) {
+        const struct ca_holder *holder = &facts->holders->at[i];
+        if (holder->from < facts->holders->first_id)
+            doctor_findings_add(
+                findings, DOCTOR_BAD, holder->name,
+                "take these changes from a backup or archive, then set the holder again",
+                "needs changes from id %llu on, and the log begins at %llu",
+                (unsigned long long)holder->from, (unsigned long long)facts->holders->first_id);
+    }
+}
+
+/* A watcher catches up after a trim by itself. */
+static void judge_consumers(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    const struct ca_consumer_page *consumers = facts->consumers;
+    for (uint32_t i = 0; consumers != NULL && i < consumers->count; i++)
+        if (consumers->at[i].prefix == NULL && consumers->at[i].position + 1 < consumers->first_id)
+            doctor_findings_add(
+                findings, DOCTOR_BAD, consumers->at[i].name,
+                "take these changes from a backup or archive, then run `changeagent consumer set`; "
+                "add --for to retain the changes that the consumer has not read",
+                "is at change %llu, and the log begins at %llu",
+                (unsigned long long)consumers->at[i].position,
+                (unsigned long long)consumers->first_id);
+}
+
+static void judge_failed_consumers(const struct doctor_facts *facts,
+                                   struct doctor_findings *findings)
+{
+    const struct ca_consumer_info *first = NULL;
+    uint32_t count = 0, total = 0;
+    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++) {
+        const struct ca_consumer_info *consumer = &facts->consumers->at[i];
+        if (release_plan_is_watched(consumer->prefix))
+            continue;
+        total++;
+        if (consumer->failure != NULL && !consumer->is_rejected && count++ == 0)
+            first = consumer;
+    }
+    if (first != NULL)
+        doctor_findings_add(findings, DOCTOR_WARN, "consumers",
+                            "correct or roll back the change, or repair the consumer; `changeagent "
+                            "consumer list` shows all failures",
+                            "%u of %u %s a failure; %s failed at change %llu", count, total,
+                            count == 1 ? "reports" : "report", first->name,
+                            (unsigned long long)first->failed_at);
+}
+
+static void judge_rejected_consumers(const struct doctor_facts *facts,
+                                     struct doctor_findings *findings)
+{
+    const struct ca_consumer_info *first = NULL;
+    uint32_t count = 0;
+    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++) {
+        const struct ca_consumer_info *consumer = &facts->consumers->at[i];
+        if (consumer->is_rejected && consumer->failure != NULL && count++ == 0)
+            first = consumer;
+    }
+    if (first != NULL)
+        doctor_findings_add(findings, DOCTOR_WARN, "consumers",
+                            "rollouts stay incomplete until this is corrected; `changeagent "
+                            "consumer list` shows all causes",
+                            "%u cannot report; %s: %s", count, first->name, first->failure);
+}
+
+/* The newest checkpoint of a scope comes first, and only that one has to be usable. */
+static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    for (uint32_t i = 0; facts->checkpoints != NULL && i < facts->checkpoints->count; i++) {
+        const struct ca_checkpoint *at = facts->checkpoints->at;
+        if (!at[i].usable && (i == 0 || strcmp(at[i].scope, at[i - 1].scope) != 0))
+            doctor_findings_add(
+                findings, DOCTOR_WARN, "checkpoints",
+                "check that the checkpointer runs, and see its log",
+                "the newest checkpoint of %s is not usable, because changes after it were trimmed",
+                at[i].scope);
+    }
+}
+
+static void judge_retention(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    bool limited = doctor_setting(facts->settings, "retention.max_bytes") > 0 ||
+                   doctor_setting(facts->settings, "retention.min_records") > 0 ||
+                   doctor_setting(facts->settings, "retention.min_age_s") > 0;
+    if (facts->settings != NULL && !limited)
+        doctor_findings_add(findings, DOCTOR_OK, "cluster", "",
+                            "keeps every change; set retention.max_bytes to limit disk usage");
+}
+
+/* The leader raises the level when no member is older than that. */
+static void judge_feature_level(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    uint64_t level = doctor_setting(facts->settings, "cluster.feature_level");
+    if (level > 0 && level < SETTINGS_FEATURE_LEVEL)
+        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+                            "upgrade all members, or remove those that are gone",
+                            "a member is older or down, so cluster.feature_level stays at %llu",
+                            (unsigned long long)level);
+}
+
+/* The part that does not look at single nodes: members, validators, holders, consumers, settings.
+ */
+static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    judge_members(facts, findings);
+    judge_validators(facts, findings);
+    judge_holders(facts, findings);
+    judge_consumers(facts, findings);
+    judge_failed_consumers(facts, findings);
+    judge_rejected_consumers(facts, findings);
+    doctor_judge_publishers(facts->unfinished, findings);
+    doctor_judge_sessions(facts->sessions, findings);
+    judge_checkpoints(facts, findings);
+    judge_retention(facts, findings);
+    judge_feature_level(facts, findings);
+}
+
+/* ---- the nodes ------------------------------------------------------------------------------- */
+
+enum {
+    STUCK_MS = 2000,  /* a process that its neighbour has not heard for so long */
+    CLOCK_MS = 10000, /* what the cluster tolerates */
+};
+
+enum { SUBJECT_MAX = 160 };
+
+static const char *subject_of(const struct doctor_node *node, char subject[SUBJECT_MAX])
+{
+    if (node->status.name[0] != '\0')
+        snprintf(subject, SUBJECT_MAX, "%.60s (%.80s)", node->status.name, node->endpoint);
+    else
+        snprintf(subject, SUBJECT_MAX, "%s", node->endpoint);
+    return subject;
+}
+
+static __attribute__((format(printf, 5, 6))) void add(struct doctor_findings *findings,
+                                                      enum doctor_level level,
+                                                      const struct doctor_node *node,
+                                                      const char *remedy, const char *format, ...)
+{
+    char subject[SUBJECT_MAX], text[sizeof findings->at->text];
+    va_list list;
+    va_start(list, format);
+    vsnprintf(text, sizeof text, format, list);
+    va_end(list);
+    doctor_findings_add(findings, level, subject_of(node, subject), remedy, "%s", text);
+}
+
+/* ---- one endpoint ---------------------------------------------------------------------------- */
+
+/* The detail of a timeout begins with advice for a caller and with the endpoint. Returns the cause
+ * after them, or "" if there is none. Any other detail is returned whole. */
+static const char *cause_of_silence(const struct doctor_node *node)
+{
+    const char *advice = err_sentence(ERR_TIMEOUT), *cause = node->error.detail;
+    if (strncmp(cause, advice, strlen(advice)) != 0)
+        return cause;
+    cause += strlen(advice);
+    cause += strspn(cause, "; ");
+    size_t length = strlen(node->endpoint);
+    if (strncmp(cause, node->endpoint, length) == 0 && cause[length] == ':')
+        cause += length + strspn(cause + length, ": ");
+    return cause;
+}
+
+static void judge_silent_node(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    static const struct {
+        const char *part, *remedy;
+    } causes[] = {
+        {"srv://", "correct the name in --endpoints, its SRV records, or the name server"},
+        {"unknown host", "correct --endpoints, or the name server"},
+        {"Connection refused", "start the node, or correct --endpoints"},
+        {"", "check that the node is responding, that no firewall blocks it, and that this is its "
+             "client port"},
+    };
+    size_t i = 0;
+    if (strcmp(node->error.name, "E_DENIED") == 0) {
+        add(findings, DOCTOR_BAD, node,
+            "check the port and --credentials; or list the key with `changeagent client set`, and "
+            "check --server-key",
+            "%s", node->error.detail);
+        return;
+    }
+    while (strstr(node->error.detail, causes[i].part) == NULL)
+        i++;
+    uint32_t slot = findings->count;
+    const char *cause = cause_of_silence(node);
+    add(findings, DOCTOR_BAD, node, causes[i].remedy, "the node does not reply%s%s",
+        cause[0] != '\0' ? ": " : "", cause);
+    if (slot < findings->count)
+        snprintf(findings->at[slot].headline, sizeof findings->at[slot].headline,
+                 "%.140s does not reply",
+                 node->status.name[0] != '\0' ? node->status.name : node->endpoint);
+}
+
+static bool is_leader_known(const struct doctor_facts *facts)
+{
+    uint32_t at = doctor_reference(facts->nodes, facts->count);
+    return at < facts->count && facts->nodes[at].status.leader[0] != '\0';
+}
+
+/* The remedy depends on what holds the space. The newest log file is never deleted. */
+static const char *disk_remedy(const struct doctor_facts *facts, const struct doctor_node *node)
+{
+    enum { LOG_FILE_BYTES = 72 << 20, SMALL_STATE_BYTES = 16 << 20 }; /* each with its WAL */
+    uint64_t log_bytes = status_counter(&node->status, "storage", "log_bytes");
+    uint64_t state_bytes = status_counter(&node->status, "storage", "state_bytes");
+    uint64_t max_bytes = doctor_setting(facts->settings, "retention.max_bytes");
+    bool can_trim = log_bytes > LOG_FILE_BYTES;
+    if (can_trim && max_bytes == 0)
+        return "free some disk space, or set retention.max_bytes with `changeagent cluster config "
+               "set`; a trim keeps current values, so also delete the keys that you do not need";
+    if (log_bytes > max_bytes + LOG_FILE_BYTES)
+        return "the log is larger than its limit; if it stays so, lower retention.peer_records so "
+               "that it is not kept for a lagging member, or free some disk space for the trim";
+    if (can_trim && max_bytes > LOG_FILE_BYTES && log_bytes > state_bytes)
+        return "free some disk space, or lower retention.max_bytes with `changeagent cluster "
+               "config "
+               "set`; a trim keeps current values, so also delete the keys that you do not need";
+    if (state_bytes > SMALL_STATE_BYTES)
+        return "free some disk space, or make state.db smaller: delete keys with `changeagent "
+               "delete`, and lower retention.deleted_s if many keys were deleted";
+    return "the node has little data to remove; delete other files on its disk, enlarge the disk, "
+           "or lower the option disk_low_mib";
+}
+
+/* What a node says it waits for, by the beginning of its sentence. */
+static void judge_wait(const struct doctor_facts *facts, const struct doctor_node *node,
+                       struct doctor_findings *findings)
+{
+    static const struct {
+        const char *begin, *remedy;
+        enum doctor_level level;
+    } waits[] = {
+        {"to be admitted", "restart it with --join, or add it with `changeagent member add`",
+         DOCTOR_BAD},
+        {"a leader",
+         "start the other nodes; the event peer_disconnected in their logs shows which node is "
+         "unreachable",
+         DOCTOR_BAD},
+        {"storage to say",
+         "wait if the node is starting; otherwise its disk is not responding, so check its log",
+         DOCTOR_BAD},
+        {"its clock to be set", "set the clock of this machine, and keep it synchronized with NTP",
+         DOCTOR_BAD},
+        {"the leader's snapshot", "wait; `changeagent node catchup` shows the progress",
+         DOCTOR_WARN},
+        {"a snapshot of the leader", "wait; if no node has the state, restore a backup",
+         DOCTOR_BAD},
+        {"", "see its log", DOCTOR_WARN},
+    };
+    const char *reason = node->status.waits_for;
+    size_t i = 0;
+    if (*reason == '\0' || string_starts_with(reason, "its clock to reach")) /* see judge_clock */
+        return;
+    if (strcmp(node->status.role, "founding") == 0) {
+        add(findings, DOCTOR_BAD, node,
+            "start the other initial members with the same list of members, or join a cluster with "
+            "--join",
+            "waits for %s", reason);
+        return;
+    }
+    if (string_starts_with(reason, "a leader") && is_leader_known(facts)) {
+        add(findings, DOCTOR_BAD, node,
+            "try again if the node has just started; otherwise look for peer_disconnected in its "
+            "log, and check for a firewall between the nodes",
+            "has no contact with the leader, although other nodes do");
+        return;
+    }
+    if (string_starts_with(reason, "room on the disk")) {
+        add(findings, DOCTOR_BAD, node, disk_remedy(facts, node), "waits for %s", reason);
+        return;
+    }
+    while (!string_starts_with(reason, waits[i].begin))
+        i++;
+    add(findings, waits[i].level, node, waits[i].remedy, "waits for %s", reason);
+}
+
+static bool is_behind_log_time(const struct doctor_node *node)
+{
+    return status_counter(&node->status, "consensus", "log_ahead_ms") > CLOCK_MS;
+}
+
+/* Where the time of the log is ahead of all clocks, these were wrong once, and it passes. */
+static void judge_clock(const struct doctor_facts *facts, const struct doctor_node *node,
+                        struct doctor_findings *findings)
+{
+    bool all = true;
+    if (!is_behind_log_time(node))
+        return;
+    for (uint32_t i = 0; i < facts->count; i++)
+        if (facts->nodes[i].code == CA_OK && facts->nodes[i].status.leader[0] != '\0')
+            all = all && is_behind_log_time(&facts->nodes[i]);
+    if (all)
+        add(findings, DOCTOR_WARN, node,
+            "check the clocks; if they are correct, this warning ends when they reach the time of "
+            "the log",
+            "the time of the log is more than 10 s ahead of its clock, which happens after clocks "
+            "were set too far ahead");
+    else
+        add(findings, DOCTOR_BAD, node,
+            "set the clock of this machine, and keep it synchronized with NTP",
+            "its clock is more than 10 s behind those of the others");
+}
+
+static void judge_counters(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    const struct ca_status *status = &node->status;
+    uint64_t damage = status_counter(status, "storage", "scrub_damage");
+    uint64_t mended = status_counter(status, "storage", "segments_mended");
+    uint64_t commit = status_counter(status, "consensus", "leader_commit");
+    bool is_late = !status->ready && status->leader[0] != '\0' && !status->drained;
+    if (damage > 0)
+        add(findings, damage > mended ? DOCTOR_BAD : DOCTOR_WARN, node,
+            "check the disk; the event segment_damaged in the node's log names the file",
+            "found corrupt data on its disk %llu times, and repaired %llu files",
+            (unsigned long long)damage, (unsigned long long)mended);
+    if (is_late && commit > status->applied_index) /* for seconds, or it would be ready */
+        add(findings, DOCTOR_BAD, node, "wait; if the lag grows, the disk or network is too slow",
+            "is %llu entries behind the leader, so it returns stale data",
+            (unsigned long long)(commit - status->applied_index));
+    if (status_counter(status, "api", "storage_age_ms") > STUCK_MS)
+        add(findings, DOCTOR_BAD, node, "check its log; the disk may not be responding",
+            "its storage process is not responding");
+}
+
+enum { DISK_WARNING_FACTOR = 2 };
+
+/* Below the limit itself, the node reports what it waits for. */
+static void judge_certificates(const struct doctor_node *node, struct doctor_findings *findings)
+{
+    uint64_t count = status_counter(&node->status, "api", "clients_expiring");
+    uint64_t days = status_counter(&node->status, "api", "clients_expire_in_s") / 86400 + 1;
+    if (count > 0)
+        add(findings, DOCTOR_WARN, node,
+            "`changeagent authority list DIR` shows the names; renew them with `changeagent "
+            "authority sign`, and distribute the files",
+            "connected clients whose certificates expire soon: %llu; the first within %llu day%s",
+            (unsigned long long)count, (unsigned long long)days, days > 1 ? "s" : "");
+}
+
+static void judge_free_space(const struct doctor_facts *facts, const struct doctor_node *node,
+                             struct doctor_findings *findings)
+{
+    uint64_t free_bytes = status_counter(&node->status, "storage", "disk_free_bytes");
+    uint64_t low_bytes = status_counter(&node->status, "storage", "disk_low_bytes");
+    if (free_bytes < low_bytes || free_bytes / DISK_WARNING_FACTOR >= low_bytes)
+        return;
+    add(findings, DOCTOR_WARN, node, disk_remedy(facts, node),
+        "its disk is nearly full: %llu MiB are free, and it rejects writes below %llu MiB",
+        (unsigned long long)(free_bytes >> 20), (unsigned long long)(low_bytes >> 20));
+}
+
+static void judge_cut_off(const struct doctor_facts *facts, const struct doctor_node *node,
+                          struct doctor_findings *findings)
+{
+    char remedy[DOCTOR_REMEDY_MAX];
+    doctor_advise_force(
+        facts, "check the network between the sites, and that a majority of the voters is up",
+        remedy);
+    add(findings, DOCTOR_BAD, node, remedy,
+        "this replica is cut off and its data is stale; its last contact with a leader was "
+        "%llu s ago",
+        (unsigned long long)node->status.contact_ms / 1000);
+}
+
+static void judge_node(const struct doctor_facts *facts, const struct doctor_node *node,
+                       struct doctor_findings *findings)
+{
+    uint32_t before = findings->count;
+    char subject[SUBJECT_MAX];
+    if (node->code != CA_OK) {
+        judge_silent_node(node, findings);
+        return;
+    }
+    if (strcmp(node->status.role, "removed") == 0) {
+        add(findings, DOCTOR_BAD, node, "stop it, or clear its directory and start it with --join",
+            "was removed from the cluster");
+        return;
+    }
+    if (doctor_is_retired(node)) {
+        doctor_judge_retired(facts, node, subject_of(node, subject), findings);
+        return;
+    }
+    if (doctor_is_cut_off(node))
+        judge_cut_off(facts, node, findings);
+    else if (doctor_is_stranded(facts, node))
+        add(findings, DOCTOR_BAD, node,
+            "leave it running; it joins when the cluster has a leader again (without credentials, "
+            "restart it with --join then)",
+            "has no data, and cannot be admitted without a leader");
+    else
+        judge_wait(facts, node, findings);
+    judge_clock(facts, node, findings);
+    judge_counters(node, findings);
+    judge_certificates(node, findings);
+    judge_free_space(facts, node, findings);
+    if (node->is_older)
+        add(findings, DOCTOR_WARN, node,
+            "upgrade it; until then, the cluster cannot use the features of the newer version",
+            "runs an older version of changeagent");
+    if (node->status.drained)
+        add(findings, DOCTOR_WARN, node, "run `changeagent node undrain` to return it to service",
+            "is drained: it becomes the leader only if no other node can");
+    else if (!node->status.ready && findings->count == before)
+        add(findings, DOCTOR_WARN, node, "see its log", "is not ready to serve requests");
+    if (findings->count == before)
+        add(findings, DOCTOR_OK, node, "", "%s", node->status.role);
+}
+
+/* ---- endpoints together ---------------------------------------------------------------------- */
+
+bool doctor_is_cut_off(const struct doctor_node *node)
+{
+    return node->code == CA_OK && strcmp(node->status.role, "replica") == 0 &&
+           node->status.contact_ms > 0;
+}
+
+bool doctor_is_applying(const struct doctor_node *node)
+{
+    return node->code == CA_OK && string_starts_with(node->status.waits_for, "storage to apply");
+}
+
+static bool speaks_for_cluster(const struct doctor_node *node)
+{
+    return node->status.cluster[0] != '\0' && !doctor_is_retired(node) && !doctor_is_cut_off(node);
+}
+
+uint32_t doctor_reference(const struct doctor_node *nodes, uint32_t count)
+{
+    uint32_t first = count;
+    for (uint32_t i = 0; i < count; i++) {
+        if (nodes[i].code != CA_OK)
+            continue;
+        if (nodes[i].status.leader[0] != '\0')
+            return i;
+        if (first == count || (!speaks_for_cluster(&nodes[first]) && speaks_for_cluster(&nodes[i])))
+            first = i;
+    }
+    return first;
+}
+
+static void judge_pair(const struct doctor_node *other, const struct doctor_node *node,
+                       struct doctor_findings *findings)
+{
+    const struct ca_status *a = &other->status, *b = &node->status;
+    if (strcmp(a->node, b->node) == 0) {
+        add(findings, DOCTOR_WARN, node, "name another node in --endpoints",
+            "is the same node as %.120s", other->endpoint);
+    } else if (b->cluster[0] == '\0') { /* it waits for one, and says so */
+        return;
+    } else if (strcmp(a->cluster, b->cluster) != 0) {
+        add(findings, DOCTOR_BAD, node, "correct --endpoints",
+            "belongs to another cluster than %.120s", other->endpoint);
+    } else if (strcmp(a->history, b->history) == 0 && /* otherwise see doctor_judge_histories */
+               other->hash[0] != '\0' && node->hash[0] != '\0' &&
+               strcmp(other->hash, node->hash) != 0) {
+        add(findings, DOCTOR_BAD, node,
+            "keep its directory for analysis, and start the node with an empty directory (without "
+            "credentials, add --join)",
+            "has data that differs from that of %.120s", other->endpoint);
+    }
+}
+
+static void judge_together(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    uint32_t reference = doctor_reference(facts->nodes, facts->count);
+    if (reference == facts->count)
+        return;
+    bool has_voter = false;
+    for (uint32_t i = 0; i < facts->count; i++) {
+        const struct doctor_node *node = &facts->nodes[i];
+        has_voter = has_voter ||
+                    (node->code == CA_OK && !doctor_is_cut_off(node) && !doctor_is_retired(node));
+        if (i != reference && node->code == CA_OK)
+            judge_pair(&facts->nodes[reference], node, findings);
+    }
+    doctor_judge_histories(facts, facts->nodes[reference].status.cluster, findings);
+    doctor_judge_empty(facts, &facts->nodes[reference], findings);
+    /* A replica cannot tell whether the voters have a leader. */
+    if (facts->nodes[reference].status.leader[0] == '\0' && has_voter)
+        doctor_judge_no_leader(facts, findings);
+}
+
+void doctor_judge(const struct doctor_facts *facts, struct doctor_findings *findings)
+{
+    for (uint32_t i = 0; i < facts->count; i++)
+        judge_node(facts, &facts->nodes[i], findings);
+    judge_together(facts, findings);
+    doctor_judge_cluster(facts, findings);
+}
+
+/* Among equally serious findings, one about the whole cluster says the most. */
+void doctor_verdict(const struct doctor_findings *findings, char text[DOCTOR_VERDICT_MAX])
+{
+    const struct doctor_finding *quoted = NULL;
+    uint32_t problems = 0;
+    char more[40] = "";
+    for (uint32_t i = 0; i < findings->count; i++) {
+        const struct doctor_finding *finding = &findings->at[i];
+        if (finding->level == DOCTOR_OK)
+            continue;
+        problems++;
+        if (quoted == NULL || finding->level > quoted->level ||
+            (finding->level == quoted->level && strcmp(finding->subject, "cluster") == 0))
+            quoted = finding;
+    }
+    if (problems > 1)
+        snprintf(more, sizeof more, " (and %u more finding%s)", problems - 1,
+                 problems > 2 ? "s" : "");
+    if (quoted != NULL && quoted->headline[0] != '\0')
+        snprintf(text, DOCTOR_VERDICT_MAX, "%s%s", quoted->headline, more);
+    else if (quoted != NULL)
+        snprintf(text, DOCTOR_VERDICT_MAX, "%s: %s%s", quoted->subject, quoted->text, more);
+    else
+        snprintf(text, DOCTOR_VERDICT_MAX, "The cluster is healthy.");
+}

@@ -1,0 +1,29 @@
+/* status_counter.h - reads the counters in the status of a node. */
+#ifndef DOCTOR_STATUS_COUNTER_H
+#define DOCTOR_STATUS_COUNTER_H
+
+#include "client/changeagent.h"
+#include "common/bytes.h"
+
+/* An iterator over the counters of all processes. Its spans are borrowed from the status. */
+struct status_counters {
+    struct span process, name; /* of the current counter */
+    uint64_t value;
+
+    struct span rest;
+    uint64_t left; /* counters of the current process */
+};
+
+struct status_counters status_counters_begin(const struct ca_status *status);
+
+/* Moves to the next counter. Returns false at the end. */
+bool status_counters_next(struct status_counters *counters);
+
+/* Returns false if the node does not report this counter. */
+bool status_counter_find(const struct ca_status *status, const char *process, const char *name,
+                         uint64_t *value);
+
+/* 0 also if the node does not report it. */
+uint64_t status_counter(const struct ca_status *status, const char *process, const char *name);
+
+#endif

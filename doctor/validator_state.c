@@ -1,0 +1,23 @@
+#include "doctor/validator_state.h"
+
+#include "doctor/status_counter.h"
+
+#include <stdio.h>
+
+uint64_t validator_state_counter(const struct ca_status *leader,
+                                 const struct ca_validator *validator, const char *name)
+{
+    char text[sizeof validator->name + 24];
+    snprintf(text, sizeof text, "validator.%s.%s", validator->name, name);
+    return leader != NULL ? status_counter(leader, "consensus", text) : 0;
+}
+
+/* The leader reports on a new validator only after a moment. Until then it has no counters. */
+enum validator_state validator_state(const struct ca_status *leader,
+                                     const struct ca_validator *validator)
+{
+    if (validator_state_counter(leader, validator, "up") != 0)
+        return VALIDATOR_UP;
+    return validator_state_counter(leader, validator, "failed") > 0 ? VALIDATOR_DOWN
+                                                                    : VALIDATOR_UNKNOWN;
+}

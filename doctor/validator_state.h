@@ -1,0 +1,19 @@
+/* validator_state.h - what the status of the leader says about a validator.
+ *
+ * In each function, `leader` is NULL if that status is not known. */
+#ifndef DOCTOR_VALIDATOR_STATE_H
+#define DOCTOR_VALIDATOR_STATE_H
+
+#include "client/operate.h"
+
+enum validator_state { VALIDATOR_UNKNOWN, VALIDATOR_UP, VALIDATOR_DOWN };
+
+enum validator_state validator_state(const struct ca_status *leader,
+                                     const struct ca_validator *validator);
+
+/* Returns "asked", "rejected", "failed" or "failure" (validator_failure.h), or 0 if it is not
+ * known. */
+uint64_t validator_state_counter(const struct ca_status *leader,
+                                 const struct ca_validator *validator, const char *name);
+
+#endif

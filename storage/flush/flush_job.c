@@ -1,0 +1,59 @@
+#include "storage/flush/flush_job.h"
+
+#include "storage/file/io_yield.h"
+#include "storage/log/work_item.h"
+#include "storage/state/log_values.h"
+#include "storage/state/prefetch.h"
+
+/* With so much waiting for the next flush, or while the apply thread waits for room, this one stops
+ * yielding the processor. */
+#define URGENT_BYTES MiB(16)
+
+static void update_urgency(void *owner)
+{
+    worker_set_urgent(queue_load(owner) > URGENT_BYTES || queue_is_full(owner));
+}
+
+/* Only what is read back counts as durable. */
+static enum err run_checkpoint(struct flush_job *job)
+{
+    TRY(store_checkpoint(&job->state->store));
+    TRY(state_read_mark(job->state, &job->mark));
+    return log_values_first(&job->state->store, &job->first_ref);
+}
+
+static enum err run_flush(struct flush_job *job)
+{
+    struct prefetch_parts keys = prefetch_parts_of_keys(&job->buffer->collection.keys);
+    job->is_cold = prefetch_is_needed(job->state, &keys);
+    if (job->is_cold)
+        prefetch_run(job->state, &keys);
+    return state_buffer_write(job->buffer, job->state, job->keep_index);
+}
+
+void flush_job_run(struct flush_job *job)
+{
+    job->err = job->kind == FLUSH_JOB_FLUSH ? run_flush(job) : run_checkpoint(job);
+}
+
+static void run_and_report(struct flush_job *job)
+{
+    flush_job_run(job);
+    work_item_push(job->state_queue, WORK_FLUSHED, 0, 0);
+}
+
+static int run_thread(void *self)
+{
+    struct flush_job *job = self;
+    io_yield_this_thread();
+    worker_on_yield(update_urgency, job->state_queue);
+    run_and_report(job);
+    return 0;
+}
+
+void flush_job_start(struct flush_job *job, struct queue *state_queue)
+{
+    job->state_queue = state_queue;
+    if (worker_start(&job->worker, "flush", run_thread, job) != ERR_NONE)
+        run_and_report(job);
+}

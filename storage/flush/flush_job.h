@@ -1,0 +1,33 @@
+/* flush_job.h - the slow part of one flush or checkpoint of state.db.
+ *
+ * It can run in a thread of its own, so that the state thread keeps serving reads. That thread uses
+ * nothing but this struct and what it points to. state_writer.h prepares the job and takes its
+ * results. */
+#ifndef STORAGE_FLUSH_FLUSH_JOB_H
+#define STORAGE_FLUSH_FLUSH_JOB_H
+
+#include "common/worker.h"
+#include "storage/flush/state_buffer.h"
+
+struct flush_job {
+    enum { FLUSH_JOB_NONE, FLUSH_JOB_FLUSH, FLUSH_JOB_CHECKPOINT } kind;
+    struct state *state;               /* no other thread uses it while the job runs */
+    const struct state_buffer *buffer; /* what a flush writes; others may read it */
+    uint64_t keep_index;               /* of a flush */
+    _Atomic bool is_cold;              /* the flush reads from the disk; may be read at any time */
+    struct queue *state_queue;
+    struct worker worker;
+    /* the results */
+    enum err err;
+    struct apply_mark mark; /* of a checkpoint */
+    uint64_t first_ref;     /* of a checkpoint */
+};
+
+/* Runs the job in the calling thread. */
+void flush_job_run(struct flush_job *job);
+
+/* Runs the job in a new thread, which then pushes WORK_FLUSHED to the queue. If no thread can be
+ * started, it does both before it returns. The caller joins job->worker. */
+void flush_job_start(struct flush_job *job, struct queue *state_queue);
+
+#endif

@@ -1,0 +1,51 @@
+/* flush_policy.h - PURE: decides when state.db is flushed, when it is checkpointed, and when other
+ * background work comes first. flush_scheduler.h collects the facts and acts on the decision. */
+#ifndef STORAGE_FLUSH_FLUSH_POLICY_H
+#define STORAGE_FLUSH_FLUSH_POLICY_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+/* A buffer that is not full is flushed after FLUSH_WAIT_MS. While changes arrive without a pause,
+ * it waits longer, because more of them then share a row or a page. */
+enum {
+    FLUSH_WAIT_MS = 500,
+    FLUSH_GROWING_WAIT_MS = 2000,
+    FLUSH_PAUSE_MS = 50,
+    FLUSH_CHECKPOINT_MS = 30000,
+};
+
+struct flush_facts {
+    uint64_t now_ms;
+    bool is_disk_full;
+
+    bool is_dirty, is_full; /* of the buffer */
+    bool has_ttl;           /* a key in the buffer expires, which only state.db can report */
+    uint64_t added_ms;      /* when the buffer last grew */
+    uint64_t flushed_ms;    /* when the last flush began, or the buffer became dirty */
+
+    bool is_durable;        /* everything that was flushed is durable */
+    bool has_checkpointed;  /* since the process started */
+    bool has_moved_data;    /* values were copied or the file was shrunk, outside of a flush */
+    bool seal_waits;        /* a full segment can be sealed after a checkpoint */
+    bool purge_waits;       /* a trimmed segment can be deleted after a checkpoint */
+    uint64_t checkpoint_ms; /* when the last checkpoint ended */
+    uint64_t not_before_ms; /* of the next checkpoint, after one that has failed */
+
+    uint32_t steps_due;    /* of other work before the next flush: maintenance_steps() */
+    bool is_snapshot_due;  /* a snapshot has a step to do */
+    uint64_t pause_end_ms; /* a snapshot may delay the flush until then: flush_pace.h */
+};
+
+enum flush_action {
+    FLUSH_ACTION_STEP,          /* do a step of other work, if there is one */
+    FLUSH_ACTION_STEP_OR_FLUSH, /* the same, but flush if there is none */
+    FLUSH_ACTION_FLUSH,
+    FLUSH_ACTION_CHECKPOINT,
+};
+
+/* Returns what to do while no job is running. A full disk never turns FLUSH_ACTION_STEP into
+ * another action, so the caller needs to measure the free space only after another result. */
+enum flush_action flush_policy_decide(const struct flush_facts *facts);
+
+#endif

@@ -1,0 +1,25 @@
+/* deleted_keys.h - forgetting deleted keys.
+ *
+ * A deleted key keeps its row in the collection, so that a watch that returns after a trim learns
+ * of the deletion. Once the deletion is trimmed and older than retention.deleted_s, the leader
+ * raises forgotten_id with a trim entry. From that entry on it counts as absent on every node, and
+ * each node removes the row in its own time. */
+#ifndef STORAGE_KEYS_DELETED_KEYS_H
+#define STORAGE_KEYS_DELETED_KEYS_H
+
+#include "storage/apply/apply.h"
+#include "storage/state/key_tables.h"
+
+/* Finds the newest deletion that can be forgotten at the time `now_ts`. *id is 0 if there is none,
+ * or if the oldest has only just become old enough, so that one entry covers many. Returns
+ * ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err deleted_keys_find_forgettable(struct key_tables *tables,
+                                                const struct apply_mark *at, uint64_t now_ts,
+                                                uint64_t *id);
+
+/* Removes some rows of deletions up to `forgotten_id`, and the earlier values that were kept for
+ * them (past_values.h), in a transaction of its own. Sets *done if none is left. Returns
+ * ERR_NOSPACE, ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err deleted_keys_remove(struct key_tables *tables, uint64_t forgotten_id, bool *done);
+
+#endif

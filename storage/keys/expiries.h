@@ -1,0 +1,18 @@
+/* expiries.h - finds the keys that are due to expire, for the leader.
+ *
+ * Every node lists the keys with a TTL by their end (key_tables.h), so any node can take over. The
+ * rules are in storage/apply/expiry.h. */
+#ifndef STORAGE_KEYS_EXPIRIES_H
+#define STORAGE_KEYS_EXPIRIES_H
+
+#include "storage/apply/expiry.h"
+#include "storage/keys/collection.h"
+#include "storage/state/state.h"
+
+/* Adds the deletions of some keys that are due to `batch`. *again_ms is the time until more can be
+ * due, or 0 if the regular interval is enough. Returns ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err expiries_find(const struct collection *collection, struct state *state,
+                                const struct expiry_clocks *clocks, struct expiry_batch *batch,
+                                uint64_t *again_ms);
+
+#endif

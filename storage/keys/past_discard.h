@@ -1,0 +1,25 @@
+/* past_discard.h - measures the values that past_values.h has kept, or discards them to free space.
+ *
+ * A pass goes through both tables in short steps. */
+#ifndef STORAGE_KEYS_PAST_DISCARD_H
+#define STORAGE_KEYS_PAST_DISCARD_H
+
+#include "storage/keys/past_values.h"
+
+/* To begin a pass, zero it and set the first two fields. */
+struct past_discard {
+    uint64_t wanted_bytes; /* the pass ends when it has discarded this much; 0: it only measures */
+    bool only_large;
+    uint64_t bytes; /* measured or discarded */
+    bool has_large; /* one of these values is large */
+    bool done;
+    uint32_t table;
+    uint64_t rowid;
+};
+
+/* Does one step, in a transaction of its own. `last_id` is the newest applied change. Returns
+ * ERR_NOSPACE, ERR_CORRUPT or ERR_IO, after which the pass cannot continue. */
+MUST_USE enum err past_discard_step(struct past_discard *pass, const struct past_base *base,
+                                    struct key_tables *tables, uint64_t last_id);
+
+#endif

@@ -1,0 +1,98 @@
+/* past_values.h - values whose change is no longer in the log, but whose next change is.
+ *
+ * With them, the state is known at every point from first_id - 1 on. There are two ways for a value
+ * to get into this situation, and a table for each (key_tables.h):
+ *
+ * - `replaced`: its segment was deleted, and later the key is written again. The flush copies the
+ *   old row. Rows are found by the id of the next change, so that they are appended, and a write to
+ *   a random key costs no further page.
+ * - `purged`: the key was written again, and later the segment is deleted. It is copied just
+ * before.
+ *
+ * A value that cannot be kept never delays a trim.
+ * It leaves a mark, which is a row without content, so only the reads that need this value fail. If
+ * the node cannot tell which keys are affected, or cannot write marks, it raises `earliest_id`. */
+#ifndef STORAGE_KEYS_PAST_VALUES_H
+#define STORAGE_KEYS_PAST_VALUES_H
+
+#include "storage/keys/collection.h"
+#include "storage/state/state.h"
+
+enum {
+    PAST_VALUES_LEVEL_MARKS = 6,          /* earlier releases would take a mark for an absent key */
+    PAST_VALUES_LOW_DISK_BYTES = 1 << 20, /* kept of one flush or segment on a low disk */
+    PAST_VALUES_LARGE_BYTES = 64 << 10,   /* such rows are the first to be given up */
+};
+
+/* The start of the log as far as these tables are complete. */
+struct past_base {
+    uint64_t next_id, next_index; /* all segments before this change and entry are accounted for */
+    uint64_t ts;                  /* of the change before next_id; 0: not known */
+    uint8_t hash[HASH_SIZE];      /* of that change */
+    uint64_t earliest_id; /* a change up to this id may have replaced a value that is lost */
+    /* These are not stored. */
+    uint64_t keep_below; /* a flush copies rows below this id */
+    uint64_t low_bytes;  /* below this much free space the disk is low; set by the owner */
+    bool has_marks;      /* the feature level allows them */
+};
+
+struct past_values {
+    struct past_base base;
+    uint64_t durable_index; /* base.next_index as of the last checkpoint */
+    /* The progress in the oldest segment. */
+    bool is_pruned, has_lost;
+    size_t kept_bytes; /* while the disk is low */
+    size_t next_key_size;
+    uint8_t next_key[CHANGE_KEY_MAX];
+};
+
+/* Reads the stored base. Returns ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err past_values_open(struct past_values *past, struct key_tables *tables);
+
+/* Raises `earliest_id` if the log begins after the base, or if the feature level keeps no values.
+ * To be called after the segments are opened, and when changes are added. */
+void past_values_update(struct past_values *past, struct segment_set *segments,
+                        uint64_t feature_level);
+
+/* Writes the base if it has changed, inside a transaction. Returns the errors of key_tables.h. */
+MUST_USE enum err past_base_store(const struct past_base *base, struct key_tables *tables);
+
+/* Returns true if the disk of `tables` would not be low with `bytes` more. */
+bool past_base_has_room(const struct past_base *base, const struct key_tables *tables,
+                        uint64_t bytes);
+
+/* Records that a value is not kept, inside a transaction. `add` is the statement that would have
+ * stored `row`, and the value was replaced by change `next_id` or earlier. Errors as above. */
+MUST_USE enum err past_base_lose(const struct past_base *base, struct key_tables *tables,
+                                 enum key_statement add, struct key_row row, uint64_t next_id);
+
+/* ---- before the oldest segment is deleted ---------------------------------------------------- */
+
+/* Returns true if its values are copied, or given up. */
+static inline bool past_values_has_passed(const struct past_values *past,
+                                          const struct segment_handle *oldest)
+{
+    return past->base.next_index > oldest->last;
+}
+
+/* Copies some of its values, in a transaction of its own. The values of the collection must have
+ * been copied out of it first (log_values.h). After ERR_NOSPACE, ERR_CORRUPT or ERR_NOT_FOUND (the
+ * segment has no key section) the caller gives up. Also returns ERR_IO. */
+MUST_USE enum err past_values_copy(struct past_values *past, const struct collection *collection,
+                                   struct state *state, struct segment_set *segments);
+
+void past_values_give_up(struct past_values *past, struct segment_set *segments);
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* Finds the value that the change `next_id` has replaced, which must be the first change of its key
+ * in any segment. The row is empty if the key was absent, and is borrowed until `state` is used
+ * again. Returns ERR_TRUNCATED if it is not known, ERR_CORRUPT or ERR_IO. */
+MUST_USE enum err past_values_find(const struct past_values *past, struct state *state,
+                                   struct span key, uint64_t next_id, struct span *row);
+
+/* Finds the point from which past_values_find() always succeeds. Errors as above. */
+MUST_USE enum err past_values_earliest(const struct past_values *past, struct key_tables *tables,
+                                       uint64_t *id);
+
+#endif

@@ -1,0 +1,46 @@
+/* trimmed_tags.h - for each tag, the newest change with that tag that was trimmed from the log.
+ *
+ * A reader whose position was trimmed has missed nothing if none of the trimmed changes after it
+ * matches its filter. The indexes that could tell are deleted with their segments, so the answer is
+ * copied into state.db after each trim.
+ *
+ * The table is not replicated state. It is complete for one range of ids, which starts over when a
+ * trim could not be recorded: on a full disk, or by an earlier version. Outside of that range
+ * nothing is proved. The SQL tables are created by the first trim; earlier versions ignore them. */
+#ifndef STORAGE_KEYS_TRIMMED_TAGS_H
+#define STORAGE_KEYS_TRIMMED_TAGS_H
+
+#include "protocol/log/filter.h"
+#include "storage/file/store.h"
+#include "storage/index/segment_set.h"
+
+enum { TRIMMED_TAGS_STEP = 1024 }; /* tags that one step looks at */
+
+struct trimmed_tags {
+    uint64_t from, to; /* the table is complete for the ids from..to - 1 */
+    uint64_t walk_to;  /* to..walk_to - 1, all in one segment, are being recorded; 0: none */
+    uint64_t next_tag; /* of that segment */
+};
+
+/* Reads the range. One that is missing or corrupt is empty. ERR_CORRUPT: the file is.  ERR_IO. */
+MUST_USE enum err trimmed_tags_open(struct trimmed_tags *trimmed, struct store *store);
+
+/* Returns true if there are trimmed changes to record, or if the range includes changes that are
+ * not trimmed. Until it returns false, no segment may be sealed or deleted. */
+bool trimmed_tags_due(const struct trimmed_tags *trimmed, const struct segment_set *segments);
+
+/* Records some tags, in a transaction of its own. If the disk is full or an index is corrupt, it
+ * skips the rest as trimmed_tags_skip() does. ERR_CORRUPT: state.db is corrupt.  ERR_IO. */
+MUST_USE enum err trimmed_tags_step(struct trimmed_tags *trimmed, struct store *store,
+                                    struct segment_set *segments);
+
+/* Gives up on all changes that are trimmed so far, without writing. */
+void trimmed_tags_skip(struct trimmed_tags *trimmed, const struct segment_set *segments);
+
+/* Sets *clear_to to an id such that no change above `since` and up to it matches the filter. It is
+ * `since` if nothing can be proved. ERR_CORRUPT, ERR_IO. */
+MUST_USE enum err trimmed_tags_prove(const struct trimmed_tags *trimmed, struct store *store,
+                                     const struct filter *filter, uint64_t since,
+                                     uint64_t *clear_to);
+
+#endif

@@ -1,0 +1,77 @@
+/* release_plan_test.c - the keys, the stages and the JSON of a plan. */
+#include "delivery/format/release_plan.h"
+#include "tests/kit/test.h"
+
+static void encode_sample(struct bytes *text)
+{
+    SCOPED(release_plan)
+    plan = {.id = "0123456789abcdef",
+            .state = RELEASE_RUNNING,
+            .stage = 1,
+            .reason = "a \"quote\"",
+            .stages = "c*,100%",
+            .bake_s = 300,
+            .expire_s = 3600,
+            .history = UINT64_MAX - 1,
+            .fingerprint = {3, 17},
+            .sha256 = {9}};
+    release_plan_add_member(&plan, SPAN_TEXT("b"), 2);
+    release_plan_add_member(&plan, SPAN_TEXT("canary"), 1);
+    release_plan_encode(&plan, text);
+}
+
+TEST(the_key_of_a_plan_names_its_prefix)
+{
+    char key[RELEASE_KEY_SIZE];
+    release_plan_key("web/eu/", key);
+    CHECK(strcmp(key, ".release/web/eu//plan") == 0);
+    CHECK(span_is(release_plan_prefix_of(SPAN_TEXT(key)), "web/eu/"));
+    CHECK(!release_plan_is_watched(".release/web/plan") && !release_plan_is_watched("web//plan"));
+    CHECK(!release_plan_is_watched(NULL));
+}
+
+TEST(a_stage_is_a_pattern_a_number_or_a_percentage)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    const char *const invalid[] = {"", ",", "a,", "a,,b", "0", "0%", "101%", "x%", "a b"};
+    CHECK(release_plan_parse_stages("10.0.*,7,100%", stages) == 3);
+    CHECK(stages[0].kind == RELEASE_STAGE_PATTERN);
+    CHECK(stages[1].kind == RELEASE_STAGE_COUNT && stages[1].amount == 7);
+    CHECK(stages[2].kind == RELEASE_STAGE_PERCENT && stages[2].amount == 100);
+    for (size_t i = 0; i < COUNT_OF(invalid); i++)
+        CHECK(release_plan_parse_stages(invalid[i], stages) == 0);
+}
+
+TEST(a_plan_survives_json)
+{
+    SCOPED(bytes) text = {0};
+    SCOPED(bytes) again = {0};
+    SCOPED(release_plan) plan = {0};
+    encode_sample(&text);
+    CHECK(release_plan_decode(&plan, bytes_span(&text)));
+    release_plan_encode(&plan, &again);
+    CHECK(span_equal(bytes_span(&text), bytes_span(&again)));
+    CHECK(release_plan_is_open(&plan, UINT64_MAX - 1) && !release_plan_is_open(&plan, 1));
+    CHECK(release_plan_is_member(&plan, "canary") && !release_plan_is_member(&plan, "b"));
+    CHECK(release_plan_ttl_s(&plan) == 3900);
+}
+
+TEST(a_damaged_plan_is_rejected_or_stays_within_its_stages)
+{
+    SCOPED(bytes) text = {0};
+    SCOPED(release_plan) plan = {0};
+    encode_sample(&text);
+    for (size_t at = 0; at < text.size; at++) {
+        uint8_t original = text.data[at];
+        CHECK(!release_plan_decode(&plan, SPAN(text.data, at)));
+        for (const char *byte = "9\"[{ x"; *byte != '\0'; byte++) {
+            text.data[at] = (uint8_t)*byte;
+            CHECK(!release_plan_decode(&plan, bytes_span(&text)) || plan.stage <= 2);
+        }
+        text.data[at] = original;
+    }
+    text.data[strlen("{\"format\":")] = '2';
+    CHECK(!release_plan_decode(&plan, bytes_span(&text)));
+}
+
+TEST_MAIN()

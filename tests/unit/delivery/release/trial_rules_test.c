@@ -1,0 +1,126 @@
+/* trial_rules_test.c - the times and the races of one machine's trial. */
+#include "delivery/release/trial_rules.h"
+
+#include "common/bytes.h"
+#include "tests/kit/test.h"
+
+enum { INTERVAL_MS = 5000, BAKE_MS = 12000, HISTORY = 7 };
+
+struct machine {
+    struct trial_rules rules;
+    struct trial_facts facts;
+    struct trial_plan plan;
+};
+
+static void see(struct machine *machine, enum trial_plan_state state)
+{
+    machine->plan.state = state;
+    machine->plan.change++;
+    trial_rules_see(&machine->rules, &machine->plan, HISTORY, false, machine->facts.now_ms);
+}
+
+/* Returns true if `step` was next. */
+static bool take(struct machine *machine, enum trial_step step, bool is_ok)
+{
+    uint64_t now_ms = machine->facts.now_ms;
+    if (trial_rules_next(&machine->rules, &machine->facts) != step)
+        return false;
+    trial_rules_finish(&machine->rules,
+                       &(struct trial_outcome){step, is_ok, now_ms, now_ms, machine->plan});
+    return true;
+}
+
+static bool answers(const struct machine *machine, enum trial_answer answer)
+{
+    return trial_rules_answer(&machine->rules) == answer;
+}
+
+static void call(struct machine *machine)
+{
+    *machine = (struct machine){
+        .facts = {.history = HISTORY, .id = 9, .fingerprint = {2, 9}, .is_live = true},
+        .plan = {TRIAL_PLAN_NONE, "one", 9, HISTORY, {2, 9}, BAKE_MS, true}};
+    trial_rules_open(&machine->rules, INTERVAL_MS, false);
+    see(machine, TRIAL_PLAN_CALLING);
+}
+
+static bool begin_trial(struct machine *machine)
+{
+    call(machine);
+    if (!take(machine, TRIAL_HEALTH, true) || !take(machine, TRIAL_CONFIRM, true))
+        return false;
+    see(machine, TRIAL_PLAN_RUNNING);
+    return take(machine, TRIAL_BUILD, true) && take(machine, TRIAL_CONFIRM, true) &&
+           take(machine, TRIAL_SWITCH, true);
+}
+
+TEST(health_runs_after_each_interval_and_at_the_end_of_the_bake)
+{
+    static const uint64_t times_ms[] = {5000, 10000, BAKE_MS};
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    for (size_t i = 0; i < COUNT_OF(times_ms); i++) {
+        CHECK(answers(&machine, TRIAL_SILENT));
+        CHECK(take(&machine, TRIAL_WAIT, true) && machine.rules.due_ms == times_ms[i]);
+        machine.facts.now_ms = times_ms[i];
+        CHECK(take(&machine, TRIAL_HEALTH, true));
+    }
+    CHECK(answers(&machine, TRIAL_ACKNOWLEDGE));
+    see(&machine, TRIAL_PLAN_RUNNING);
+    CHECK(answers(&machine, TRIAL_SILENT));
+}
+
+TEST(a_machine_that_is_unhealthy_at_the_call_can_still_become_ready)
+{
+    struct machine machine;
+    call(&machine);
+    CHECK(take(&machine, TRIAL_HEALTH, false) && answers(&machine, TRIAL_STEP_FAILED));
+    CHECK(take(&machine, TRIAL_WAIT, true));
+    machine.facts.now_ms = INTERVAL_MS;
+    CHECK(take(&machine, TRIAL_HEALTH, true) && take(&machine, TRIAL_CONFIRM, true));
+    CHECK(answers(&machine, TRIAL_ACKNOWLEDGE));
+}
+
+TEST(stale_events_are_no_contact_with_the_cluster)
+{
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    machine.facts.now_ms = TRIAL_SILENCE_MS;
+    trial_rules_see(&machine.rules, &machine.plan, HISTORY, true, TRIAL_SILENCE_MS);
+    CHECK(take(&machine, TRIAL_REVERT, true) && answers(&machine, TRIAL_CUT_OFF));
+}
+
+TEST(a_promotion_outranks_a_failure_and_holds_back_older_states)
+{
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    machine.facts.now_ms = INTERVAL_MS;
+    CHECK(take(&machine, TRIAL_HEALTH, false));
+    see(&machine, TRIAL_PLAN_PROMOTED);
+    CHECK(take(&machine, TRIAL_KEEP, true));
+    CHECK(!trial_rules_allows_update(&machine.rules, &machine.facts));
+    machine.facts.id = machine.plan.change;
+    CHECK(trial_rules_allows_update(&machine.rules, &machine.facts));
+}
+
+TEST(a_promotion_that_the_watch_has_skipped_causes_no_revert)
+{
+    struct machine machine;
+    CHECK(begin_trial(&machine));
+    machine.plan = (struct trial_plan){TRIAL_PLAN_NONE, "two", 20, HISTORY, {2, 15}, 0, false};
+    see(&machine, TRIAL_PLAN_CALLING);
+    CHECK(take(&machine, TRIAL_WAIT, true) && answers(&machine, TRIAL_SILENT));
+    machine.facts.fingerprint = machine.plan.fingerprint;
+    CHECK(take(&machine, TRIAL_FOLLOW, true) && take(&machine, TRIAL_KEEP, true));
+    CHECK(take(&machine, TRIAL_HEALTH, true));
+}
+
+TEST(a_plan_of_another_format_is_not_acknowledged)
+{
+    struct machine machine;
+    call(&machine);
+    see(&machine, TRIAL_PLAN_UNREADABLE);
+    CHECK(take(&machine, TRIAL_WAIT, true) && answers(&machine, TRIAL_IGNORED));
+}
+
+TEST_MAIN()

@@ -1,0 +1,372 @@
+/* doctor_rules_test.c - a sound cluster, and one fault after the other in it. */
+#include "doctor/doctor_rules.h"
+
+#include "common/bytes.h"
+#include "protocol/wire.h"
+#include "tests/kit/test.h"
+
+#include <stdio.h>
+#include <string.h>
+
+static struct doctor_node nodes[3];
+static struct ca_members members;
+static struct ca_holders holders;
+static struct ca_consumer_info consumer;
+static struct ca_consumer_page consumers;
+static struct ca_settings settings;
+static struct ca_validators validators;
+static struct doctor_facts facts;
+static struct bytes counters;
+
+/* Three nodes; the first one leads. */
+static void make_sound(void)
+{
+    static const char *const names[] = {"n1", "n2", "n3"};
+    memset(nodes, 0, sizeof nodes);
+    members = (struct ca_members){.count = 3, .done = true};
+    holders =
+        (struct ca_holders){.count = 1, .at = {{.name = "archive", .from = 7}}, .first_id = 5};
+    settings = (struct ca_settings){.count = 1, .at = {{"retention.max_bytes", 1000}}};
+    bytes_clear(&counters);
+    for (int i = 0; i < 3; i++) {
+        struct ca_status *status = &nodes[i].status;
+        struct ca_member *member = &members.at[i];
+        nodes[i].endpoint = "tcp://10.0.0.1:7600";
+        strcpy(nodes[i].hash, "aa");
+        strcpy(status->node, names[i]);
+        strcpy(status->name, names[i]);
+        strcpy(status->role, i == 0 ? "leader" : "follower");
+        strcpy(status->leader, "n1");
+        strcpy(status->cluster, "c");
+        strcpy(status->history, "h");
+        status->ready = true;
+        status->last_id = 9;
+        strcpy(member->node, names[i]);
+        strcpy(member->name, names[i]);
+        strcpy(member->role, "voter");
+        member->leader = i == 0;
+        member->has_progress = true;
+    }
+    facts = (struct doctor_facts){.nodes = nodes,
+                                  .count = 3,
+                                  .common_id = 9,
+                                  .members = &members,
+                                  .holders = &holders,
+                                  .consumers = &consumers,
+                                  .settings = &settings,
+                                  .validators = &validators};
+    validators = (struct ca_validators){.count = 0};
+    consumers = (struct ca_consumer_page){.at = &consumer, .count = 1, .first_id = 5};
+    consumer = (struct ca_consumer_info){.name = "billing", .position = 4};
+}
+
+/* The only counter, of all nodes that have one. */
+static void set_counter(int node, const char *process, const char *name, uint64_t value)
+{
+    bytes_clear(&counters);
+    wire_pack_map(&counters, 1);
+    wire_pack_text(&counters, SPAN_TEXT(process));
+    wire_pack_map(&counters, 1);
+    wire_pack_text(&counters, SPAN_TEXT(name));
+    wire_pack_u64(&counters, value);
+    nodes[node].status.processes = counters.data;
+    nodes[node].status.processes_size = counters.size;
+}
+
+/* Judges the facts, and looks for a finding of this level with this text and a remedy. */
+static bool finds(enum doctor_level level, const char *text)
+{
+    struct doctor_findings findings = {0};
+    bool found = false;
+    doctor_judge(&facts, &findings);
+    for (uint32_t i = 0; i < findings.count; i++)
+        found = found || (findings.at[i].level == level &&
+                          strstr(findings.at[i].text, text) != NULL && *findings.at[i].remedy != 0);
+    make_sound();
+    return found && findings.worst >= level;
+}
+
+static void wait_for(int node, const char *reason)
+{
+    strcpy(nodes[node].status.waits_for, reason);
+    nodes[node].status.ready = false;
+}
+
+TEST(a_sound_cluster_is_ok)
+{
+    struct doctor_findings findings = {0};
+    make_sound();
+    doctor_judge(&facts, &findings);
+    CHECK(findings.worst == DOCTOR_OK && findings.count == 3);
+}
+
+TEST(each_fault_of_a_node_is_found)
+{
+    make_sound();
+    nodes[1].code = CA_TIMEOUT;
+    strcpy(nodes[1].error.detail, "Connection refused");
+    CHECK(finds(DOCTOR_BAD, "Connection refused"));
+    nodes[1].code = CA_TIMEOUT;
+    snprintf(nodes[1].error.detail, sizeof nodes[1].error.detail, "%s; %.80s: Connection refused",
+             err_sentence(ERR_TIMEOUT), nodes[1].endpoint);
+    CHECK(finds(DOCTOR_BAD, "the node does not reply: Connection refused"));
+    nodes[1].code = CA_REFUSED;
+    strcpy(nodes[1].error.name, "E_DENIED");
+    strcpy(nodes[1].error.detail, "no node accepts this client");
+    CHECK(finds(DOCTOR_BAD, "no node accepts"));
+    wait_for(1, "room on the disk, which is nearly full");
+    CHECK(finds(DOCTOR_BAD, "nearly full"));
+    wait_for(1, "to be admitted: its directory was copied");
+    CHECK(finds(DOCTOR_BAD, "was copied"));
+    wait_for(1, "its clock to be set");
+    CHECK(finds(DOCTOR_BAD, "its clock"));
+    wait_for(1, "a leader: a majority of 3 voters must be up");
+    CHECK(finds(DOCTOR_BAD, "has no contact with the leader"));
+    wait_for(1, "a new cluster with 3 voters, not all of which have been found yet");
+    strcpy(nodes[1].status.role, "founding");
+    CHECK(finds(DOCTOR_BAD, "a new cluster with 3 voters"));
+    wait_for(1, "the leader's snapshot: 3 % of 9 MB received");
+    CHECK(finds(DOCTOR_WARN, "3 %"));
+    wait_for(1, "storage to apply the committed entries");
+    CHECK(doctor_is_applying(&nodes[1]) && !doctor_is_applying(&nodes[0]));
+    CHECK(finds(DOCTOR_WARN, "storage to apply"));
+    wait_for(1, "something new");
+    CHECK(finds(DOCTOR_WARN, "something new"));
+    strcpy(nodes[1].status.role, "removed");
+    CHECK(finds(DOCTOR_BAD, "was removed"));
+    nodes[0].status.drained = true;
+    CHECK(finds(DOCTOR_WARN, "drained"));
+    nodes[0].status.ready = false;
+    CHECK(finds(DOCTOR_WARN, "not ready"));
+    nodes[1].is_older = true;
+    CHECK(finds(DOCTOR_WARN, "older version"));
+}
+
+static void set_disk(int node, uint64_t free_bytes, uint64_t low_bytes, uint64_t log_bytes,
+                     uint64_t state_bytes)
+{
+    bytes_clear(&counters);
+    wire_pack_map(&counters, 1);
+    wire_pack_text(&counters, SPAN_TEXT("storage"));
+    wire_pack_map(&counters, 4);
+    wire_pack_text(&counters, SPAN_TEXT("log_bytes"));
+    wire_pack_u64(&counters, log_bytes);
+    wire_pack_text(&counters, SPAN_TEXT("state_bytes"));
+    wire_pack_u64(&counters, state_bytes);
+    wire_pack_text(&counters, SPAN_TEXT("disk_free_bytes"));
+    wire_pack_u64(&counters, free_bytes);
+    wire_pack_text(&counters, SPAN_TEXT("disk_low_bytes"));
+    wire_pack_u64(&counters, low_bytes);
+    nodes[node].status.processes = counters.data;
+    nodes[node].status.processes_size = counters.size;
+}
+
+TEST(the_remedy_for_a_low_disk_depends_on_what_holds_the_space)
+{
+    static const struct {
+        uint64_t max_mib, log_mib, state_mib;
+        const char *remedy;
+    } cases[] = {{0, 900, 1, "set retention.max_bytes"},
+                 {1000, 900, 1, "lower retention.max_bytes"},
+                 {64, 900, 1, "retention.peer_records"},
+                 {64, 60, 900, "changeagent delete"},
+                 {0, 10, 1, "other files"}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        struct doctor_findings findings = {0};
+        make_sound();
+        settings.at[0].value = MiB(cases[i].max_mib);
+        set_disk(0, MiB(200), MiB(256), MiB(cases[i].log_mib), MiB(cases[i].state_mib));
+        wait_for(0, "room on the disk");
+        doctor_judge(&facts, &findings);
+        CHECK(strstr(findings.at[0].remedy, cases[i].remedy) != NULL);
+    }
+}
+
+TEST(a_disk_that_is_nearly_full_is_found)
+{
+    static const struct {
+        uint64_t free_mib;
+        bool is_found;
+    } cases[] = {{512, false}, {511, true}, {256, true}, {255, false}};
+    for (size_t i = 0; i < COUNT_OF(cases); i++) {
+        make_sound();
+        set_disk(2, MiB(cases[i].free_mib), MiB(256), 0, 0);
+        CHECK(finds(DOCTOR_WARN, "disk is nearly full") == cases[i].is_found);
+    }
+}
+
+TEST(what_its_counters_show_is_found)
+{
+    make_sound();
+    set_counter(2, "storage", "scrub_damage", 3);
+    CHECK(finds(DOCTOR_BAD, "corrupt data on its disk 3 times"));
+    set_counter(2, "consensus", "leader_commit", 20000);
+    CHECK(!finds(DOCTOR_BAD, "behind the leader")); /* for less than two seconds */
+    set_counter(2, "consensus", "leader_commit", 20000);
+    nodes[2].status.ready = false;
+    CHECK(finds(DOCTOR_BAD, "20000 entries behind"));
+    set_counter(2, "api", "storage_age_ms", 3000);
+    CHECK(finds(DOCTOR_BAD, "storage process is not responding"));
+    set_counter(2, "consensus", "log_ahead_ms", 11000);
+    CHECK(finds(DOCTOR_BAD, "10 s behind those of the others"));
+    for (int i = 0; i < 3; i++)
+        set_counter(i, "consensus", "log_ahead_ms", 11000);
+    CHECK(finds(DOCTOR_WARN, "ahead of its clock"));
+    bytes_close(&counters);
+}
+
+TEST(endpoints_that_do_not_belong_together_are_found)
+{
+    make_sound();
+    strcpy(nodes[2].status.cluster, "other");
+    CHECK(finds(DOCTOR_BAD, "another cluster"));
+    strcpy(nodes[2].status.history, "other");
+    CHECK(finds(DOCTOR_BAD, "2 different histories: h at n1, n2; other at n3"));
+    strcpy(nodes[2].hash, "bb");
+    CHECK(finds(DOCTOR_BAD, "data that differs"));
+    strcpy(nodes[2].status.node, "n1");
+    CHECK(finds(DOCTOR_WARN, "same node"));
+    for (int i = 0; i < 3; i++)
+        nodes[i].status.leader[0] = '\0';
+    CHECK(finds(DOCTOR_BAD, "no node knows a leader"));
+}
+
+TEST(members_and_holders_in_trouble_are_found)
+{
+    make_sound();
+    members.at[2].silent_ms = 60000;
+    CHECK(finds(DOCTOR_BAD, "not heard from it for 60 s"));
+    members.at[2].silent_ms = 60000;
+    CHECK(finds(DOCTOR_WARN, "2 of 3 voters"));
+    members.count = 2;
+    CHECK(finds(DOCTOR_WARN, "2 of 2 voters"));
+    strcpy(members.at[2].node, "n4");
+    strcpy(members.at[2].api, "tcp://10.0.0.4:7600");
+    CHECK(finds(DOCTOR_WARN, "does not name tcp://10.0.0.4:7600"));
+    members.done = false;
+    strcpy(members.waits_for, "n4 to answer");
+    CHECK(finds(DOCTOR_WARN, "n4 to answer"));
+    consumer.position = 3;
+    CHECK(finds(DOCTOR_BAD, "is at change 3"));
+    consumer.prefix = "nginx/";
+    CHECK(!finds(DOCTOR_BAD, "is at change 3"));
+    holders.first_id = 8;
+    CHECK(finds(DOCTOR_BAD, "the log begins at 8"));
+}
+
+TEST(a_silent_node_is_not_called_missing_in_the_endpoints)
+{
+    make_sound();
+    nodes[2].code = CA_TIMEOUT;
+    strcpy(members.at[2].api, nodes[2].endpoint);
+    CHECK(!finds(DOCTOR_WARN, "does not name"));
+}
+
+TEST(a_node_without_a_cluster_is_not_the_measure_of_the_others)
+{
+    make_sound();
+    nodes[0].status.cluster[0] = nodes[0].status.leader[0] = '\0';
+    CHECK(!finds(DOCTOR_BAD, "another cluster"));
+}
+
+TEST(a_validator_that_does_not_reply_is_found)
+{
+    make_sound();
+    const struct ca_validators one = {
+        .count = 1, .at = {{.name = "prices", .url = "http://10.0.0.9/", .accepts_on_failure = 0}}};
+    validators = one;
+    set_counter(0, "consensus", "validator.prices.failure", 500);
+    CHECK(finds(DOCTOR_WARN, "failed: it replied with HTTP status 500"));
+    validators = one;
+    set_counter(0, "consensus", "validator.prices.failed", 1);
+    CHECK(finds(DOCTOR_BAD, "http://10.0.0.9/: puts that need it are rejected"));
+    settings = (struct ca_settings){.count = 1, .at = {{"cluster.feature_level", 1}}};
+    CHECK(finds(DOCTOR_WARN, "feature_level stays at 1"));
+    bytes_close(&counters);
+}
+
+TEST(more_findings_than_fit_still_count)
+{
+    struct doctor_findings findings = {.count = DOCTOR_FINDINGS_MAX};
+    make_sound();
+    nodes[1].code = CA_TIMEOUT;
+    doctor_judge(&facts, &findings);
+    CHECK(findings.worst == DOCTOR_BAD && findings.count == DOCTOR_FINDINGS_MAX);
+}
+
+TEST(failed_consumers_and_an_unusable_newest_checkpoint_are_found)
+{
+    struct ca_checkpoint listed[] = {
+        {.scope = "a", .usable = true}, {.scope = "a"}, {.scope = "b"}};
+    const struct ca_checkpoints checkpoints = {.at = listed, .count = 3};
+    make_sound();
+    facts.checkpoints = &checkpoints;
+    CHECK(finds(DOCTOR_WARN, "the newest checkpoint of b is not usable"));
+    CHECK(!finds(DOCTOR_WARN, "the newest checkpoint of a"));
+    make_sound();
+    consumer.failure = "no";
+    consumer.failed_at = 8;
+    CHECK(finds(DOCTOR_WARN, "1 of 1 reports a failure; billing failed at change 8"));
+}
+
+static bool has_verdict(const char *expected)
+{
+    struct doctor_findings findings = {0};
+    char text[DOCTOR_VERDICT_MAX];
+    doctor_judge(&facts, &findings);
+    doctor_verdict(&findings, text);
+    return strcmp(text, expected) == 0;
+}
+
+TEST(the_verdict_quotes_the_worst_finding)
+{
+    make_sound();
+    members.at[2].silent_ms = 3000;
+    CHECK(has_verdict("The cluster is healthy."));
+    facts.silent_ms = 2000;
+    nodes[0].status.drained = true;
+    snprintf(members.at[2].api, sizeof members.at[2].api, "tcp://c:1");
+    CHECK(has_verdict("n3: the leader has not heard from it for 3 s; its address is tcp://c:1 (and "
+                      "2 more findings)"));
+    nodes[2].code = CA_TIMEOUT;
+    CHECK(has_verdict("n3 does not reply (and 3 more findings)"));
+}
+
+TEST(the_majority_is_not_blamed_for_a_restored_node)
+{
+    struct doctor_findings findings = {0};
+    make_sound();
+    strcpy(nodes[0].status.history, "new");
+    doctor_judge(&facts, &findings);
+    CHECK(findings.count == 4 && strstr(findings.at[3].remedy, "decide which history") != NULL);
+    CHECK(has_verdict("cluster: the nodes have 2 different histories: new at n1; h at n2, n3"));
+}
+
+/* Their terms and indexes do not tell which history has more data. */
+TEST(no_survivor_is_named_among_two_histories)
+{
+    static struct doctor_findings findings;
+    for (int histories = 1; histories <= 2; histories++) {
+        bool is_named = false;
+        make_sound();
+        for (int i = 0; i < 3; i++)
+            nodes[i].status.leader[0] = '\0';
+        strcpy(nodes[2].status.history, histories == 1 ? "h" : "other");
+        findings = (struct doctor_findings){0};
+        doctor_judge(&facts, &findings);
+        for (uint32_t i = 0; i < findings.count; i++)
+            is_named = is_named || strstr(findings.at[i].remedy, "has the most data") != NULL;
+        CHECK(is_named == (histories == 1));
+    }
+}
+
+TEST(a_member_that_is_down_may_be_started_empty)
+{
+    struct doctor_findings findings = {0};
+    make_sound();
+    members.at[2].silent_ms = 60000;
+    doctor_judge(&facts, &findings);
+    CHECK(findings.count > 3 && strstr(findings.at[3].remedy, "empty data directory") != NULL);
+}
+
+TEST_MAIN()
