@@ -1,6 +1,6 @@
 #include "client/program/exec.h"
 
-#include "cmd/changeagent/args.h"
+#include "client/program/exit_code.h"
 #include "client/program/print_text.h"
 #include "common/bytes.h"
 #include "common/file.h"
@@ -17,7 +17,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { WORDS_MAX = ARGS_WORDS_MAX + 16, POLL_MS = 100, NO_PIDFD_MS = 2 };
+enum { WORDS_MAX = 80, POLL_MS = 100, NO_PIDFD_MS = 2 };
 
 int exec_program(const char *name, const char *const argv[])
 {

@@ -7,26 +7,11 @@
 #define CMD_CHANGEAGENT_ARGS_H
 
 #include "client/changeagent.h"
+#include "client/program/exit_code.h"
 #include "cmd/changeagent/command_args.h"
 #include "cmd/changeagent/verb_table.h"
 
 enum { ARGS_WORDS_MAX = 64 };
-
-/* Exit codes of the command line. 0 to 7 and 10 are the values of enum ca_code. */
-enum exit_code {
-    EXIT_OK = 0,
-    EXIT_REFUSED = 1,
-    EXIT_USAGE = 2,
-    EXIT_NOT_FOUND = 3,
-    EXIT_TIMEOUT = 4,
-    EXIT_OPEN = 5,
-    EXIT_NO_LEADER = 6,
-    EXIT_TRUNCATED = 7,
-    EXIT_SYSTEM = 8,
-    EXIT_COMMAND = 9, /* follow: the command failed too often */
-    EXIT_CONFLICT = 10,
-    EXIT_DAMAGED = 113, /* verify, salvage: the files are damaged, or changes are missing */
-};
 
 enum output { OUTPUT_TABLE, OUTPUT_JSON, OUTPUT_NDJSON };
 

@@ -19,7 +19,7 @@ static bool set_mode(const char *path, mode_t mode)
 }
 
 /* The database comes first, because SQLite creates the other files with its mode. */
-static enum err set_modes(struct database *database, mode_t mode)
+static enum err set_modes(struct sqlite_file *database, mode_t mode)
 {
     static const char *const suffixes[] = {"", "-journal", "-wal", "-shm"};
     for (size_t i = 0; i < COUNT_OF(suffixes); i++) {
@@ -31,7 +31,7 @@ static enum err set_modes(struct database *database, mode_t mode)
     return ERR_NONE;
 }
 
-static bool has_only_owner(const struct database *database)
+static bool has_only_owner(const struct sqlite_file *database)
 {
     struct stat info;
     return lstat(sqlite3_db_filename(database->db, "main"), &info) != 0 ||
@@ -40,23 +40,23 @@ static bool has_only_owner(const struct database *database)
 
 /* Free pages and a WAL keep values that were deleted or rolled back. Returns ERR_BUSY if a reader
  * prevents their removal. */
-static enum err erase_old_values(struct database *database)
+static enum err erase_old_values(struct sqlite_file *database)
 {
     uint64_t is_busy;
-    TRY(database_run(database, "VACUUM main"));
-    TRY(database_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
+    TRY(sqlite_file_run(database, "VACUUM main"));
+    TRY(sqlite_file_number(database, "PRAGMA main.wal_checkpoint(TRUNCATE)", &is_busy));
     return is_busy != 0 ? ERR_BUSY : ERR_NONE;
 }
 
-enum err copy_mode_restrict(struct database *database, mode_t mode)
+enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode)
 {
     return set_modes(database, mode & S_IRWXU);
 }
 
-enum err copy_mode_update(struct database *database, mode_t mode, bool *is_restricted)
+enum err copy_mode_update(struct sqlite_file *database, mode_t mode, bool *is_restricted)
 {
     uint64_t has_private;
-    TRY(database_number(database, has_private_sql, &has_private));
+    TRY(sqlite_file_number(database, has_private_sql, &has_private));
     bool widens = has_private == 0 && (mode & ~(mode_t)S_IRWXU) != 0 && has_only_owner(database);
     enum err err = widens ? erase_old_values(database) : ERR_NONE;
     TRY(err == ERR_BUSY ? ERR_NONE : err);

@@ -8,10 +8,10 @@
 #include <sys/types.h>
 
 /* Call this before a private value is written. Returns ERR_IO. */
-MUST_USE enum err copy_mode_restrict(struct database *database, mode_t mode);
+MUST_USE enum err copy_mode_restrict(struct sqlite_file *database, mode_t mode);
 
 /* Gives the file `mode` if nothing private is left in it, and restricts it otherwise. No
- * transaction may be open. Returns the errors of database.h. */
-MUST_USE enum err copy_mode_update(struct database *database, mode_t mode, bool *is_restricted);
+ * transaction may be open. Returns the errors of sqlite_file.h. */
+MUST_USE enum err copy_mode_update(struct sqlite_file *database, mode_t mode, bool *is_restricted);
 
 #endif

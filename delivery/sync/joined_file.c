@@ -7,7 +7,7 @@
 #include <unistd.h>
 
 struct join {
-    struct database *database;
+    struct sqlite_file *database;
     sqlite3_stmt *part;
     struct bytes key;
     struct sha256_state sha256;
@@ -29,27 +29,27 @@ static bool has_digest(struct sha256_state *state, const struct split_index *ind
 
 static enum err add_part(struct join *join, struct span name, uint32_t number, int fd)
 {
-    struct database *database = join->database;
+    struct sqlite_file *database = join->database;
     bool exists;
     sqlite3_reset(join->part);
     const char *key = split_file_part_key(name, number, &join->key);
-    TRY(database_check(database,
-                       checkpoint_tables_bind_text(join->part, 1, bytes_span(&join->key))));
-    TRY(database_next(database, join->part, &exists));
+    TRY(sqlite_file_check(database,
+                          checkpoint_tables_bind_text(join->part, 1, bytes_span(&join->key))));
+    TRY(sqlite_file_next(database, join->part, &exists));
     if (!exists)
         return failure_set(database->failure, ERR_CONFIG, "a part of a large file is missing: %s",
                            key);
-    struct span data = database_column(join->part, 0);
+    struct span data = sqlite_file_column(join->part, 0);
     sha256_add(&join->sha256, data);
     join->size += data.size;
     return file_write_all(fd, data) ? ERR_NONE : failure_set_errno(database->failure, "write", key);
 }
 
-enum err joined_file_write(struct database *database, struct span name,
+enum err joined_file_write(struct sqlite_file *database, struct span name,
                            const struct split_index *index, int fd)
 {
     SCOPED(join) join = {.database = database};
-    TRY(database_prepare(database, OVERLAY_SELECT("data", "key = ?1"), &join.part));
+    TRY(sqlite_file_prepare(database, OVERLAY_SELECT("data", "key = ?1"), &join.part));
     sha256_begin(&join.sha256);
     /* An index that repeats its parts must not fill the disk. */
     for (uint32_t i = 0; i < index->part_count && join.size <= index->size; i++)

@@ -9,8 +9,8 @@
 
 /* Writes the parts of the file `name`, which includes the prefix. Returns ERR_CONFIG if a part is
  * missing or the result does not match the index, ERR_ABORTED after a stop signal, ERR_IO, or the
- * errors of database.h. */
-MUST_USE enum err joined_file_write(struct database *database, struct span name,
+ * errors of sqlite_file.h. */
+MUST_USE enum err joined_file_write(struct sqlite_file *database, struct span name,
                                     const struct split_index *index, int fd);
 
 /* Returns true if the rest of the file can be read, and has the SHA-256 of the index. */

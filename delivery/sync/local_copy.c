@@ -55,32 +55,33 @@ static const char *draft_path(const struct local_copy *copy, char path[PATH_MAX]
 
 static enum err connect_to(struct local_copy *copy, const char *path, struct failure *failure)
 {
-    TRY(database_open(&copy->database, path, copy->options.state->temporary, failure));
+    TRY(sqlite_file_open(&copy->database, path, copy->options.state->temporary, failure));
     if (!copy->options.is_private)
         return ERR_NONE;
-    return database_run(&copy->database, "PRAGMA main.locking_mode = EXCLUSIVE");
+    return sqlite_file_run(&copy->database, "PRAGMA main.locking_mode = EXCLUSIVE");
 }
 
 static enum err prepare_statements(struct local_copy *copy)
 {
-    struct database *database = &copy->database;
-    TRY(database_run(database, temporary_sql));
-    TRY(database_prepare(database, "REPLACE INTO staged VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
-                         &copy->stage));
-    TRY(database_prepare(database, "SELECT rowid, key, removes FROM staged", &copy->each_staged));
-    TRY(database_prepare(database, "DELETE FROM changes WHERE key = ?", &copy->drop));
-    TRY(database_prepare(
+    struct sqlite_file *database = &copy->database;
+    TRY(sqlite_file_run(database, temporary_sql));
+    TRY(sqlite_file_prepare(database, "REPLACE INTO staged VALUES (?, ?, ?, ?, ?, ?, ?, ?, ?, ?)",
+                            &copy->stage));
+    TRY(sqlite_file_prepare(database, "SELECT rowid, key, removes FROM staged",
+                            &copy->each_staged));
+    TRY(sqlite_file_prepare(database, "DELETE FROM changes WHERE key = ?", &copy->drop));
+    TRY(sqlite_file_prepare(
         database, "INSERT INTO changes SELECT " CHECKPOINT_COLUMNS " FROM staged WHERE rowid = ?",
         &copy->insert));
-    TRY(database_prepare(database, "INSERT OR IGNORE INTO changed SELECT key FROM staged",
-                         &copy->mark));
-    TRY(database_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",
-                         &copy->overlay));
-    TRY(database_prepare(database, "INSERT OR IGNORE INTO changed VALUES (?)", &copy->mark_key));
-    TRY(database_prepare(database, "SELECT key, data FROM markers", &copy->each_marker));
-    TRY(database_prepare(database, "REPLACE INTO markers VALUES (?, ?)", &copy->put_marker));
-    TRY(database_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
-    return database_prepare(database, put_about_sql, &copy->put_about);
+    TRY(sqlite_file_prepare(database, "INSERT OR IGNORE INTO changed SELECT key FROM staged",
+                            &copy->mark));
+    TRY(sqlite_file_prepare(database, "REPLACE INTO overlay VALUES (?2, ?10, ?6, ?9)",
+                            &copy->overlay));
+    TRY(sqlite_file_prepare(database, "INSERT OR IGNORE INTO changed VALUES (?)", &copy->mark_key));
+    TRY(sqlite_file_prepare(database, "SELECT key, data FROM markers", &copy->each_marker));
+    TRY(sqlite_file_prepare(database, "REPLACE INTO markers VALUES (?, ?)", &copy->put_marker));
+    TRY(sqlite_file_prepare(database, "DELETE FROM markers WHERE key = ?", &copy->drop_marker));
+    return sqlite_file_prepare(database, put_about_sql, &copy->put_about);
 }
 
 static enum err open_draft(struct local_copy *copy, struct failure *failure)
@@ -93,8 +94,8 @@ static enum err open_draft(struct local_copy *copy, struct failure *failure)
     close(fd);
     copy->is_draft = true;
     TRY(connect_to(copy, path, failure));
-    TRY(database_run(&copy->database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF"));
-    TRY(database_run(&copy->database, checkpoint_tables_sql));
+    TRY(sqlite_file_run(&copy->database, "PRAGMA journal_mode = OFF; PRAGMA synchronous = OFF"));
+    TRY(sqlite_file_run(&copy->database, checkpoint_tables_sql));
     return prepare_statements(copy);
 }
 
@@ -117,25 +118,25 @@ static enum err read_about(struct local_copy *copy, struct failure *failure)
     int result = sqlite3_prepare_v2(copy->database.db, about_sql, -1, &about, NULL);
     if (result == SQLITE_ERROR || result == SQLITE_NOTADB)
         return reject_foreign(copy->options.path, failure);
-    TRY(database_check(&copy->database, result));
-    TRY(database_next(&copy->database, about, &has_row));
+    TRY(sqlite_file_check(&copy->database, result));
+    TRY(sqlite_file_next(&copy->database, about, &has_row));
     if (!has_row || sqlite3_column_type(about, 0) == SQLITE_NULL)
         return reject_foreign(copy->options.path, failure);
     if (sqlite3_column_int(about, 3) != FORMAT_VERSION)
         return failure_set(failure, ERR_VERSION,
                            "%s was written by a newer version; upgrade changeagent, or remove it",
                            copy->options.path);
-    struct span cursor = database_column(about, 1);
-    if (span_is(database_column(about, 0), copy->options.prefix) &&
+    struct span cursor = sqlite_file_column(about, 1);
+    if (span_is(sqlite_file_column(about, 0), copy->options.prefix) &&
         cursor_parse(cursor, &parsed) == ERR_NONE)
         span_to_string(copy->cursor, sizeof copy->cursor, cursor);
     copy->rows = (uint64_t)sqlite3_column_int64(about, 2);
-    return database_check(&copy->database, sqlite3_reset(about));
+    return sqlite_file_check(&copy->database, sqlite3_reset(about));
 }
 
-static enum err count_tables(struct database *database, const char *path, uint64_t *tables)
+static enum err count_tables(struct sqlite_file *database, const char *path, uint64_t *tables)
 {
-    enum err err = database_number(database, "SELECT count(*) FROM sqlite_master", tables);
+    enum err err = sqlite_file_number(database, "SELECT count(*) FROM sqlite_master", tables);
     if (err == ERR_CORRUPT && sqlite3_errcode(database->db) == SQLITE_NOTADB)
         return reject_foreign(path, database->failure);
     return err;
@@ -149,14 +150,14 @@ static enum err open_existing(struct local_copy *copy, struct failure *failure)
     TRY(connect_to(copy, options->path, failure));
     TRY(count_tables(&copy->database, options->path, &tables));
     if (tables == 0) {
-        database_close(&copy->database);
+        sqlite_file_close(&copy->database);
         return open_draft(copy, failure);
     }
     TRY(read_about(copy, failure));
     TRY(options->is_private
             ? copy_mode_restrict(&copy->database, options->mode)
             : copy_mode_update(&copy->database, options->mode, &copy->is_restricted));
-    TRY(database_run(&copy->database, options->is_private ? private_sql : shared_sql));
+    TRY(sqlite_file_run(&copy->database, options->is_private ? private_sql : shared_sql));
     return prepare_statements(copy);
 }
 
@@ -168,42 +169,42 @@ static enum err note_marker(struct local_copy *copy, const struct ca_row *row)
     int result = checkpoint_tables_bind_text(statement, 1, SPAN_OF(row->key));
     if (!row->removes)
         result |= checkpoint_tables_bind_text(statement, 2, SPAN_OF(row->data));
-    TRY(database_check(&copy->database, result));
-    return database_execute(&copy->database, statement);
+    TRY(sqlite_file_check(&copy->database, result));
+    return sqlite_file_execute(&copy->database, statement);
 }
 
 static enum err apply_staged_row(struct local_copy *copy)
 {
-    struct database *database = &copy->database;
+    struct sqlite_file *database = &copy->database;
     sqlite3_stmt *row = copy->each_staged;
-    TRY(database_check(database,
-                       checkpoint_tables_bind_text(copy->drop, 1, database_column(row, 1))));
-    TRY(database_execute(database, copy->drop));
+    TRY(sqlite_file_check(database,
+                          checkpoint_tables_bind_text(copy->drop, 1, sqlite_file_column(row, 1))));
+    TRY(sqlite_file_execute(database, copy->drop));
     copy->rows -= (uint64_t)sqlite3_changes(database->db);
     if (sqlite3_column_int(row, 2) != 0)
         return ERR_NONE;
     copy->rows++;
-    TRY(database_check(database,
-                       sqlite3_bind_int64(copy->insert, 1, sqlite3_column_int64(row, 0))));
-    return database_execute(database, copy->insert);
+    TRY(sqlite_file_check(database,
+                          sqlite3_bind_int64(copy->insert, 1, sqlite3_column_int64(row, 0))));
+    return sqlite_file_execute(database, copy->insert);
 }
 
 /* Row by row, because a single DELETE may keep the ids of all its rows in memory. */
 static enum err apply_staged(struct local_copy *copy)
 {
-    struct database *database = &copy->database;
+    struct sqlite_file *database = &copy->database;
     if (copy->has_reset) {
-        TRY(database_run(database, "DELETE FROM changes"));
+        TRY(sqlite_file_run(database, "DELETE FROM changes"));
         copy->rows = 0;
         copy->all_changed = true;
     }
     for (bool has_row = true; has_row;) {
-        TRY(database_next(database, copy->each_staged, &has_row));
+        TRY(sqlite_file_next(database, copy->each_staged, &has_row));
         TRY(has_row ? apply_staged_row(copy) : ERR_NONE);
     }
     if (copy->options.is_private && !copy->all_changed)
-        TRY(database_execute(database, copy->mark));
-    return database_run(database, "DELETE FROM staged");
+        TRY(sqlite_file_execute(database, copy->mark));
+    return sqlite_file_run(database, "DELETE FROM staged");
 }
 
 static enum err put_about(struct local_copy *copy, const char *text)
@@ -219,28 +220,28 @@ static enum err put_about(struct local_copy *copy, const char *text)
     result |= sqlite3_bind_int64(put, 5, (sqlite3_int64)cursor.id);
     result |= sqlite3_bind_blob(put, 6, cursor.hash, sizeof cursor.hash, SQLITE_STATIC);
     result |= sqlite3_bind_int64(put, 7, (sqlite3_int64)copy->rows);
-    TRY(database_check(&copy->database, result));
-    return database_execute(&copy->database, put);
+    TRY(sqlite_file_check(&copy->database, result));
+    return sqlite_file_execute(&copy->database, put);
 }
 
 /* The application may have the file open, so it must not be replaced. */
 static enum err fill_empty_file(struct local_copy *copy)
 {
     const struct local_copy_options *options = &copy->options;
-    SCOPED(database) file = {0};
+    SCOPED(sqlite_file) file = {0};
     uint64_t tables;
     TRY(local_copy_check_path(options->path, copy->database.failure));
-    TRY(database_open(&file, options->path, options->state->temporary, copy->database.failure));
+    TRY(sqlite_file_open(&file, options->path, options->state->temporary, copy->database.failure));
     TRY(count_tables(&file, options->path, &tables));
     if (tables > 0)
         return reject_foreign(options->path, file.failure);
-    TRY(database_run(&file, shared_sql));
+    TRY(sqlite_file_run(&file, shared_sql));
     if (copy->is_restricted || (options->mode & S_IROTH) == 0)
         TRY(copy_mode_restrict(&file, options->mode));
     sqlite3_backup *backup = sqlite3_backup_init(file.db, "main", copy->database.db, "main");
     int result = backup != NULL ? sqlite3_backup_step(backup, -1) : SQLITE_NOMEM;
     (void)sqlite3_backup_finish(backup);
-    return database_check(&file, result);
+    return sqlite_file_check(&file, result);
 }
 
 static enum err rename_draft(struct local_copy *copy)
@@ -296,7 +297,7 @@ enum err local_copy_open(struct local_copy *copy, const struct local_copy_option
 
 void local_copy_close(struct local_copy *copy)
 {
-    database_close(&copy->database);
+    sqlite_file_close(&copy->database);
     bytes_close(&copy->tags);
     bytes_close(&copy->headers);
     *copy = (struct local_copy){0};
@@ -314,28 +315,28 @@ enum err local_copy_check_files(struct local_copy *copy)
 
 enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *event)
 {
-    struct database *database = &copy->database;
+    struct sqlite_file *database = &copy->database;
     if (sqlite3_get_autocommit(database->db))
-        TRY(database_run(database, "BEGIN"));
+        TRY(sqlite_file_run(database, "BEGIN"));
     copy->has_staged = true;
     if (event->kind == CA_WATCH_RESET) {
         copy->has_reset = true;
-        return database_run(database, "DELETE FROM staged; DELETE FROM markers");
+        return sqlite_file_run(database, "DELETE FROM staged; DELETE FROM markers");
     }
     if (prefix_marker_is_key(SPAN_OF(event->row->key)))
         TRY(note_marker(copy, event->row));
     copy->has_private = copy->has_private || row_is_private(event->row);
     int result = checkpoint_tables_bind_row(copy->stage, event->row, &copy->tags, &copy->headers);
     result |= sqlite3_bind_int(copy->stage, 10, event->row->removes);
-    TRY(database_check(database, result));
-    return database_execute(database, copy->stage);
+    TRY(sqlite_file_check(database, result));
+    return sqlite_file_execute(database, copy->stage);
 }
 
 enum err local_copy_commit(struct local_copy *copy, const char *cursor)
 {
-    struct database *database = &copy->database;
+    struct sqlite_file *database = &copy->database;
     if (!sqlite3_get_autocommit(database->db))
-        TRY(database_run(database, "COMMIT"));
+        TRY(sqlite_file_run(database, "COMMIT"));
     if (copy->has_private && !copy->options.is_private) {
         if (!copy->is_restricted && (copy->options.mode & S_IRWXU) != copy->options.mode)
             print_stderr("sync: warning: only the owner can read %s while it has a private value",
@@ -344,10 +345,10 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
         copy->is_restricted = true;
     }
     /* Without the exclusive lock, SQLite could not move changed pages out of memory. */
-    TRY(database_run(database, "BEGIN EXCLUSIVE"));
+    TRY(sqlite_file_run(database, "BEGIN EXCLUSIVE"));
     TRY(apply_staged(copy));
     TRY(put_about(copy, cursor));
-    TRY(database_run(database, "COMMIT"));
+    TRY(sqlite_file_run(database, "COMMIT"));
     span_to_string(copy->cursor, sizeof copy->cursor, SPAN_TEXT(cursor));
     copy->has_staged = copy->has_reset = copy->has_private = false;
     if (copy->is_draft)
@@ -360,7 +361,7 @@ enum err local_copy_commit(struct local_copy *copy, const char *cursor)
 enum err local_copy_forget_changed(struct local_copy *copy)
 {
     copy->all_changed = false;
-    return database_run(&copy->database, "DELETE FROM changed");
+    return sqlite_file_run(&copy->database, "DELETE FROM changed");
 }
 
 /* SQLite would apply a journal that is left over to the next database of that name. */

@@ -5,7 +5,7 @@
  * A new file gets its name only with its first state. A database without tables, as an application
  * creates by opening the path, is filled in place.
  *
- * Errors are those of database.h. After an error, the caller must close the copy. */
+ * Errors are those of sqlite_file.h. After an error, the caller must close the copy. */
 #ifndef DELIVERY_SYNC_LOCAL_COPY_H
 #define DELIVERY_SYNC_LOCAL_COPY_H
 
@@ -26,7 +26,7 @@ struct local_copy_options {
 /* Zeroed is closed. */
 struct local_copy {
     struct local_copy_options options;
-    struct database database;
+    struct sqlite_file database;
     sqlite3_stmt *stage, *each_staged, *drop, *insert, *mark, *put_about;
     sqlite3_stmt *overlay, *mark_key; /* for overlay.h */
     /* `each_marker` returns the key and the value of the markers that would exist after a commit,

@@ -17,13 +17,14 @@ static enum err find_marker(struct local_copy *copy, bool *exists, struct prefix
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);
     for (;;) {
         bool has_row;
-        TRY(database_next(&copy->database, copy->each_marker, &has_row));
+        TRY(sqlite_file_next(&copy->database, copy->each_marker, &has_row));
         if (!has_row)
             return ERR_NONE;
-        struct span key = database_column(copy->each_marker, 0);
+        struct span key = sqlite_file_column(copy->each_marker, 0);
         if (!prefix_marker_is_key(key) || (!copy->options.is_private && key.size != own_size))
             continue;
-        struct prefix_marker marker = prefix_marker_decode(database_column(copy->each_marker, 1));
+        struct prefix_marker marker =
+            prefix_marker_decode(sqlite_file_column(copy->each_marker, 1));
         if (!oldest->has_base || (marker.has_base && marker.base < oldest->base))
             *oldest = marker;
         *exists = true;

@@ -12,8 +12,8 @@ static void packed_header(sqlite3_context *context, int count, sqlite3_value **v
     sqlite3_result_text(context, (const char *)value.data, (int)value.size, SQLITE_TRANSIENT);
 }
 
-enum err database_open(struct database *database, const char *path, const char *temporary,
-                       struct failure *failure)
+enum err sqlite_file_open(struct sqlite_file *database, const char *path, const char *temporary,
+                          struct failure *failure)
 {
     database->failure = failure;
     sqlite3_free(sqlite3_temp_directory);
@@ -22,13 +22,13 @@ enum err database_open(struct database *database, const char *path, const char *
     int result = sqlite3_open_v2(path, &database->db, flags, NULL);
     if (result != SQLITE_OK)
         return failure_set(failure, ERR_IO, "%s: %s", sqlite3_errstr(result), path);
-    TRY(database_check(database, sqlite3_create_function(database->db, "packed_header", 2,
-                                                         SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
-                                                         packed_header, NULL, NULL)));
-    return database_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS));
+    TRY(sqlite_file_check(database, sqlite3_create_function(database->db, "packed_header", 2,
+                                                            SQLITE_UTF8 | SQLITE_DIRECTONLY, NULL,
+                                                            packed_header, NULL, NULL)));
+    return sqlite_file_check(database, sqlite3_busy_timeout(database->db, BUSY_WAIT_MS));
 }
 
-void database_close(struct database *database)
+void sqlite_file_close(struct sqlite_file *database)
 {
     sqlite3_stmt *statement;
     while (database->db != NULL && (statement = sqlite3_next_stmt(database->db, NULL)) != NULL)
@@ -37,7 +37,7 @@ void database_close(struct database *database)
     database->db = NULL;
 }
 
-enum err database_check(struct database *database, int result)
+enum err sqlite_file_check(struct sqlite_file *database, int result)
 {
     if (result == SQLITE_OK || result == SQLITE_ROW || result == SQLITE_DONE)
         return ERR_NONE;
@@ -51,44 +51,45 @@ enum err database_check(struct database *database, int result)
     return failure_set(database->failure, err, "%s: %s", sqlite3_errstr(result), path);
 }
 
-enum err database_run(struct database *database, const char *sql)
+enum err sqlite_file_run(struct sqlite_file *database, const char *sql)
 {
-    return database_check(database, sqlite3_exec(database->db, sql, NULL, NULL, NULL));
+    return sqlite_file_check(database, sqlite3_exec(database->db, sql, NULL, NULL, NULL));
 }
 
-enum err database_prepare(struct database *database, const char *sql, sqlite3_stmt **statement)
+enum err sqlite_file_prepare(struct sqlite_file *database, const char *sql,
+                             sqlite3_stmt **statement)
 {
-    return database_check(database, sqlite3_prepare_v2(database->db, sql, -1, statement, NULL));
+    return sqlite_file_check(database, sqlite3_prepare_v2(database->db, sql, -1, statement, NULL));
 }
 
-enum err database_execute(struct database *database, sqlite3_stmt *statement)
+enum err sqlite_file_execute(struct sqlite_file *database, sqlite3_stmt *statement)
 {
     bool has_row;
-    return database_next(database, statement, &has_row);
+    return sqlite_file_next(database, statement, &has_row);
 }
 
-enum err database_next(struct database *database, sqlite3_stmt *statement, bool *has_row)
+enum err sqlite_file_next(struct sqlite_file *database, sqlite3_stmt *statement, bool *has_row)
 {
     int result = sqlite3_step(statement);
-    enum err err = database_check(database, result);
+    enum err err = sqlite_file_check(database, result);
     *has_row = result == SQLITE_ROW;
     if (!*has_row)
         sqlite3_reset(statement);
     return err;
 }
 
-enum err database_number(struct database *database, const char *sql, uint64_t *number)
+enum err sqlite_file_number(struct sqlite_file *database, const char *sql, uint64_t *number)
 {
     sqlite3_stmt *query;
     bool has_row;
-    TRY(database_prepare(database, sql, &query));
-    enum err err = database_next(database, query, &has_row);
+    TRY(sqlite_file_prepare(database, sql, &query));
+    enum err err = sqlite_file_next(database, query, &has_row);
     *number = has_row ? (uint64_t)sqlite3_column_int64(query, 0) : 0;
     sqlite3_finalize(query);
     return err;
 }
 
-struct span database_column(sqlite3_stmt *statement, int column)
+struct span sqlite_file_column(sqlite3_stmt *statement, int column)
 {
     const void *data = sqlite3_column_blob(statement, column);
     return SPAN(data, (size_t)sqlite3_column_bytes(statement, column));

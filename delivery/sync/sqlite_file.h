@@ -1,4 +1,4 @@
-/* database.h - an SQLite connection whose errors become a failure.
+/* sqlite_file.h - an SQLite connection whose errors become a failure.
  *
  * Every function returns ERR_BUSY if another connection holds a lock, ERR_CORRUPT if the file is
  * not a valid database, or ERR_IO. */
@@ -17,38 +17,40 @@
 #define DATABASE_IS_PRIVATE DATABASE_HEADER(PRIVATE_HEADER) " IS 'true'"
 
 /* Zeroed is closed. */
-struct database {
+struct sqlite_file {
     sqlite3 *db;
     struct failure *failure;
     bool has_failed; /* an error other than ERR_BUSY has occurred */
 };
 
 /* Opens a file that exists. SQLite keeps its temporary files in the directory `temporary`. */
-MUST_USE enum err database_open(struct database *database, const char *path, const char *temporary,
-                                struct failure *failure);
+MUST_USE enum err sqlite_file_open(struct sqlite_file *database, const char *path,
+                                   const char *temporary, struct failure *failure);
 
 /* Finalizes all statements, and rolls back an open transaction. */
-void database_close(struct database *database);
+void sqlite_file_close(struct sqlite_file *database);
 
 /* Converts the result code of a call. */
-MUST_USE enum err database_check(struct database *database, int result);
+MUST_USE enum err sqlite_file_check(struct sqlite_file *database, int result);
 
-MUST_USE enum err database_run(struct database *database, const char *sql);
+MUST_USE enum err sqlite_file_run(struct sqlite_file *database, const char *sql);
 
 /* The statement is valid until the database is closed. */
-MUST_USE enum err database_prepare(struct database *database, const char *sql,
-                                   sqlite3_stmt **statement);
+MUST_USE enum err sqlite_file_prepare(struct sqlite_file *database, const char *sql,
+                                      sqlite3_stmt **statement);
 
 /* Runs a statement that returns no rows, and resets it. */
-MUST_USE enum err database_execute(struct database *database, sqlite3_stmt *statement);
+MUST_USE enum err sqlite_file_execute(struct sqlite_file *database, sqlite3_stmt *statement);
 
 /* Advances to the next row. After the last one, the statement is reset. */
-MUST_USE enum err database_next(struct database *database, sqlite3_stmt *statement, bool *has_row);
+MUST_USE enum err sqlite_file_next(struct sqlite_file *database, sqlite3_stmt *statement,
+                                   bool *has_row);
 
 /* Runs a query that returns one number. */
-MUST_USE enum err database_number(struct database *database, const char *sql, uint64_t *number);
+MUST_USE enum err sqlite_file_number(struct sqlite_file *database, const char *sql,
+                                     uint64_t *number);
 
 /* Returns text or a blob of the current row, borrowed until the statement advances. */
-struct span database_column(sqlite3_stmt *statement, int column);
+struct span sqlite_file_column(sqlite3_stmt *statement, int column);
 
 #endif

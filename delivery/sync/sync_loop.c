@@ -1,7 +1,7 @@
 #include "delivery/sync/sync_loop.h"
 
 #include "client/private.h"
-#include "cmd/changeagent/args.h"
+#include "client/program/exit_code.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
 #include "delivery/sync/marker_hold.h"
@@ -170,7 +170,7 @@ static void restart(struct sync_loop *loop)
     schedule_offline_render(loop);
     watch.cursor = loop->copy.cursor[0] != '\0' ? loop->copy.cursor : NULL;
     if (ca_watch_open(loop->options->ca, &watch, &loop->watch) != CA_OK)
-        loop->exit = args_fail(ca_last_error(loop->options->ca));
+        loop->exit = loop->options->report_error(ca_last_error(loop->options->ca));
     if (loop->options->directory != NULL)
         loop->options->directory->watch = loop->watch;
 }
@@ -213,7 +213,7 @@ static enum err note_state(struct sync_loop *loop, const struct ca_watch_event *
     if (loop->options->directory == NULL || loop->options->directory->health.command == NULL ||
         cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
         return ERR_NONE;
-    TRY(database_number(&loop->copy.database, "SELECT max(id) FROM changes", &highest_id));
+    TRY(sqlite_file_number(&loop->copy.database, "SELECT max(id) FROM changes", &highest_id));
     loop->facts.history = cursor.history;
     loop->facts.id = event->id;
     loop->facts.fingerprint = (struct trial_fingerprint){loop->copy.rows, highest_id};
@@ -517,7 +517,7 @@ static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
 static int watch_failed(const struct sync_loop *loop)
 {
     const struct ca_error *error = ca_last_error(loop->options->ca);
-    int exit = args_fail(error);
+    int exit = loop->options->report_error(error);
     if (strcmp(error->name, "E_HISTORY") == 0 || strcmp(error->name, "E_AHEAD") == 0)
         print_stderr("sync: check the endpoints. If all nodes have lost their data, restore a "
                      "backup. To start over with this cluster, remove %s",

@@ -15,6 +15,7 @@ struct sync_options {
     uint64_t health_interval_ms;
     bool once;
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
+    int (*report_error)(const struct ca_error *error); /* of the cluster; returns the exit code */
 };
 
 /* Runs until a stop signal, a permanent error or, with `once`, the first state that is not stale.

@@ -33,7 +33,7 @@ static const char content_sql[] =
 
 /* A pass over the keys. Zeroed is closed. */
 struct pass {
-    struct database *database;
+    struct sqlite_file *database;
     struct failure *failure;
     const struct file_modes *modes;
     size_t prefix_size;
@@ -67,8 +67,8 @@ static enum err pass_open(struct pass *pass, struct local_copy *copy,
     pass->modes = modes;
     pass->prefix_size = strlen(copy->options.prefix);
     pass->live_fd = live != NULL ? open(live, O_RDONLY | O_DIRECTORY | O_CLOEXEC) : -1;
-    TRY(database_prepare(pass->database, copy->all_changed ? all_keys_sql : sql, &pass->keys));
-    return database_prepare(pass->database, content_sql, &pass->content);
+    TRY(sqlite_file_prepare(pass->database, copy->all_changed ? all_keys_sql : sql, &pass->keys));
+    return sqlite_file_prepare(pass->database, content_sql, &pass->content);
 }
 
 static void pass_close(struct pass *pass)
@@ -92,27 +92,28 @@ static enum err next_row(struct pass *pass, bool *has_key)
 {
     if (stop_signal_received())
         return ERR_ABORTED;
-    TRY(database_next(pass->database, pass->keys, has_key));
+    TRY(sqlite_file_next(pass->database, pass->keys, has_key));
     if (!*has_key)
         return ERR_NONE;
-    pass->key = database_column(pass->keys, 0);
+    pass->key = sqlite_file_column(pass->keys, 0);
     if (pass->key.size < pass->prefix_size || pass->key.size >= sizeof pass->name)
-        return database_check(pass->database, SQLITE_CORRUPT);
+        return sqlite_file_check(pass->database, SQLITE_CORRUPT);
     return ERR_NONE;
 }
 
 static enum err find_value(struct pass *pass, bool *exists)
 {
     sqlite3_reset(pass->content);
-    TRY(database_check(pass->database, checkpoint_tables_bind_text(pass->content, 1, pass->key)));
-    return database_next(pass->database, pass->content, exists);
+    TRY(sqlite_file_check(pass->database,
+                          checkpoint_tables_bind_text(pass->content, 1, pass->key)));
+    return sqlite_file_next(pass->database, pass->content, exists);
 }
 
 static enum err read_content(struct pass *pass, struct content *content)
 {
     TRY(find_value(pass, &content->exists));
     if (content->exists) {
-        content->data = database_column(pass->content, 0);
+        content->data = sqlite_file_column(pass->content, 0);
         bool is_executable = sqlite3_column_int(pass->content, 1) != 0;
         content->mode = is_executable ? pass->modes->executable : pass->modes->plain;
         if (sqlite3_column_int(pass->content, 2) != 0)
@@ -128,7 +129,7 @@ static enum err is_claim(struct pass *pass, bool *result)
     bool exists = false;
     if (prefix_marker_is_key(pass->key))
         TRY(find_value(pass, &exists));
-    *result = exists && !prefix_marker_decode(database_column(pass->content, 0)).has_base;
+    *result = exists && !prefix_marker_decode(sqlite_file_column(pass->content, 0)).has_base;
     return ERR_NONE;
 }
 
@@ -296,7 +297,7 @@ static enum err add_file(struct pass *pass)
         return ERR_NONE;
     TRY(read_content(pass, &content));
     if (!content.exists)
-        return database_check(pass->database, SQLITE_CORRUPT);
+        return sqlite_file_check(pass->database, SQLITE_CORRUPT);
     if (has_live && equals_live_file(pass, &content) && link_live_file(pass))
         return ERR_NONE;
     return write_file(pass, &content);

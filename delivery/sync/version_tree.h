@@ -12,12 +12,12 @@ struct file_modes {
     mode_t plain, executable, directory;
 };
 
-/* Counts the keys that become files. Returns the errors of database.h, or ERR_ABORTED after a stop
- * signal. */
+/* Counts the keys that become files. Returns the errors of sqlite_file.h, or ERR_ABORTED after a
+ * stop signal. */
 MUST_USE enum err version_tree_count(struct local_copy *copy, uint64_t *files);
 
 /* Checks whether the changed keys of the copy differ from their files in the tree `live`. Returns
- * the errors of database.h, or ERR_ABORTED after a stop signal. */
+ * the errors of sqlite_file.h, or ERR_ABORTED after a stop signal. */
 MUST_USE enum err version_tree_differs(struct local_copy *copy, const struct file_modes *modes,
                                        const char *live, bool *differs);
 

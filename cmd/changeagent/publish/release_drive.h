@@ -1,7 +1,7 @@
 /* release_drive.h - runs the publisher of a staged release until it has a result.
  *
- * The decisions are in delivery/release/release_rules.h. Functions that return int return EXIT_OK, or the
- * exit code of a result or an error that they have reported. */
+ * The decisions are in delivery/release/release_rules.h. Functions that return int return EXIT_OK,
+ * or the exit code of a result or an error that they have reported. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 

@@ -178,7 +178,8 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .interval_ms = 1000 * settings->interval_s,
         .health_interval_ms = settings->health_interval_ms,
         .once = flags->once,
-        .timeout_ms = args->timeout_ms};
+        .timeout_ms = args->timeout_ms,
+        .report_error = args_fail};
     return sync_loop_run(&options);
 }
 
