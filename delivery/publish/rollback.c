@@ -1,6 +1,6 @@
 #include "delivery/publish/rollback.h"
 
-#include "delivery/diff/past_marks.h"
+#include "delivery/diff/private_history.h"
 #include "delivery/format/prefix_marker.h"
 #include "delivery/publish/prefix_put.h"
 #include "delivery/format/row_header.h"

@@ -5,7 +5,7 @@
 #ifndef DELIVERY_RELEASE_RELEASE_H
 #define DELIVERY_RELEASE_RELEASE_H
 
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 #include "delivery/format/release_body.h"
 #include "delivery/release/release_rules.h"
 

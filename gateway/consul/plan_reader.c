@@ -2,7 +2,7 @@
 
 #include "client/condition_history.h"
 #include "client/private.h"
-#include "delivery/diff/past_marks.h"
+#include "delivery/diff/private_history.h"
 
 enum { FIRST_PAGE_ROWS = 64, PAGE_ROWS = 2048 };
 

@@ -3,7 +3,7 @@
 #include "common/json_out.h"
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 
 /* The gateway does not know what a follower reads, so only a watcher can belong to a limited token.
  */

@@ -6,7 +6,7 @@
 #include "gateway/handlers/change_write.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
-#include "delivery/diff/past_marks.h"
+#include "delivery/diff/private_history.h"
 #include "protocol/log/conditions.h"
 
 #include <stdio.h>

@@ -4,7 +4,7 @@
 #include "gateway/cluster/read_job.h"
 #include "gateway/handlers/key_params.h"
 #include "gateway/handlers/version_json.h"
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 #include "delivery/format/release_plan.h"
 
 #include <stdlib.h>

@@ -6,7 +6,7 @@
 #define CMD_CHANGEAGENT_PUBLISH_LARGE_FILES_H
 
 #include "cmd/changeagent/publish/file_row.h"
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 
 struct large_file {
     const struct source_file *source;

@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_PRINT_RELEASE_H
 #define CMD_CHANGEAGENT_PUBLISH_PRINT_RELEASE_H
 
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 #include "common/progress.h"
 #include "delivery/release/release.h"
 

@@ -5,7 +5,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 #include "delivery/release/release.h"
 
 /* Drives `run` on the prefix of an opened plan, prints the result, and then applies --wait-for. To

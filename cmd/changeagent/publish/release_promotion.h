@@ -3,7 +3,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
 
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 #include "delivery/release/release.h"
 
 /* A live writer rewrites its marker with every put, which is far more often than this. */

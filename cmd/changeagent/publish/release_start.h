@@ -5,7 +5,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
 
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 #include "cmd/changeagent/publish/source_tree.h"
 #include "delivery/format/release_plan.h"
 

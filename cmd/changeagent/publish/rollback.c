@@ -4,7 +4,7 @@
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/verbs.h"
 #include "delivery/format/row_header.h"

@@ -2,7 +2,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 
 #include <stdio.h>
 

@@ -2,7 +2,7 @@
 
 #include "client/private.h"
 #include "client/program/print_text.h"
-#include "cmd/changeagent/publish/print_fleet.h"
+#include "cmd/changeagent/publish/print_consumer_states.h"
 #include "common/clock.h"
 #include "common/err.h"
 #include "common/time_parse.h"

@@ -1,4 +1,4 @@
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 
 #include "common/text.h"
 #include "delivery/format/release_plan.h"

@@ -1,11 +1,11 @@
-/* prefix_plan.h - the steps that publish and rollback share: collect the changes, check them, show
+/* prefix_command.h - the steps that publish and rollback share: collect the changes, check them, show
  * the diff, write them, and wait for consumers.
  *
  * The diff is held back until the limits are checked, so that an error is not buried in it.
  * Functions that return int return EXIT_OK, or the exit code of an error that they have reported.
  */
-#ifndef CMD_CHANGEAGENT_PUBLISH_PREFIX_PLAN_H
-#define CMD_CHANGEAGENT_PUBLISH_PREFIX_PLAN_H
+#ifndef CMD_CHANGEAGENT_PUBLISH_PREFIX_COMMAND_H
+#define CMD_CHANGEAGENT_PUBLISH_PREFIX_COMMAND_H
 
 #include "cmd/changeagent/keys/print_difference.h"
 #include "cmd/changeagent/publish/rollout_wait.h"

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/print_fleet.h"
+#include "cmd/changeagent/publish/print_consumer_states.h"
 
 #include "cmd/changeagent/print_name.h"
 #include "client/program/print_text.h"

@@ -1,4 +1,4 @@
-#include "delivery/diff/past_marks.h"
+#include "delivery/diff/private_history.h"
 
 #include "common/text.h"
 #include "delivery/format/row_header.h"

@@ -1,9 +1,9 @@
-/* print_fleet.h - prints which consumers have a change. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_PRINT_FLEET_H
-#define CMD_CHANGEAGENT_PUBLISH_PRINT_FLEET_H
+/* print_consumer_states.h - prints which consumers have a change. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
+#define CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
 
 #include "cmd/changeagent/args.h"
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 
 #include <stdio.h>
 

@@ -1,8 +1,8 @@
-/* past_marks.h - finds out whether a key that no longer exists was private.
+/* private_history.h - finds out whether a key that no longer exists was private.
  *
  * The answer comes from the log, so the mark is forgotten when its changes are trimmed. */
-#ifndef DELIVERY_DIFF_PAST_MARKS_H
-#define DELIVERY_DIFF_PAST_MARKS_H
+#ifndef DELIVERY_DIFF_PRIVATE_HISTORY_H
+#define DELIVERY_DIFF_PRIVATE_HISTORY_H
 
 #include "client/changeagent.h"
 #include "common/bytes.h"

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/prefix_plan.h"
+#include "cmd/changeagent/publish/prefix_command.h"
 
 #include "cmd/changeagent/data/put_headers.h"
 #include "cmd/changeagent/print.h"

@@ -1,6 +1,6 @@
-/* fleet.h - reads which consumers have a change. */
-#ifndef DELIVERY_ROLLOUT_FLEET_H
-#define DELIVERY_ROLLOUT_FLEET_H
+/* consumer_states.h - reads which consumers have a change. */
+#ifndef DELIVERY_ROLLOUT_CONSUMER_STATES_H
+#define DELIVERY_ROLLOUT_CONSUMER_STATES_H
 
 #include "client/operate.h"
 #include "common/json_out.h"
