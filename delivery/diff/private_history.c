@@ -9,17 +9,17 @@
 
 enum { SINGLE_QUESTIONS_MAX = 16, PAGE_ROWS = 10000 };
 
-static void add_deletions(struct past_marks *marks, const struct ca_page *page)
+static void add_deletions(struct private_history *history, const struct ca_page *page)
 {
-    size_t capacity = marks->count + ca_page_count(page) + 1;
-    marks->keys = bytes_resize(marks->keys, capacity, sizeof *marks->keys);
+    size_t capacity = history->count + ca_page_count(page) + 1;
+    history->keys = bytes_resize(history->keys, capacity, sizeof *history->keys);
     for (uint32_t i = 0; i < ca_page_count(page); i++) {
         const struct ca_row *row = ca_page_row(page, i);
         char key[CHANGE_KEY_MAX + 1];
         span_to_string(key, sizeof key, SPAN_OF(row->key));
         struct span name;
         if (row->removes || split_file_parse_key(SPAN_OF(row->key), &name, NULL) == SPLIT_KEY_INDEX)
-            marks->keys[marks->count++] = string_copy(key);
+            history->keys[history->count++] = string_copy(key);
     }
 }
 
@@ -28,26 +28,26 @@ static int compare_keys(const void *one, const void *other)
     return strcmp(*(const char *const *)one, *(const char *const *)other);
 }
 
-static enum ca_code list_deletions(struct past_marks *marks)
+static enum ca_code list_deletions(struct private_history *history)
 {
-    const struct ca_key_filter filter = {.prefix = marks->prefix};
+    const struct ca_key_filter filter = {.prefix = history->prefix};
     struct ca_query query = {.limit = PAGE_ROWS, .headers_only = true, .latest = true};
     struct ca_page_info info = {0};
     while (!info.at_end) {
         struct ca_page *page;
-        enum ca_code code = ca_list_keys(marks->ca, &query, &filter, &page);
-        if (code == CA_TRUNCATED && ca_last_error(marks->ca)->first_id > query.since + 1) {
-            query.since = ca_last_error(marks->ca)->first_id - 1;
+        enum ca_code code = ca_list_keys(history->ca, &query, &filter, &page);
+        if (code == CA_TRUNCATED && ca_last_error(history->ca)->first_id > query.since + 1) {
+            query.since = ca_last_error(history->ca)->first_id - 1;
             continue;
         }
         if (code != CA_OK)
             return code;
-        add_deletions(marks, page);
+        add_deletions(history, page);
         ca_page_info(page, &info);
         query.since = info.scanned_to;
         ca_page_close(page);
     }
-    qsort(marks->keys, marks->count, sizeof *marks->keys, compare_keys);
+    qsort(history->keys, history->count, sizeof *history->keys, compare_keys);
     return CA_OK;
 }
 
@@ -79,13 +79,14 @@ static enum ca_code take_newer_mark(struct ca *ca, struct span key, uint64_t *id
     return CA_OK;
 }
 
-enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private)
+enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_private)
 {
     *is_private = false;
     return take_newer_mark(ca, key, &(uint64_t){0}, is_private);
 }
 
-enum ca_code past_mark_of_file(struct ca *ca, const char *prefix, struct span key, bool *is_private)
+enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
+                                     bool *is_private)
 {
     SCOPED(bytes) index = {0};
     struct span name = split_file_name(key, strlen(prefix));
@@ -100,31 +101,32 @@ enum ca_code past_mark_of_file(struct ca *ca, const char *prefix, struct span ke
     return code;
 }
 
-static enum ca_code find_key(struct past_marks *marks, const char *key, bool *is_private)
+static enum ca_code find_key(struct private_history *history, const char *key, bool *is_private)
 {
     enum ca_code code =
-        marks->question_count++ == SINGLE_QUESTIONS_MAX ? list_deletions(marks) : CA_OK;
+        history->question_count++ == SINGLE_QUESTIONS_MAX ? list_deletions(history) : CA_OK;
     *is_private = false;
-    if (code != CA_OK || (marks->keys != NULL && bsearch(&key, marks->keys, marks->count,
-                                                         sizeof key, compare_keys) == NULL))
+    if (code != CA_OK || (history->keys != NULL && bsearch(&key, history->keys, history->count,
+                                                           sizeof key, compare_keys) == NULL))
         return code;
-    return past_mark_of_key(marks->ca, SPAN_TEXT(key), is_private);
+    return private_history_of_key(history->ca, SPAN_TEXT(key), is_private);
 }
 
-enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private)
+enum ca_code private_history_find(struct private_history *history, const char *key,
+                                  bool *is_private)
 {
     SCOPED(bytes) index = {0};
-    enum ca_code code = find_key(marks, key, is_private);
+    enum ca_code code = find_key(history, key, is_private);
     split_file_index_key(SPAN_TEXT(key), &index);
     if (code != CA_OK || *is_private || index.size > CHANGE_KEY_MAX)
         return code;
-    return find_key(marks, (const char *)index.data, is_private);
+    return find_key(history, (const char *)index.data, is_private);
 }
 
-void past_marks_close(struct past_marks *marks)
+void private_history_close(struct private_history *history)
 {
-    for (size_t i = 0; i < marks->count; i++)
-        bytes_free(marks->keys[i]);
-    bytes_free(marks->keys);
-    *marks = (struct past_marks){0};
+    for (size_t i = 0; i < history->count; i++)
+        bytes_free(history->keys[i]);
+    bytes_free(history->keys);
+    *history = (struct private_history){0};
 }

@@ -8,15 +8,15 @@
 #include "common/bytes.h"
 
 /* Sets `*is_private` from the last value of the key. Returns an error of ca_history. */
-enum ca_code past_mark_of_key(struct ca *ca, struct span key, bool *is_private);
+enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_private);
 
 /* The same for the file that a key under `prefix` belongs to, which may have been large or not: the
  * newest value of the key, of the file's own key and of its index decides. */
-enum ca_code past_mark_of_file(struct ca *ca, const char *prefix, struct span key,
-                               bool *is_private);
+enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
+                                     bool *is_private);
 
 /* For many keys, most of which never existed. Set the first two members, and zero the rest. */
-struct past_marks {
+struct private_history {
     struct ca *ca;
     const char *prefix;
     uint64_t question_count;
@@ -24,9 +24,10 @@ struct past_marks {
     size_t count;
 };
 
-/* The same as past_mark_of_key, for a key under the prefix. The index of a large file of that name
- * counts too. */
-enum ca_code past_marks_find(struct past_marks *marks, const char *key, bool *is_private);
-void past_marks_close(struct past_marks *marks);
+/* The same as private_history_of_key, for a key under the prefix. The index of a large file of that
+ * name counts too. */
+enum ca_code private_history_find(struct private_history *history, const char *key,
+                                  bool *is_private);
+void private_history_close(struct private_history *history);
 
 #endif

@@ -19,8 +19,8 @@ static enum ca_code keep_mark(const struct differences *differences, struct diff
     if (difference->from == NULL)
         return row_is_lock(difference->to)
                    ? CA_OK
-                   : past_mark_of_file(differences->ca, differences->prefix, difference->key,
-                                       &difference->keeps_mark);
+                   : private_history_of_file(differences->ca, differences->prefix, difference->key,
+                                             &difference->keeps_mark);
     difference->keeps_mark = row_is_private(difference->from);
     if (difference->keeps_mark)
         difference->parts =

@@ -47,7 +47,7 @@ enum ca_code release_read_reports(struct release *release, struct ca *ca, const 
 {
     const struct ca_consumer_page *all = &release->consumers.all;
     const struct span suffix = SPAN_TEXT(RELEASE_CONSUMER_SUFFIX);
-    const struct fleet fleet = {.change = change};
+    const struct consumer_states states = {.change = change};
     char key[RELEASE_KEY_SIZE];
     release_plan_key(prefix, key);
     close_reports(release);
@@ -62,7 +62,7 @@ enum ca_code release_read_reports(struct release *release, struct ca *ca, const 
             continue;
         struct release_report *report = &release->reports[release->report_count++];
         span_to_string(report->name, sizeof report->name, SPAN(name.data, name.size - suffix.size));
-        report->state = change != 0 ? fleet_state(&fleet, info) : ROLLOUT_BEHIND;
+        report->state = change != 0 ? consumer_states_of(&states, info) : ROLLOUT_BEHIND;
         /* A machine that fails after it has acknowledged the plan still has that change. */
         if (report->state == ROLLOUT_HAS && info->failure != NULL && info->failed_at >= change)
             report->state = ROLLOUT_FAILED;

@@ -4,15 +4,16 @@
 #include "delivery/format/release_plan.h"
 
 /* Every consumer has the state before the first change. */
-enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consumer_info *info)
+enum rollout_state consumer_states_of(const struct consumer_states *states,
+                                      const struct ca_consumer_info *info)
 {
     if (info->is_starting || (info->is_rejected && info->state != CA_CONSUMER_HAS))
         return ROLLOUT_BEHIND;
-    if (fleet->is_at_head && info->failure != NULL)
+    if (states->is_at_head && info->failure != NULL)
         return ROLLOUT_FAILED;
-    if (fleet->is_at_head && info->state == CA_CONSUMER_UNKNOWN)
-        return info->position >= fleet->change ? ROLLOUT_HAS : ROLLOUT_BEHIND;
-    if (info->state == CA_CONSUMER_HAS || fleet->change == 0)
+    if (states->is_at_head && info->state == CA_CONSUMER_UNKNOWN)
+        return info->position >= states->change ? ROLLOUT_HAS : ROLLOUT_BEHIND;
+    if (info->state == CA_CONSUMER_HAS || states->change == 0)
         return ROLLOUT_HAS;
     return info->state == CA_CONSUMER_FAILED ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
 }
@@ -23,71 +24,75 @@ static const struct ca_consumer_info *consumer_at(const struct bytes *list, size
     return slot < list->size / sizeof *consumers ? &consumers[slot] : NULL;
 }
 
-const struct ca_consumer_info *fleet_consumer(const struct fleet *fleet, size_t slot)
+const struct ca_consumer_info *consumer_states_counted(const struct consumer_states *states,
+                                                       size_t slot)
 {
-    return consumer_at(&fleet->consumers, slot);
+    return consumer_at(&states->consumers, slot);
 }
 
-const struct ca_consumer_info *fleet_other(const struct fleet *fleet, size_t slot)
+const struct ca_consumer_info *consumer_states_other(const struct consumer_states *states,
+                                                     size_t slot)
 {
-    return consumer_at(&fleet->others, slot);
+    return consumer_at(&states->others, slot);
 }
 
-static void count(struct fleet *fleet, struct ca *ca)
+static void count(struct consumer_states *states, struct ca *ca)
 {
-    const struct ca_consumer_page *all = &fleet->list.all;
+    const struct ca_consumer_page *all = &states->list.all;
     /* Log time stands still while nothing is written. */
-    fleet->now_ns = max_u64(all->now, ca_log_time(ca));
+    states->now_ns = max_u64(all->now, ca_log_time(ca));
     for (uint32_t i = 0; i < all->count; i++) {
         const struct ca_consumer_info *info = &all->at[i];
         if (release_plan_is_watched(info->prefix) ||
-            (fleet->includes != NULL && !fleet->includes(fleet->owner, info)))
+            (states->includes != NULL && !states->includes(states->owner, info)))
             continue;
-        enum rollout_state state = fleet_state(fleet, info);
-        if (fleet->prefix != NULL && !fleet_follows(info, fleet->prefix)) {
-            bytes_append(&fleet->others, info, sizeof *info);
-        } else if (rollout_add(&fleet->rollout, state, info->acked, fleet->now_ns)) {
-            bytes_append(&fleet->consumers, info, sizeof *info);
-            fleet->rejected += info->is_rejected && state == ROLLOUT_BEHIND;
+        enum rollout_state state = consumer_states_of(states, info);
+        if (states->prefix != NULL && !consumer_states_follows(info, states->prefix)) {
+            bytes_append(&states->others, info, sizeof *info);
+        } else if (rollout_add(&states->rollout, state, info->acked, states->now_ns)) {
+            bytes_append(&states->consumers, info, sizeof *info);
+            states->rejected += info->is_rejected && state == ROLLOUT_BEHIND;
         }
     }
 }
 
-enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern)
+enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
+                                  const char *pattern)
 {
-    enum ca_code code = consumer_list_read(&fleet->list, ca, pattern, fleet->change);
+    enum ca_code code = consumer_list_read(&states->list, ca, pattern, states->change);
     if (code == CA_OK)
-        count(fleet, ca);
+        count(states, ca);
     return code;
 }
 
-enum ca_code fleet_open_at_head(struct fleet *fleet, struct ca *ca, const char *pattern)
+enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
+                                          const char *pattern)
 {
     struct ca_head head;
     enum ca_code code = ca_head(ca, &head);
     if (code != CA_OK)
         return code;
-    fleet->change = head.id;
-    fleet->is_at_head = true;
-    code = consumer_list_read(&fleet->list, ca, pattern, head.id);
+    states->change = head.id;
+    states->is_at_head = true;
+    code = consumer_list_read(&states->list, ca, pattern, head.id);
     if (code == CA_REFUSED && strcmp(ca_last_error(ca)->name, err_name(ERR_UNSUPPORTED)) == 0) {
-        consumer_list_close(&fleet->list);
-        code = consumer_list_read(&fleet->list, ca, pattern, 0);
+        consumer_list_close(&states->list);
+        code = consumer_list_read(&states->list, ca, pattern, 0);
     }
     if (code == CA_OK)
-        count(fleet, ca);
+        count(states, ca);
     return code;
 }
 
-bool fleet_follows(const struct ca_consumer_info *info, const char *prefix)
+bool consumer_states_follows(const struct ca_consumer_info *info, const char *prefix)
 {
     return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
            string_starts_with(info->prefix, prefix);
 }
 
-void fleet_write_counts(const struct fleet *fleet, struct json_out *json)
+void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json)
 {
-    const struct rollout *rollout = &fleet->rollout;
+    const struct rollout *rollout = &states->rollout;
     json_out_string(json, "result", rollout_result_name(rollout_result(rollout)));
     json_out_number(json, "total", rollout_total(rollout));
     for (enum rollout_state state = 0; state < ROLLOUT_STATES; state++)
@@ -95,9 +100,9 @@ void fleet_write_counts(const struct fleet *fleet, struct json_out *json)
     json_out_number(json, "ignored", rollout->ignored);
 }
 
-void fleet_close(struct fleet *fleet)
+void consumer_states_close(struct consumer_states *states)
 {
-    consumer_list_close(&fleet->list);
-    bytes_close(&fleet->consumers);
-    bytes_close(&fleet->others);
+    consumer_list_close(&states->list);
+    bytes_close(&states->consumers);
+    bytes_close(&states->others);
 }

@@ -8,7 +8,7 @@
 #include "delivery/rollout/rollout.h"
 
 /* Set `change`, the options of `rollout` and any filters, and zero the rest. */
-struct fleet {
+struct consumer_states {
     uint64_t change;
     struct rollout rollout;
     bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
@@ -24,23 +24,28 @@ struct fleet {
 
 /* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
  * plans. Returns an error of ca_consumer_page. */
-enum ca_code fleet_open(struct fleet *fleet, struct ca *ca, const char *pattern);
+enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
+                                  const char *pattern);
 
 /* The same for the newest change, to which it sets `change`. A consumer whose last report was a
  * failure counts as failed, even if that was about an earlier change. Works with older nodes too.
  */
-enum ca_code fleet_open_at_head(struct fleet *fleet, struct ca *ca, const char *pattern);
+enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct ca *ca,
+                                          const char *pattern);
 
 /* Returns a consumer that is counted, in the order of the names, or NULL after the last one. */
-const struct ca_consumer_info *fleet_consumer(const struct fleet *fleet, size_t slot);
-const struct ca_consumer_info *fleet_other(const struct fleet *fleet, size_t slot);
-enum rollout_state fleet_state(const struct fleet *fleet, const struct ca_consumer_info *info);
+const struct ca_consumer_info *consumer_states_counted(const struct consumer_states *states,
+                                                       size_t slot);
+const struct ca_consumer_info *consumer_states_other(const struct consumer_states *states,
+                                                     size_t slot);
+enum rollout_state consumer_states_of(const struct consumer_states *states,
+                                      const struct ca_consumer_info *info);
 
 /* Returns true if the consumer can receive keys that begin with `prefix`. */
-bool fleet_follows(const struct ca_consumer_info *info, const char *prefix);
+bool consumer_states_follows(const struct ca_consumer_info *info, const char *prefix);
 
 /* Writes the result and the number of consumers in each state, into an object that is open. */
-void fleet_write_counts(const struct fleet *fleet, struct json_out *json);
-void fleet_close(struct fleet *fleet);
+void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json);
+void consumer_states_close(struct consumer_states *states);
 
 #endif

@@ -71,7 +71,7 @@ static enum err walk(void *owner, struct span prefix, struct span after, plan_vi
 static enum err was_private(void *owner, struct span key, bool *is_private)
 {
     struct plan_reader *reader = owner;
-    enum ca_code code = past_mark_of_key(reader->ca, key, is_private);
+    enum ca_code code = private_history_of_key(reader->ca, key, is_private);
     return code == CA_OK || code == CA_REFUSED ? ERR_NONE : end_read(reader, code);
 }
 

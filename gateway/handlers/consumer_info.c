@@ -21,15 +21,15 @@ static bool is_wanted(const struct params *params, enum rollout_state state)
 
 /* The position of a watcher moves only with the changes of its prefix, so it can have a change that
  * lies far after its position. */
-static void write_consumer(struct json_out *json, const struct fleet *fleet,
+static void write_consumer(struct json_out *json, const struct consumer_states *states,
                            const struct ca_consumer_info *info, enum rollout_state state)
 {
-    bool lags = state != ROLLOUT_HAS && info->position < fleet->change;
+    bool lags = state != ROLLOUT_HAS && info->position < states->change;
     json_out_begin(json, NULL, '{');
     json_out_string(json, "name", info->name);
     json_out_string(json, "state", rollout_state_name(state));
     json_out_number(json, "position", info->position);
-    json_out_number(json, "lag", lags ? fleet->change - info->position : 0);
+    json_out_number(json, "lag", lags ? states->change - info->position : 0);
     json_out_number(json, "acked", info->acked);
     if (info->hold_s > 0)
         json_out_number(json, "holdS", info->hold_s);
@@ -50,7 +50,7 @@ static void write_consumer(struct json_out *json, const struct fleet *fleet,
     json_out_end(json, '}');
 }
 
-static void write_page(struct json_out *json, const struct fleet *fleet,
+static void write_page(struct json_out *json, const struct consumer_states *states,
                        const struct params *params)
 {
     static const enum rollout_state order[] = {ROLLOUT_FAILED, ROLLOUT_BEHIND, ROLLOUT_HAS};
@@ -60,11 +60,11 @@ static void write_page(struct json_out *json, const struct fleet *fleet,
     for (size_t i = 0; i < COUNT_OF(order); i++) {
         if (!is_wanted(params, order[i]))
             continue;
-        for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++) {
-            if (fleet_state(fleet, info) != order[i])
+        for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++) {
+            if (consumer_states_of(states, info) != order[i])
                 continue;
             if (matched >= first && matched < end)
-                write_consumer(json, fleet, info, order[i]);
+                write_consumer(json, states, info, order[i]);
             matched++;
         }
     }
@@ -72,29 +72,29 @@ static void write_page(struct json_out *json, const struct fleet *fleet,
     json_out_number(json, "matched", matched);
 }
 
-static bool read_fleet(struct http_request *request, struct reader *reader)
+static bool read_states(struct http_request *request, struct reader *reader)
 {
     const struct params *params = &request->params;
     const char *pattern = params_string(params, PARAM_PATTERN);
     struct json_out json = {.to = &request->reply.body};
     struct ca *ca = reader_handle(reader);
-    SCOPED(fleet)
-    fleet = {.change = params->number[PARAM_CHANGE],
-             .rollout = {.expected = params->number[PARAM_EXPECT],
-                         .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
-             .prefix = params_string(params, PARAM_PREFIX),
-             .includes = is_visible,
-             .owner = request->rights};
-    if (ca == NULL ||
-        (fleet.change > 0 ? fleet_open : fleet_open_at_head)(&fleet, ca, pattern) != CA_OK)
+    SCOPED(consumer_states)
+    states = {.change = params->number[PARAM_CHANGE],
+              .rollout = {.expected = params->number[PARAM_EXPECT],
+                          .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
+              .prefix = params_string(params, PARAM_PREFIX),
+              .includes = is_visible,
+              .owner = request->rights};
+    if (ca == NULL || (states.change > 0 ? consumer_states_open : consumer_states_open_at_head)(
+                          &states, ca, pattern) != CA_OK)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
-    json_out_number(&json, "change", fleet.change);
-    json_out_number(&json, "now", fleet.now_ns);
-    fleet_write_counts(&fleet, &json);
-    json_out_number(&json, "rejected", fleet.rejected);
-    json_out_number(&json, "others", fleet.others.size / sizeof(struct ca_consumer_info));
-    write_page(&json, &fleet, params);
+    json_out_number(&json, "change", states.change);
+    json_out_number(&json, "now", states.now_ns);
+    consumer_states_write_counts(&states, &json);
+    json_out_number(&json, "rejected", states.rejected);
+    json_out_number(&json, "others", states.others.size / sizeof(struct ca_consumer_info));
+    write_page(&json, &states, params);
     json_out_end_line(&json, '}');
     return true;
 }
@@ -108,6 +108,6 @@ enum http_next consumer_info_start(struct http_request *request)
     else if (params_has(params, PARAM_CHANGE) && params->number[PARAM_CHANGE] == 0)
         key_params_reject(request, PARAM_CHANGE, "must be the id of a change, such as 17");
     else
-        return read_job_submit(request, read_fleet);
+        return read_job_submit(request, read_states);
     return HTTP_REPLY;
 }

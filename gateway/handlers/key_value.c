@@ -150,7 +150,7 @@ static bool reject_outdated(struct http_request *request, uint64_t current)
 static bool create(struct http_request *request, struct reader *reader, struct ca *ca)
 {
     bool was_private = false;
-    enum ca_code code = past_mark_of_key(ca, request->params.text[PARAM_KEY], &was_private);
+    enum ca_code code = private_history_of_key(ca, request->params.text[PARAM_KEY], &was_private);
     return code == CA_OK || code == CA_REFUSED ? submit_edit(request, NULL, was_private)
                                                : read_job_fail(request, reader, ca);
 }

@@ -124,16 +124,16 @@ static enum ca_code write_rollout(struct json_out *json, const struct followed_p
     struct ca *ca = names->cache.ca;
     SCOPED(put_history)
     history = {.ca = ca, .prefix = followed->prefix, .before = followed->last_id + 1};
-    SCOPED(fleet) fleet = {.change = followed->last_id, .prefix = followed->prefix};
+    SCOPED(consumer_states) states = {.change = followed->last_id, .prefix = followed->prefix};
     struct put_summary put;
-    enum ca_code code = fleet_open(&fleet, ca, NULL);
+    enum ca_code code = consumer_states_open(&states, ca, NULL);
     if (code == CA_OK)
         code = put_history_next(&history, &put);
     if (code != CA_OK || put.count == 0)
         return code;
     json_out_begin(json, NULL, '{');
     json_out_string(json, "prefix", followed->prefix);
-    fleet_write_counts(&fleet, json);
+    consumer_states_write_counts(&states, json);
     code = write_put(json, &history, &put, names);
     json_out_end(json, '}');
     return code;

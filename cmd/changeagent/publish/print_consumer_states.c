@@ -11,19 +11,19 @@
 
 enum { ROWS_MAX = 5 }; /* for each state */
 
-void print_fleet_summary(const struct fleet *fleet, FILE *file)
+void print_consumer_summary(const struct consumer_states *states, FILE *file)
 {
-    const struct rollout *rollout = &fleet->rollout;
+    const struct rollout *rollout = &states->rollout;
     uint64_t have = rollout->counts[ROLLOUT_HAS], behind = rollout->counts[ROLLOUT_BEHIND];
     if (rollout_total(rollout) == 0)
-        fprintf(file, "no consumer was found for change %" PRIu64, fleet->change);
+        fprintf(file, "no consumer was found for change %" PRIu64, states->change);
     else
         fprintf(file, "%" PRIu64 " of %" PRIu64 " %s change %" PRIu64, have, rollout_total(rollout),
-                have == 1 ? "has" : "have", fleet->change);
+                have == 1 ? "has" : "have", states->change);
     if (behind > 0)
         fprintf(file, "; %" PRIu64 " %s behind", behind, behind == 1 ? "is" : "are");
-    if (fleet->rejected > 0)
-        fprintf(file, " (%" PRIu64 " cannot report)", fleet->rejected);
+    if (states->rejected > 0)
+        fprintf(file, " (%" PRIu64 " cannot report)", states->rejected);
     if (rollout->counts[ROLLOUT_FAILED] > 0)
         fprintf(file, "; %" PRIu64 " failed", rollout->counts[ROLLOUT_FAILED]);
     if (rollout_total(rollout) < rollout->expected)
@@ -57,13 +57,14 @@ static void add_consumer(struct grid *table, const struct ca_consumer_info *info
     grid_end_row(table);
 }
 
-static void print_consumers(const struct fleet *fleet, enum rollout_state state, FILE *file)
+static void print_consumers(const struct consumer_states *states, enum rollout_state state,
+                            FILE *file)
 {
     const struct ca_consumer_info *info;
     struct grid table = {.file = file};
     uint64_t rows = 0;
-    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
-        if (fleet_state(fleet, info) == state && rows++ < ROWS_MAX)
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
+        if (consumer_states_of(states, info) == state && rows++ < ROWS_MAX)
             add_consumer(&table, info, state);
     grid_flush(&table);
     if (rows > ROWS_MAX)
@@ -71,17 +72,17 @@ static void print_consumers(const struct fleet *fleet, enum rollout_state state,
                 rollout_state_name(state));
 }
 
-static void print_others(const struct fleet *fleet, FILE *file)
+static void print_others(const struct consumer_states *states, FILE *file)
 {
     const struct ca_consumer_info *info;
     size_t count = 0;
-    for (; (info = fleet_other(fleet, count)) != NULL; count++) {
+    for (; (info = consumer_states_other(states, count)) != NULL; count++) {
         if (count >= ROWS_MAX)
             continue;
         fprintf(file, "not counted: %s follows ", info->name);
         print_name(file, SPAN_TEXT(info->prefix));
         fputs(", not ", file);
-        print_name(file, SPAN_TEXT(fleet->prefix));
+        print_name(file, SPAN_TEXT(states->prefix));
         fputc('\n', file);
     }
     if (count > ROWS_MAX)
@@ -89,13 +90,13 @@ static void print_others(const struct fleet *fleet, FILE *file)
                 count - ROWS_MAX);
 }
 
-static void print_table(const struct fleet *fleet, FILE *file)
+static void print_table(const struct consumer_states *states, FILE *file)
 {
-    print_fleet_summary(fleet, file);
-    print_consumers(fleet, ROLLOUT_FAILED, file);
-    print_consumers(fleet, ROLLOUT_BEHIND, file);
-    print_others(fleet, file);
-    rollout_causes_print(fleet, file);
+    print_consumer_summary(states, file);
+    print_consumers(states, ROLLOUT_FAILED, file);
+    print_consumers(states, ROLLOUT_BEHIND, file);
+    print_others(states, file);
+    rollout_causes_print(states, file);
 }
 
 static void write_consumer(struct json_out *json, const struct ca_consumer_info *info,
@@ -116,17 +117,17 @@ static void write_consumer(struct json_out *json, const struct ca_consumer_info 
     json_out_end(json, '}');
 }
 
-static void print_json(const struct fleet *fleet, FILE *file, bool indented)
+static void print_json(const struct consumer_states *states, FILE *file, bool indented)
 {
     SCOPED(bytes) text = {0};
     struct json_out json = {.to = &text, .indented = indented};
     const struct ca_consumer_info *info;
     json_out_begin(&json, NULL, '{');
-    json_out_number(&json, "change", fleet->change);
-    fleet_write_counts(fleet, &json);
-    json_out_number(&json, "rejected", fleet->rejected);
+    json_out_number(&json, "change", states->change);
+    consumer_states_write_counts(states, &json);
+    json_out_number(&json, "rejected", states->rejected);
     json_out_begin(&json, "not_counted", '[');
-    for (size_t slot = 0; (info = fleet_other(fleet, slot)) != NULL; slot++) {
+    for (size_t slot = 0; (info = consumer_states_other(states, slot)) != NULL; slot++) {
         json_out_begin(&json, NULL, '{');
         json_out_string(&json, "name", info->name);
         json_out_string(&json, "prefix", info->prefix);
@@ -134,17 +135,17 @@ static void print_json(const struct fleet *fleet, FILE *file, bool indented)
     }
     json_out_end(&json, ']');
     json_out_begin(&json, "consumers", '[');
-    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
-        write_consumer(&json, info, fleet_state(fleet, info));
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
+        write_consumer(&json, info, consumer_states_of(states, info));
     json_out_end(&json, ']');
     json_out_end_line(&json, '}');
     fwrite(text.data, 1, text.size, file);
 }
 
-void print_fleet(const struct fleet *fleet, FILE *file, enum output output)
+void print_consumer_states(const struct consumer_states *states, FILE *file, enum output output)
 {
     if (output == OUTPUT_TABLE)
-        print_table(fleet, file);
+        print_table(states, file);
     else
-        print_json(fleet, file, output == OUTPUT_JSON);
+        print_json(states, file, output == OUTPUT_JSON);
 }

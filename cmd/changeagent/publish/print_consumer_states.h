@@ -8,10 +8,10 @@
 #include <stdio.h>
 
 /* Prints one line with the number of consumers in each state. */
-void print_fleet_summary(const struct fleet *fleet, FILE *file);
+void print_consumer_summary(const struct consumer_states *states, FILE *file);
 
 /* A table has a summary, the first few consumers that have failed or are behind, and at its end
  * the most frequent causes. JSON has all consumers. */
-void print_fleet(const struct fleet *fleet, FILE *file, enum output output);
+void print_consumer_states(const struct consumer_states *states, FILE *file, enum output output);
 
 #endif

@@ -41,7 +41,7 @@ struct publish {
     uint64_t new_count;          /* files without a key */
     struct source_tree tree;
     struct differences keys; /* only the side `from` is read */
-    struct past_marks past_marks;
+    struct private_history private_history;
     struct large_files large;
     struct bytes deletion_headers;
     struct bytes reported; /* the name of the last key that remains without a file */
@@ -186,13 +186,14 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
     *is_private = file->is_private || (!file->is_public && row_is_private(current));
     if (*is_private || file->is_public)
         return CA_OK;
-    enum ca_code code =
-        current == NULL ? past_marks_find(&publish->past_marks, file->key, is_private) : CA_OK;
+    enum ca_code code = current == NULL
+                            ? private_history_find(&publish->private_history, file->key, is_private)
+                            : CA_OK;
     if (code != CA_OK || *is_private || file->target_key == NULL ||
         key_matches(publish, &publish->flags->public_files, SPAN_TEXT(file->target_key)))
         return code;
-    return past_mark_of_file(publish->plan.ca, publish->prefix, SPAN_TEXT(file->target_key),
-                             is_private);
+    return private_history_of_file(publish->plan.ca, publish->prefix, SPAN_TEXT(file->target_key),
+                                   is_private);
 }
 
 /* Publishing `ca` instead of `ca/public` would let every machine sign certificates. */
@@ -314,7 +315,8 @@ static void check_lost_mark(struct publish *publish, const struct ca_row *index)
         key_matches(publish, &publish->flags->public_files, name))
         return;
     span_to_string(key, sizeof key, name);
-    if ((past_marks_find(&publish->past_marks, key, &is_private) != CA_OK || !is_private) &&
+    if ((private_history_find(&publish->private_history, key, &is_private) != CA_OK ||
+         !is_private) &&
         ++publish->bad_count <= KEYS_SHOWN)
         print_stderr("publish: cannot publish %s: it replaces a private large file; choose "
                      "--private or --public for it",
@@ -439,7 +441,8 @@ static int prepare(struct publish *publish)
 {
     publish->keys = (struct differences){
         .ca = publish->plan.ca, .prefix = publish->prefix, .from.point.id = publish->plan.id};
-    publish->past_marks = (struct past_marks){.ca = publish->plan.ca, .prefix = publish->prefix};
+    publish->private_history =
+        (struct private_history){.ca = publish->plan.ca, .prefix = publish->prefix};
     publish->large = (struct large_files){
         .plan = &publish->plan, .tree = &publish->tree, .flags = publish->flags};
     file_row_encode_headers(&publish->deletion_headers, false, false, publish->flags->plan.message);
@@ -570,7 +573,7 @@ static void publish_close(struct publish *publish)
     bytes_close(&publish->deletion_headers);
     bytes_close(&publish->reported);
     large_files_close(&publish->large);
-    past_marks_close(&publish->past_marks);
+    private_history_close(&publish->private_history);
     differences_close(&publish->keys);
     source_tree_close(&publish->tree);
     prefix_plan_close(&publish->plan);

@@ -34,9 +34,9 @@ static int by_count(const void *left, const void *right)
     return one->count == other->count ? by_text(left, right) : one->count < other->count ? -1 : 1;
 }
 
-static bool has_cause(const struct fleet *fleet, const struct ca_consumer_info *info)
+static bool has_cause(const struct consumer_states *states, const struct ca_consumer_info *info)
 {
-    enum rollout_state state = fleet_state(fleet, info);
+    enum rollout_state state = consumer_states_of(states, info);
     return info->failure != NULL &&
            (state == ROLLOUT_FAILED || (state == ROLLOUT_BEHIND && info->is_rejected));
 }
@@ -66,12 +66,12 @@ static void print_cause(const struct cause *cause, FILE *file)
     fprintf(file, ": %.*s\n", (int)text.size, (const char *)text.data);
 }
 
-void rollout_causes_print(const struct fleet *fleet, FILE *file)
+void rollout_causes_print(const struct consumer_states *states, FILE *file)
 {
     SCOPED(bytes) list = {0};
     const struct ca_consumer_info *info;
-    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
-        if (has_cause(fleet, info))
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
+        if (has_cause(states, info))
             bytes_append(&list, &(struct cause){info, 1}, sizeof(struct cause));
     if (list.size == 0)
         return;

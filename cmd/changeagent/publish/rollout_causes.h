@@ -8,6 +8,6 @@
 
 /* Prints a line for each of the few most frequent causes, and the most frequent one last. Causes
  * that differ only in their numbers, such as a time or a process id, are the same. */
-void rollout_causes_print(const struct fleet *fleet, FILE *file);
+void rollout_causes_print(const struct consumer_states *states, FILE *file);
 
 #endif

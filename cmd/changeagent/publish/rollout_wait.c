@@ -37,15 +37,15 @@ static bool is_included(const void *owner, const struct ca_consumer_info *info)
 }
 
 /* A consumer of another prefix "has" every change that does not concern it. */
-static void warn_of_other_prefixes(const struct fleet *fleet, struct ca *ca)
+static void warn_of_other_prefixes(const struct consumer_states *states, struct ca *ca)
 {
     struct ca_page *page = NULL;
     const struct ca_consumer_info *info, *first = NULL;
     size_t count = 0;
-    if (ca_get(ca, fleet->change, &page) != CA_OK)
+    if (ca_get(ca, states->change, &page) != CA_OK)
         return;
     const struct ca_bytes *key = &ca_page_row(page, 0)->key;
-    for (size_t slot = 0; (info = fleet_consumer(fleet, slot)) != NULL; slot++)
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
         if (info->prefix != NULL &&
             !span_starts_with(SPAN(key->data, key->size), SPAN_TEXT(info->prefix)) && count++ == 0)
             first = info;
@@ -83,27 +83,27 @@ static void advise_rollback(const struct rollout_wait *wait, struct ca *ca)
         print_stderr("if the change is wrong, publish a correction, or use changeagent rollback");
 }
 
-static void print_next_step(const struct rollout_wait *wait, const struct fleet *fleet,
+static void print_next_step(const struct rollout_wait *wait, const struct consumer_states *states,
                             struct ca *ca)
 {
     const char *pattern = wait->pattern != NULL ? wait->pattern : "*";
-    enum rollout_result result = rollout_result(&fleet->rollout);
+    enum rollout_result result = rollout_result(&states->rollout);
     if (result == ROLLOUT_HAS_FAILURES)
         advise_rollback(wait, ca);
-    else if (fleet->rejected > 0)
+    else if (states->rejected > 0)
         print_stderr("correct the certificates or names, and restart these consumers; if they are "
                      "retired, use changeagent consumer remove");
-    else if (fleet->rollout.counts[ROLLOUT_BEHIND] > 0)
+    else if (states->rollout.counts[ROLLOUT_BEHIND] > 0)
         print_stderr("check the consumers that are behind, or wait longer with changeagent rollout "
                      "%" PRIu64 " --wait; if they are retired, use changeagent consumer remove",
-                     fleet->change);
+                     states->change);
     else if (result == ROLLOUT_INCOMPLETE)
         print_stderr(
             "fewer consumers have reported than expected; check that the others are running");
-    else if (fleet->rollout.ignored == 0 && fleet_other(fleet, 0) != NULL)
+    else if (states->rollout.ignored == 0 && consumer_states_other(states, 0) != NULL)
         print_stderr("none of these consumers follows %s; check the prefix on both sides",
                      wait->prefix);
-    else if (fleet->rollout.ignored == 0)
+    else if (states->rollout.ignored == 0)
         print_stderr("no consumer matches '%s'; see: changeagent consumer list", pattern);
 }
 
@@ -115,20 +115,20 @@ static void print_unconfirmed(const struct rollout_wait *wait)
                      wait->writer, wait->change, wait->change);
 }
 
-static int report(const struct rollout_wait *wait, const struct fleet *fleet, struct ca *ca,
-                  FILE *file, enum output output)
+static int report(const struct rollout_wait *wait, const struct consumer_states *states,
+                  struct ca *ca, FILE *file, enum output output)
 {
-    enum rollout_result result = rollout_result(&fleet->rollout);
+    enum rollout_result result = rollout_result(&states->rollout);
     if (wait->prefix == NULL && result != ROLLOUT_NO_CONSUMERS)
-        warn_of_other_prefixes(fleet, ca);
+        warn_of_other_prefixes(states, ca);
     if (result == ROLLOUT_COMPLETE && wait->expected == 0)
         warn_of_older_cluster(ca);
     if (result != ROLLOUT_COMPLETE)
         print_unconfirmed(wait);
-    print_fleet(fleet, file, output);
+    print_consumer_states(states, file, output);
     fflush(file);
     if (result != ROLLOUT_COMPLETE)
-        print_next_step(wait, fleet, ca);
+        print_next_step(wait, states, ca);
     return exit_codes[result];
 }
 
@@ -141,10 +141,10 @@ static int report_error(const struct rollout_wait *wait, const struct ca_error *
 }
 
 /* A long wait without any output looks as if the command hung. */
-static void explain_wait(const struct rollout_wait *wait, const struct fleet *fleet)
+static void explain_wait(const struct rollout_wait *wait, const struct consumer_states *states)
 {
     fprintf(stderr, "waiting up to %" PRIu64 " s for the consumers; so far, ", wait->wait_s);
-    print_fleet_summary(fleet, stderr);
+    print_consumer_summary(states, stderr);
 }
 
 /* Pauses grow with the time waited, so that a slow rollout costs the node little, and a fast one is
@@ -172,20 +172,20 @@ int rollout_wait_run(const struct rollout_wait *wait, struct ca *ca, FILE *file,
 {
     uint64_t begin_ms = clock_now_ms(), end_ms = begin_ms + wait->wait_s * 1000;
     for (bool has_explained = false;;) {
-        SCOPED(fleet)
-        fleet = {.change = wait->change,
-                 .prefix = wait->prefix,
-                 .includes = is_included,
-                 .owner = wait,
-                 .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
-        enum ca_code code = fleet_open(&fleet, ca, wait->pattern);
+        SCOPED(consumer_states)
+        states = {.change = wait->change,
+                  .prefix = wait->prefix,
+                  .includes = is_included,
+                  .owner = wait,
+                  .rollout = {.expected = wait->expected, .seen_within_s = wait->seen_within_s}};
+        enum ca_code code = consumer_states_open(&states, ca, wait->pattern);
         bool is_over = clock_now_ms() >= end_ms;
-        if (code == CA_OK && (is_over || !rollout_is_pending(&fleet.rollout)))
-            return report(wait, &fleet, ca, file, output);
+        if (code == CA_OK && (is_over || !rollout_is_pending(&states.rollout)))
+            return report(wait, &states, ca, file, output);
         if (code != CA_OK && (is_over || !error_is_temporary(ca_last_error(ca))))
             return report_error(wait, ca_last_error(ca));
         if (code == CA_OK && !has_explained && clock_now_ms() >= begin_ms + EXPLAIN_AFTER_MS) {
-            explain_wait(wait, &fleet);
+            explain_wait(wait, &states);
             has_explained = true;
         }
         pause_before_retry(ca, begin_ms, end_ms);
