@@ -44,13 +44,6 @@ void prefix_put_add_change(struct prefix_put *put, const struct change *change)
         bytes_clear(&put->changes);
 }
 
-void prefix_put_add(struct prefix_put *put, const struct difference *difference)
-{
-    struct change change;
-    prefix_put_change(put, difference, &change);
-    prefix_put_add_change(put, &change);
-}
-
 bool prefix_put_fits(const struct prefix_put *put)
 {
     return put->count <= put->limits->changes_max &&

@@ -19,14 +19,11 @@ struct prefix_put {
     uint64_t count, changes_size; /* of all changes that were added */
 };
 
-/* Adds the change that gives a key the state `difference->to`. It is counted even if the put
- * exceeds its limits. */
-void prefix_put_add(struct prefix_put *put, const struct difference *difference);
-
-/* The same in two steps, for a caller that checks or amends the change. It borrows from the
- * difference. */
+/* Builds the change that gives a key the state `difference->to`. It borrows from the difference. */
 void prefix_put_change(const struct prefix_put *put, const struct difference *difference,
                        struct change *change);
+
+/* The change is counted even if the put exceeds its limits. */
 void prefix_put_add_change(struct prefix_put *put, const struct change *change);
 
 /* Returns true if the put is within its limits, or would be with one more change. */
