@@ -31,7 +31,7 @@ struct rollout_args {
     uint64_t expect;
 };
 
-/* What publish and rollback have in common; see publish/prefix_plan.h. */
+/* What publish and rollback have in common; see publish/prefix_command.h. */
 struct plan_args {
     const char *message;
     bool in_parts, is_large, validates;

@@ -30,7 +30,7 @@ static void add_tag(struct file_row *row, struct ca_bytes tag)
 }
 
 static void set_tags(struct file_row *row, const struct ca_row *current,
-                     const struct args_list *added)
+                     const struct source_list *added)
 {
     row->row.tags = row->tags;
     for (uint32_t i = 0; current != NULL && i < current->tag_count; i++)
@@ -85,15 +85,15 @@ void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_
 }
 
 bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
-                   const struct ca_row *current, const struct publish_args *flags,
+                   const struct ca_row *current, const struct source_options *options,
                    const struct change_limits *limits)
 {
     return read_data(row, file, limits->change_bytes_max) &&
-           file_row_describe(row, file->is_executable, is_private, current, flags, limits);
+           file_row_describe(row, file->is_executable, is_private, current, options, limits);
 }
 
 bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
-                       const struct ca_row *current, const struct publish_args *flags,
+                       const struct ca_row *current, const struct source_options *options,
                        const struct change_limits *limits)
 {
     row->row.data = (struct ca_bytes){row->data.data, row->data.size};
@@ -101,8 +101,8 @@ bool file_row_describe(struct file_row *row, bool is_executable, bool is_private
         row->row.type = current->type;
         row->row.ctype = current->ctype;
     }
-    set_tags(row, current, &flags->tags);
-    file_row_encode_headers(&row->headers, is_executable, is_private, flags->plan.message);
+    set_tags(row, current, &options->tags);
+    file_row_encode_headers(&row->headers, is_executable, is_private, options->message);
     row->row.headers = (struct ca_bytes){row->headers.data, row->headers.size};
     row->parts = compare(current, &row->row, is_executable);
     if (row->parts == 0 || row->row.tag_count <= limits->tags_max)

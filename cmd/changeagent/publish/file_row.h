@@ -4,7 +4,6 @@
 #define CMD_CHANGEAGENT_PUBLISH_FILE_ROW_H
 
 #include "client/changeagent.h"
-#include "cmd/changeagent/command_args.h"
 #include "cmd/changeagent/publish/source_tree.h"
 #include "protocol/log/change.h"
 
@@ -13,7 +12,7 @@ struct file_row {
     unsigned parts;    /* enum difference_part; 0: the key does not have to be written */
     char wrong[160];   /* why the file cannot be published */
     struct bytes data, headers;
-    struct ca_bytes tags[CHANGE_TAGS_MAX + ARGS_LIST_MAX];
+    struct ca_bytes tags[CHANGE_TAGS_MAX + SOURCE_LIST_MAX];
 };
 
 /* Appends the headers of a published change, or nothing if it has none. `message` may be NULL. */
@@ -21,14 +20,14 @@ void file_row_encode_headers(struct bytes *headers, bool is_executable, bool is_
                              const char *message);
 
 /* Reads the file. The row keeps the type, content type and tags of `current`, which may be NULL,
- * and gets the tags and the message of the flags. Returns false, with `wrong`, if the file cannot
+ * and gets the tags and the message of the options. Returns false, with `wrong`, if the file cannot
  * be read or the row exceeds `limits`. */
 bool file_row_open(struct file_row *row, const struct source_file *file, bool is_private,
-                   const struct ca_row *current, const struct publish_args *flags,
+                   const struct ca_row *current, const struct source_options *options,
                    const struct change_limits *limits);
 /* The same for a row whose `data` the caller has filled. */
 bool file_row_describe(struct file_row *row, bool is_executable, bool is_private,
-                       const struct ca_row *current, const struct publish_args *flags,
+                       const struct ca_row *current, const struct source_options *options,
                        const struct change_limits *limits);
 void file_row_close(struct file_row *row);
 

@@ -6,6 +6,7 @@
 
 #include <errno.h>
 #include <fcntl.h>
+#include <stdio.h>
 #include <stdlib.h>
 #include <unistd.h>
 
@@ -48,12 +49,7 @@ static void cutting_close(struct cutting *cutting)
 
 static void add_difference(struct large_files *large, const struct difference *difference)
 {
-    SCOPED(bytes) headers = {0};
-    struct change change;
-    file_row_encode_headers(&headers, false, false, large->flags->plan.message);
-    prefix_put_change(&(struct prefix_put){.deletion_headers = bytes_span(&headers)}, difference,
-                      &change);
-    prefix_plan_add(large->plan, difference, &change, difference->to == NULL);
+    large->add(large->owner, difference, difference->to == NULL);
 }
 
 static void add_deletion(struct large_files *large, const struct ca_row *row)
@@ -85,7 +81,7 @@ static bool cut_pieces(struct cutting *cutting)
     SCOPED(bytes) data = {0};
     struct split_index *index = &cutting->index;
     size_t size_max =
-        min_u64(SPLIT_PART_BYTES_MAX, cutting->large->plan->batch.limits.change_bytes_max);
+        min_u64(SPLIT_PART_BYTES_MAX, cutting->large->target->batch.limits.change_bytes_max);
     struct sha256_state whole;
     sha256_begin(&whole);
     for (uint64_t offset = 0; offset < index->size;) {
@@ -156,27 +152,27 @@ static struct span part_key(struct cutting *cutting, uint32_t number)
 }
 
 /* A part has the tags of the index, so a violation of their limit is reported for the index. */
-static bool plan_piece(struct cutting *cutting, const struct piece *piece)
+static bool add_piece(struct cutting *cutting, const struct piece *piece)
 {
     struct large_files *large = cutting->large;
     SCOPED(file_row) row = {0};
     if (!read_at(cutting, piece->offset, piece->size, &row.data))
         return false;
-    if (file_row_describe(&row, false, cutting->is_private, cutting->current, large->flags,
-                          &large->plan->batch.limits))
+    if (file_row_describe(&row, false, cutting->is_private, cutting->current, large->options,
+                          &large->target->batch.limits))
         add_difference(large, &(struct difference){.key = part_key(cutting, piece->number),
                                                    .to = &row.row,
                                                    .parts = DIFFERENCE_DATA});
     return true;
 }
 
-static bool plan_parts(struct cutting *cutting)
+static bool add_parts(struct cutting *cutting)
 {
     if (cutting->fd < 0 || !cut_pieces(cutting))
         return false;
     number_pieces(cutting);
     for (uint32_t i = 0; i < cutting->index.part_count; i++)
-        if (cutting->pieces[i].is_written && !plan_piece(cutting, &cutting->pieces[i]))
+        if (cutting->pieces[i].is_written && !add_piece(cutting, &cutting->pieces[i]))
             return false;
     for (uint32_t i = 0; i < cutting->file->part_count; i++) {
         struct span key = part_key(cutting, cutting->file->parts[i].number);
@@ -189,8 +185,8 @@ static bool plan_parts(struct cutting *cutting)
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current)
 {
-    if (!large->flags->plan.is_large ||
-        (uint64_t)file->status.st_size <= large->plan->batch.limits.change_bytes_max)
+    if (!large->options->is_large ||
+        (uint64_t)file->status.st_size <= large->target->batch.limits.change_bytes_max)
         return false;
     large->files = bytes_resize(large->files, large->count + 1, sizeof *large->files);
     large->files[large->count++] = (struct large_file){.source = file, .has_key = current != NULL};
@@ -236,11 +232,11 @@ enum ca_code large_files_read_current(const struct large_files *large,
         key = split_file_index_key(SPAN_TEXT(key), &index);
     else if (!file->has_key)
         return CA_OK;
-    return ca_get_key_at(large->plan->ca, key, &(struct ca_point){.id = large->plan->id}, page);
+    return ca_get_key_at(large->target->ca, key, &(struct ca_point){.id = large->target->id}, page);
 }
 
-bool large_files_plan(struct large_files *large, const struct large_file *file,
-                      const struct ca_row *current, bool is_private, struct file_row *index)
+bool large_files_add(struct large_files *large, const struct large_file *file,
+                     const struct ca_row *current, bool is_private, struct file_row *index)
 {
     const struct source_file *source = file->source;
     SCOPED(cutting)
@@ -250,14 +246,14 @@ bool large_files_plan(struct large_files *large, const struct large_file *file,
                .is_private = is_private,
                .fd = open(source->path, O_RDONLY | O_NONBLOCK | O_CLOEXEC),
                .index.size = (uint64_t)source->status.st_size};
-    if (!plan_parts(&cutting)) {
+    if (!add_parts(&cutting)) {
         snprintf(index->wrong, sizeof index->wrong, "%s",
                  errno != 0 ? strerror(errno) : "it changed while it was read");
         return false;
     }
     split_index_encode(&cutting.index, &index->data);
-    if (!file_row_describe(index, source->is_executable, is_private, current, large->flags,
-                           &large->plan->batch.limits))
+    if (!file_row_describe(index, source->is_executable, is_private, current, large->options,
+                           &large->target->batch.limits))
         return false;
     if (!file->has_index)
         index->parts = DIFFERENCE_DATA;

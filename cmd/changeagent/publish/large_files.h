@@ -1,12 +1,12 @@
-/* large_files.h - plans the changes for the files that are too large for one key.
+/* large_files.h - finds the changes for the files that are too large for one key.
  *
  * The keys of their parts are not next to the file's name in the order of the keys. These files are
- * therefore put off, and planned when the whole prefix has been read. */
+ * therefore put off, and compared when the whole prefix has been read. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_LARGE_FILES_H
 #define CMD_CHANGEAGENT_PUBLISH_LARGE_FILES_H
 
 #include "cmd/changeagent/publish/file_row.h"
-#include "cmd/changeagent/publish/prefix_command.h"
+#include "delivery/publish/publication.h"
 
 struct large_file {
     const struct source_file *source;
@@ -15,22 +15,25 @@ struct large_file {
     uint32_t part_count;
 };
 
-/* Set the first three members, and zero the rest. */
+/* Set the first five members, and zero the rest. */
 struct large_files {
-    struct prefix_plan *plan;
+    const struct publication *target;
     const struct source_tree *tree;
-    const struct publish_args *flags;
+    const struct source_options *options;
+    /* Receives each difference. `hides_data` is set if a diff must not show the previous value. */
+    void (*add)(void *owner, const struct difference *difference, bool hides_data);
+    void *owner;
     struct large_file *files; /* in the order of their keys */
     size_t count;
 };
 
 /* Call the next two functions in the order of the keys. This one returns true if the file is put
- * off. It then plans the deletion of `current`, which may be NULL. */
+ * off. It then adds the deletion of `current`, which may be NULL. */
 bool large_files_take_file(struct large_files *large, const struct source_file *file,
                            const struct ca_row *current);
 
 /* Returns true if the row is the index or a part of a file of the tree. If that file has become
- * small, it plans the deletion. */
+ * small, it adds the deletion. */
 bool large_files_take_key(struct large_files *large, const struct ca_row *row);
 
 /* Returns the file with this key if it was put off, or NULL. */
@@ -41,10 +44,10 @@ struct large_file *large_files_find(const struct large_files *large, struct span
 enum ca_code large_files_read_current(const struct large_files *large,
                                       const struct large_file *file, struct ca_page **page);
 
-/* Plans the changes of the parts and of the index, which it leaves in `index`. Returns false, with
+/* Adds the changes of the parts and of the index, which it leaves in `index`. Returns false, with
  * `index->wrong`, if the file cannot be published. */
-bool large_files_plan(struct large_files *large, const struct large_file *file,
-                      const struct ca_row *current, bool is_private, struct file_row *index);
+bool large_files_add(struct large_files *large, const struct large_file *file,
+                     const struct ca_row *current, bool is_private, struct file_row *index);
 void large_files_close(struct large_files *large);
 
 #endif

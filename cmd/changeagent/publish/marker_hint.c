@@ -11,6 +11,7 @@ static const int signals[] = {SIGINT, SIGTERM, SIGHUP};
 enum { SIGNAL_COUNT = sizeof signals / sizeof *signals };
 
 static struct sigaction previous[SIGNAL_COUNT];
+static bool is_catching;
 static char hint[CHANGE_KEY_MAX + 256];
 
 static void restore_signals(void)
@@ -38,18 +39,21 @@ static void catch_signals(void)
             (void)sigaction(signals[i], &action, NULL);
 }
 
-void marker_hint_run(const struct prefix_write *write, const char *command, const char *remedy,
-                     struct prefix_outcome *outcome)
+void marker_hint_begin(const struct prefix_write *write, const char *command, const char *remedy)
 {
-    bool needs_marker = prefix_write_needs_marker(write);
     snprintf(hint, sizeof hint,
              "%s: %s may be incomplete, and its consumers then wait; to finish it, %s", command,
              write->prefix, remedy);
-    if (needs_marker)
+    is_catching = prefix_write_needs_marker(write);
+    if (is_catching)
         catch_signals();
-    prefix_write_run(write, outcome);
-    if (needs_marker)
+}
+
+void marker_hint_end(void)
+{
+    if (is_catching)
         restore_signals();
+    is_catching = false;
 }
 
 /* Before the first change, a conflict withdraws the claim. Another failure may prevent that. */

@@ -25,7 +25,7 @@ bool path_pattern_matches(const char *pattern, const char *path)
     return true;
 }
 
-bool path_pattern_any_matches(const struct args_list *patterns, const char *path)
+bool path_pattern_any_matches(const struct source_list *patterns, const char *path)
 {
     for (uint32_t i = 0; i < patterns->count; i++)
         if (path_pattern_matches(patterns->at[i], path))

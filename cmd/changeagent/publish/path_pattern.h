@@ -6,10 +6,10 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
 #define CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
 
-#include "cmd/changeagent/command_args.h"
+#include "cmd/changeagent/publish/source_options.h"
 
 /* `path` is relative to the directory that is published. */
 bool path_pattern_matches(const char *pattern, const char *path);
-bool path_pattern_any_matches(const struct args_list *patterns, const char *path);
+bool path_pattern_any_matches(const struct source_list *patterns, const char *path);
 
 #endif

@@ -1,5 +1,5 @@
-/* prefix_command.h - the steps that publish and rollback share: collect the changes, check them, show
- * the diff, write them, and wait for consumers.
+/* prefix_command.h - the steps that publish and rollback share: collect the changes, check them,
+ * show the diff, write them, and wait for consumers.
  *
  * The diff is held back until the limits are checked, so that an error is not buried in it.
  * Functions that return int return EXIT_OK, or the exit code of an error that they have reported.
@@ -9,67 +9,49 @@
 
 #include "cmd/changeagent/keys/print_difference.h"
 #include "cmd/changeagent/publish/rollout_wait.h"
-#include "delivery/publish/prefix_batch.h"
-#include "delivery/publish/prefix_write.h"
-#include "protocol/log/cursor.h"
+#include "delivery/publish/publication.h"
 
 /* Set the first four members, and zero the rest. */
-struct prefix_plan {
+struct prefix_command {
     const struct args *args;
     const struct plan_args *flags;
     const struct rollout_args *rollout;
-    const char *prefix;
+    struct publication *target; /* has only its prefix; the caller closes it */
     struct rollout_wait wait;
-    struct ca *ca;
-    struct prefix_batch batch;
     struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
     struct bytes unshown_file;         /* has a changed part, and is not yet in the diff */
     char *diff;
     size_t diff_size;
-    struct prefix_markers markers;      /* the caller notes those that it reads */
-    char tree[PREFIX_MARKER_TREE_SIZE]; /* with --large, the caller sets it for the marker */
     bool takes_over; /* the changes determine every key, so they may follow an unfinished publish */
-    uint32_t put_count;
-    uint64_t id; /* at which the prefix is read, and then of the last change written */
-    char cursor[CURSOR_TEXT_MAX]; /* of `id` */
 };
 
 /* Checks the shared flags. It needs no cluster. */
-int prefix_plan_read_flags(struct prefix_plan *plan);
+int prefix_command_read_flags(struct prefix_command *command);
 
-/* Connects, and reads the head and the limits. */
-int prefix_plan_open(struct prefix_plan *plan);
-void prefix_plan_close(struct prefix_plan *plan);
+/* Connects, and opens the target. */
+int prefix_command_open(struct prefix_command *command);
+void prefix_command_close(struct prefix_command *command);
 
 /* Adds the change that resolves a difference. See print_difference for `looks_secret`. */
-void prefix_plan_add(struct prefix_plan *plan, const struct difference *difference,
-                     const struct change *change, bool looks_secret);
+void prefix_command_add(struct prefix_command *command, const struct difference *difference,
+                        const struct change *change, bool looks_secret);
 
 /* Checks the markers and the limits, and then prints the diff. */
-int prefix_plan_show(struct prefix_plan *plan, FILE *file);
+int prefix_command_show(struct prefix_command *command, FILE *file);
 
 /* Does nothing without --validate. */
-int prefix_plan_validate(struct prefix_plan *plan);
+int prefix_command_validate(struct prefix_command *command);
 
-/* Returns the history of `id`, or 0 if it is not known. */
-uint64_t prefix_plan_history(const struct prefix_plan *plan);
+/* Writes one put of the batch, and moves the target to its end. */
+int prefix_command_write(struct prefix_command *command, uint32_t part,
+                         const struct prefix_needs *needs, struct ca_result *result);
 
-/* Writes one put of the batch, and moves `id` and `cursor` to its end. */
-int prefix_plan_write(struct prefix_plan *plan, uint32_t part, const struct prefix_needs *needs,
-                      struct ca_result *result);
-
-/* Returns true if there are changes, or markers to remove. */
-bool prefix_plan_has_work(const struct prefix_plan *plan);
-
-/* Describes all changes of a plan without --in-parts. The result borrows from the plan. */
-struct prefix_write prefix_plan_writer(struct prefix_plan *plan, const struct prefix_needs *needs);
-
-/* For --large: writes all changes, and moves `id` and `cursor` to the last put. Several puts are
+/* For --large: writes all changes, and moves the target to the last put. Several puts are
  * rehearsed first. */
-int prefix_plan_write_large(struct prefix_plan *plan, const struct prefix_needs *needs,
-                            struct ca_result *result);
+int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
+                               struct ca_result *result);
 
-/* Flushes stdout and, with --wait-for, waits until the consumers have `id`. */
-int prefix_plan_wait(struct prefix_plan *plan);
+/* Flushes stdout and, with --wait-for, waits until the consumers have the target's id. */
+int prefix_command_wait(struct prefix_command *command);
 
 #endif

@@ -12,102 +12,9 @@ static const int cause_exit_codes[] = {
     [RELEASE_CAUSE_TOO_FEW] = EXIT_NOT_FOUND,  [RELEASE_CAUSE_CHANGED] = EXIT_CONFLICT,
     [RELEASE_CAUSE_INCOMPLETE] = EXIT_REFUSED, [RELEASE_CAUSE_REJECTED] = EXIT_REFUSED};
 
-static uint32_t count_stages(const struct release_plan *plan)
-{
-    struct release_stage stages[RELEASE_STAGES_MAX];
-    return release_plan_parse_stages(plan->stages, stages);
-}
-
-void print_release_progress(struct progress *progress, const struct release_plan *plan,
-                            const struct release *answers)
-{
-    struct release_tally tally = release_rules_tally(plan, answers->reports, answers->report_count);
-    char what[64] = "machines are ready";
-    if (plan->stage > 0)
-        snprintf(what, sizeof what, "machines have passed stage %u of %u", plan->stage,
-                 count_stages(plan));
-    progress_show(progress, tally.passed, tally.total, what);
-}
-
-void print_release_call(const struct release_plan *plan, const struct release *answers)
-{
-    struct release_tally tally = release_rules_tally(plan, answers->reports, answers->report_count);
-    print_stderr("release: waiting up to %" PRIu64 " s for machines that run sync --health and fit "
-                 "the stages; ready so far: %" PRIu64 ", expected: %" PRIu64,
-                 plan->wait_s, tally.passed, max_u64(plan->expect, 1));
-}
-
-/* ---- steps ----------------------------------------------------------------------------------- */
-
-static void print_machines_not_passed(const struct release_plan *plan,
-                                      const struct release *answers, bool names_silent)
-{
-    for (size_t i = 0; i < answers->report_count; i++) {
-        const struct release_report *report = &answers->reports[i];
-        SCOPED(bytes) reason = {0};
-        if (report->state == ROLLOUT_HAS || (report->state == ROLLOUT_BEHIND && !names_silent) ||
-            (plan->stage > 0 && !release_plan_is_member(plan, report->name)))
-            continue;
-        print_escaped_append(&reason,
-                             SPAN_TEXT(report->failure != NULL ? report->failure : "no answer"));
-        print_stderr("release: %s %s: %.*s", report->name,
-                     plan->stage == 0                  ? "is left out"
-                     : report->state == ROLLOUT_FAILED ? "failed"
-                                                       : "is silent",
-                     (int)reason.size, (const char *)reason.data);
-    }
-}
-
-static void print_members_gone(const struct release_plan *plan, const struct release *answers)
-{
-    for (size_t i = 0; i < plan->member_count; i++) {
-        const struct release_member *member = &plan->members[i];
-        bool is_gone = member->stage <= plan->stage;
-        for (size_t slot = 0; is_gone && slot < answers->report_count; slot++)
-            is_gone = strcmp(answers->reports[slot].name, member->name) != 0;
-        if (is_gone)
-            print_stderr("release: %s is silent: its consumer no longer exists", member->name);
-    }
-}
-
-static bool adds_members(const struct release_plan *plan)
-{
-    for (size_t i = 0; i < plan->member_count; i++)
-        if (plan->members[i].stage == plan->stage)
-            return true;
-    return false;
-}
-
-static void print_stage(const struct release_plan *plan)
-{
-    struct release_stage stages[RELEASE_STAGES_MAX];
-    uint32_t count = release_plan_parse_stages(plan->stages, stages);
-    struct span text = stages[plan->stage - 1].text;
-    uint64_t members = release_rules_tally(plan, NULL, 0).total;
-    print_stderr("release: stage %u of %u (%.*s): %" PRIu64 " %s, with a bake of %" PRIu64 " s%s",
-                 plan->stage, count, (int)text.size, (const char *)text.data, members,
-                 members == 1 ? "machine" : "machines", release_plan_bake_s(plan),
-                 adds_members(plan) ? "" : "; this stage adds no machine");
-}
-
-/* Machines that are still baking when a release is cut short are not at fault. */
-void print_release_step(const struct release_plan *previous, const struct release_plan *next,
-                        const struct release *answers)
-{
-    if (previous != NULL && next->cause != RELEASE_CAUSE_CHANGED &&
-        next->cause != RELEASE_CAUSE_REJECTED)
-        print_machines_not_passed(previous, answers, next->cause != RELEASE_CAUSE_FAILED);
-    if (previous != NULL && next->cause == RELEASE_CAUSE_SILENT)
-        print_members_gone(previous, answers);
-    if (next->state == RELEASE_CALLING)
-        print_stderr("release: %s is calling the machines", next->id);
-    else if (next->state == RELEASE_RUNNING && next->stage > 0 && !next->has_passed)
-        print_stage(next);
-}
-
 /* ---- the result ------------------------------------------------------------------------------ */
 
-static void print_json_result(const struct prefix_plan *target, const struct release_plan *plan)
+static void print_json_result(const struct publication *target, const struct release_plan *plan)
 {
     struct json_out json = {0};
     json_out_begin(&json, NULL, '{');
@@ -124,8 +31,9 @@ static void print_json_result(const struct prefix_plan *target, const struct rel
     json_out_print(&json);
 }
 
-static int print_end(const struct prefix_plan *target, const struct release_plan *plan)
+static int print_end(const struct prefix_command *command, const struct release_plan *plan)
 {
+    const struct publication *target = command->target;
     char reason[RELEASE_REASON_SIZE];
     memcpy(reason, plan->reason, sizeof reason);
     print_text_clean(reason);
@@ -141,7 +49,7 @@ static int print_end(const struct prefix_plan *target, const struct release_plan
         print_stderr(
             "release: a machine takes part if it runs sync %s with --health and --consumer",
             target->prefix);
-    if (target->args->output != OUTPUT_TABLE)
+    if (command->args->output != OUTPUT_TABLE)
         print_json_result(target, plan);
     else if (plan->state == RELEASE_PROMOTED)
         printf("%" PRIu64 "\n", target->id);
@@ -150,15 +58,15 @@ static int print_end(const struct prefix_plan *target, const struct release_plan
     return plan->state == RELEASE_ABORTED ? cause_exit_codes[plan->cause] : EXIT_OK;
 }
 
-int print_release_result(const struct prefix_plan *target, enum release_outcome outcome,
+int print_release_result(const struct prefix_command *command, enum release_outcome outcome,
                          const struct release_plan *plan)
 {
-    const char *prefix = target->prefix;
+    const char *prefix = command->target->prefix;
     switch (outcome) {
     case RELEASE_IS_PROMOTED:
     case RELEASE_HAS_PASSED:
     case RELEASE_IS_ABORTED:
-        return print_end(target, plan);
+        return print_end(command, plan);
     case RELEASE_HAS_EXPIRED:
         print_stderr("release: %s has expired, and its machines revert; publish it again, with a "
                      "longer --expire",
@@ -189,13 +97,15 @@ int print_release_result(const struct prefix_plan *target, enum release_outcome 
 static void print_summary(const struct release *release)
 {
     const struct release_plan *plan = &release->plan;
+    struct release_stage stages[RELEASE_STAGES_MAX];
     char written[TIME_TEXT_SIZE];
     time_text(release->written_ns, written);
     printf("release %s is %s since %.19sZ", plan->id, release_state(release), written);
     if (plan->has_passed && release_is_open(release))
         fputs("; all stages have passed, and it waits for release promote", stdout);
     else if (plan->stage > 0 && plan->state != RELEASE_PROMOTED)
-        printf(", in stage %u of %u (%s)", plan->stage, count_stages(plan), plan->stages);
+        printf(", in stage %u of %u (%s)", plan->stage,
+               release_plan_parse_stages(plan->stages, stages), plan->stages);
     if (plan->reason[0] != '\0') {
         fputs(": ", stdout);
         print_escaped(stdout, SPAN_TEXT(plan->reason));

@@ -32,7 +32,9 @@ struct publish {
     const struct args *args;
     const struct publish_args *flags;
     const char *prefix;
-    struct prefix_plan plan;
+    struct source_options options;
+    struct publication target;
+    struct prefix_command command;
     struct rollout_args rollout; /* without the flags that only --stages uses */
     struct release_plan release; /* the flags of --stages, and the fingerprint */
     struct cursor base;          /* of --base; the history is 0 if that is only an id */
@@ -57,7 +59,7 @@ static bool is_needed(const void *owner, struct span key)
 {
     const struct publish *publish = owner;
     return source_tree_has_key(&publish->tree, key) ||
-           prefix_batch_has_key(&publish->plan.batch, key);
+           prefix_batch_has_key(&publish->target.batch, key);
 }
 
 /* ---- the base -------------------------------------------------------------------------------- */
@@ -74,12 +76,12 @@ static bool read_base(struct publish *publish)
                        "--base takes a cursor, the id of a change or a time, not '%s'", text);
 }
 
-/* Later changes than publish->plan.id are left to the condition of the put. */
+/* Later changes than publish->target.id are left to the condition of the put. */
 static int find_base(struct publish *publish)
 {
     struct ca_point point = {.time = publish->base_ns};
-    int exit = point_resolve(publish->plan.ca, &point);
-    publish->base = (struct cursor){.id = min_u64(point.id, publish->plan.id)};
+    int exit = point_resolve(publish->target.ca, &point);
+    publish->base = (struct cursor){.id = min_u64(point.id, publish->target.id)};
     return exit;
 }
 
@@ -97,29 +99,29 @@ static int report_unusable_base(const struct publish *publish, const char *reaso
 {
     print_stderr("publish: nothing was written, because %s", reason);
     print_stderr("publish: review the diff with --dry-run, and then publish, both with --base %s",
-                 publish->plan.cursor);
+                 publish->target.cursor);
     return EXIT_CONFLICT;
 }
 
-/* Checks the changes up to publish->plan.id. The condition of the put covers the later ones. */
+/* Checks the changes up to publish->target.id. The condition of the put covers the later ones. */
 static int check_base(struct publish *publish)
 {
     struct cursor head = {0}, base = publish->base;
     const struct prefix_needs needs = {is_needed, publish};
     struct prefix_check check = {0};
-    bool has_head = cursor_parse(SPAN_TEXT(publish->plan.cursor), &head) == ERR_NONE;
+    bool has_head = cursor_parse(SPAN_TEXT(publish->target.cursor), &head) == ERR_NONE;
     if (base.history == 0) {
         base.history = head.history;
         memcpy(base.cluster, head.cluster, sizeof base.cluster);
     }
-    if (base.history == head.history && base.id > publish->plan.id)
+    if (base.history == head.history && base.id > publish->target.id)
         return args_usage(publish->args, "--base %" PRIu64 " is after the last change, %" PRIu64,
-                          base.id, publish->plan.id);
-    if (has_head &&
-        prefix_check_run(publish->plan.ca, publish->prefix, &base, &head, &needs, &check) != CA_OK)
-        return strcmp(ca_last_error(publish->plan.ca)->name, err_name(ERR_HISTORY)) == 0
+                          base.id, publish->target.id);
+    if (has_head && prefix_check_run(publish->target.ca, publish->prefix, &base, &head, &needs,
+                                     &check) != CA_OK)
+        return strcmp(ca_last_error(publish->target.ca)->name, err_name(ERR_HISTORY)) == 0
                    ? report_unusable_base(publish, "--base is a cursor of another cluster or log")
-                   : args_fail(ca_last_error(publish->plan.ca));
+                   : args_fail(ca_last_error(publish->target.ca));
     if (check.verdict == PREFIX_CHANGED)
         return report_newer_change(publish, check.id, check.removes, SPAN_TEXT(check.key));
     if (check.verdict == PREFIX_RESTORED)
@@ -146,13 +148,13 @@ static int check_forgotten_deletions(const struct publish *publish)
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
-static void add_difference(struct publish *publish, const struct difference *difference,
-                           bool looks_secret)
+static void add_difference(void *owner, const struct difference *difference, bool looks_secret)
 {
+    struct publish *publish = owner;
     const struct prefix_put put = {.deletion_headers = bytes_span(&publish->deletion_headers)};
     struct change change;
     prefix_put_change(&put, difference, &change);
-    prefix_plan_add(&publish->plan, difference, &change, looks_secret);
+    prefix_command_add(&publish->command, difference, &change, looks_secret);
 }
 
 /* Returns true, and warns, if a file that is written looks secret but is not marked. */
@@ -171,7 +173,7 @@ static bool check_unmarked(struct publish *publish, const struct source_file *fi
 }
 
 /* The keys of a large file match by its name. */
-static bool key_matches(const struct publish *publish, const struct args_list *patterns,
+static bool key_matches(const struct publish *publish, const struct source_list *patterns,
                         struct span key)
 {
     char name[CHANGE_KEY_MAX + 1];
@@ -190,9 +192,9 @@ static enum ca_code find_mark(struct publish *publish, const struct source_file 
                             ? private_history_find(&publish->private_history, file->key, is_private)
                             : CA_OK;
     if (code != CA_OK || *is_private || file->target_key == NULL ||
-        key_matches(publish, &publish->flags->public_files, SPAN_TEXT(file->target_key)))
+        key_matches(publish, &publish->options.public_files, SPAN_TEXT(file->target_key)))
         return code;
-    return private_history_of_file(publish->plan.ca, publish->prefix, SPAN_TEXT(file->target_key),
+    return private_history_of_file(publish->target.ca, publish->prefix, SPAN_TEXT(file->target_key),
                                    is_private);
 }
 
@@ -252,10 +254,10 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
     enum ca_code code = find_mark(publish, file, current, &is_private);
     if (code != CA_OK)
         return code;
-    const char *fault =
-        file_row_open(&row, file, is_private, current, publish->flags, &publish->plan.batch.limits)
-            ? find_hazard(publish, file, current, &row.row)
-            : row.wrong;
+    const char *fault = file_row_open(&row, file, is_private, current, &publish->options,
+                                      &publish->target.batch.limits)
+                            ? find_hazard(publish, file, current, &row.row)
+                            : row.wrong;
     if (fault != NULL) {
         if (++publish->bad_count <= KEYS_SHOWN)
             print_stderr("publish: cannot publish %s: %s", file->path, fault);
@@ -279,7 +281,7 @@ static enum ca_code plan_large_file(struct publish *publish, const struct large_
     const struct ca_row *current = page != NULL ? ca_page_row(page, 0) : NULL;
     if (code == CA_OK)
         code = find_mark(publish, file->source, current, &is_private);
-    if (code == CA_OK && !large_files_plan(&publish->large, file, current, is_private, &index)) {
+    if (code == CA_OK && !large_files_add(&publish->large, file, current, is_private, &index)) {
         if (++publish->bad_count <= KEYS_SHOWN)
             print_stderr("publish: cannot publish %s: %s", file->source->path, index.wrong);
     } else if (index.parts != 0) {
@@ -291,13 +293,13 @@ static enum ca_code plan_large_file(struct publish *publish, const struct large_
 
 static int plan_large_files(struct publish *publish)
 {
-    struct prefix_plan *plan = &publish->plan;
+    bool deletes_missing = publish->flags->deletes_missing;
     for (size_t i = 0; i < publish->large.count; i++)
         if (plan_large_file(publish, &publish->large.files[i]) != CA_OK)
-            return args_fail(ca_last_error(plan->ca));
-    plan->takes_over = publish->flags->deletes_missing;
-    return source_tree_digest(&publish->tree, plan->takes_over, plan->tree) ? EXIT_OK
-                                                                            : EXIT_REFUSED;
+            return args_fail(ca_last_error(publish->target.ca));
+    publish->command.takes_over = deletes_missing;
+    return source_tree_digest(&publish->tree, deletes_missing, publish->target.tree) ? EXIT_OK
+                                                                                     : EXIT_REFUSED;
 }
 
 /* A file that is no longer large was planned before its index was read. It has found the mark of
@@ -311,8 +313,8 @@ static void check_lost_mark(struct publish *publish, const struct ca_row *index)
         split_file_parse_key(SPAN_OF(index->key), &name, NULL) != SPLIT_KEY_INDEX ||
         !source_tree_has_key(&publish->tree, name) ||
         large_files_find(&publish->large, name) != NULL ||
-        key_matches(publish, &publish->flags->private_files, name) ||
-        key_matches(publish, &publish->flags->public_files, name))
+        key_matches(publish, &publish->options.private_files, name) ||
+        key_matches(publish, &publish->options.public_files, name))
         return;
     span_to_string(key, sizeof key, name);
     if ((private_history_find(&publish->private_history, key, &is_private) != CA_OK ||
@@ -357,13 +359,13 @@ static void plan_key_without_file(struct publish *publish, const struct ca_row *
 {
     struct span key = SPAN_OF(row->key);
     check_lost_mark(publish, row);
-    if (prefix_markers_note(&publish->plan.markers, key, row->id, SPAN_OF(row->data)) ||
+    if (prefix_markers_note(&publish->target.markers, key, row->id, SPAN_OF(row->data)) ||
         large_files_take_key(&publish->large, row))
         return;
-    bool is_spared = row_is_lock(row) || key_matches(publish, &publish->flags->excluded, key);
+    bool is_spared = row_is_lock(row) || key_matches(publish, &publish->options.excluded, key);
     if (publish->flags->deletes_missing && !is_spared) {
         struct difference deletion = {.key = key, .from = row, .parts = DIFFERENCE_DATA};
-        deletion.keeps_mark = key_matches(publish, &publish->flags->private_files, key);
+        deletion.keeps_mark = key_matches(publish, &publish->options.private_files, key);
         add_difference(publish, &deletion, false);
     } else {
         report_remaining_key(publish, row, is_spared);
@@ -377,7 +379,7 @@ static int plan_keys(struct publish *publish)
     for (size_t next = 0;; publish->key_count++) {
         const struct ca_row *row;
         if (differences_peek(&publish->keys, &publish->keys.from, &row) != CA_OK)
-            return args_fail(ca_last_error(publish->plan.ca));
+            return args_fail(ca_last_error(publish->target.ca));
         if (row == NULL && next == tree->count)
             return EXIT_OK;
         int order = row == NULL ? 1
@@ -392,7 +394,7 @@ static int plan_keys(struct publish *publish)
         if (order < 0)
             plan_key_without_file(publish, row);
         else if (plan_file(publish, &tree->files[next++], order == 0 ? row : NULL) != CA_OK)
-            return args_fail(ca_last_error(publish->plan.ca));
+            return args_fail(ca_last_error(publish->target.ca));
         publish->new_count += order > 0;
         publish->keys.from.next += order <= 0;
         progress_show(&publish->progress, next, tree->count, "files compared");
@@ -415,7 +417,7 @@ static void report_counts(const struct publish *publish)
 
 static bool check_key_count(const struct publish *publish)
 {
-    const struct prefix_batch *batch = &publish->plan.batch;
+    const struct prefix_batch *batch = &publish->target.batch;
     if (batch->count == 0 || batch->limits.feature_level >= SETTINGS_LEVEL_LARGE_PREFIXES ||
         publish->key_count <= CONDITIONS_PREFIX_KEYS_MAX)
         return true;
@@ -440,11 +442,14 @@ static bool check_unmodified(const struct publish *publish)
 static int prepare(struct publish *publish)
 {
     publish->keys = (struct differences){
-        .ca = publish->plan.ca, .prefix = publish->prefix, .from.point.id = publish->plan.id};
+        .ca = publish->target.ca, .prefix = publish->prefix, .from.point.id = publish->target.id};
     publish->private_history =
-        (struct private_history){.ca = publish->plan.ca, .prefix = publish->prefix};
-    publish->large = (struct large_files){
-        .plan = &publish->plan, .tree = &publish->tree, .flags = publish->flags};
+        (struct private_history){.ca = publish->target.ca, .prefix = publish->prefix};
+    publish->large = (struct large_files){.target = &publish->target,
+                                          .tree = &publish->tree,
+                                          .options = &publish->options,
+                                          .add = add_difference,
+                                          .owner = publish};
     file_row_encode_headers(&publish->deletion_headers, false, false, publish->flags->plan.message);
     int exit = publish->base_ns != 0 ? find_base(publish) : EXIT_OK;
     if (exit == EXIT_OK && publish->flags->base != NULL)
@@ -459,7 +464,7 @@ static int prepare(struct publish *publish)
     report_counts(publish);
     if (publish->bad_count > 0 || !check_key_count(publish))
         return EXIT_REFUSED;
-    exit = prefix_plan_show(&publish->plan, stdout);
+    exit = prefix_command_show(&publish->command, stdout);
     if (exit != EXIT_OK)
         return exit;
     if (publish->writes_private)
@@ -475,7 +480,7 @@ static void report_failed_part(const struct publish *publish, uint32_t written)
     if (written > 0)
         print_stderr("publish: only %u of %u puts are known to be written, up to change %" PRIu64
                      "; run the command again%s to write the rest",
-                     written, publish->plan.batch.part_count, publish->plan.id,
+                     written, publish->target.batch.part_count, publish->target.id,
                      publish->flags->base != NULL ? " with this id as --base" : "");
 }
 
@@ -484,10 +489,10 @@ static int write_parts(struct publish *publish)
     const struct prefix_needs needs = {is_needed, publish};
     struct ca_result result;
     if (publish->flags->plan.is_large)
-        return prefix_plan_write_large(&publish->plan, &needs, &result);
-    for (uint32_t i = 0; i < publish->plan.batch.part_count; i++) {
-        progress_show(&publish->progress, i, publish->plan.batch.part_count, "puts");
-        int exit = prefix_plan_write(&publish->plan, i, &needs, &result);
+        return prefix_command_write_large(&publish->command, &needs, &result);
+    for (uint32_t i = 0; i < publish->target.batch.part_count; i++) {
+        progress_show(&publish->progress, i, publish->target.batch.part_count, "puts");
+        int exit = prefix_command_write(&publish->command, i, &needs, &result);
         if (exit != EXIT_OK) {
             report_failed_part(publish, i);
             return exit;
@@ -500,14 +505,14 @@ static void print_result(const struct publish *publish)
 {
     struct json_out json = {0};
     if (publish->args->output == OUTPUT_TABLE) {
-        printf("%" PRIu64 "\n", publish->plan.id);
+        printf("%" PRIu64 "\n", publish->target.id);
         return;
     }
     json_out_begin(&json, NULL, '{');
-    json_out_number(&json, "last_id", publish->plan.id);
-    json_out_number(&json, "changes", publish->plan.batch.count);
-    json_out_number(&json, "puts", publish->plan.put_count);
-    json_out_string(&json, "cursor", publish->plan.cursor);
+    json_out_number(&json, "last_id", publish->target.id);
+    json_out_number(&json, "changes", publish->target.batch.count);
+    json_out_number(&json, "puts", publish->target.put_count);
+    json_out_string(&json, "cursor", publish->target.cursor);
     json_out_end(&json, '}');
     json_out_print(&json);
 }
@@ -515,22 +520,22 @@ static void print_result(const struct publish *publish)
 static int run(struct publish *publish)
 {
     bool has_stages = publish->flags->stages.list != NULL, is_needless = false;
-    int exit = prefix_plan_open(&publish->plan);
+    int exit = prefix_command_open(&publish->command);
     if (exit == EXIT_OK && has_stages && !publish->flags->dry_run)
-        exit = release_start_remove_claim(&publish->plan);
+        exit = release_start_remove_claim(&publish->target);
     if (exit == EXIT_OK)
         exit = prepare(publish);
     if (exit == EXIT_OK)
-        exit = prefix_plan_validate(&publish->plan);
+        exit = prefix_command_validate(&publish->command);
     if (exit != EXIT_OK)
         return exit;
-    if (!prefix_plan_has_work(&publish->plan))
+    if (!publication_has_work(&publish->target))
         print_stderr("publish: there is nothing to write");
     if (publish->flags->dry_run)
         return EXIT_OK;
-    exit = has_stages
-               ? release_start_run(&publish->plan, &publish->tree, &publish->release, &is_needless)
-               : release_start_supersede(&publish->plan);
+    exit = has_stages ? release_start_run(&publish->command, &publish->tree, &publish->release,
+                                          &is_needless)
+                      : release_start_supersede(&publish->target, "publish");
     if (exit != EXIT_OK || (has_stages && !is_needless))
         return exit;
     exit = write_parts(publish);
@@ -538,7 +543,7 @@ static int run(struct publish *publish)
     if (exit != EXIT_OK)
         return exit;
     print_result(publish);
-    return prefix_plan_wait(&publish->plan);
+    return prefix_command_wait(&publish->command);
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -555,10 +560,23 @@ static int check_arguments(const struct args *args)
     return EXIT_OK;
 }
 
+static struct source_options read_options(const struct publish_args *flags)
+{
+    _Static_assert((int)ARGS_LIST_MAX <= (int)SOURCE_LIST_MAX, "the values of a flag fit a list");
+    return (struct source_options){
+        .excluded = {flags->excluded.at, flags->excluded.count},
+        .private_files = {flags->private_files.at, flags->private_files.count},
+        .public_files = {flags->public_files.at, flags->public_files.count},
+        .tags = {flags->tags.at, flags->tags.count},
+        .message = flags->plan.message,
+        .is_large = flags->plan.is_large,
+        .follows_links = flags->follows_links};
+}
+
 static bool read_tree(struct publish *publish)
 {
     const struct args *args = publish->args;
-    if (!source_tree_open(&publish->tree, args->words[0], publish->prefix, publish->flags))
+    if (!source_tree_open(&publish->tree, args->words[0], publish->prefix, &publish->options))
         return false;
     if (publish->tree.count > 0 || publish->flags->allow_empty)
         return true;
@@ -576,7 +594,8 @@ static void publish_close(struct publish *publish)
     private_history_close(&publish->private_history);
     differences_close(&publish->keys);
     source_tree_close(&publish->tree);
-    prefix_plan_close(&publish->plan);
+    prefix_command_close(&publish->command);
+    publication_close(&publish->target);
 }
 
 int verb_publish(const struct args *args)
@@ -585,13 +604,15 @@ int verb_publish(const struct args *args)
     publish = {.args = args,
                .flags = &args->publish,
                .prefix = args->words[1],
-               .plan = {.args = args,
-                        .flags = &args->publish.plan,
-                        .rollout = &publish.rollout,
-                        .prefix = args->words[1]}};
+               .options = read_options(&args->publish),
+               .target.prefix = args->words[1],
+               .command = {.args = args,
+                           .flags = &args->publish.plan,
+                           .rollout = &publish.rollout,
+                           .target = &publish.target}};
     if (check_arguments(args) != EXIT_OK || !read_base(&publish) ||
         release_start_read_flags(args, &publish.release, &publish.rollout) != EXIT_OK ||
-        prefix_plan_read_flags(&publish.plan) != EXIT_OK)
+        prefix_command_read_flags(&publish.command) != EXIT_OK)
         return EXIT_USAGE;
     if (!read_tree(&publish))
         return EXIT_REFUSED;

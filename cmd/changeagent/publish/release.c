@@ -2,27 +2,29 @@
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/print_release.h"
-#include "cmd/changeagent/publish/release_drive.h"
+#include "cmd/changeagent/publish/release_monitor.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/text.h"
 
-static int show_status(const struct prefix_plan *target, const char *id)
+static int show_status(const struct prefix_command *command, const char *id)
 {
+    const struct publication *target = command->target;
     SCOPED(release) release = {0};
     if (release_read(&release, target->ca, target->prefix) != CA_OK)
         return args_fail(ca_last_error(target->ca));
     if (!release.has_plan)
-        return print_release_result(target, RELEASE_IS_MISSING, &release.plan);
+        return print_release_result(command, RELEASE_IS_MISSING, &release.plan);
     if (id != NULL && strcmp(id, release.plan.id) != 0)
-        return print_release_result(target, RELEASE_IS_OTHER, &release.plan);
+        return print_release_result(command, RELEASE_IS_OTHER, &release.plan);
     if (release_read_reports(&release, target->ca, target->prefix, release.change) != CA_OK)
         return args_fail(ca_last_error(target->ca));
-    print_release_status(&release, target->args->output);
+    print_release_status(&release, command->args->output);
     return EXIT_OK;
 }
 
-static int abort_release(const struct prefix_plan *target, const char *id)
+static int abort_release(const struct prefix_command *command, const char *id)
 {
+    const struct publication *target = command->target;
     struct release_abort request = {.id = id, .reason = "release abort was run"};
     struct release_plan found = {0};
     if (release_abort(target->ca, target->prefix, &request) != CA_OK)
@@ -34,21 +36,21 @@ static int abort_release(const struct prefix_plan *target, const char *id)
         return EXIT_CONFLICT;
     }
     if (request.outcome != RELEASE_IS_ABORTED)
-        return print_release_result(target, request.outcome, &found);
+        return print_release_result(command, request.outcome, &found);
     print_stderr("release: %s is aborted", found.id);
     return EXIT_OK;
 }
 
-static int run_action(struct prefix_plan *target, const char *action, const char *id)
+static int run_action(struct prefix_command *command, const char *action, const char *id)
 {
     if (strcmp(action, "status") == 0)
-        return show_status(target, id);
+        return show_status(command, id);
     if (strcmp(action, "abort") == 0)
-        return abort_release(target, id);
+        return abort_release(command, id);
     struct release_run run = {.intent = strcmp(action, "promote") == 0 ? RELEASE_INTENT_PROMOTE
                                                                        : RELEASE_INTENT_RESUME};
     span_to_string(run.plan.id, sizeof run.plan.id, SPAN_TEXT(id != NULL ? id : ""));
-    int exit = release_drive(target, &run);
+    int exit = release_monitor_run(command, &run);
     release_plan_close(&run.plan);
     return exit;
 }
@@ -58,17 +60,18 @@ int verb_release(const struct args *args)
     const struct release_args *flags = &args->release;
     const struct plan_args no_flags = {0};
     const char *prefix = args->words[args->word_count - 1];
-    SCOPED(prefix_plan)
-    target = {.args = args, .flags = &no_flags, .rollout = &flags->rollout, .prefix = prefix};
+    SCOPED(publication) target = {.prefix = prefix};
+    SCOPED(prefix_command)
+    command = {.args = args, .flags = &no_flags, .rollout = &flags->rollout, .target = &target};
     if (!span_ends_with(SPAN_TEXT(prefix), SPAN_TEXT("/")) || strlen(prefix) > RELEASE_PREFIX_MAX)
         return args_usage(args, "the prefix must end in /, as in nginx/, and have at most %d bytes",
                           RELEASE_PREFIX_MAX);
     if (flags->id != NULL && strlen(flags->id) >= RELEASE_ID_SIZE)
         return args_usage(args, "--id takes the 16 digits of a release, not '%s'", flags->id);
-    int exit = prefix_plan_read_flags(&target);
+    int exit = prefix_command_read_flags(&command);
     if (exit == EXIT_OK)
-        exit = prefix_plan_open(&target);
+        exit = prefix_command_open(&command);
     if (exit == EXIT_OK)
-        exit = run_action(&target, args->action->name, flags->id);
+        exit = run_action(&command, args->action->name, flags->id);
     return print_flush() ? exit : EXIT_SYSTEM;
 }

@@ -1,15 +1,37 @@
 /* release_drive.h - runs the publisher of a staged release until it has a result.
  *
- * The decisions are in delivery/release/release_rules.h. Functions that return int return EXIT_OK,
- * or the exit code of a result or an error that they have reported. */
+ * The decisions are in release_rules.h. The caller prints the progress and the result. */
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
 
-#include "cmd/changeagent/publish/prefix_command.h"
-#include "delivery/release/release.h"
+#include "cmd/changeagent/publish/release_promotion.h"
 
-/* Drives `run` on the prefix of an opened plan, prints the result, and then applies --wait-for. To
- * start a release, `target` must hold its changes. */
-int release_drive(struct prefix_plan *target, struct release_run *run);
+enum release_drive_end {
+    RELEASE_DRIVE_CONTINUES,   /* is never returned by release_drive */
+    RELEASE_DRIVE_CONCLUDED,   /* see `action.outcome`; the other ends have an `error` */
+    RELEASE_DRIVE_UNSTARTED,   /* the rehearsal of the promotion has failed */
+    RELEASE_DRIVE_GAVE_UP,     /* the release may still be open */
+    RELEASE_DRIVE_UNCONFIRMED, /* another publisher has promoted it, and a later read has failed */
+    RELEASE_DRIVE_UNFINISHED,  /* it is promoted, but the prefix may be incomplete */
+};
+
+/* Set `run` and `promotion`, and zero the rest. To start a release, the target must hold its
+ * changes. The callback may read this struct: at RELEASE_EVENT_WAIT, `seen` has the answers to the
+ * run's plan so far; at RELEASE_EVENT_STEP, `action` has succeeded, but `run` does not yet show it;
+ * and at RELEASE_EVENT_STOP, `action` has the outcome. */
+struct release_driver {
+    struct release_run *run;
+    struct release_promotion promotion;
+    struct release seen;
+    struct release_action action;
+    struct ca_error error; /* may be CA_OK if `promotion.is_body_lost` is set */
+    uint64_t reached_ms;   /* when the facts were last read */
+    uint32_t rounds;       /* how often */
+    bool has_promoted;
+};
+
+/* After a promotion, the target is at a change that includes all of it. */
+enum release_drive_end release_drive(struct release_driver *driver);
+void release_driver_close(struct release_driver *driver);
 
 #endif

@@ -1,17 +1,13 @@
 #include "cmd/changeagent/publish/release_promotion.h"
 
-#include "client/program/print_text.h"
-#include "cmd/changeagent/publish/marker_hint.h"
 #include "common/clock.h"
-#include "common/progress.h"
 #include "common/text.h"
 
 enum { MARKER_PAUSE_MS = 200 };
 
-static void move_to(struct prefix_plan *target, uint64_t id, const char *cursor)
+void release_promotion_notify(const struct release_promotion *promotion, struct release_event event)
 {
-    target->id = id;
-    span_to_string(target->cursor, sizeof target->cursor, SPAN_TEXT(cursor));
+    promotion->on_event(promotion->owner, &event);
 }
 
 static void fail(struct prefix_outcome *outcome, struct ca *ca)
@@ -22,7 +18,7 @@ static void fail(struct prefix_outcome *outcome, struct ca *ca)
 /* ---- checking -------------------------------------------------------------------------------- */
 
 /* `*id` is 0 if there is none. */
-static enum ca_code read_marker(const struct prefix_plan *target, uint64_t *id,
+static enum ca_code read_marker(const struct publication *target, uint64_t *id,
                                 struct prefix_marker *marker)
 {
     SCOPED(bytes) key = {0};
@@ -38,7 +34,7 @@ static enum ca_code read_marker(const struct prefix_plan *target, uint64_t *id,
 
 /* This decides when the cluster has forgotten deletions: each write raises the highest id, and
  * deletions alone lower the number of keys. */
-static enum ca_code compare_fingerprint(const struct prefix_plan *target,
+static enum ca_code compare_fingerprint(const struct publication *target,
                                         const struct release_plan *plan, struct span ignored,
                                         struct prefix_check *check)
 {
@@ -62,7 +58,7 @@ static enum ca_code examine_log(const struct release_promotion *promotion,
                                 const struct release_plan *plan, uint64_t head,
                                 struct prefix_check *check)
 {
-    const struct prefix_plan *target = promotion->target;
+    const struct publication *target = promotion->target;
     SCOPED(bytes) ignored = {0};
     struct cursor base;
     if (cursor_parse(SPAN_TEXT(target->cursor), &base) != ERR_NONE)
@@ -106,29 +102,31 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
 
 /* ---- writing --------------------------------------------------------------------------------- */
 
-static void show_progress(void *progress, uint64_t done, uint64_t total)
+static void note_progress(void *promotion, uint64_t done, uint64_t total)
 {
-    progress_show(progress, done, total, "changes");
+    release_promotion_notify(
+        promotion,
+        (struct release_event){.kind = RELEASE_EVENT_CHANGES, .done = done, .total = total});
 }
 
-void release_promotion_rehearse(const struct release_promotion *promotion,
+void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result)
 {
     SCOPED(bytes) storage = {0};
-    struct progress progress = {0};
     struct change extra;
     struct release_plan promoted = *plan;
-    struct prefix_write write = prefix_plan_writer(promotion->target, NULL);
+    struct prefix_write write = publication_writer(promotion->target, NULL);
     promoted.state = RELEASE_PROMOTED;
     release_plan_change(write.prefix, &promoted, &storage, &extra);
     write.extra = &extra;
-    write.on_progress = show_progress;
-    write.owner = &progress;
+    write.on_progress = note_progress;
+    write.owner = promotion;
     prefix_write_rehearse(&write, result);
-    progress_wipe(&progress);
+    release_promotion_notify(promotion, (struct release_event){.kind = RELEASE_EVENT_END});
 }
 
 struct body {
+    const struct release_promotion *promotion;
     struct string_table locks; /* keys that are left out */
     struct prefix_changes changes;
 };
@@ -145,14 +143,14 @@ static void collect(void *owner, const struct change *change)
     if (string_table_find(&body->locks, change->key) == STRING_TABLE_NONE)
         prefix_changes_add(&body->changes, change);
     else
-        print_stderr("release: keeping %.*s, because it is a lock", (int)change->key.size,
-                     (const char *)change->key.data);
+        release_promotion_notify(body->promotion, (struct release_event){.kind = RELEASE_EVENT_LOCK,
+                                                                         .key = change->key});
 }
 
 static bool read_changes(struct release_promotion *promotion, const struct release_plan *plan,
                          struct body *body, struct prefix_outcome *outcome)
 {
-    const struct prefix_plan *target = promotion->target;
+    const struct publication *target = promotion->target;
     bool is_complete;
     if (release_read_body(target->ca, target->prefix, plan, collect, body, &is_complete) != CA_OK) {
         fail(outcome, target->ca);
@@ -166,10 +164,9 @@ static bool read_changes(struct release_promotion *promotion, const struct relea
 static void write_body(struct release_promotion *promotion, const struct release_plan *plan,
                        const struct prefix_write *terms, struct prefix_outcome *outcome)
 {
-    struct prefix_plan *target = promotion->target;
-    SCOPED(body) body = {0};
+    struct publication *target = promotion->target;
+    SCOPED(body) body = {.promotion = promotion};
     SCOPED(prefix_markers) markers = {0};
-    struct progress progress = {0};
     char tree[PREFIX_MARKER_TREE_SIZE];
     struct prefix_write write = *terms;
     *outcome = (struct prefix_outcome){0};
@@ -198,12 +195,12 @@ static void write_body(struct release_promotion *promotion, const struct release
     write.is_large = plan->is_large;
     write.tree = tree;
     write.markers = &markers;
-    write.on_progress = show_progress;
-    write.owner = &progress;
-    marker_hint_run(&write, "release", "run changeagent release resume for it", outcome);
-    progress_wipe(&progress);
-    if (outcome->result.error.code == CA_OK)
-        move_to(target, outcome->result.last_id, outcome->result.cursor);
+    write.on_progress = note_progress;
+    write.owner = promotion;
+    release_promotion_notify(promotion,
+                             (struct release_event){.kind = RELEASE_EVENT_WRITE, .write = &write});
+    publication_write(target, &write, outcome);
+    release_promotion_notify(promotion, (struct release_event){.kind = RELEASE_EVENT_END});
 }
 
 void release_promotion_write(struct release_promotion *promotion,
@@ -230,7 +227,7 @@ static bool is_marker_of(const struct prefix_marker *marker, const struct releas
 void release_promotion_finish(struct release_promotion *promotion, const struct release_plan *plan,
                               uint64_t patience_ms, struct prefix_outcome *outcome)
 {
-    struct prefix_plan *target = promotion->target;
+    struct publication *target = promotion->target;
     for (uint64_t seen_id = 0, seen_ms = 0;; ca_poll(target->ca, MARKER_PAUSE_MS)) {
         struct prefix_marker marker;
         struct ca_head head;
@@ -240,14 +237,14 @@ void release_promotion_finish(struct release_promotion *promotion, const struct 
             fail(outcome, target->ca);
             return;
         }
-        move_to(target, head.id, head.cursor);
+        publication_move_to(target, head.id, head.cursor);
         if (!is_marker_of(&marker, plan))
             return;
         seen_ms = id == seen_id ? seen_ms : clock_now_ms();
         seen_id = id;
         if (clock_now_ms() < seen_ms + patience_ms)
             continue;
-        const struct prefix_write terms = {.base = head.id, .history = prefix_plan_history(target)};
+        const struct prefix_write terms = {.base = head.id, .history = publication_history(target)};
         write_body(promotion, plan, &terms, outcome);
         if (outcome->result.error.code != CA_CONFLICT)
             return;

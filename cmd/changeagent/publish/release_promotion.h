@@ -3,19 +3,41 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
 
-#include "cmd/changeagent/publish/prefix_command.h"
+#include "delivery/publish/publication.h"
 #include "delivery/release/release.h"
 
 /* A live writer rewrites its marker with every put, which is far more often than this. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };
 
-/* Set `target`, which is opened, and zero the rest. */
+/* The progress of a publisher. The first three kinds are described in release_drive.h. */
+struct release_event {
+    enum release_event_kind {
+        RELEASE_EVENT_WAIT,
+        RELEASE_EVENT_STEP,
+        RELEASE_EVENT_STOP,
+        RELEASE_EVENT_SLICES,  /* `done` of `total` slices of the body are stored */
+        RELEASE_EVENT_LOCK,    /* `key` is left out of the promotion, because it is a lock */
+        RELEASE_EVENT_WRITE,   /* `write` begins */
+        RELEASE_EVENT_CHANGES, /* `done` of `total` changes are rehearsed or written */
+        RELEASE_EVENT_END,     /* of a rehearsal or a write, even if it has failed */
+    } kind;
+    uint64_t done, total;
+    struct span key;
+    const struct prefix_write *write;
+};
+
+/* Set the first three members, and zero the rest. */
 struct release_promotion {
-    struct prefix_plan *target;
+    struct publication *target; /* opened */
+    void (*on_event)(void *owner, const struct release_event *event);
+    void *owner;
     char id[RELEASE_ID_SIZE]; /* of the release that was checked last */
     uint64_t unchanged_to;    /* the prefix is as at its base, at least up to this change */
     bool is_body_lost;        /* set if a write has found the body incomplete */
 };
+
+void release_promotion_notify(const struct release_promotion *promotion,
+                              struct release_event event);
 
 /* Finds out whether the prefix has changed between the base of the plan and `head`. The claim that
  * an interrupted large promotion has left is no change. */
@@ -24,7 +46,7 @@ enum ca_code release_promotion_check(struct release_promotion *promotion,
                                      bool *has_changed);
 
 /* Has permissions and validators applied to the promotion of the target's changes. */
-void release_promotion_rehearse(const struct release_promotion *promotion,
+void release_promotion_rehearse(struct release_promotion *promotion,
                                 const struct release_plan *plan, struct ca_result *result);
 
 /* Performs RELEASE_PROMOTE with the stored body, after release_promotion_check. Without an error,

@@ -1,7 +1,7 @@
 #include "cmd/changeagent/publish/release_start.h"
 
 #include "client/program/print_text.h"
-#include "cmd/changeagent/publish/release_drive.h"
+#include "cmd/changeagent/publish/release_monitor.h"
 #include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
@@ -89,7 +89,7 @@ int release_start_read_flags(const struct args *args, struct release_plan *plan,
 
 /* ---- starting -------------------------------------------------------------------------------- */
 
-static int read_stored(const struct prefix_plan *target, struct release *stored)
+static int read_stored(const struct publication *target, struct release *stored)
 {
     if (release_read(stored, target->ca, target->prefix) == CA_OK)
         return EXIT_OK;
@@ -102,7 +102,7 @@ static int read_stored(const struct prefix_plan *target, struct release *stored)
     return exit;
 }
 
-int release_start_remove_claim(struct prefix_plan *target)
+int release_start_remove_claim(struct publication *target)
 {
     SCOPED(release) release = {0};
     struct ca_result result = {0};
@@ -111,10 +111,8 @@ int release_start_remove_claim(struct prefix_plan *target)
         return exit;
     if (release_delete_claim(target->ca, target->prefix, release.head + 1, &result) != CA_OK)
         return args_fail(ca_last_error(target->ca));
-    if (result.last_id == 0)
-        return EXIT_OK;
-    target->id = result.last_id;
-    span_to_string(target->cursor, sizeof target->cursor, SPAN_TEXT(result.cursor));
+    if (result.last_id != 0)
+        publication_move_to(target, result.last_id, result.cursor);
     return EXIT_OK;
 }
 
@@ -138,12 +136,11 @@ static bool describe_body(const struct prefix_changes *changes, struct release_p
     return walk.error == 0;
 }
 
-static int complete_plan(struct prefix_plan *target, const struct source_tree *tree,
-                         struct release_plan *plan)
+static int complete_plan(struct publication *target, const struct source_tree *tree,
+                         bool deletes_missing, struct release_plan *plan)
 {
     struct cursor base = {0};
-    if (target->tree[0] == '\0' &&
-        !source_tree_digest(tree, target->args->publish.deletes_missing, target->tree))
+    if (target->tree[0] == '\0' && !source_tree_digest(tree, deletes_missing, target->tree))
         return EXIT_REFUSED;
     const struct source_file *modified = source_tree_find_modified(tree);
     if (modified != NULL) {
@@ -163,7 +160,7 @@ static int complete_plan(struct prefix_plan *target, const struct source_tree *t
 }
 
 /* Behind a marker, a release can only be continued. */
-static int choose_intent(const struct prefix_plan *target, const struct release *stored,
+static int choose_intent(const struct publication *target, const struct release *stored,
                          struct release_run *run)
 {
     if (target->markers.found_count == 0 || release_is_open(stored))
@@ -182,7 +179,7 @@ static int choose_intent(const struct prefix_plan *target, const struct release 
 
 /* A release whose prefix has changed cannot be promoted. Without a publisher that notices this, it
  * would keep the next one from starting until it expires. */
-static int abort_outdated(const struct prefix_plan *target, const struct release_plan *draft,
+static int abort_outdated(const struct publication *target, const struct release_plan *draft,
                           struct release *stored)
 {
     struct release_abort request = {.id = stored->plan.id, .reason = "the prefix was changed"};
@@ -198,9 +195,10 @@ static int abort_outdated(const struct prefix_plan *target, const struct release
     return read_stored(target, stored);
 }
 
-int release_start_run(struct prefix_plan *target, const struct source_tree *tree,
+int release_start_run(struct prefix_command *command, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless)
 {
+    struct publication *target = command->target;
     SCOPED(release) stored = {0};
     struct release_run run = {.intent = RELEASE_INTENT_START, .plan = *draft};
     int exit = read_stored(target, &stored);
@@ -208,23 +206,22 @@ int release_start_run(struct prefix_plan *target, const struct source_tree *tree
         exit = abort_outdated(target, draft, &stored);
     if (exit != EXIT_OK)
         return exit;
-    *is_needless = !prefix_plan_has_work(target) && !release_is_open(&stored);
+    *is_needless = !publication_has_work(target) && !release_is_open(&stored);
     if (*is_needless)
         return EXIT_OK;
-    exit = complete_plan(target, tree, &run.plan);
+    exit = complete_plan(target, tree, command->args->publish.deletes_missing, &run.plan);
     if (exit == EXIT_OK)
         exit = choose_intent(target, &stored, &run);
     if (exit == EXIT_OK)
-        exit = release_drive(target, &run);
+        exit = release_monitor_run(command, &run);
     release_plan_close(&run.plan);
     return exit;
 }
 
 /* ---- superseding ----------------------------------------------------------------------------- */
 
-int release_start_supersede(const struct prefix_plan *target)
+int release_start_supersede(const struct publication *target, const char *command)
 {
-    const char *command = target->args->verb->name;
     char prefix[RELEASE_PREFIX_MAX + 2], reason[64];
     struct release_abort request = {.reason = reason, .keeps_claim = true};
     if (strlen(target->prefix) > RELEASE_PREFIX_MAX)

@@ -16,15 +16,15 @@ int release_start_read_flags(const struct args *args, struct release_plan *plan,
 
 /* Deletes a claim that no open release needs, because it would keep machines from becoming ready.
  * Call it before the prefix is read: it moves the id of `target`. */
-int release_start_remove_claim(struct prefix_plan *target);
+int release_start_remove_claim(struct publication *target);
 
-/* Releases the changes of `target` in stages, or resumes the release of the same tree, and prints
- * the result. `draft` has the flags, and the fingerprint of the prefix at the id of `target`. If
- * there is nothing to write and no release is open, it only sets `*is_needless`. */
-int release_start_run(struct prefix_plan *target, const struct source_tree *tree,
+/* Releases the changes of the target in stages, or resumes the release of the same tree, and prints
+ * the result. `draft` has the flags, and the fingerprint of the prefix at the target's id. If there
+ * is nothing to write and no release is open, it only sets `*is_needless`. */
+int release_start_run(struct prefix_command *command, const struct source_tree *tree,
                       const struct release_plan *draft, bool *is_needless);
 
 /* Aborts an open release of the prefix, unless the client lacks the permission. */
-int release_start_supersede(const struct prefix_plan *target);
+int release_start_supersede(const struct publication *target, const char *command);
 
 #endif

@@ -17,7 +17,8 @@ enum { SKIPPED_KEYS_SHOWN = 10 };
 struct rollback {
     const struct args *args;
     struct differences differences; /* from the current state to the earlier one */
-    struct prefix_plan plan;
+    struct publication target;
+    struct prefix_command command;
     uint64_t skipped_count;
     struct prefix_marker
         unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
@@ -42,16 +43,16 @@ static void plan_key(struct rollback *rollback, const struct difference *differe
         return;
     SCOPED(bytes) headers = {0};
     struct change change;
-    rollback_change(&rollback->differences, difference, rollback->plan.flags->message, &headers,
+    rollback_change(&rollback->differences, difference, rollback->command.flags->message, &headers,
                     &change);
-    prefix_plan_add(&rollback->plan, difference, &change, false);
+    prefix_command_add(&rollback->command, difference, &change, false);
 }
 
 static void note_marker(struct rollback *rollback, const struct difference *difference)
 {
     struct prefix_marker earlier = prefix_marker_decode(difference_data(difference->to));
     if (difference->from != NULL)
-        prefix_markers_note(&rollback->plan.markers, difference->key, difference->from->id,
+        prefix_markers_note(&rollback->target.markers, difference->key, difference->from->id,
                             SPAN_OF(difference->from->data));
     if (earlier.has_base &&
         (!rollback->unfinished.has_base || earlier.base < rollback->unfinished.base))
@@ -60,7 +61,7 @@ static void note_marker(struct rollback *rollback, const struct difference *diff
 
 static int check_point(struct rollback *rollback)
 {
-    snprintf(rollback->plan.tree, sizeof rollback->plan.tree, "rollback-%" PRIu64,
+    snprintf(rollback->target.tree, sizeof rollback->target.tree, "rollback-%" PRIu64,
              rollback->differences.to.point.id);
     if (!rollback->unfinished.has_base)
         return EXIT_OK;
@@ -75,8 +76,8 @@ static int plan_keys(struct rollback *rollback)
     struct differences *differences = &rollback->differences;
     struct difference difference;
     enum rollback_action action;
-    differences->ca = rollback->plan.ca;
-    differences->from.point.id = rollback->plan.id;
+    differences->ca = rollback->target.ca;
+    differences->from.point.id = rollback->target.id;
     enum ca_code code = rollback_resolve_point(differences);
     while (code == CA_OK && (code = rollback_next(differences, &difference, &action)) == CA_OK)
         if (prefix_marker_is_key(difference.key))
@@ -92,11 +93,11 @@ static int plan_keys(struct rollback *rollback)
 static bool ask(const struct rollback *rollback)
 {
     const struct args *args = rollback->args;
-    uint64_t count = rollback->plan.batch.count, point = rollback->differences.to.point.id;
+    uint64_t count = rollback->target.batch.count, point = rollback->differences.to.point.id;
     if (!rollback->leaves_a_key)
         print_stderr("rollback: warning: this deletes every key under %s, because none of them "
                      "existed at %s; check --to with: changeagent history %s",
-                     rollback->plan.prefix, args->rollback.to, rollback->plan.prefix);
+                     rollback->target.prefix, args->rollback.to, rollback->target.prefix);
     return confirm(args, &args->rollback.confirm,
                    "Roll back %" PRIu64 " key%s to change %" PRIu64 "?", count,
                    count == 1 ? "" : "s", point);
@@ -116,25 +117,26 @@ static void print_written(const struct rollback *rollback, const struct ca_resul
 
 static int write_large(struct rollback *rollback)
 {
-    const struct prefix_needs needs = {is_planned, &rollback->plan.batch};
+    const struct prefix_needs needs = {is_planned, &rollback->target.batch};
     struct ca_result result;
-    int exit = prefix_plan_write_large(&rollback->plan, &needs, &result);
-    if (exit == EXIT_OK && rollback->plan.put_count > 0)
+    int exit = prefix_command_write_large(&rollback->command, &needs, &result);
+    if (exit == EXIT_OK && rollback->target.put_count > 0)
         print_written(rollback, &result);
     return exit;
 }
 
 static int write_parts(struct rollback *rollback)
 {
-    struct prefix_plan *plan = &rollback->plan;
-    const struct prefix_needs needs = {is_planned, &plan->batch};
-    for (uint32_t i = 0; i < plan->batch.part_count; i++) {
+    struct prefix_command *command = &rollback->command;
+    const struct prefix_batch *batch = &rollback->target.batch;
+    const struct prefix_needs needs = {is_planned, batch};
+    for (uint32_t i = 0; i < batch->part_count; i++) {
         struct ca_result result;
-        int exit = prefix_plan_write(plan, i, &needs, &result);
+        int exit = prefix_command_write(command, i, &needs, &result);
         if (exit != EXIT_OK && i > 0)
             print_stderr("rollback: only %u of %u puts are known to be written; run the command "
                          "again with --to %" PRIu64 " to write the rest",
-                         i, plan->batch.part_count, rollback->differences.to.point.id);
+                         i, batch->part_count, rollback->differences.to.point.id);
         if (exit != EXIT_OK)
             return exit;
         print_written(rollback, &result);
@@ -145,27 +147,27 @@ static int write_parts(struct rollback *rollback)
 static int roll_back(struct rollback *rollback)
 {
     const struct confirm_args *flags = &rollback->args->rollback.confirm;
-    struct prefix_plan *plan = &rollback->plan;
-    int exit = prefix_plan_open(plan);
+    struct prefix_command *command = &rollback->command;
+    int exit = prefix_command_open(command);
     if (exit == EXIT_OK)
         exit = plan_keys(rollback);
     if (exit == EXIT_OK)
-        exit = prefix_plan_show(plan, confirm_plan_file(flags));
+        exit = prefix_command_show(command, confirm_plan_file(flags));
     if (exit == EXIT_OK)
-        exit = prefix_plan_validate(plan);
+        exit = prefix_command_validate(command);
     if (exit != EXIT_OK)
         return exit;
-    if (!prefix_plan_has_work(plan))
+    if (!publication_has_work(&rollback->target))
         print_stderr("rollback: there is nothing to restore");
     else if (!ask(rollback))
         return EXIT_REFUSED;
     if (flags->dry_run)
         return EXIT_OK;
-    exit = release_start_supersede(plan);
+    exit = release_start_supersede(&rollback->target, "rollback");
     if (exit != EXIT_OK)
         return exit;
-    exit = plan->flags->is_large ? write_large(rollback) : write_parts(rollback);
-    return exit == EXIT_OK ? prefix_plan_wait(plan) : exit;
+    exit = command->flags->is_large ? write_large(rollback) : write_parts(rollback);
+    return exit == EXIT_OK ? prefix_command_wait(command) : exit;
 }
 
 /* ---- the command ----------------------------------------------------------------------------- */
@@ -180,7 +182,8 @@ static int check_arguments(const struct args *args)
 static void rollback_close(struct rollback *rollback)
 {
     differences_close(&rollback->differences);
-    prefix_plan_close(&rollback->plan);
+    prefix_command_close(&rollback->command);
+    publication_close(&rollback->target);
 }
 
 int verb_rollback(const struct args *args)
@@ -188,12 +191,14 @@ int verb_rollback(const struct args *args)
     SCOPED(rollback)
     rollback = {.args = args,
                 .differences.prefix = args->words[0],
-                .plan = {.args = args,
-                         .flags = &args->rollback.plan,
-                         .rollout = &args->rollback.rollout,
-                         .prefix = args->words[0],
-                         .takes_over = true}};
-    if (check_arguments(args) != EXIT_OK || prefix_plan_read_flags(&rollback.plan) != EXIT_OK ||
+                .target.prefix = args->words[0],
+                .command = {.args = args,
+                            .flags = &args->rollback.plan,
+                            .rollout = &args->rollback.rollout,
+                            .target = &rollback.target,
+                            .takes_over = true}};
+    if (check_arguments(args) != EXIT_OK ||
+        prefix_command_read_flags(&rollback.command) != EXIT_OK ||
         !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point))
         return EXIT_USAGE;
     int exit = roll_back(&rollback);

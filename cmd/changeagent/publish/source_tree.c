@@ -24,14 +24,14 @@ struct cause {
 };
 
 struct walk {
-    const struct publish_args *flags;
+    const struct source_options *options;
     struct source_tree *tree;
     const char *directory; /* as the user named it */
     char *root;            /* its real path */
     size_t prefix_size;
     char key[CHANGE_KEY_MAX + NAME_MAX + 2]; /* of the current entry; a directory's ends in / */
     struct cause causes[CAUSES_MAX];         /* the last one also counts all further causes */
-    bool has_matched[ARGS_LIST_MAX];         /* for each pattern of --private */
+    bool has_matched[SOURCE_LIST_MAX];       /* for each pattern of --private */
     size_t rejected_count;
 };
 
@@ -85,7 +85,7 @@ static const char *check_target(const struct walk *walk, const struct level *lev
                                 const char *path)
 {
     const char *inside = path_below(walk->root, path);
-    if (inside == NULL && !walk->flags->follows_links)
+    if (inside == NULL && !walk->options->follows_links)
         return "the symbolic link leads outside the directory; --follow-links publishes its target";
     if (path_pattern_matches(".git", inside != NULL ? inside : path))
         return "the symbolic link leads into .git, which is never published";
@@ -98,7 +98,7 @@ static const char *check_target(const struct walk *walk, const struct level *lev
 /* A link to a private file is a copy of it, so the name of the target counts too. */
 static bool match_private(struct walk *walk, const char *path)
 {
-    const struct args_list *patterns = &walk->flags->private_files;
+    const struct source_list *patterns = &walk->options->private_files;
     const char *inside = path_below(walk->root, path);
     bool is_private = false;
     for (uint32_t i = 0; i < patterns->count; i++)
@@ -131,7 +131,7 @@ static void add_file(struct walk *walk, const char *path, const struct stat *sta
                              .target_key = copy_target_key(walk, path),
                              .is_executable = (status->st_mode & S_IXUSR) != 0,
                              .is_private = match_private(walk, path),
-                             .is_public = path_pattern_any_matches(&walk->flags->public_files,
+                             .is_public = path_pattern_any_matches(&walk->options->public_files,
                                                                    walk->key + walk->prefix_size),
                              .status = *status};
 }
@@ -153,7 +153,7 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
         reject(walk, "it is a device, a pipe or a socket; only regular files can be published");
     else if (status.st_size > SPLIT_FILE_BYTES_MAX)
         reject(walk, "it is larger than 256 MiB, the limit for a file with --large");
-    else if (!walk->flags->plan.is_large &&
+    else if (!walk->options->is_large &&
              (uint64_t)status.st_size > change_limits_default.change_bytes_max)
         reject(walk,
                "it is larger than 1 MiB, the limit for the value of a key; --large splits it");
@@ -164,7 +164,7 @@ static void visit_target(struct walk *walk, const struct level *level, const cha
 static void visit(struct walk *walk, const struct level *level, const char *name)
 {
     char *path = NULL;
-    if (path_pattern_any_matches(&walk->flags->excluded, walk->key + walk->prefix_size))
+    if (path_pattern_any_matches(&walk->options->excluded, walk->key + walk->prefix_size))
         return;
     if (!utf8_is_valid(SPAN_TEXT(name)))
         reject(walk, "its name is not valid UTF-8, which a key must be; rename it");
@@ -267,7 +267,7 @@ static bool digest_file(const char *path, struct digest *digest)
 
 static bool check_count(const struct walk *walk)
 {
-    if (!walk->flags->plan.is_large || walk->tree->count <= SOURCE_TREE_LARGE_FILES_MAX)
+    if (!walk->options->is_large || walk->tree->count <= SOURCE_TREE_LARGE_FILES_MAX)
         return true;
     print_stderr("publish: nothing was written, because %s has %zu files, and the limit with "
                  "--large is %d; publish subdirectories separately",
@@ -277,7 +277,7 @@ static bool check_count(const struct walk *walk)
 
 static void report_result(const struct walk *walk)
 {
-    const struct args_list *patterns = &walk->flags->private_files;
+    const struct source_list *patterns = &walk->options->private_files;
     if (walk->rejected_count > 0)
         print_stderr("publish: nothing was written, because %zu %s cannot be published; correct "
                      "that, or use --exclude PATTERN",
@@ -290,10 +290,10 @@ static void report_result(const struct walk *walk)
 }
 
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
-                      const struct publish_args *flags)
+                      const struct source_options *options)
 {
     struct walk walk = {
-        .flags = flags, .tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
+        .options = options, .tree = tree, .directory = directory, .prefix_size = strlen(prefix)};
     span_to_string(walk.key, CHANGE_KEY_MAX + 1, SPAN_TEXT(prefix));
     walk.root = resolve(directory, ".");
     if (walk.root == NULL)

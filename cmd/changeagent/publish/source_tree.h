@@ -5,7 +5,7 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
 #define CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
 
-#include "cmd/changeagent/command_args.h"
+#include "cmd/changeagent/publish/source_options.h"
 #include "common/bytes.h"
 
 #include <sys/stat.h>
@@ -26,10 +26,10 @@ struct source_tree {
     size_t count, capacity;
 };
 
-/* Lists the files that the flags select. Returns false if an entry cannot be published; the first
+/* Lists the files that the options select. Returns false if an entry cannot be published; the first
  * few of each cause are named on stderr. An empty directory only causes a warning. */
 bool source_tree_open(struct source_tree *tree, const char *directory, const char *prefix,
-                      const struct publish_args *flags);
+                      const struct source_options *options);
 void source_tree_close(struct source_tree *tree);
 
 bool source_tree_has_key(const struct source_tree *tree, struct span key);

@@ -1,0 +1,11 @@
+/* release_monitor.h - drives a staged release, and prints its progress and its result. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_MONITOR_H
+#define CMD_CHANGEAGENT_PUBLISH_RELEASE_MONITOR_H
+
+#include "cmd/changeagent/publish/prefix_command.h"
+#include "delivery/release/release.h"
+
+/* Calls release_drive for an opened command, and then applies --wait-for. Returns the exit code. */
+int release_monitor_run(struct prefix_command *command, struct release_run *run);
+
+#endif

@@ -1,0 +1,24 @@
+/* source_options.h - which files of a directory are published, and how. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_SOURCE_OPTIONS_H
+#define CMD_CHANGEAGENT_PUBLISH_SOURCE_OPTIONS_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+enum { SOURCE_LIST_MAX = 64 };
+
+struct source_list {
+    const char *const *at;
+    uint32_t count; /* at most SOURCE_LIST_MAX */
+};
+
+/* Everything is borrowed. */
+struct source_options {
+    struct source_list excluded, private_files, public_files; /* see path_pattern.h */
+    struct source_list tags;                                  /* added to each key */
+    const char *message;                                      /* may be NULL */
+    bool is_large;      /* a file may be split into several keys */
+    bool follows_links; /* also those that lead outside the directory */
+};
+
+#endif

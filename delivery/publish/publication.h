@@ -1,0 +1,49 @@
+/* publication.h - the changes that a publisher has collected for a prefix, and its position in the
+ * log. */
+#ifndef DELIVERY_PUBLISH_PUBLICATION_H
+#define DELIVERY_PUBLISH_PUBLICATION_H
+
+#include "delivery/publish/prefix_batch.h"
+#include "delivery/publish/prefix_write.h"
+
+/* Set the first two members, and zero the rest. It must not be moved after it is opened. */
+struct publication {
+    struct ca *ca; /* linearizable; it is closed with the publication */
+    const char *prefix;
+    struct prefix_batch batch;
+    struct prefix_markers markers;      /* the caller notes those that it reads */
+    char tree[PREFIX_MARKER_TREE_SIZE]; /* the caller sets it for the marker of a large batch */
+    uint32_t put_count;
+    uint64_t id; /* at which the prefix is read, and then of the last change written */
+    char cursor[CURSOR_TEXT_MAX]; /* of `id` */
+};
+
+/* Reads the head and the limits. Returns an error of ca_head or ca_settings. */
+enum ca_code publication_open(struct publication *target, bool in_parts, bool is_large);
+void publication_close(struct publication *target);
+
+void publication_move_to(struct publication *target, uint64_t id, const char *cursor);
+
+/* Returns the history of `id`, or 0 if it is not known. */
+uint64_t publication_history(const struct publication *target);
+
+/* Returns true if there are changes, or markers to remove. */
+bool publication_has_work(const struct publication *target);
+
+/* Adds the deletion of each marker. For a claim, this stops its writer, if that still runs. */
+void publication_delete_markers(struct publication *target);
+
+/* Describes all changes of a batch without `in_parts`. The result borrows from the publication. */
+struct prefix_write publication_writer(struct publication *target,
+                                       const struct prefix_needs *needs);
+
+/* Writes one put as prefix_batch_write does, and moves to its end. */
+enum prefix_verdict publication_write_part(struct publication *target, uint32_t part,
+                                           const struct prefix_needs *needs,
+                                           struct ca_result *result);
+
+/* Calls prefix_write_run, and moves to the last put if it succeeds. */
+void publication_write(struct publication *target, const struct prefix_write *write,
+                       struct prefix_outcome *outcome);
+
+#endif
