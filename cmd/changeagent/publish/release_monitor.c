@@ -4,7 +4,7 @@
 #include "client/program/stop_signal.h"
 #include "cmd/changeagent/publish/marker_hint.h"
 #include "cmd/changeagent/publish/print_release.h"
-#include "cmd/changeagent/publish/release_drive.h"
+#include "delivery/release/release_drive.h"
 #include "common/clock.h"
 #include "common/progress.h"
 

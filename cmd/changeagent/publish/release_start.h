@@ -6,7 +6,7 @@
 #define CMD_CHANGEAGENT_PUBLISH_RELEASE_START_H
 
 #include "cmd/changeagent/publish/prefix_command.h"
-#include "cmd/changeagent/publish/source_tree.h"
+#include "delivery/source/source_tree.h"
 #include "delivery/format/release_plan.h"
 
 /* Checks --stages and the flags that depend on it, and stores them in a zeroed plan. `rollout` gets

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/release_drive.h"
+#include "delivery/release/release_drive.h"
 
 #include "client/private.h"
 #include "common/clock.h"

@@ -1,10 +1,10 @@
 /* release_drive.h - runs the publisher of a staged release until it has a result.
  *
  * The decisions are in release_rules.h. The caller prints the progress and the result. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
-#define CMD_CHANGEAGENT_PUBLISH_RELEASE_DRIVE_H
+#ifndef DELIVERY_RELEASE_RELEASE_DRIVE_H
+#define DELIVERY_RELEASE_RELEASE_DRIVE_H
 
-#include "cmd/changeagent/publish/release_promotion.h"
+#include "delivery/release/release_promotion.h"
 
 enum release_drive_end {
     RELEASE_DRIVE_CONTINUES,   /* is never returned by release_drive */

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/file_row.h"
+#include "delivery/source/file_row.h"
 
 #include "common/file.h"
 #include "delivery/diff/differences.h"

@@ -3,10 +3,10 @@
  *
  * A pattern has the wildcards of the shell. Without a slash before its end, it matches a name at
  * any depth; otherwise it matches from the top. A directory stands for all that it contains. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
-#define CMD_CHANGEAGENT_PUBLISH_PATH_PATTERN_H
+#ifndef DELIVERY_SOURCE_PATH_PATTERN_H
+#define DELIVERY_SOURCE_PATH_PATTERN_H
 
-#include "cmd/changeagent/publish/source_options.h"
+#include "delivery/source/source_options.h"
 
 /* `path` is relative to the directory that is published. */
 bool path_pattern_matches(const char *pattern, const char *path);

@@ -1,10 +1,10 @@
 /* file_row.h - the change that publishes a file, and how it differs from the current change of its
  * key. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_FILE_ROW_H
-#define CMD_CHANGEAGENT_PUBLISH_FILE_ROW_H
+#ifndef DELIVERY_SOURCE_FILE_ROW_H
+#define DELIVERY_SOURCE_FILE_ROW_H
 
 #include "client/changeagent.h"
-#include "cmd/changeagent/publish/source_tree.h"
+#include "delivery/source/source_tree.h"
 #include "protocol/log/change.h"
 
 struct file_row {

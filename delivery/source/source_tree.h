@@ -2,10 +2,10 @@
  *
  * The files are not read here. Entries named .git are skipped, and so are the internal entries of a
  * Kubernetes volume. A symbolic link stands for its target. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
-#define CMD_CHANGEAGENT_PUBLISH_SOURCE_TREE_H
+#ifndef DELIVERY_SOURCE_SOURCE_TREE_H
+#define DELIVERY_SOURCE_SOURCE_TREE_H
 
-#include "cmd/changeagent/publish/source_options.h"
+#include "delivery/source/source_options.h"
 #include "common/bytes.h"
 
 #include <sys/stat.h>

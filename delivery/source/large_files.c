@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/large_files.h"
+#include "delivery/source/large_files.h"
 
 #include "common/digest.h"
 #include "delivery/format/row_header.h"

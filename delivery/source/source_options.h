@@ -1,6 +1,6 @@
 /* source_options.h - which files of a directory are published, and how. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_SOURCE_OPTIONS_H
-#define CMD_CHANGEAGENT_PUBLISH_SOURCE_OPTIONS_H
+#ifndef DELIVERY_SOURCE_SOURCE_OPTIONS_H
+#define DELIVERY_SOURCE_SOURCE_OPTIONS_H
 
 #include <stdbool.h>
 #include <stdint.h>

@@ -1,7 +1,7 @@
 /* renewal_check.h - PURE: recognizes a credentials file that would be the last one that its client
  * receives, because the new certificate may not watch the place where it is published. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_RENEWAL_CHECK_H
-#define CMD_CHANGEAGENT_PUBLISH_RENEWAL_CHECK_H
+#ifndef DELIVERY_SOURCE_RENEWAL_CHECK_H
+#define DELIVERY_SOURCE_RENEWAL_CHECK_H
 
 #include "client/changeagent.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/release_promotion.h"
+#include "delivery/release/release_promotion.h"
 
 #include "common/clock.h"
 #include "common/text.h"

@@ -1,7 +1,7 @@
 /* release_promotion.h - the requests of a staged release that concern the prefix itself: whether it
  * has changed, the rehearsal, and the promotion. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
-#define CMD_CHANGEAGENT_PUBLISH_RELEASE_PROMOTION_H
+#ifndef DELIVERY_RELEASE_RELEASE_PROMOTION_H
+#define DELIVERY_RELEASE_RELEASE_PROMOTION_H
 
 #include "delivery/publish/publication.h"
 #include "delivery/release/release.h"

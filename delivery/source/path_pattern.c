@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/path_pattern.h"
+#include "delivery/source/path_pattern.h"
 
 #include "common/text.h"
 

@@ -1,4 +1,4 @@
-#include "cmd/changeagent/publish/renewal_check.h"
+#include "delivery/source/renewal_check.h"
 
 #include "common/text.h"
 #include "delivery/diff/differences.h"

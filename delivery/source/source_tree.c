@@ -1,7 +1,7 @@
-#include "cmd/changeagent/publish/source_tree.h"
+#include "delivery/source/source_tree.h"
 
 #include "client/program/print_text.h"
-#include "cmd/changeagent/publish/path_pattern.h"
+#include "delivery/source/path_pattern.h"
 #include "common/digest.h"
 #include "common/text.h"
 #include "common/utf8.h"

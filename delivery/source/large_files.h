@@ -2,10 +2,10 @@
  *
  * The keys of their parts are not next to the file's name in the order of the keys. These files are
  * therefore put off, and compared when the whole prefix has been read. */
-#ifndef CMD_CHANGEAGENT_PUBLISH_LARGE_FILES_H
-#define CMD_CHANGEAGENT_PUBLISH_LARGE_FILES_H
+#ifndef DELIVERY_SOURCE_LARGE_FILES_H
+#define DELIVERY_SOURCE_LARGE_FILES_H
 
-#include "cmd/changeagent/publish/file_row.h"
+#include "delivery/source/file_row.h"
 #include "delivery/publish/publication.h"
 
 struct large_file {
