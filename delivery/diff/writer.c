@@ -13,7 +13,7 @@ void writer_key_id(struct ca_bytes writer, char key_id[WRITER_KEY_ID_SIZE])
     key_id[WRITER_KEY_ID_SIZE - 1] = '\0';
 }
 
-const char *writer_client_name(const struct ca_clients *clients, struct span key_id)
+static const char *find_client_name(const struct ca_clients *clients, struct span key_id)
 {
     for (uint32_t i = 0; i < clients->count; i++)
         if (span_starts_with(SPAN_TEXT(clients->at[i].key), key_id))
@@ -32,7 +32,7 @@ static void ask(struct writer_cache *cache, struct ca_bytes writer, const char *
         if (code != CA_REFUSED || ca_clients(cache->ca, &cache->clients) != CA_OK)
             cache->clients.count = 0;
     }
-    const char *listed = writer_client_name(&cache->clients, SPAN_TEXT(key_id));
+    const char *listed = find_client_name(&cache->clients, SPAN_TEXT(key_id));
     span_to_string(name, CA_WRITER_NAME_SIZE, SPAN_TEXT(listed != NULL ? listed : ""));
 }
 

@@ -11,9 +11,6 @@ enum { WRITER_KEY_ID_SIZE = 21 };
  * text. */
 void writer_key_id(struct ca_bytes writer, char key_id[WRITER_KEY_ID_SIZE]);
 
-/* Returns the name of the listed client with this key id, which is borrowed, or NULL. */
-const char *writer_client_name(const struct ca_clients *clients, struct span key_id);
-
 enum { WRITER_CACHE_MAX = 64 };
 
 /* The names that were looked up last. Set `ca`, and zero the rest. */

@@ -226,8 +226,9 @@ static void encode_put(const char *prefix, uint64_t plan_change, const struct ch
         change_body_add(body, &changes[i]);
 }
 
-enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change,
-                         const struct change *changes, uint32_t count, struct ca_result *result)
+static enum ca_code put_changes(struct ca *ca, const char *prefix, uint64_t plan_change,
+                                const struct change *changes, uint32_t count,
+                                struct ca_result *result)
 {
     SCOPED(bytes) body = {0};
     encode_put(prefix, plan_change, changes, count, &body);
@@ -245,7 +246,7 @@ enum ca_code release_put_plan(struct ca *ca, const char *prefix,
     SCOPED(bytes) storage = {0};
     struct change change;
     release_plan_change(prefix, &action->plan, &storage, &change);
-    return release_put(ca, prefix, action->plan_change, &change, 1, result);
+    return put_changes(ca, prefix, action->plan_change, &change, 1, result);
 }
 
 enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,
@@ -260,7 +261,7 @@ enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_
                                   .key = SPAN_TEXT(key),
                                   .headers = bytes_span(&headers),
                                   .data = slice->data};
-    return release_put(ca, prefix, plan_change, &change, 1, result);
+    return put_changes(ca, prefix, plan_change, &change, 1, result);
 }
 
 /* A scan would download the slices. They are written in ascending order and deleted in descending
@@ -302,7 +303,7 @@ enum ca_code release_delete_body(struct ca *ca, const char *prefix, uint64_t pla
             changes[count] =
                 (struct change){.has_key = true, .key = SPAN_TEXT(keys[count]), .removes = true};
         }
-        release_put(ca, prefix, plan_change, changes, count, result);
+        put_changes(ca, prefix, plan_change, changes, count, result);
     }
     return result->error.code;
 }

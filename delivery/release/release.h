@@ -58,12 +58,9 @@ enum ca_code release_read_body(struct ca *ca, const char *prefix, const struct r
 void release_plan_change(const char *prefix, const struct release_plan *plan, struct bytes *storage,
                          struct change *change);
 
-/* Writes changes if `plan_change` is the last change of the plan's key. Returns the code of
- * `result`, which is CA_CONFLICT otherwise. */
-enum ca_code release_put(struct ca *ca, const char *prefix, uint64_t plan_change,
-                         const struct change *changes, uint32_t count, struct ca_result *result);
-
-/* Like release_put, for the plan of an action and for a slice. Write slices in ascending order. */
+/* Write the plan of an action, or a slice, if `plan_change` is the last change of the plan's key.
+ * They return the code of `result`, which is CA_CONFLICT otherwise. Write slices in ascending
+ * order. */
 enum ca_code release_put_plan(struct ca *ca, const char *prefix,
                               const struct release_action *action, struct ca_result *result);
 enum ca_code release_put_slice(struct ca *ca, const char *prefix, uint64_t plan_change,

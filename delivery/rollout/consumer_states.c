@@ -3,6 +3,13 @@
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
 
+/* Returns true if the consumer can receive keys that begin with `prefix`. */
+static bool follows(const struct ca_consumer_info *info, const char *prefix)
+{
+    return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
+           string_starts_with(info->prefix, prefix);
+}
+
 /* Every consumer has the state before the first change. */
 enum rollout_state consumer_states_of(const struct consumer_states *states,
                                       const struct ca_consumer_info *info)
@@ -47,7 +54,7 @@ static void count(struct consumer_states *states, struct ca *ca)
             (states->includes != NULL && !states->includes(states->owner, info)))
             continue;
         enum rollout_state state = consumer_states_of(states, info);
-        if (states->prefix != NULL && !consumer_states_follows(info, states->prefix)) {
+        if (states->prefix != NULL && !follows(info, states->prefix)) {
             bytes_append(&states->others, info, sizeof *info);
         } else if (rollout_add(&states->rollout, state, info->acked, states->now_ns)) {
             bytes_append(&states->consumers, info, sizeof *info);
@@ -82,12 +89,6 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
     if (code == CA_OK)
         count(states, ca);
     return code;
-}
-
-bool consumer_states_follows(const struct ca_consumer_info *info, const char *prefix)
-{
-    return info->prefix == NULL || string_starts_with(prefix, info->prefix) ||
-           string_starts_with(info->prefix, prefix);
 }
 
 void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json)

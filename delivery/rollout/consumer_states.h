@@ -41,9 +41,6 @@ const struct ca_consumer_info *consumer_states_other(const struct consumer_state
 enum rollout_state consumer_states_of(const struct consumer_states *states,
                                       const struct ca_consumer_info *info);
 
-/* Returns true if the consumer can receive keys that begin with `prefix`. */
-bool consumer_states_follows(const struct ca_consumer_info *info, const char *prefix);
-
 /* Writes the result and the number of consumers in each state, into an object that is open. */
 void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json);
 void consumer_states_close(struct consumer_states *states);
