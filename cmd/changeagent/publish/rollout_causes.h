@@ -2,12 +2,12 @@
 #ifndef CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 #define CMD_CHANGEAGENT_PUBLISH_ROLLOUT_CAUSES_H
 
-#include "delivery/rollout/fleet.h"
+#include "delivery/rollout/consumer_states.h"
 
 #include <stdio.h>
 
 /* Prints a line for each of the few most frequent causes, and the most frequent one last. Causes
  * that differ only in their numbers, such as a time or a process id, are the same. */
-void rollout_causes_print(const struct fleet *fleet, FILE *file);
+void rollout_causes_print(const struct consumer_states *states, FILE *file);
 
 #endif

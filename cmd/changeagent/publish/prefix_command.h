@@ -1,0 +1,57 @@
+/* prefix_command.h - the steps that publish and rollback share: collect the changes, check them,
+ * show the diff, write them, and wait for consumers.
+ *
+ * The diff is held back until the limits are checked, so that an error is not buried in it.
+ * Functions that return int return EXIT_OK, or the exit code of an error that they have reported.
+ */
+#ifndef CMD_CHANGEAGENT_PUBLISH_PREFIX_COMMAND_H
+#define CMD_CHANGEAGENT_PUBLISH_PREFIX_COMMAND_H
+
+#include "cmd/changeagent/keys/print_difference.h"
+#include "cmd/changeagent/publish/rollout_wait.h"
+#include "delivery/publish/publication.h"
+
+/* Set the first four members, and zero the rest. */
+struct prefix_command {
+    const struct args *args;
+    const struct plan_args *flags;
+    const struct rollout_args *rollout;
+    struct publication *target; /* has only its prefix; the caller closes it */
+    struct rollout_wait wait;
+    struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
+    struct bytes unshown_file;         /* has a changed part, and is not yet in the diff */
+    char *diff;
+    size_t diff_size;
+    bool takes_over; /* the changes determine every key, so they may follow an unfinished publish */
+};
+
+/* Checks the shared flags. It needs no cluster. */
+int prefix_command_read_flags(struct prefix_command *command);
+
+/* Connects, and opens the target. */
+int prefix_command_open(struct prefix_command *command);
+void prefix_command_close(struct prefix_command *command);
+
+/* Adds the change that resolves a difference. See print_difference for `looks_secret`. */
+void prefix_command_add(struct prefix_command *command, const struct difference *difference,
+                        const struct change *change, bool looks_secret);
+
+/* Checks the markers and the limits, and then prints the diff. */
+int prefix_command_show(struct prefix_command *command, FILE *file);
+
+/* Does nothing without --validate. */
+int prefix_command_validate(struct prefix_command *command);
+
+/* Writes one put of the batch, and moves the target to its end. */
+int prefix_command_write(struct prefix_command *command, uint32_t part,
+                         const struct prefix_needs *needs, struct ca_result *result);
+
+/* For --large: writes all changes, and moves the target to the last put. Several puts are
+ * rehearsed first. */
+int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
+                               struct ca_result *result);
+
+/* Flushes stdout and, with --wait-for, waits until the consumers have the target's id. */
+int prefix_command_wait(struct prefix_command *command);
+
+#endif

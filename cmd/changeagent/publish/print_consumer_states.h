@@ -1,0 +1,17 @@
+/* print_consumer_states.h - prints which consumers have a change. */
+#ifndef CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
+#define CMD_CHANGEAGENT_PUBLISH_PRINT_CONSUMER_STATES_H
+
+#include "cmd/changeagent/args.h"
+#include "delivery/rollout/consumer_states.h"
+
+#include <stdio.h>
+
+/* Prints one line with the number of consumers in each state. */
+void print_consumer_summary(const struct consumer_states *states, FILE *file);
+
+/* A table has a summary, the first few consumers that have failed or are behind, and at its end
+ * the most frequent causes. JSON has all consumers. */
+void print_consumer_states(const struct consumer_states *states, FILE *file, enum output output);
+
+#endif
