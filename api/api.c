@@ -108,12 +108,9 @@ static void on_request(void *owner, const struct frontend_route *route,
 }
 
 static void on_refuse(void *owner, const struct frontend_route *route, uint64_t request,
-                      enum err err, const char *field)
+                      enum err err, const char *detail)
 {
-    char detail[128];
-    snprintf(detail, sizeof detail, "%s: the value has the wrong type, or exceeds its limit",
-             field != NULL ? field : "");
-    reply_error(owner, route, request, err, field != NULL ? detail : NULL);
+    reply_error(owner, route, request, err, detail);
 }
 
 /* ---- links ----------------------------------------------------------------------------------- */

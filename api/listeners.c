@@ -4,11 +4,12 @@
 #include "api/clients/clients.h"
 #include "api/read/read.h"
 #include "common/credentials.h"
+#include "common/log.h"
 #include "protocol/zmtp/listener.h"
 
 #include <stdio.h>
 
-enum { CHECK_RIGHTS_MS = 1000 };
+enum { CHECK_RIGHTS_MS = 1000, STREAM_WARNING_MS = 60000 };
 
 static bool is_loopback(const char *endpoint)
 {
@@ -96,6 +97,19 @@ enum err listeners_check_addresses(const struct api *api)
     return listener_check("api/keyed_stream", api->keyed_stream);
 }
 
+/* A SUB socket cannot be told why it is rejected, and libzmq keeps reconnecting. */
+static bool may_follow(struct api *api, const struct requester *requester)
+{
+    const char *reason = auth_explain_no_stream(&api->state, requester);
+    uint64_t now_ms = api->base.loop.now_ms;
+    if (reason != NULL && requester->certificate != NULL && now_ms >= api->stream_warning_ms) {
+        api->stream_warning_ms = now_ms + STREAM_WARNING_MS;
+        log_warn("stream_denied", kv_span("client", requester->certificate->name),
+                 kv_text("reason", reason));
+    }
+    return reason == NULL;
+}
+
 /* Until this node has caught up, its list of clients may be old. Then unknown keys may connect to
  * send requests, and get E_NOT_READY (auth.h). With an authority, they may show a certificate. */
 bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool follows)
@@ -103,7 +117,7 @@ bool listeners_key_is_allowed(void *owner, const uint8_t key[KEY_SIZE], bool fol
     struct api *api = owner;
     struct requester requester = requesters_of_key(api, key);
     if (follows)
-        return auth_may_follow(&api->state, &requester);
+        return may_follow(api, &requester);
     return clients_of_key(&api->state.clients, key) != NULL || !api->state.synced ||
            requester.needs_certificate;
 }

@@ -296,16 +296,27 @@ static void encode_pairs(const struct message_info *info, const struct message *
     }
 }
 
-void message_encode_map(const struct message *message, struct bytes *out)
+void message_encode_reply(const struct message *message, struct span ignored, uint32_t count,
+                          struct bytes *out)
 {
     const struct message_info *info = message_info(message->type);
     assert(info->name != NULL);
-    wire_pack_map(out, 2 + count_pairs(info, message));
+    wire_pack_map(out, 2 + (count > 0) + count_pairs(info, message));
     wire_pack_text(out, SPAN("verb", 4));
     wire_pack_text(out, SPAN(info->name, info->name_size));
     wire_pack_text(out, SPAN("req", 3));
     wire_pack_u64(out, message->request);
+    if (count > 0) {
+        wire_pack_text(out, SPAN_TEXT("ignored"));
+        wire_pack_array(out, count);
+        bytes_append_span(out, ignored);
+    }
     encode_pairs(info, message, out);
+}
+
+void message_encode_map(const struct message *message, struct bytes *out)
+{
+    message_encode_reply(message, (struct span){0}, 0, out);
 }
 
 void message_encode_fields(const struct message *message, struct bytes *out)
@@ -456,8 +467,15 @@ static const char *misplaced_field(const struct message_info *info, struct span 
     return NULL;
 }
 
+static void note_unknown(struct message_notes *notes, struct span name)
+{
+    if (!span_is(name, "verb") && !span_is(name, "req") &&
+        notes->unknown_count < MESSAGE_UNKNOWN_MAX)
+        notes->unknown[notes->unknown_count++] = name;
+}
+
 static enum err decode_pairs(const struct message_info *info, struct span rest, uint64_t pairs,
-                             struct message *out, const char **wrong_field)
+                             struct message *out, struct message_notes *notes)
 {
     const struct message_field *likely = info->fields;
     for (uint64_t i = 0; i < pairs; i++) {
@@ -467,13 +485,15 @@ static enum err decode_pairs(const struct message_info *info, struct span rest, 
             return ERR_BAD_MESSAGE;
         const struct message_field *field = field_by_name(info, likely, key.bytes);
         if (field == NULL) {
-            *wrong_field = misplaced_field(info, key.bytes);
-            if (*wrong_field != NULL)
+            notes->field = misplaced_field(info, key.bytes);
+            if (notes->field != NULL)
                 return ERR_BAD_REQUEST;
+            note_unknown(notes, key.bytes);
             if (!wire_take(&rest, &skipped))
                 return ERR_BAD_MESSAGE;
         } else if (!message_field_decode(field, &rest, (uint8_t *)out + field->offset)) {
-            *wrong_field = field->name;
+            notes->field = field->name;
+            notes->expected = field;
             return ERR_BAD_REQUEST;
         } else {
             likely = field + 1;
@@ -482,15 +502,15 @@ static enum err decode_pairs(const struct message_info *info, struct span rest, 
     return ERR_NONE;
 }
 
-enum err message_decode_map(struct span frame, struct message *out, const char **field)
+enum err message_decode_request(struct span frame, struct message *out, struct message_notes *notes)
 {
-    const char *unused;
-    const char **wrong_field = field != NULL ? field : &unused;
     struct wire_value map;
     struct span rest = frame, verb = {0};
     out->type = MESSAGE_NONE;
     out->request = 0;
-    *wrong_field = NULL;
+    notes->field = NULL;
+    notes->expected = NULL;
+    notes->unknown_count = 0;
     /* The reply to a bad message names its request, if that much can be read. */
     bool readable = wire_next(&rest, &map) && map.kind == WIRE_MAP &&
                     find_verb(rest, map.number, &verb, &out->request);
@@ -501,9 +521,18 @@ enum err message_decode_map(struct span frame, struct message *out, const char *
     if (type == MESSAGE_NONE)
         return ERR_UNKNOWN_VERB;
     message_field_clear_all(infos[type].fields, out);
-    TRY(decode_pairs(&infos[type], rest, map.number, out, wrong_field));
+    TRY(decode_pairs(&infos[type], rest, map.number, out, notes));
     out->type = type;
     return ERR_NONE;
+}
+
+enum err message_decode_map(struct span frame, struct message *out, const char **field)
+{
+    struct message_notes notes;
+    enum err err = message_decode_request(frame, out, &notes);
+    if (field != NULL)
+        *field = notes.field;
+    return err;
 }
 
 bool *message_stale_field(struct message *reply)

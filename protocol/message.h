@@ -123,6 +123,25 @@ MUST_USE enum err message_decode(struct span frame, struct message *out);
 void message_encode_map(const struct message *message, struct bytes *out);
 MUST_USE enum err message_decode_map(struct span frame, struct message *out, const char **field);
 
+enum { MESSAGE_UNKNOWN_MAX = 8 };
+
+/* What the sender of a map should be told about it. */
+struct message_notes {
+    const char *field;                        /* with ERR_BAD_REQUEST: the one that is wrong */
+    const struct message_field *expected;     /* its definition; NULL: it belongs in the body */
+    struct span unknown[MESSAGE_UNKNOWN_MAX]; /* the first keys that were skipped */
+    uint32_t unknown_count;
+};
+
+/* As message_decode_map. The names in the notes are borrowed from the frame. */
+MUST_USE enum err message_decode_request(struct span frame, struct message *out,
+                                         struct message_notes *notes);
+
+/* As message_encode_map. Adds the key `ignored` with an array of `count` texts, which are given as
+ * msgpack, unless `count` is 0. */
+void message_encode_reply(const struct message *message, struct span ignored, uint32_t count,
+                          struct bytes *out);
+
 /* Only the fields, as a map inside another message. */
 void message_encode_fields(const struct message *message, struct bytes *out);
 

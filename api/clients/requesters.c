@@ -151,8 +151,13 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
     struct requester requester = requesters_find(api, route);
     const struct certificate *certificate = requester.certificate;
     struct requester at_stream = requesters_of_key(api, requester.key);
-    if (!auth_may_follow(&api->state, &requester) || !auth_may_follow(&api->state, &at_stream))
+    const char *no_stream = auth_explain_no_stream(&api->state, &requester);
+    if (no_stream == NULL)
+        no_stream = auth_explain_no_stream(&api->state, &at_stream);
+    if (no_stream != NULL) {
         is->stream = (struct span){0};
+        is->no_stream = SPAN_TEXT(no_stream);
+    }
     if (route->keyed)
         fill_endpoints(&api->member_list, api->base.loop.now_ms, &is->endpoints);
     if (!route->keyed || certificate == NULL ||

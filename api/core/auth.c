@@ -336,7 +336,7 @@ struct refusal auth_check(const struct node_state *state, const struct requester
         return REFUSED(ERR_NOT_READY, "this node is catching up and may not know all clients yet");
     return REFUSED(ERR_DENIED, requester->needs_certificate
                                    ? "this key is not listed and showed no certificate: send it "
-                                     "with hello"
+                                     "with hello, and repeat hello after the node has restarted"
                                    : "this key is no longer in the list of clients");
 }
 
@@ -373,15 +373,22 @@ uint64_t auth_scope(const struct node_state *state, const struct certificate *li
     return load_u64(hash) | 1;
 }
 
-bool auth_may_follow(const struct node_state *state, const struct requester *requester)
+const char *auth_explain_no_stream(const struct node_state *state,
+                                   const struct requester *requester)
 {
     const struct certificate *certificate = requester->certificate;
     if (requester->key != NULL && revocations_has(&state->revocations, requester->key))
-        return false;
+        return "this key was revoked";
     if (requester->key == NULL || clients_of_key(&state->clients, requester->key) != NULL)
-        return true;
-    return certificate != NULL && certificate->until > requester->now_ns / 1000000000 &&
-           (certificate->role == CERTIFICATE_OPERATOR || certificate->read.all);
+        return NULL;
+    if (certificate == NULL)
+        return "this key is not listed and showed no certificate; send it with hello";
+    if (certificate->until <= requester->now_ns / 1000000000)
+        return "the certificate has expired; sign a new one";
+    if (certificate->role == CERTIFICATE_OPERATOR || certificate->read.all)
+        return NULL;
+    return "the stream carries all changes, so it needs a certificate with --read '*'; follow the "
+           "log with `list` and `block_ms` instead";
 }
 
 /* ---- tags and keys --------------------------------------------------------------------------- */

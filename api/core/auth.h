@@ -44,8 +44,10 @@ const struct certificate *auth_limits(const struct node_state *state,
  * new key keeps it. It is 0 for a client that may read and write everything. */
 uint64_t auth_scope(const struct node_state *state, const struct certificate *limits);
 
-/* May it follow the live stream, which has all changes? */
-bool auth_may_follow(const struct node_state *state, const struct requester *requester);
+/* Returns a constant sentence that says why it may not follow the live stream, or NULL if it may.
+ */
+const char *auth_explain_no_stream(const struct node_state *state,
+                                   const struct requester *requester);
 
 /* The key or prefix that a query names, borrowed from it; empty if it names none. Permissions by
  * key apply only if it lies within a granted prefix. */

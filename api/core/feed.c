@@ -6,16 +6,20 @@
 #include <assert.h>
 #include <stdio.h>
 
+/* ZeroMQ reports the last subscriber of each spelling separately. */
+enum { SPELLING_FULL = 1, SPELLING_SHORT = 2 };
+
 struct feed_topic {
     struct hash_link link;
     uint64_t last_id; /* newest change on this topic, if `known` */
     bool known;
-    bool requested; /* last_id, from storage */
-    bool dirty;     /* it had a change since its last progress frame */
-    bool joining;   /* it waits for feed_resume */
+    bool requested;    /* last_id, from storage */
+    bool dirty;        /* it had a change since its last progress frame */
+    bool joining;      /* it waits for feed_resume */
+    uint8_t spellings; /* those that have subscribers */
     struct usage_hold hold;
     uint16_t size;
-    uint8_t name[]; /* as subscribed: `t` + tag + NUL, `a`, `h` */
+    uint8_t name[]; /* in full: `t` + tag + NUL, `a`, `h` */
 };
 
 static struct feed_topic *find(struct feed *feed, struct span name)
@@ -35,6 +39,20 @@ static bool is_topic(struct span name)
 {
     return name.size <= FEED_TOPIC_BYTES_MAX &&
            (span_is(name, "a") || span_is(name, "h") || is_tag_topic(name));
+}
+
+/* Returns the full spelling of a short one, in `buffer` if necessary, and any other name as it is.
+ */
+static struct span spell_out(struct span name, uint8_t buffer[FEED_TOPIC_BYTES_MAX])
+{
+    if (name.size == 0)
+        return SPAN("a", 1);
+    if (name.data[0] != 't' || name.size >= FEED_TOPIC_BYTES_MAX ||
+        memchr(name.data, 0, name.size) != NULL || memchr(name.data, '*', name.size) != NULL)
+        return name;
+    memcpy(buffer, name.data, name.size);
+    buffer[name.size] = '\0';
+    return SPAN(buffer, name.size + 1);
 }
 
 static void recount(struct feed *feed, struct span name, bool on)
@@ -106,14 +124,19 @@ static void publish_progress(struct feed *feed, struct feed_topic *topic,
     emit(feed, SPAN(topic->name, topic->size), &message);
 }
 
-bool feed_subscribe(struct feed *feed, struct span name, bool on, const struct node_state *state,
+bool feed_subscribe(struct feed *feed, struct span given, bool on, const struct node_state *state,
                     uint64_t contact_ms)
 {
+    uint8_t buffer[FEED_TOPIC_BYTES_MAX];
+    struct span name = spell_out(given, buffer);
+    uint8_t spelling = name.size == given.size ? SPELLING_FULL : SPELLING_SHORT;
     if (!is_topic(name))
         return false;
     struct feed_topic *topic = find(feed, name);
     if (!on) {
         if (topic != NULL)
+            topic->spellings &= (uint8_t)~spelling;
+        if (topic != NULL && topic->spellings == 0)
             drop(feed, topic);
         return false;
     }
@@ -121,6 +144,7 @@ bool feed_subscribe(struct feed *feed, struct span name, bool on, const struct n
         topic = add(feed, name);
     if (topic == NULL)
         return false;
+    topic->spellings |= spelling;
     topic->joining = topic->name[0] != 'h' && !feed->live;
     if (topic->joining)
         return false;
@@ -153,13 +177,39 @@ void feed_pause(struct feed *feed)
     }
 }
 
-bool feed_has_topic(struct feed *feed, struct span name)
+const char *feed_explain_topic(struct span name)
 {
-    return find(feed, name) != NULL;
+    uint8_t buffer[FEED_TOPIC_BYTES_MAX];
+    if (name.size > 0 && name.data[0] == 't' && memchr(name.data, '*', name.size) != NULL)
+        return "a topic cannot have a wildcard; subscribe to `t` followed by one tag, or to `a` "
+               "for "
+               "all changes, or follow a path with `list` and `block_ms`";
+    if (span_is(name, "c") || is_topic(spell_out(name, buffer)))
+        return NULL;
+    return "there is no such topic; subscribe to `a` for all changes, or to `t` followed by a tag, "
+           "and to `h` for progress";
 }
 
-void feed_add_topic(struct feed *feed, struct span name, struct usage *usage)
+/* ZeroMQ sends a message to the subscribers of every prefix of its topic. */
+void feed_publish_failure(struct feed *feed, struct span name, const struct message *failed)
 {
+    assert(name.size > 0);
+    uint8_t first = name.data[0];
+    bool extends_tag = first == 't' && memchr(name.data, 0, name.size - 1) != NULL;
+    if (first != 'a' && first != 'h' && first != 'c' && !extends_tag)
+        emit(feed, name, failed);
+}
+
+bool feed_has_topic(struct feed *feed, struct span name)
+{
+    uint8_t buffer[FEED_TOPIC_BYTES_MAX];
+    return find(feed, spell_out(name, buffer)) != NULL;
+}
+
+void feed_add_topic(struct feed *feed, struct span given, struct usage *usage)
+{
+    uint8_t buffer[FEED_TOPIC_BYTES_MAX];
+    struct span name = spell_out(given, buffer);
     struct feed_topic *topic = is_topic(name) ? add(feed, name) : NULL;
     if (topic != NULL)
         topic->hold = usage_hold(usage, LIMIT_STREAM_TOPICS, 1);

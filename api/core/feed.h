@@ -2,7 +2,8 @@
  *
  * The topics are `a` for all changes, `t` + tag + NUL for the changes of one tag, and `h` for
  * progress only; `c` has new checkpoints. A change is encoded only for topics that somebody
- * follows. Knows no socket: frames leave through `emit`. */
+ * follows. The empty topic is a short spelling of `a`, and `t` + tag of the tag's topic. Knows no
+ * socket: frames leave through `emit`. */
 #ifndef API_CORE_FEED_H
 #define API_CORE_FEED_H
 
@@ -37,6 +38,13 @@ void feed_pause(struct feed *feed);
  * change must be learned from storage before its progress frame can be sent. */
 bool feed_subscribe(struct feed *feed, struct span topic, bool on, const struct node_state *state,
                     uint64_t contact_ms);
+
+/* Returns a constant sentence that says what to subscribe to instead, or NULL if the topic works.
+ */
+const char *feed_explain_topic(struct span topic);
+
+/* Sends a message FAILED on such a topic, unless subscribers of a valid topic would receive it. */
+void feed_publish_failure(struct feed *feed, struct span topic, const struct message *failed);
 
 bool feed_has_topic(struct feed *feed, struct span topic);
 

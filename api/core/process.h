@@ -198,6 +198,7 @@ struct api {
     struct apply_lag lag;
     struct catch_up catch_up;
     struct tag_heads_request tag_heads;
+    uint64_t topic_warning_ms, stream_warning_ms; /* these warnings are not repeated until then */
     struct process_counters consensus_counters, storage_counters;
     struct reply_texts texts;
     struct bytes proposals;   /* sent at the end of the turn */

@@ -5,8 +5,9 @@
 #include "api/read/read.h"
 
 #include "api/clients/clients.h"
+#include "common/log.h"
 
-enum { REPLY_MS = 1000 };
+enum { REPLY_MS = 1000, TOPIC_WARNING_MS = 10000 };
 
 static uint64_t contact_ms(const struct api *api)
 {
@@ -79,10 +80,26 @@ enum err subscriptions_on_tag_heads(void *owner, uint32_t neighbour, const struc
     return ERR_NONE;
 }
 
+static void check_topic(struct api *api, struct span topic)
+{
+    struct message failed;
+    const char *advice = feed_explain_topic(topic);
+    if (advice == NULL)
+        return;
+    answer_failed(&api->state, ERR_BAD_REQUEST, advice, &failed);
+    feed_publish_failure(&api->feed, topic, &failed);
+    if (api->base.loop.now_ms < api->topic_warning_ms)
+        return;
+    api->topic_warning_ms = api->base.loop.now_ms + TOPIC_WARNING_MS;
+    log_warn("unknown_topic", kv_text("advice", advice), kv_span("topic", topic));
+}
+
 void subscriptions_on_topic(void *owner, struct span topic, bool on,
                             const struct frontend_subscriber *subscriber)
 {
     struct api *api = owner;
+    if (on)
+        check_topic(api, topic);
     if (subscriber != NULL && !stream_limits_on_subscription(api, subscriber, topic))
         return;
     if (feed_subscribe(&api->feed, topic, on, &api->state, contact_ms(api)))

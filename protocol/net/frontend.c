@@ -2,6 +2,7 @@
 #include "protocol/net/frontend.h"
 
 #include "common/log.h"
+#include "protocol/net/request_advice.h"
 #include "protocol/zmtp/zmtp_frame.h"
 #include "protocol/zmtp/zmtp_gaps.h"
 #include "protocol/wire.h"
@@ -13,6 +14,8 @@
 
 enum {
     REQUEST_BYTES_MAX = 5 << 20,
+    ANSWERED_BYTES_MAX = 256 << 20,    /* a larger request ends its connection */
+    IGNORED_NAME_MAX = 31,             /* msgpack encodes up to this size in one byte */
     SUBSCRIPTION_BYTES_MAX = 16 << 10, /* libzmq allows this much before it checks the key */
     HANDSHAKE_MS = 5000,
     HEARTBEAT_MS = 1000,
@@ -57,21 +60,51 @@ static bool keep_route(struct frontend_route *route, const struct zmtp_message *
     return true;
 }
 
+static size_t envelope_size(const struct frontend_route *route)
+{
+    size_t size = 0;
+    for (uint32_t i = 0; i < route->frames; i++)
+        size += route->sizes[i];
+    return size;
+}
+
+/* The route travels with a request until its reply, so it also carries the names for `ignored`. */
+static void keep_ignored(struct frontend_route *route, const struct message_notes *notes)
+{
+    route->ignored_count = route->ignored_size = 0;
+    for (uint32_t i = 0; i < notes->unknown_count; i++) {
+        struct span name = notes->unknown[i];
+        size_t at = envelope_size(route) + route->ignored_size;
+        name.size = min_u64(name.size, IGNORED_NAME_MAX);
+        while (name.size > 0 && !wire_is_text(name))
+            name.size--; /* it ended in the middle of a character */
+        if (at + 1 + name.size > sizeof route->bytes ||
+            route->ignored_size + 1 + name.size > UINT8_MAX)
+            return;
+        route->bytes[at] = (uint8_t)(0xa0 | name.size);
+        memcpy(route->bytes + at + 1, name.data, name.size);
+        route->ignored_size += (uint8_t)(1 + name.size);
+        route->ignored_count++;
+    }
+}
+
 /* The reply goes out at once, with the frames as they came. */
 static void refuse_envelope(struct frontend *frontend, const struct frontend_route *route,
                             uint64_t request, const struct zmtp_message *frames)
 {
     note_refusal(frontend, "the envelope is too large", ERR_LIMIT);
     frontend->refused_frames = frames;
-    frontend->handlers->refuse(frontend->owner, route, request, ERR_LIMIT, "envelope");
+    frontend->handlers->refuse(frontend->owner, route, request, ERR_LIMIT,
+                               "envelope: the frames before the request may have 255 bytes each, "
+                               "and 512 bytes together");
     frontend->refused_frames = NULL;
 }
 
 static void refuse(struct frontend *frontend, const struct frontend_route *route, uint64_t request,
-                   enum err err, const char *field)
+                   enum err err, const char *detail)
 {
     note_refusal(frontend, "not a request", err);
-    frontend->handlers->refuse(frontend->owner, route, request, err, field);
+    frontend->handlers->refuse(frontend->owner, route, request, err, detail);
 }
 
 static struct conn *conn_of(const struct frontend *frontend, const struct frontend_route *route)
@@ -97,18 +130,21 @@ static void note_hello(struct frontend *frontend, const struct frontend_route *r
     conn_set_quiet(conn, hello->quiet);
 }
 
-/* `err` and `field` are those of decoding the message. */
-static void handle(struct frontend *frontend, const struct frontend_route *route,
-                   const struct message *message, enum err err, const char *field)
+/* `err` and `notes` are those of decoding the message. */
+static void handle(struct frontend *frontend, struct frontend_route *route,
+                   const struct message *message, enum err err, const struct message_notes *notes)
 {
+    char advice[REQUEST_ADVICE_MAX];
+    keep_ignored(route, notes);
     if (err == ERR_NONE && !message_info(message->type)->is_request)
         err = ERR_UNKNOWN_VERB;
     if (err == ERR_NONE && message->type == MESSAGE_HELLO)
         note_hello(frontend, route, &message->hello);
     if (err == ERR_NONE && message->type == MESSAGE_BATCH) /* inside another one */
-        refuse(frontend, route, message->request, ERR_BAD_REQUEST, "verb");
+        refuse(frontend, route, message->request, ERR_BAD_REQUEST,
+               "verb: a batch cannot contain a batch");
     else if (err != ERR_NONE)
-        refuse(frontend, route, message->request, err, field);
+        refuse(frontend, route, message->request, err, request_advice(err, notes, advice));
     else
         frontend->handlers->request(frontend->owner, route, message);
 }
@@ -127,29 +163,30 @@ static enum err check_batch(struct span requests)
 }
 
 /* Handles the requests in from->rest, until the turn of the connection is over. */
-static void continue_batch(struct frontend *frontend, const struct frontend_route *route,
+static void continue_batch(struct frontend *frontend, struct frontend_route *route,
                            struct conn *from)
 {
     struct wire_value item;
     struct message message;
-    const char *field;
+    struct message_notes notes;
     while (wire_next(&from->rest, &item)) {
         frontend->received++;
-        enum err err = message_decode_map(item.bytes, &message, &field);
-        handle(frontend, route, &message, err, field);
+        enum err err = message_decode_request(item.bytes, &message, &notes);
+        handle(frontend, route, &message, err, &notes);
         if (route->keyed && conn_turn_is_over(from))
             return;
     }
 }
 
-static void handle_batch(struct frontend *frontend, const struct frontend_route *route,
-                         struct conn *from, const struct message *batch)
+static void handle_batch(struct frontend *frontend, struct frontend_route *route, struct conn *from,
+                         const struct message *batch)
 {
     struct span rest = batch->batch.requests;
     struct wire_value item;
     enum err err = check_batch(rest);
     if (err != ERR_NONE) {
-        refuse(frontend, route, batch->request, err, "requests");
+        refuse(frontend, route, batch->request, err,
+               "requests: must be an array of at most 256 bins, each an encoded request");
         return;
     }
     frontend->received--;          /* its requests count in its place */
@@ -163,7 +200,7 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
     struct frontend *frontend = owner;
     struct message message;
     struct frontend_route route = {.conn = from->id, .keyed = from->zmtp.secure};
-    const char *field;
+    struct message_notes notes;
     if (from->rest.size > 0 && keep_route(&route, frames)) {
         continue_batch(frontend, &route, from);
         return;
@@ -173,13 +210,18 @@ static void on_message(void *owner, struct conn *from, const struct zmtp_message
         note_refusal(frontend, "too many frames", ERR_LIMIT);
         return;
     }
-    enum err err = message_decode_map(frames->frames[frames->count - 1], &message, &field);
+    enum err err = message_decode_request(frames->frames[frames->count - 1], &message, &notes);
     if (!keep_route(&route, frames))
         refuse_envelope(frontend, &route, message.request, frames);
+    else if (frames->is_truncated)
+        refuse(
+            frontend, &route, message.request, ERR_LIMIT,
+            "the request is larger than 5 MiB; the `body` of a put may have 4 MiB, so divide the "
+            "changes among several puts");
     else if (err == ERR_NONE && message.type == MESSAGE_BATCH)
         handle_batch(frontend, &route, from, &message);
     else
-        handle(frontend, &route, &message, err, field);
+        handle(frontend, &route, &message, err, &notes);
 }
 
 static bool may_request(void *owner, const uint8_t key[KEY_SIZE])
@@ -242,6 +284,8 @@ static void detach(struct frontend *frontend, struct conn *conn)
 
 static void on_down(void *owner, struct conn *conn, enum err err)
 {
+    if (err == ERR_LIMIT)
+        note_refusal(owner, "the connection was closed because it sent too much at once", err);
     detach(owner, conn);
 }
 
@@ -266,11 +310,24 @@ static void end_reply(struct conn *conn)
     conn_flush_later(conn);
 }
 
+/* Only the final reply to a request names its unknown keys. */
+static void encode_reply(const struct frontend_route *route, const struct message *message,
+                         struct bytes *out)
+{
+    if (route->ignored_count == 0 || message->type == MESSAGE_WORKING ||
+        message->type == MESSAGE_REPLY_PART)
+        message_encode_map(message, out);
+    else
+        message_encode_reply(message,
+                             SPAN(route->bytes + envelope_size(route), route->ignored_size),
+                             route->ignored_count, out);
+}
+
 static void append_reply(const struct frontend *frontend, const struct frontend_route *route,
                          struct conn *conn, const struct message *message)
 {
     append_envelope(frontend, route, &conn->zmtp);
-    message_encode_map(message, zmtp_frame_begin(&conn->zmtp));
+    encode_reply(route, message, zmtp_frame_begin(&conn->zmtp));
     end_reply(conn);
 }
 
@@ -349,7 +406,7 @@ static enum err append_any(struct frontend *frontend, const struct frontend_rout
         return ERR_NONE;
     }
     bytes_clear(whole);
-    message_encode_map(message, whole);
+    encode_reply(route, message, whole);
     bool lacks_room = shares && needs_room && !has_room(frontend, conn, whole->size);
     if (shares && whole->size >= SHARED_BYTES_MIN) {
         struct span value = largest_value(bytes_span(whole));
@@ -391,10 +448,15 @@ static void on_arriving(void *owner, struct conn *conn)
         .down = on_down,                    \
     }
 
-static const struct zmtp_options plain_options = {
-    .type = "ROUTER", .listens = true, .frame_max = REQUEST_BYTES_MAX};
-static const struct zmtp_options keyed_options = {
-    .type = "ROUTER", .listens = true, .frame_max = REQUEST_BYTES_MAX, .allow = may_request};
+static const struct zmtp_options plain_options = {.type = "ROUTER",
+                                                  .listens = true,
+                                                  .frame_max = REQUEST_BYTES_MAX,
+                                                  .truncated_max = ANSWERED_BYTES_MAX};
+static const struct zmtp_options keyed_options = {.type = "ROUTER",
+                                                  .listens = true,
+                                                  .frame_max = REQUEST_BYTES_MAX,
+                                                  .truncated_max = ANSWERED_BYTES_MAX,
+                                                  .allow = may_request};
 static const struct zmtp_socket_handlers plain_handlers = REQUEST_HANDLERS("asks", plain_options);
 static const struct zmtp_socket_handlers keyed_handlers =
     REQUEST_HANDLERS("asks with a key", keyed_options);
@@ -641,6 +703,7 @@ enum err frontend_open(struct frontend *frontend, struct loop *loop, void *conte
     TRY(pub_socket_open(&frontend->stream, context, SUBSCRIPTION_BYTES_MAX));
     TRY(zap_protect(frontend->stream.socket, ZAP_CLIENT));
     TRY(zap_watch_open(&frontend->stream_watch, loop, context, frontend->stream.socket, "stream"));
+    frontend->stream_watch.zap = &frontend->zap;
     TRY(open_socket(frontend, &frontend->plain, &plain_handlers, NULL, options->listen,
                     endpoints->listen));
     TRY(open_socket(frontend, &frontend->keyed, &keyed_handlers, options->keys,

@@ -36,9 +36,9 @@ struct frontend_subscriber {
 struct frontend_handlers {
     /* Never a batch: each of its requests comes here. */
     void (*request)(void *owner, const struct frontend_route *route, const struct message *message);
-    /* A message that is no valid request. `field`: the one that is wrong; may be NULL. */
+    /* A message that is no valid request. `detail` says why, and what to send. */
     void (*refuse)(void *owner, const struct frontend_route *route, uint64_t request, enum err err,
-                   const char *field);
+                   const char *detail);
     /* A client subscribed to the topic, or the last one unsubscribed. `subscriber` is NULL unless a
      * client with a key subscribed. */
     void (*subscribed)(void *owner, struct span topic, bool on,

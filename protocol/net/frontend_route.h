@@ -11,10 +11,11 @@ enum { FRONTEND_ROUTE_MAX = 512, FRONTEND_FRAMES_MAX = 16 };
 
 struct frontend_route {
     uint64_t conn;                     /* its id */
-    uint8_t bytes[FRONTEND_ROUTE_MAX]; /* of all frames of the envelope */
+    uint8_t bytes[FRONTEND_ROUTE_MAX]; /* all frames of the envelope, then the ignored keys */
     uint8_t sizes[FRONTEND_FRAMES_MAX];
     uint8_t frames;
-    bool keyed; /* it came by the keyed endpoint */
+    uint8_t ignored_count, ignored_size; /* unknown keys of the request, as msgpack texts */
+    bool keyed;                          /* it came by the keyed endpoint */
 };
 
 #endif

@@ -219,6 +219,18 @@ static void settle_later(struct zap_watch *watch)
     loop_move_timer(watch->loop, watch->timer, SETTLE_MS);
 }
 
+/* A subscriber may exit at any time, so that is no warning. With handshakes.h, however, it can be
+ * this process that has closed the connection. */
+static void note_failure(struct zap_watch *watch, int cause)
+{
+    if (watch->handshakes != NULL || (cause != EPIPE && cause != ECONNRESET))
+        return;
+    uint64_t count = ++watch->abandoned;
+    if ((count & (count - 1)) == 0)
+        log_info("handshakes_abandoned", kv_text("port", watch->port), kv_u64("count", count),
+                 kv_text("advice", "if a client cannot connect, check whether it uses CURVE"));
+}
+
 static uint32_t drain_watch(void *owner)
 {
     struct zap_watch *watch = owner;
@@ -230,6 +242,8 @@ static uint32_t drain_watch(void *owner)
             handshakes_add(watch->handshakes, fd);
         watch->accepted += event == ZMQ_EVENT_ACCEPTED;
         watch->greeted += event == ZMQ_EVENT_HANDSHAKE_SUCCEEDED;
+        if (event == ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL)
+            note_failure(watch, fd); /* this event has an errno in place of the descriptor */
     }
     if (watch->greeted == watch->accepted)
         watch->settling = false; /* all are complete, the usual case */
@@ -247,6 +261,7 @@ static void settle(void *owner)
     uint64_t finished = watch->greeted + (watch->zap != NULL ? watch->zap->refused : 0);
     if (watch->handshakes != NULL) /* those of distant peers may take longer */
         finished += watch->handshakes->count;
+    finished += watch->abandoned;
     uint64_t unfinished = watch->settled > finished ? watch->settled - finished : 0;
     watch->settling = false;
     if (watch->accepted > watch->settled)
@@ -254,7 +269,9 @@ static void settle(void *owner)
     if (unfinished == 0 || unfinished < 2 * watch->reported)
         return;
     watch->reported = unfinished;
-    log_warn("strangers_refused", kv_text("port", watch->port), kv_u64("count", unfinished));
+    log_warn("strangers_refused", kv_text("port", watch->port), kv_u64("count", unfinished),
+             kv_text("advice", "check the caller's port and socket type, whether it uses CURVE, "
+                               "and its server key"));
 }
 
 enum err zap_watch_open(struct zap_watch *watch, struct loop *loop, void *context, void *socket,
@@ -266,8 +283,9 @@ enum err zap_watch_open(struct zap_watch *watch, struct loop *loop, void *contex
     watch->loop = loop;
     watch->socket = socket;
     snprintf(name, sizeof name, "inproc://watch-%p", socket);
-    watch->monitor =
-        open_monitor(context, socket, name, ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED);
+    watch->monitor = open_monitor(context, socket, name,
+                                  ZMQ_EVENT_ACCEPTED | ZMQ_EVENT_HANDSHAKE_SUCCEEDED |
+                                      ZMQ_EVENT_HANDSHAKE_FAILED_NO_DETAIL);
     if (watch->monitor == NULL)
         return ERR_SYSTEM;
     loop_add_socket(loop, watch->monitor, drain_watch, watch);

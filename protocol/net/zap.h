@@ -46,6 +46,7 @@ struct zap_watch {
     struct loop *loop;
     const char *port;           /* name of the socket, for people */
     uint64_t accepted, greeted; /* greeted: the handshake is complete */
+    uint64_t abandoned;         /* the caller closed the connection during the handshake */
     uint64_t settled; /* of the accepted: those whose handshake has ended when the timer fires */
     uint64_t reported;
     const struct zap *zap;         /* if set, the keys that it refuses are not counted here too */

@@ -285,11 +285,24 @@ static void note_unproven(struct conn *conn)
         handlers->unproven(conn->socket->owner, conn, key == ZMTP_UNPROVEN_PEER);
 }
 
+/* This is no warning: a client connects to all of its nodes, and may exit as soon as one has
+ * replied. But libzmq does the same if our greeting names another mechanism. */
+static void note_abandoned(struct zmtp_socket *socket)
+{
+    uint64_t count = ++socket->abandoned;
+    if ((count & (count - 1)) == 0)
+        log_info("handshakes_abandoned", kv_text("port", socket->handlers->name),
+                 kv_u64("count", count),
+                 kv_text("advice", "if a client cannot connect, check whether it uses CURVE"));
+}
+
 static void refuse(struct conn *conn, enum err err)
 {
     struct zmtp_socket *socket = conn->socket;
     if (err == ERR_DENIED && conn->zmtp.step == ZMTP_HANDSHAKE)
         note_refusal(conn);
+    else if (err == ERR_CLOSED)
+        note_abandoned(socket);
     else
         note_unfinished(socket);
 }

@@ -342,7 +342,7 @@ static void unseal_part(struct curve *curve, uint8_t *command, size_t end)
         sodium_memzero(block, sizeof block);
     }
     assert(end >= curve->unsealed);
-    uint8_t *at = sealed + curve->unsealed;
+    uint8_t *at = sealed + (curve->unsealed - curve->discarded);
     crypto_onetimeauth_update(mac, at, end - curve->unsealed);
     crypto_stream_xsalsa20_xor_ic(at, at, end - curve->unsealed, nonce,
                                   (MAC_KEY_SIZE + curve->unsealed) / BLOCK_SIZE, curve->shared);
@@ -353,9 +353,9 @@ static void unseal_part(struct curve *curve, uint8_t *command, size_t end)
 static bool unseal_rest(struct curve *curve, uint8_t *command, size_t sealed)
 {
     uint8_t mac[CURVE_MAC_SIZE];
-    unseal_part(curve, command, sealed);
+    unseal_part(curve, command, sealed + curve->discarded);
     crypto_onetimeauth_final((void *)curve->mac_state, mac);
-    curve->unsealed = 0;
+    curve->unsealed = curve->discarded = 0;
     return crypto_verify_16(mac, command + CURVE_HEAD_SIZE) == 0;
 }
 
@@ -363,8 +363,18 @@ void curve_unseal_ahead(struct curve *curve, uint8_t *command, size_t arrived)
 {
     if (curve->step != CURVE_DONE || arrived < AHEAD_MIN)
         return;
-    size_t sealed = arrived - CURVE_HEAD_SIZE - CURVE_MAC_SIZE;
+    size_t sealed = arrived + curve->discarded - CURVE_HEAD_SIZE - CURVE_MAC_SIZE;
     unseal_part(curve, command, sealed - (MAC_KEY_SIZE + sealed) % BLOCK_SIZE);
+}
+
+size_t curve_discard(struct curve *curve, uint8_t *command, size_t arrived, size_t kept)
+{
+    assert(kept >= CURVE_BEFORE);
+    curve_unseal_ahead(curve, command, arrived);
+    size_t decrypted = CURVE_HEAD_SIZE + CURVE_MAC_SIZE + curve->unsealed - curve->discarded;
+    size_t size = sub_or_zero(decrypted, kept);
+    curve->discarded += size;
+    return size;
 }
 
 enum err curve_unseal(struct curve *curve, uint8_t *command, size_t size, uint8_t *flags,

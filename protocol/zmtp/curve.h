@@ -37,6 +37,7 @@ struct curve {
     uint8_t cookie[CURVE_COOKIE_SIZE];
     uint64_t sent, received;             /* the last nonce in each direction */
     size_t unsealed;                     /* bytes of the arriving message that are decrypted */
+    size_t discarded;                    /* of those bytes: removed by curve_discard */
     _Alignas(16) uint8_t mac_state[256]; /* of those bytes */
 };
 
@@ -75,5 +76,9 @@ MUST_USE enum err curve_unseal(struct curve *curve, uint8_t *command, size_t siz
 /* Decrypts in place what has arrived of a large MESSAGE command, so that little work remains for
  * curve_unseal. Nothing is authenticated, or may be used, until that has succeeded. */
 void curve_unseal_ahead(struct curve *curve, uint8_t *command, size_t arrived);
+
+/* As curve_unseal_ahead, for a command that is too large to keep. Returns the number of bytes after
+ * the first `kept` that the caller must remove from it. curve_unseal authenticates them too. */
+size_t curve_discard(struct curve *curve, uint8_t *command, size_t arrived, size_t kept);
 
 #endif

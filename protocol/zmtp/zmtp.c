@@ -10,6 +10,7 @@
 enum {
     PING_HEAD = 7, /* the name and a time to live */
     CONTEXT_MAX = 16,
+    TRUNCATED_START = 1024, /* the bytes that are kept at the start of a frame that is too large */
 };
 
 #define READ_SIZE KiB(64)
@@ -37,11 +38,31 @@ static enum err parse_frame_head(const struct zmtp *zmtp, struct frame *frame)
     if (available < frame->head)
         return ERR_NOT_FOUND;
     uint64_t size = frame->flags & ZMTP_LONG ? __builtin_bswap64(load_u64(at + 1)) : at[1];
-    if (size > zmtp->options->frame_max + CURVE_BEFORE ||
+    if (size > max_u64(zmtp->options->frame_max, zmtp->options->truncated_max) + CURVE_BEFORE ||
         (zmtp->step != ZMTP_READY && size > CURVE_COMMAND_MAX))
         return ERR_LIMIT;
     frame->size = (size_t)size;
     return available - frame->head < frame->size ? ERR_NOT_FOUND : ERR_NONE;
+}
+
+/* Removes what has arrived of an incomplete frame that is too large, except for its start, and
+ * reduces the size in its head accordingly. */
+static void truncate_frame(struct zmtp *zmtp, const struct frame *frame)
+{
+    bool is_too_large = frame->size > zmtp->options->frame_max + CURVE_BEFORE;
+    if (frame->size <= TRUNCATED_START || (!is_too_large && !zmtp->is_truncated))
+        return;
+    uint8_t *head = zmtp->in.data + zmtp->parsed, *body = head + frame->head;
+    size_t arrived = zmtp->in.size - zmtp->parsed - frame->head;
+    size_t size = zmtp->secure ? curve_discard(&zmtp->curve, body, arrived, TRUNCATED_START)
+                               : sub_or_zero(arrived, TRUNCATED_START);
+    if (size == 0)
+        return;
+    memmove(body + TRUNCATED_START, body + TRUNCATED_START + size,
+            arrived - TRUNCATED_START - size);
+    zmtp->in.size -= size;
+    save_u64(head + 1, __builtin_bswap64(frame->size - size));
+    zmtp->is_truncated = true;
 }
 
 /* Only a PING needs a reply. Commands of later versions are ignored. */
@@ -79,6 +100,8 @@ static void lend_message(struct zmtp *zmtp, struct zmtp_message *message)
     message->count = zmtp->count;
     for (uint32_t i = 0; i < zmtp->count && zmtp->count <= ZMTP_FRAMES_MAX; i++)
         message->frames[i] = SPAN(zmtp->in.data + zmtp->frames[i].at, zmtp->frames[i].size);
+    message->is_truncated = zmtp->is_truncated;
+    zmtp->is_truncated = false;
     zmtp->count = 0;
     zmtp->kept_from = zmtp->parsed;
 }
@@ -99,6 +122,8 @@ static enum err receive_frame(struct zmtp *zmtp, const struct frame *frame, bool
     /* Commands count, too: between the frames of a message they are kept in memory with them. */
     if (zmtp->parsed - zmtp->kept_from > zmtp->options->frame_max + KiB(1))
         return ERR_LIMIT;
+    if (zmtp->is_truncated && (is_command || (flags & ZMTP_MORE)))
+        return ERR_LIMIT; /* only the last frame of a message may be too large */
     if (is_command) {
         receive_command(zmtp, body);
         return ERR_NONE;
@@ -126,7 +151,10 @@ enum err zmtp_next(struct zmtp *zmtp, struct zmtp_message *message)
     if (zmtp->step == ZMTP_GREETING)
         TRY(receive_greeting(zmtp));
     while (!whole) {
-        TRY(parse_frame_head(zmtp, &frame));
+        enum err err = parse_frame_head(zmtp, &frame);
+        if (err == ERR_NOT_FOUND)
+            truncate_frame(zmtp, &frame);
+        TRY(err);
         TRY(receive_frame(zmtp, &frame, &whole));
         if (zmtp->count == 0)
             zmtp->kept_from = zmtp->parsed;

@@ -15,6 +15,9 @@ struct zmtp_options {
     bool listens;     /* the peer opened the connection */
     bool soft;        /* out of memory is an error, and does not end the process */
     size_t frame_max; /* bytes of a frame, and of a message */
+    /* A larger frame of up to this size does not end the connection: its middle is discarded as it
+     * arrives, and its message is delivered with `is_truncated`. */
+    size_t truncated_max;
     /* With CURVE, if it listens: may the peer that proved this key connect? */
     bool (*allow)(void *owner, const uint8_t key[KEY_SIZE]);
 };
@@ -52,6 +55,7 @@ struct zmtp {
         size_t at, size;
     } frames[ZMTP_FRAMES_MAX]; /* in `in`: of the message that is arriving */
     uint32_t count;            /* of its frames, also of those that did not fit */
+    bool is_truncated;         /* a part of it has been discarded */
     bool has_pong;             /* the owner clears it */
     uint32_t pong;             /* the stamp of the last PING that the peer has answered */
     struct curve curve;
@@ -61,6 +65,7 @@ struct zmtp {
 struct zmtp_message {
     struct span frames[ZMTP_FRAMES_MAX];
     uint32_t count; /* above ZMTP_FRAMES_MAX: `frames` are not set */
+    bool is_truncated;
 };
 
 /* Writes the greeting, which waits to be sent. The options are lent until the connection is closed.

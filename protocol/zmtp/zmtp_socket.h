@@ -150,7 +150,8 @@ struct zmtp_socket {
     /* Accepted connections that ended during their handshake: all, those in the log, and when the
      * next ones are logged. */
     uint64_t unfinished, unfinished_reported, unfinished_due_ms;
-    uint64_t refused; /* keys that are not allowed */
+    uint64_t abandoned; /* handshakes that the caller ended itself */
+    uint64_t refused;   /* keys that are not allowed */
 };
 
 /* `handlers` and `keys` are lent until the socket is closed. `loop` may be NULL: then the caller

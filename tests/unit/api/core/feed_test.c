@@ -114,15 +114,34 @@ TEST(a_new_follower_of_a_tag_waits_for_storage_to_tell_its_last_id)
     feed_close(&feed);
 }
 
+TEST(a_topic_lasts_until_both_of_its_spellings_have_ended)
+{
+    const struct span pairs[][2] = {{SPAN("", 0), SPAN("a", 1)}, {SPAN("tx", 2), SPAN("tx\0", 3)}};
+    for (uint32_t i = 0; i < 4; i++) {
+        struct span first = pairs[i / 2][i % 2], second = pairs[i / 2][1 - i % 2];
+        struct feed feed;
+        begin(&feed);
+        feed_subscribe(&feed, first, true, &state, 0);
+        feed_subscribe(&feed, second, true, &state, 0);
+        feed_subscribe(&feed, first, false, &state, 0);
+        frames = 0;
+        apply_change(&feed, 8, SPAN("x", 1), 0);
+        CHECK(frames == 1 && span_equal(SPAN(last_topic, last_topic_size), pairs[i / 2][1]));
+        feed_subscribe(&feed, second, false, &state, 0);
+        CHECK(feed.topics.count == 0);
+        feed_close(&feed);
+    }
+}
+
 /* A topic that storage could not be asked about would keep all others waiting. */
 TEST(what_is_no_topic_is_ignored)
 {
     struct feed feed;
     begin(&feed);
     CHECK(!feed_subscribe(&feed, SPAN("t\xff\xfe\0", 4), true, &state, 0));
-    CHECK(!feed_subscribe(&feed, SPAN("tno-nul", 7), true, &state, 0));
+    CHECK(!feed_subscribe(&feed, SPAN("tpath/*", 7), true, &state, 0));
     CHECK(!feed_subscribe(&feed, SPAN("t\0", 2), true, &state, 0));
-    CHECK(!feed_subscribe(&feed, SPAN("", 0), true, &state, 0));
+    CHECK(!feed_subscribe(&feed, SPAN("t", 1), true, &state, 0));
     CHECK(!feed_subscribe(&feed, SPAN("z", 1), true, &state, 0));
     CHECK(feed.topics.count == 0 && frames == 0);
     feed_close(&feed);

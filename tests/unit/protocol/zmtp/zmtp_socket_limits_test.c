@@ -320,7 +320,12 @@ TEST(strangers_do_not_fill_the_log)
     party_listen(&party, "tcp://127.0.0.1:*");
     begin_log();
     for (uint32_t i = 0; i < CALLERS; i++)
-        close(bare_call(&party));
+        close(bare_call(&party)); /* those that only leave cause no warning */
+    for (uint32_t i = 0; i < CALLERS; i++) {
+        int fd = bare_call(&party);
+        CHECK(send(fd, "GET /", 5, 0) == 5);
+        close(fd);
+    }
     for (uint32_t i = 0; i < CALLERS; i++)
         bare_begin(fds[i] = bare_call(&party));
     UNTIL(party.ups == CALLERS && party.socket.unfinished == CALLERS);
@@ -329,7 +334,7 @@ TEST(strangers_do_not_fill_the_log)
         UNTIL(recv(fds[i], &(char[4096]){0}, 4096, 0) == 0);
         close(fds[i]);
     }
-    CHECK(count_logged("event=") == 1);
+    CHECK(count_logged(" warn ") == 1 && count_logged("event=") < 16);
     end_log();
     party_close(&party);
 }

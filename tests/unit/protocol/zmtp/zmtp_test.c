@@ -382,3 +382,41 @@ int main(void)
     fill_body();
     return tests_run(NULL, NULL);
 }
+
+static void say_too_much(struct pair *pair, bool secure)
+{
+    pair_prepare(pair, secure);
+    pair->listener.options.frame_max = KiB(100);
+    pair->listener.options.truncated_max = MiB(2);
+    pair_begin(pair);
+    settle(pair, (struct pieces){.most = 4096});
+    struct bytes *out = zmtp_frame_begin(&pair->caller.zmtp);
+    for (uint32_t i = 0; i < 16; i++)
+        bytes_append(out, body, 65001);
+    CHECK(zmtp_frame_end(&pair->caller.zmtp, false) == ERR_NONE);
+}
+
+TEST(a_truncated_frame_needs_little_memory_and_the_connection_continues)
+{
+    for (uint64_t seed = 1; seed <= 40; seed++) {
+        SCOPED(pair) pair;
+        SCOPED(bytes) said = {0};
+        struct pieces pieces = {.most = 1500 * seed, .seed = seed};
+        say_too_much(&pair, seed % 2 == 0);
+        settle(&pair, pieces);
+        CHECK(pair.listener.messages == 1 && pair.listener.capacity_max <= KiB(512));
+        bytes_clear(&pair.listener.heard);
+        say(&pair.caller, &said, 1, seed);
+        settle(&pair, pieces);
+        CHECK(span_equal(bytes_span(&pair.listener.heard), bytes_span(&said)));
+    }
+}
+
+TEST(the_discarded_bytes_of_a_truncated_frame_are_authenticated)
+{
+    SCOPED(pair) pair;
+    say_too_much(&pair, true);
+    pair.caller.zmtp.out.data[KiB(500)] ^= 1;
+    settle(&pair, (struct pieces){.most = 4096});
+    CHECK(pair.listener.err == ERR_BAD_MESSAGE && pair.listener.messages == 0);
+}
