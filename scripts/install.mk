@@ -94,7 +94,8 @@ build/share/completion.%: $(OUT)/bin/changeagent
 installable: all library generated
 
 # These keep their relative paths, so that the links between them work.
-MANUAL = README.md scripts/kubernetes.yaml $(shell find docs $(wildcard deploy) -type f ! -path '*/__pycache__/*')
+MANUAL = README.md scripts/kubernetes.yaml $(wildcard client/zeromq/*.c client/zeromq/*.py) \
+	$(shell find docs $(wildcard deploy) -type f ! -path '*/__pycache__/*')
 
 # fill FILE,DIRECTORY,NAME: installs a file, and replaces the paths in it with those of this installation
 fill = sed -e 's,@prefix@,$(prefix),; s,@libdir@,$(libdir),; s,@includedir@,$(includedir),; s,@version@,$(VERSION_TEXT),' \
@@ -141,7 +142,7 @@ install: installable
 
 uninstall:
 	rm -f $(FILES:%=$(DESTDIR)%)
-	rm -rf $(addprefix $(DESTDIR)$(docdir)/,README.md docs deploy scripts)
+	rm -rf $(addprefix $(DESTDIR)$(docdir)/,README.md client docs deploy scripts)
 	rm -rf $(DESTDIR)$(libexecdir)/changeagent $(DESTDIR)$(includedir)/changeagent $(DESTDIR)$(datadir)/changeagent
 
 .PHONY: packages
