@@ -1,17 +1,18 @@
 """The programs of docs/zeromq.md, as printed: plain and with CURVE, and through the faults that lose messages."""
 import os
 import re
-import shutil
 import signal
 import subprocess
 import sys
 from collections.abc import Callable
 
+import zmq
+from kit.backups import backup, restore_in_place
 from kit.changes import write
 from kit.commands import cli, execute
 from kit.credentials import Authority
 from kit.files import read_text, text_of, write_file
-from kit.harness import ROOT, Sandbox, check, log_of, long_only, tool, wait_for, wait_leader
+from kit.harness import ROOT, Sandbox, check, context, log_of, long_only, tool, wait_for, wait_leader
 from kit.manual import blocks
 from kit.nodes import restart_node
 from kit.retention import trim_with_noise
@@ -94,6 +95,19 @@ def while_paused(programs: list[Running], action: Callable[[], object]) -> None:
         program.process.send_signal(signal.SIGCONT)
 
 
+def overflow(site: Site) -> list[int]:
+    """The node queues 20,000 messages for a subscriber, and the kernel a few megabytes more. Returns when the last
+    progress of the tag has been dropped too, so that only the topic h can reveal the loss."""
+    ids = [written for _ in range(45) for written in site.greet(1000, ctype="x" * 128)]
+    with context.socket(zmq.SUB) as stream:
+        stream.linger, stream.rcvtimeo = 0, 10000
+        stream.subscribe("h")
+        stream.connect(site.node.places()["stream"])
+        for _ in range(4):  # the welcome, the reply to the subscription, and two rounds of progress
+            stream.recv_multipart()
+    return ids
+
+
 def expect_all(programs: list[Running], ids: list[int]) -> None:
     for program in programs:
         program.expect(ids)
@@ -118,8 +132,7 @@ def test_the_zeromq_subscribers_miss_nothing_through_an_overflow_and_a_restart(s
         lines = subscriber.lines()
         check("hello" in lines[0] and "\x1b" not in lines[-2] and lines[-1].endswith(" deleted"), "%s" % lines)
 
-    # The node queues 20,000 messages for a subscriber, and the kernel holds a few megabytes more.
-    while_paused(subscribers, lambda: [ids.extend(site.greet(1000, ctype="x" * 128)) for _ in range(45)])
+    while_paused(subscribers, lambda: ids.extend(overflow(site)))
     expect_all(subscribers, ids)
     while_paused(subscribers, lambda: (restart_node(site.node), ids.extend(site.greet(1000))))
     expect_all(subscribers, ids)
@@ -141,7 +154,7 @@ def test_the_zeromq_programs_fail_with_a_message_if_their_node_falls_silent(sand
 
 
 @long_only
-def test_the_zeromq_subscribers_fail_with_a_message_after_a_trim_or_in_a_new_log(sandbox: Sandbox) -> None:
+def test_the_zeromq_subscribers_fail_with_a_message_after_a_trim_or_a_restore(sandbox: Sandbox) -> None:
     site = Site(sandbox)
     subscribers = site.subscribe()
     expect_all(subscribers, site.greet(1))
@@ -152,10 +165,10 @@ def test_the_zeromq_subscribers_fail_with_a_message_after_a_trim_or_in_a_new_log
     ids = site.greet(1)
     subscribers = [Running(sandbox, argv) for argv in site.all_four("subscriber", "greetings", str(ids[0] - 1))]
     expect_all(subscribers, ids)
-    site.node.stop()
-    os.rename(site.node.data, site.node.data + ".old")
-    shutil.copytree(site.node.data + ".old/identity", site.node.data + "/identity")
-    site.node.start()
+    saved = os.path.join(sandbox.dir, "backup")
+    check(backup(site.node, saved)[0] == 0, "the backup has failed")
+    cli("authority", "sign", site.authority.dir, "server", "n1", "--new-key")
+    while_paused(subscribers, lambda: restore_in_place(sandbox, site.node, saved))
     for subscriber in subscribers:
         subscriber.expect_failure("the log was replaced")
 
