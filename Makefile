@@ -3,7 +3,6 @@
 # make check T=NAME  build and run one unit test, such as T=holders or T=storage/log/journal
 # make unit         all unit tests, with sanitizers and segments of 8 MiB
 # make unit-long    the same with segments of the real size
-# make test         unit tests, transcripts and a short simulation; scripts/test adds real processes
 # make tidy         check format, function lengths, layers, call cycles and words
 # make analyze      lint and type-check the files that scripts/analyze.skip does not list
 # make format       format the C files in place
@@ -79,7 +78,7 @@ PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-a
 out_of   = $(if $(and $(filter cov,$(VARIANT)),$(filter-out consensus,$(1))),build/plain,$(OUT))
 objects  = $(patsubst %.c,$(call out_of,$(1))/%.o,$(wildcard $(1)/*.c $(1)/*/*.c))
 
-.PHONY: all programs help help-all check test unit unit-long clean tidy analyze format docs docs-check protocol-inner
+.PHONY: all programs help help-all check unit unit-long clean tidy analyze format docs docs-check protocol-inner
 all: programs
 	@mkdir -p build/bin && for program in $(PROGRAMS); do cmp -s $(OUT)/bin/$$program build/bin/$$program || \
 		cp --remove-destination $(OUT)/bin/$$program build/bin/ || exit; done
@@ -149,11 +148,6 @@ test-programs: quick-programs node-sqlite rig-programs
 quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library \
 	$(addprefix $(OUT)/tests/,cluster/load cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
 	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
-
-test:
-	@$(MAKE) --no-print-directory unit
-	@$(MAKE) --no-print-directory transcripts
-	@$(MAKE) --no-print-directory sim SEEDS=10 STARTS=50
 
 # These unit tests never wait for a clock, so scripts/test runs them in idle time: UNITS=untimed, and UNITS=timed for the rest.
 UNITS_untimed := $(filter-out %/journal_crash_test %/ballot_stale_test %/restore_crash_test %/salvage_test, \

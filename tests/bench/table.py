@@ -13,14 +13,20 @@ name holds a NAME).
   restart     SIGKILL of a node with a million changes, until it answers reads again
   catchup     a node that was away gets 500 MB from an idle cluster: MB a second
   handover    the leader is told to hand over, under load: the longest gap and refused writes
+  stalled     3000 writes a second, beside ten subscribers that read and beside ten that have stopped reading
+  trim        the longest of 1000 writes a second, before and while 1 GB of the log is trimmed
+  publish     the 500th `publish --delete` of 400 renamed files, against the tenth
 
 Figures are this machine's, in this minute. Run as `make bench-table`.
 """
 import datetime
 import json
 import os
+import pathlib
 import subprocess
 import shutil
+import signal
+import statistics
 import sys
 import tempfile
 import time
@@ -28,7 +34,8 @@ import time
 ROOT = os.path.dirname(os.path.dirname(os.path.dirname(os.path.realpath(__file__))))
 sys.dont_write_bytecode = True
 sys.path.insert(0, os.path.join(ROOT, "tests", "cluster"))
-from kit import harness  # noqa: E402
+from kit import harness, retention  # noqa: E402
+from kit.nodes import wait_level  # noqa: E402
 
 FANOUT = os.environ.get("FANOUT", os.path.join(ROOT, "build", "plain", "tests", "bench", "fanout_bench"))
 STEADY = os.path.join(os.path.dirname(FANOUT), "steady_bench")
@@ -239,9 +246,53 @@ def line_handover(nodes):
         ", ".join("%.0f" % (row["max_us"] / 1e3) for row in rows), sum(row["errors"] for row in rows))
 
 
+def paced(leader, rate):
+    row = run_bench([leader], "--outstanding", "64", "--rate", str(rate), "--warm", "0", "--seconds", "10")
+    return "p99 %.1f ms, longest %.1f ms, %d failed" % (row["p99_us"] / 1e3, row["max_us"] / 1e3, row["errors"])
+
+
+def line_stalled(nodes):
+    leader = leader_first(nodes)[0]
+    listener = subprocess.Popen([FANOUT, "10", "3600"] + [node.places()["stream"] for node in nodes],
+                                stdout=subprocess.PIPE, text=True)
+    try:
+        assert listener.stdout.readline().strip() == "joined"
+        reading = paced(leader, 3000)
+        listener.send_signal(signal.SIGSTOP)
+        return "while they read: %s; while they are stopped: %s" % (reading, paced(leader, 3000))
+    finally:
+        listener.kill()
+        listener.wait()
+
+
+def line_trim(nodes):
+    leader = leader_first(nodes)[0]
+    while whole_status(leader)["last_id"] < 16384:
+        run_bench([leader], "--outstanding", "32", "--seconds", "1", "--warm", "0", "--size", "65536")
+    harness.wait_for("late writing", 60, lambda: all(is_written(node) for node in nodes), every=0.1)
+    before = paced(leader, 1000)
+    retention.configure(leader.places()["api"], {"retention.min_records": 1})
+    during, trimmed = paced(leader, 1000), whole_status(leader)["processes"]["storage"]["segments_cut"]
+    harness.check(trimmed > 0, "no segment was trimmed")
+    return "before: %s; while %d segments are trimmed: %s" % (before, trimmed, during)
+
+
+def line_publish(nodes):
+    api, took_ms = wait_level(leader_first(nodes)[0]).places()["api"], []
+    for release in range(500):
+        with tempfile.TemporaryDirectory() as source:
+            for number in range(400):
+                pathlib.Path(source, "chunk-%d.%d.js" % (number, release)).write_bytes(os.urandom(256))
+            begin = time.monotonic()
+            subprocess.run([CLI, "-e", api, "publish", source, "web/", "--delete"], check=True, capture_output=True)
+            took_ms.append(1000 * (time.monotonic() - begin))
+    return "around the tenth %.1f ms, the last nine %.1f ms (medians)" % (
+        statistics.median(took_ms[5:14]), statistics.median(took_ms[-9:]))
+
+
 LINES = (("processor", line_processor), ("kilobyte", line_kilobyte), ("quota", line_quota), ("memory", line_memory),
          ("fanout", line_fanout), ("handover", line_handover), ("sustained", line_sustained), ("restart", line_restart),
-         ("catchup", line_catchup))
+         ("catchup", line_catchup), ("stalled", line_stalled), ("trim", line_trim), ("publish", line_publish))
 
 
 def measured(line):

@@ -13,7 +13,6 @@ conformance-mistakes: all node-sqlite
 .PHONY: bench-clients
 bench-clients: all $(OUT)/tests/conformance/driver node-library
 	@tests/conformance/bench
-	@/usr/bin/python3 tests/bench/consumers.py named
 
 # make conformance-long CHANGES=n    followers, while half of all events are lost and the nodes are killed in turn
 # It ends with a minute without nodes, a certificate that ends, 10 000 aborted followers

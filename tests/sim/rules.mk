@@ -21,7 +21,7 @@ sim:
 	@$(if $(SEED),true,build/$(SIM_VARIANT)/tests/sim/sim --cells 1)
 
 # make sim-long    thousands of seeds, without sanitizers
-.PHONY: sim-long core-bench
+.PHONY: sim-long
 sim-long:
 	@$(MAKE) --no-print-directory sim SIM_VARIANT=plain SEEDS=$(or $(SEEDS),3000) STARTS=$(or $(STARTS),1000)
 
@@ -31,10 +31,3 @@ sim-record:
 	@$(MAKE) --no-print-directory -s build/plain/tests/sim/sim
 	@build/plain/tests/sim/sim --record $(RECORD) --seeds $(or $(SEEDS),100000) \
 		--seconds $(or $(SECONDS),100) --from $(or $(FROM),1)
-
-# make core-bench  proposals a second through one leading core
-$(OUT)/tests/bench/core_bench: $(OUT)/tests/bench/core_bench.o $(SIM_CORE)
-	$(LINK) $^ -lcmocka $(LIBS) -o $@
-
-core-bench: $(OUT)/tests/bench/core_bench
-	@$<

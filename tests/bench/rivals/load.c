@@ -293,12 +293,12 @@ static double cpu_s(void)
 
 static const struct protocol *choose(const char *name)
 {
-    const struct protocol *all[] = {&protocol_ours, &protocol_etcd, &protocol_nats, &protocol_redis,
-                                    &protocol_rabbit};
+    const struct protocol *all[] = {&protocol_ours, &protocol_etcd, &protocol_nats,
+                                    &protocol_redis};
     for (size_t i = 0; i < COUNT_OF(all); i++)
         if (strcmp(all[i]->name, name) == 0)
             return all[i];
-    fprintf(stderr, "load: SYSTEM is ours, etcd, nats, redis or rabbit\n");
+    fprintf(stderr, "load: SYSTEM is ours, etcd, nats or redis\n");
     exit(2);
 }
 

@@ -37,8 +37,7 @@ struct protocol {
     void (*watch)(struct conn *conn);
 };
 
-extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protocol_redis,
-    protocol_rabbit;
+extern const struct protocol protocol_ours, protocol_etcd, protocol_nats, protocol_redis;
 
 /* Returns the key for the next write or read. It is valid until the next call. */
 struct span load_next_key(void);

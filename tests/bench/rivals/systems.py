@@ -124,7 +124,6 @@ def result_of(process):
 
 class Rival(System):
     """The subclasses have what differs between the other systems."""
-    patience_s = 30
 
     def __init__(self, *arguments):
         super().__init__(*arguments)
@@ -139,7 +138,7 @@ class Rival(System):
     def start(self):
         for number in range(3):
             self.launch(number, self.command(number))
-        tool.wait_for("%s to be up" % self.name, self.patience_s, self.is_up, 0.1)
+        tool.wait_for("%s to be up" % self.name, 30, self.is_up, 0.1)
 
     def stop(self):
         for process in self.processes:
@@ -248,58 +247,6 @@ class Redis(Rival):
             return False
 
 
-class Rabbit(Rival):
-    name, packages, durable = "rabbit", ["rabbitmq-server", "libnghttp2-dev"], "quorum queue: synced on a quorum"
-    tools, patience_s = "/usr/lib/rabbitmq/bin", 120
-
-    def environment(self, number):
-        """The environment of a node, whose files are all in its directory; settings of the machine are not read."""
-        at = os.path.join(self.base, "n%d" % number)
-        settings = {"NODENAME": "n%d@localhost" % number, "NODE_IP_ADDRESS": "127.0.0.1",
-                    "NODE_PORT": self.ports[number][0], "DIST_PORT": self.ports[number][1], "MNESIA_BASE": at,
-                    "LOG_BASE": at, "PID_FILE": os.path.join(at, "pid"),
-                    "CONFIG_FILE": os.path.join(self.base, "rabbit.conf"),
-                    "ENABLED_PLUGINS_FILE": os.path.join(self.base, "plugins"), "CONF_ENV_FILE": "/nonexistent"}
-        return ["env", "HOME=" + self.base, "ERL_EPMD_ADDRESS=127.0.0.1", "ERL_EPMD_PORT=%d" % self.ports[0][2]] + [
-            "RABBITMQ_%s=%s" % pair for pair in settings.items()]
-
-    def start(self):
-        files = {".erlang.cookie": "changeagent-bench", "plugins": "[].", "rabbit.conf": "".join(
-            ["cluster_formation.peer_discovery_backend = classic_config\n", "log.file.level = warning\n"] +
-            ["cluster_formation.classic_config.nodes.%d = n%d@localhost\n" % (n + 1, n) for n in range(3)])}
-        for name, text in files.items():
-            with open(os.path.join(self.base, name), "w") as file:
-                file.write(text)
-            os.chmod(file.name, 0o400)
-        self.launch(9, ["epmd", "-port", str(self.ports[0][2]), "-address", "127.0.0.1"])
-        super().start()
-
-    def command(self, number):
-        os.makedirs(os.path.join(self.base, "n%d" % number))
-        return self.environment(number) + [os.path.join(self.tools, "rabbitmq-server")]
-
-    def ask(self, *words):
-        done = subprocess.run(self.environment(0) + [os.path.join(self.tools, "rabbitmqctl"), "-q"] + list(words),
-                              stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, check=False)
-        return done.stdout.decode()
-
-    def leader(self):
-        return self.ports[0][0]
-
-    def is_up(self):
-        """Whether all three accept connections and the queue has a member on each. Its leader is the node that created
-        it."""
-        try:
-            for ports in self.ports:
-                socket.create_connection(("127.0.0.1", ports[0]), timeout=2).close()
-        except OSError:
-            return False
-        subprocess.run([LOAD, self.name, "127.0.0.1:%d" % self.leader(), "1", "1", "1", "0.1", "0", "append", "0"],
-                       check=False, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-        online = self.ask("list_queues", "online")
-        return all("n%d@localhost" % number in online for number in range(3))
-
-
 class Ours(System):
     name, packages, durable = "ours", ["libnghttp2-dev"], "synced on a quorum, applied and indexed"
     tool = tool
@@ -345,7 +292,7 @@ def port_of(node, place):
     return int(node.places()[place].rsplit(":", 1)[1])
 
 
-RIVALS = {rival.name: rival for rival in (Etcd, Nats, Redis, Rabbit, OtherBuild)}
+RIVALS = {rival.name: rival for rival in (Etcd, Nats, Redis, OtherBuild)}
 
 
 def install(systems):
