@@ -1,0 +1,46 @@
+/* private.c - the small calls of client/private.h, which adjust a handle or one of its puts. */
+#include "client/private.h"
+
+#include "client/c/handle/client.h"
+
+void put_order_waive(struct ca *ca, uint64_t number)
+{
+    struct client_request *put = requests_find(ca, number);
+    if (put == NULL || !put->pipelined)
+        return;
+    pipeline_remove(ca, put);
+    put->pipelined = false;
+    put->message.put.unordered = true;
+    requests_enqueue(ca, put);
+}
+
+void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms)
+{
+    struct client_request *put = requests_find(ca, number);
+    if (put == NULL)
+        return;
+    put->attempt.deadline_ms = deadline_ms;
+    put->retry_after_ms = retry_after_ms;
+}
+
+void reads_limit_time(struct ca *ca, uint64_t limit_us, uint64_t *cpu_us)
+{
+    ca->read_limit_us = limit_us;
+    ca->read_cpu_us = cpu_us;
+}
+
+void reads_set_linearizable(struct ca *ca, bool is_linearizable)
+{
+    ca->options.linearizable = is_linearizable;
+    ca->options.max_lag_ms = 0;
+}
+
+void seen_forget(struct ca *ca)
+{
+    ca->seen = 0;
+}
+
+void seen_forget_stale(struct ca *ca)
+{
+    ca->is_stale = false;
+}
