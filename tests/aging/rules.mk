@@ -1,12 +1,11 @@
 # make aging SEEDS=n    real clusters through a seeded year of use and faults; tests/aging/README.md has the options
 # make aging-steady     a node with constant live data must not grow from month three to month twelve
-AGING = CHANGEAGENT_BIN=$(or $(CHANGEAGENT_BIN),$(CURDIR)/build/aging) tests/aging/run
+AGING = CHANGEAGENT_BIN=$(or $(CHANGEAGENT_BIN),$(CURDIR)/build/aging) tests/seeds/run aging
 
 .PHONY: aging aging-steady aging-programs
 aging aging-steady: $(OUT)/tests/cluster/clock.so $(OUT)/tests/rigs/shim.so $(if $(CHANGEAGENT_BIN),,aging-programs)
 aging:
-	@$(AGING) $(if $(SEEDS),--seeds $(SEEDS)) $(if $(FIRST),--first $(FIRST)) $(if $(SEED),--seed $(SEED)) \
-		$(if $(JOBS),--jobs $(JOBS)) $(if $(EVENTS),--event $(EVENTS))
+	@$(AGING) $(SEED_OPTIONS) $(if $(EVENTS),--event $(EVENTS))
 aging-steady:
 	@$(AGING) --steady --seed $(or $(SEED),1)
 

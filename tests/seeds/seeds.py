@@ -1,0 +1,42 @@
+"""What `run` needs from a suite. The file tests/NAME/suite.py has a subclass of Suite that is called Name."""
+import argparse
+import contextlib
+from collections.abc import Iterator
+from typing import Any, NamedTuple
+
+
+class Result(NamedTuple):
+    seed: int
+    has_passed: bool
+    lines: list[str]  # the report; empty lines are left out
+    details: Any = None  # for Suite.summarize
+
+
+class Suite:
+    seed_count = 40  # the default of --seeds
+    jobs_per_processor = 1  # for the default of --jobs
+    seeds_per_worker: int | None = 1  # with None, a worker process lasts for the whole run
+    prints_every_seed = False  # otherwise, a seed that passes is printed only with --seed
+
+    def __init__(self, options: argparse.Namespace) -> None:
+        self.options = options
+
+    @staticmethod
+    def add_options(parser: argparse.ArgumentParser) -> None:
+        """Adds the options that only this suite has."""
+
+    @contextlib.contextmanager
+    def prepare(self, seeds: list[int]) -> Iterator[list[int]]:
+        """Sets up what all workers share, and yields the seeds that can be played. The others count as skipped."""
+        yield seeds
+
+    def play(self, seed: int) -> Result:
+        """Runs in a worker process."""
+        raise NotImplementedError
+
+    def stop_worker(self) -> None:
+        """Runs in a worker process before it exits."""
+
+    def summarize(self, results: list[Result]) -> bool:
+        """Prints what the run has covered. Returns false if that is too little."""
+        return True
