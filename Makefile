@@ -145,7 +145,7 @@ include scripts/install.mk scripts/static.mk
 # is compiled once, and not by each program that a test starts.
 .PHONY: quick-programs test-programs unit-programs sanitized-programs
 test-programs: quick-programs node-sqlite rig-programs
-quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library \
+quick-programs: $(OUT)/libinternal.a $(OUT)/libcommands.a $(OUT)/protocol-inner $(OUT)/table-pages node-library node-tools \
 	$(addprefix $(OUT)/tests/,cluster/load cluster/bank cluster/clock.so cluster/keys_client cluster/report_client conformance/driver)
 	@/usr/bin/python3 -m compileall -q --invalidation-mode checked-hash client/python
 
@@ -207,7 +207,7 @@ clean:
 format:
 	clang-format-19 -i $$(scripts/source-files | grep '\.[ch]$$')
 
-analyze: node-library
+analyze: node-tools
 	@scripts/analyze
 
 tidy: all $(OUT)/libinternal.a

@@ -17,7 +17,7 @@ RUN_CLUSTER = LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/run
 
 .PHONY: cluster-quick cluster cluster-long
 cluster-quick cluster cluster-long: all $(CLUSTER_CLIENTS) $(OUT)/tests/cluster/clock.so $(OUT)/libinternal.a \
-	$(OUT)/tests/conformance/driver node-library
+	$(OUT)/tests/conformance/driver node-library node-tools
 cluster-quick:
 	@$(RUN_CLUSTER) --quick $(CLUSTER_TESTS)
 

@@ -30,8 +30,14 @@ client-examples: all node-library
 .PHONY: node-library conformance
 node-library: build/node/index.js
 build/node/index.js: package-lock.json client/node/tsconfig.json $(wildcard client/node/src/*)
-	@[ node_modules/.package-lock.json -nt package-lock.json ] || npm ci --ignore-scripts --no-audit --no-fund --silent
+	@[ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI)
 	@node_modules/.bin/tsc -p client/node
+
+# make node-tools    install the npm packages for tests and lint into tests/node_modules/
+NPM_CI := npm ci --ignore-scripts --no-audit --no-fund --silent
+.PHONY: node-tools
+node-tools:
+	@cd tests && { [ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI); }
 
 # make node-sqlite    build the native part of better-sqlite3, unless this Node has node:sqlite
 # Its own installer downloads a binary, or else compiles for a minute or more. Without optimization that takes seconds.

@@ -1,6 +1,6 @@
 # make consul-test     the gateway against a real Consul, and with real clients; needs root; REQUESTS=n, SEED=n
 .PHONY: consul-test
-consul-test: all node-library
+consul-test: all node-library node-tools
 	@for program in consul tofu vault ansible ip; do command -v $$program >/dev/null || \
 		{ echo "make consul-test: $$program is not in PATH; see docs/dependencies.md"; exit 2; }; done
 	@unshare --net true || { echo "make consul-test: cannot create a network namespace; run it as root"; exit 2; }

@@ -10,8 +10,9 @@ from kit.harness import ROOT, Sandbox, check
 
 def test_the_manual_names_every_dependency(sandbox: Sandbox) -> None:
     debian = " ".join(re.findall(r"packages\+=\((.*?)\)", read_text(ROOT, "scripts/install-deps"), re.S)).split()
-    manifest = json.loads(read_text(ROOT, "package.json"))
-    npm = [name for kind in ("dependencies", "devDependencies", "optionalDependencies") for name in manifest[kind]]
+    manifests = [json.loads(read_text(ROOT, path)) for path in ("package.json", "tests/package.json")]
+    npm = [name for manifest in manifests for kind in ("dependencies", "devDependencies", "optionalDependencies")
+           for name in manifest.get(kind, ())]
     benchmarks = [name for path in glob.glob(os.path.join(ROOT, "tests/bench/*.py"))
                   for name in re.findall(r'need_program\("(.+?)"\)', read_text(path))]
     check(debian and npm and benchmarks, "one of the lists of packages was not found")

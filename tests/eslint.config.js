@@ -1,4 +1,4 @@
-// For `make analyze`.
+// For `make analyze`. The patterns are relative to the top folder, where scripts/analyze runs eslint.
 import js from "@eslint/js";
 import globals from "globals";
 import typescript from "typescript-eslint";
