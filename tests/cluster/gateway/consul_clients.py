@@ -2,7 +2,7 @@
 from kit.consul_clients import check_raises, python_library, run_node_client, run_python_client
 from kit.gateway import Gateway, new_token, node_and_gateway, token_flags
 from kit.harness import Sandbox
-from kit.node_library import need_library
+from kit.node_library import need_node_tools
 from kit.nodes import one_node
 from kit.real_consul import enter_namespace
 from kit.shell import same
@@ -26,6 +26,6 @@ def test_python_client_for_consul_recognizes_our_errors(sandbox: Sandbox) -> Non
 
 
 def test_node_client_for_consul(sandbox: Sandbox) -> None:
-    need_library()  # installs the packages from npm, which needs the network
+    need_node_tools()
     enter_namespace()
     run_node_client(node_and_gateway(sandbox)[1].port)

@@ -8,7 +8,7 @@ from kit.commands import execute
 from kit.consumers import report
 from kit.gateway import PATIENCE_S, Gateway, new_token, node_and_gateway, open_release, send, token_flags
 from kit.harness import TESTS, check, put_map, status, wait_for
-from kit.node_library import need_library
+from kit.node_library import need_node_tools
 from kit.retention import trim_with_noise
 from kit.validators import set_validator
 
@@ -76,7 +76,7 @@ def call_key_routes(client):
 
 
 def test_gateway_replies_match_its_openapi_description(sandbox):
-    need_library()  # also installs the validator
+    need_node_tools()
     token, line = new_token("admin", "--read", "*", "--write", "*", "--report-as", "web")
     node, gateway = node_and_gateway(sandbox, "--prefix", "/ca", *token_flags(sandbox, line))
     client = Client(gateway, token)

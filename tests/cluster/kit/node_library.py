@@ -28,6 +28,14 @@ def need_library():
             subprocess.run(["make", "-s", "-C", ROOT, "node-library"], check=True)
 
 
+def need_node_tools():
+    """Installs the npm packages for tests if they are missing, which needs the network."""
+    need_program("node")
+    with open(__file__, encoding="utf-8") as lock:
+        fcntl.flock(lock, fcntl.LOCK_EX)
+        subprocess.run(["make", "-s", "-C", ROOT, "node-tools"], check=True)
+
+
 def plain_node(sandbox):
     """Starts a cluster of one node, and returns the node."""
     need_library()
