@@ -1,6 +1,6 @@
-# make install      programs, client library, headers, manual, completion, units; prefix=/usr/local, DESTDIR=
-# make uninstall    removes them again; settings and data stay
-# make library      libchangeagent.so.1 and libchangeagent.a into build/library/
+# make install        Install the programs, the C library, the manual and the services. Set prefix or DESTDIR to choose where.
+# make uninstall      Remove the installed files, but keep the settings and the data.
+# make library        Build libchangeagent.so.1 and libchangeagent.a into build/library/.
 # Included by the Makefile. A new program is a word in USER_PROGRAMS or NODE_PROGRAMS.
 prefix       ?= /usr/local
 exec_prefix  ?= $(prefix)
@@ -55,8 +55,8 @@ build/library/libchangeagent.a: $(OUT)/library/changeagent.o
 	$(OBJCOPY) --strip-debug --wildcard --keep-global-symbol='ca_*' $< $(OUT)/library/public.o
 	@rm -f $@ && $(AR) rcs $@ $(OUT)/library/public.o
 
-# make abi          client/changeagent.abi: the functions and structs of a release, which later ones only add to
-# make abi-check    compares the library with that; a member in place of spare bytes is shown too: then make abi again
+# make abi            Record the functions and structs of the C library in client/changeagent.abi.
+# make abi-check      Compare the C library with the recorded ABI. If a new member only replaces spare bytes, run make abi.
 .PHONY: abi abi-check
 build/library/include: $(PUBLIC_HEADERS)
 	@rm -rf $@ && mkdir -p $@ && cp $^ $@
@@ -145,27 +145,27 @@ uninstall:
 	rm -rf $(DESTDIR)$(libexecdir)/changeagent $(DESTDIR)$(includedir)/changeagent $(DESTDIR)$(datadir)/changeagent
 
 .PHONY: packages
-# make packages     Debian packages into build/packages/
+# make packages       Build the Debian packages into build/packages/.
 packages:
 	@scripts/packages
 
 .PHONY: python-package node-package
-# make python-package    the wheel of the Python library into build/packages/
+# make python-package  Build the wheel of the Python library into build/packages/.
 python-package:
 	@rm -rf build/lib build/packages/*.whl && mkdir -p build/packages
 	@/usr/bin/python3 -W ignore -c 'import setuptools.build_meta as backend; backend.build_wheel("build/packages")' >/dev/null
 
-# make node-package    the .tgz of the Node library into build/packages/
+# make node-package   Build the .tgz of the Node library into build/packages/.
 node-package: node-library
 	@rm -f build/packages/*.tgz && mkdir -p build/packages
 	@npm pack --silent --ignore-scripts --pack-destination build/packages >/dev/null
 
 .PHONY: systemd-test
-# make systemd-test    install, run and remove the packages in three Debian containers; needs root
+# make systemd-test   Install, run and remove the packages in three Debian containers. Needs root.
 systemd-test: image
 	@/usr/bin/python3 tests/install/systemd.py
 
 .PHONY: image
-# make image        build/image/: root file system and Dockerfile
+# make image          Build a root file system and a Dockerfile into build/image/.
 image:
 	@scripts/image

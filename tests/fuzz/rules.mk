@@ -1,4 +1,4 @@
-# make fuzz FUZZ_SECONDS=n  each fuzz target under libFuzzer for n seconds, with ASan and UBSan. TARGET.dict has words for it.
+# make fuzz FUZZ_SECONDS=n  Run each fuzzer for n seconds, with sanitizers and the words in its .dict file.
 FUZZ_SECONDS ?= 30
 FUZZ_SOURCES := $(wildcard protocol/*.c protocol/*/*.c common/*.c) gateway/http/route.c gateway/http/tokens.c gateway/http/http_limits.c gateway/handlers/change_encode_json.c
 FUZZ_SOURCES += client/c/checkpoint/s3_access.c client/c/checkpoint/s3_reply.c
