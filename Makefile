@@ -1,17 +1,17 @@
-# make              build everything that is installed
-# make all          build only the programs, into build/bin/
-# make check T=NAME  build and run one unit test, such as T=holders or T=storage/log/journal
-# make unit         all unit tests, with sanitizers and segments of 8 MiB
-# make unit-long    the same with segments of the real size
-# make tidy         check format, function lengths, layers, call cycles and words
-# make analyze      lint and type-check the files that scripts/analyze.skip does not list
-# make format       format the C files in place
-# make docs         generate the reference pages in docs/ from their tables
-# make docs-check   fail if those pages, the list of errors or the list of pages are out of date
-# make protocol-inner  describe all messages between processes in build/protocol-inner.md
-# make clean        remove build/
-# make help         list the targets of daily work
-# make help-all     list all targets, including the long tests and the benchmarks
+# make                Build everything that is installed.
+# make all            Build only the programs, into build/bin/.
+# make check T=NAME   Build and run one unit test, such as T=holders or T=storage/log/journal.
+# make unit           Run all unit tests, with sanitizers and segments of 8 MiB.
+# make unit-long      Run all unit tests with segments of the real size.
+# make tidy           Check formatting, function lengths, layers, call cycles and vocabulary.
+# make analyze        Lint and type-check the files that scripts/analyze.skip does not list.
+# make format         Format the C files in place.
+# make docs           Generate the reference pages in docs/ from their tables.
+# make docs-check     Check that the generated pages and the lists of errors and pages are up to date.
+# make protocol-inner  Describe all messages between processes in build/protocol-inner.md.
+# make clean          Remove build/.
+# make help           List the targets of daily work.
+# make help-all       List all targets, including the long tests and the benchmarks.
 # A variant (san, long, tsan, cov, rig, fuzz) is the same tree built elsewhere with other flags. The sanitizers get only
 # line numbers; add CFLAGS=-g for a debugger. The packages are built with VARIANT=release, which adds
 # link-time optimization, and so takes much longer after each edit. CC, CPPFLAGS, CFLAGS, LDFLAGS and PKG_CONFIG have
@@ -168,12 +168,28 @@ check:
 	@$(MAKE) --no-print-directory -s VARIANT=san $(CHECKED:%=build/san/%)
 	@for test in $(CHECKED:%=build/san/%); do $$test || exit; done
 
-# Prints the comments of the form "# make TARGET  text" from this file and those that it includes.
-LIST_TARGETS := awk -F '  +' '/^\# make/ { printf "%-34s %s\n", substr($$1, 3), $$2 }' Makefile scripts/*.mk tests/*/rules.mk
+# Prints the comments of the form "# make TARGET  text" from the files that follow.
+LIST_TARGETS := awk -F '  +' '/^\# make/ { printf "  %-36s %s\n", substr($$1, 3), $$2 }'
 help:
-	@$(LIST_TARGETS) | grep -E '^make( (all|install|check|unit|cluster|tidy|analyze|format|docs|clean|help-all)( [A-Z]+=\S+)?)?  '
+	@$(LIST_TARGETS) Makefile scripts/*.mk tests/*/rules.mk | \
+		grep -E '^  make( (all|install|check|unit|cluster|tidy|analyze|format|docs|clean|help-all)( [A-Z]+=\S+)?)?  '
+
+# The groups of help-all, as folders of tests/. Any other folder counts as a test of real clusters.
+HELP_pure       := transcripts sim models fuzz tsan coverage mutants
+HELP_clients    := conformance interop consul console
+HELP_deployment := kubernetes portability
+HELP_clusters   := cluster $(filter-out cluster rigs bench $(HELP_pure) $(HELP_clients) $(HELP_deployment), \
+	$(patsubst tests/%/rules.mk,%,$(wildcard tests/*/rules.mk)))
+list_group = printf '\n%s\n' '$(1):' && $(LIST_TARGETS) $(3) $(2:%=tests/%/rules.mk)
 help-all:
-	@$(LIST_TARGETS)
+	@echo 'scripts/test runs the usual tests, and docs/internals/testing.md describes all of them.'
+	@$(call list_group,Daily work,,Makefile)
+	@$(call list_group,Installation and deployment,$(HELP_deployment),scripts/*.mk)
+	@$(call list_group,Tests of the core and of the tests themselves,$(HELP_pure))
+	@$(call list_group,Tests of real clusters,$(HELP_clusters))
+	@$(call list_group,Client libraries and the gateway,$(HELP_clients))
+	@$(call list_group,Disk and memory faults,rigs)
+	@$(call list_group,Benchmarks,bench)
 
 $(OUT)/protocol-inner: $(OUT)/scripts/protocol-inner.o $(call objects,protocol) $(call objects,common)
 	$(LINK) $^ $(LIBS) -o $@

@@ -1,4 +1,4 @@
-# make static       archives with a static changeagent for amd64 and arm64, into build/static/; ARCHITECTURES=amd64 for one
+# make static         Build a static changeagent for amd64 and arm64 into build/static/. ARCHITECTURES=amd64 selects one.
 # Included by the Makefile. scripts/static calls the rule below with VARIANT=static and the compiler for an architecture.
 .PHONY: static
 static:

@@ -1,5 +1,5 @@
-# make aging SEEDS=n    real clusters through a seeded year of use and faults; tests/aging/README.md has the options
-# make aging-steady     a node with constant live data must not grow from month three to month twelve
+# make aging SEEDS=n  Take clusters through a simulated year of use and faults. See tests/aging/README.md.
+# make aging-steady   Check that a node with a constant amount of live data does not grow during a year.
 AGING = CHANGEAGENT_BIN=$(or $(CHANGEAGENT_BIN),$(CURDIR)/build/aging) tests/seeds/run aging
 
 .PHONY: aging aging-steady aging-programs

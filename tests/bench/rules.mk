@@ -6,7 +6,7 @@ $(OUT)/tests/bench/rival-load: $(RIVAL_LOAD) $(OUT)/cmd/changeagent/bench/histog
 .PHONY: rival-load
 rival-load: $(OUT)/tests/bench/rival-load
 
-# make bench-table        what a cluster of three can do here, a line each; BENCH_LINES=word for some
+# make bench-table    Measure a cluster of three nodes under various loads. BENCH_LINES=word selects rows.
 $(OUT)/tests/bench/fanout_bench: $(OUT)/tests/bench/fanout_bench.o $(OUT)/tests/bench/zmtp.o \
 		$(OUT)/cmd/changeagent/bench/histogram.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
@@ -19,7 +19,7 @@ bench-table: all $(OUT)/tests/bench/fanout_bench $(OUT)/tests/bench/steady_bench
 $(OUT)/tests/bench/steady_bench: $(OUT)/tests/bench/steady_bench.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
 
-# make bench-fleet        1 MB to 2000 watchers beside nginx and etcd; FLEET="--scale 0.1 delivery" for less, or --help
+# make bench-fleet    Compare delivery to 2000 watchers with nginx and etcd. FLEET=--help lists the rows and options.
 FLEET_TOOLS := $(addprefix $(OUT)/tests/bench/,fleet_watchers fleet_writer fleet_etcd_watchers)
 $(FLEET_TOOLS): %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
 	$(LINK) $^ $(LIBS) -o $@
@@ -30,7 +30,7 @@ $(OUT)/tests/bench/fleet_etcd_watchers: private LIBS += -lnghttp2 -lssl -lcrypto
 bench-fleet: all $(FLEET_TOOLS)
 	@/usr/bin/python3 -B tests/bench/fleet.py --tools $(OUT)/tests/bench $(FLEET)
 
-# make bench-validators   what a validator costs a put; VALIDATORS="--seconds 2 --turns 1" for less
+# make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
 $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 	$(LINK) $^ -lmicrohttpd -o $@
 
@@ -38,7 +38,7 @@ $(OUT)/tests/bench/validator_server: $(OUT)/tests/bench/validator_server.o
 bench-validators: all $(OUT)/tests/bench/validator_server
 	@/usr/bin/python3 tests/bench/validators_bench.py $(VALIDATORS)
 
-# make bench-gateway      the gateway beside etcd's own and beside Consul; needs root, wrk, etcd-server and consul
+# make bench-gateway  Compare the gateway with those of etcd and Consul. Needs root, wrk, etcd-server and consul.
 #                         GATEWAY="--seconds 2 --pairs 1" for less
 #                         BEFORE=DIR/build/bin also compares each row with another build
 #                         CHANGEAGENT_BIN=DIR/build/bin measures the programs of another build
@@ -47,22 +47,27 @@ bench-gateway: all
 	@/usr/bin/python3 tests/bench/gateway_bench.py $(GATEWAY)
 	@/usr/bin/python3 tests/bench/consul_bench.py $(GATEWAY) $(if $(BEFORE),--before $(BEFORE))
 
-# make bench-neighbors    a quiet tenant beside a busy one; NEIGHBORS="pages gateway --seconds 2" for less
+# make bench-neighbors  Measure a quiet tenant beside a busy one. NEIGHBORS="pages gateway --seconds 2" is shorter.
 .PHONY: bench-neighbors
 bench-neighbors: all
 	@/usr/bin/python3 tests/bench/neighbors_bench.py $(NEIGHBORS)
 
-# make bench-growth       does a log that has grown cost more: GROWTH="100000 10000000 --keep DIR"
+# make bench-clients  Compare the speed of the Python and Node libraries with that of the C library.
+.PHONY: bench-clients
+bench-clients: all $(OUT)/tests/conformance/driver node-library
+	@tests/conformance/bench
+
+# make bench-growth   Compare a long log with a short one. GROWTH="100000 10000000" sets their lengths.
 .PHONY: bench-growth
 bench-growth: all
 	@/usr/bin/python3 tests/bench/growth.py $(or $(GROWTH),100000 10000000)
 
-# make soak MINUTES=n     full load for so long: what grows that should not
+# make soak MINUTES=n  Check that memory, files and queues do not grow under full load.
 .PHONY: soak
 soak: all
 	@/usr/bin/python3 tests/bench/soak.py --minutes $(or $(MINUTES),10)
 
-# make bench-programs     build the programs of all benchmarks, without running them
+# make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
 	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,validator_server rival-load)

@@ -1,6 +1,6 @@
-# make cluster-quick  a sample of the next target for each feature (two minutes)
-# make cluster        real processes: kill, stop, damage (ten minutes)
-# make cluster-long   the same with the full counts
+# make cluster-quick  Run a sample of the cluster tests for each feature (two minutes).
+# make cluster        Test real processes under kills, pauses and corruption (ten minutes). CLUSTER_TESTS=word selects tests.
+# make cluster-long   Run all cluster tests with their full counts.
 CLUSTER_CLIENTS := $(addprefix $(OUT)/tests/cluster/,load bank keys_client report_client)
 $(OUT)/tests/cluster/load: $(OUT)/tests/cluster/kit/load.o
 $(OUT)/tests/cluster/bank: $(OUT)/tests/cluster/kit/bank.o
@@ -25,12 +25,12 @@ cluster cluster-long: node-sqlite $(OUT)/tests/rigs/disk
 	@tests/cluster/build-older
 	@$(RUN_CLUSTER) $(if $(filter cluster-long,$@),--long) $(CLUSTER_TESTS)
 
-# make outbox-long    100,000 random transactions in PostgreSQL beside one relay; SEED=n repeats their choices
+# make outbox-long    Relay 100,000 random PostgreSQL transactions. SEED=n repeats a run.
 .PHONY: outbox-long
 outbox-long: all
 	@$(RUN_CLUSTER) --long outbox_equals_the_table
 
-# make s3-test    checkpoints in a private bucket of a real MinIO, which it takes from PATH; needs root
+# make s3-test        Test checkpoints in a private bucket of a real MinIO server. Needs root and minio.
 .PHONY: s3-test
 s3-test: all node-sqlite
 	@for program in minio curl openssl ip; do command -v $$program >/dev/null || \
@@ -38,7 +38,7 @@ s3-test: all node-sqlite
 	@unshare --net true || { echo "make s3-test: cannot create a network namespace; run it as root"; exit 2; }
 	@$(RUN_CLUSTER) --long s3_minio.py
 
-# make nemesis MINUTES=n    real clusters under pairs of faults, one seed after the other; SEED=n plays one plan
+# make nemesis MINUTES=n  Test clusters under pairs of random faults. SEED=n repeats a run. Needs root.
 .PHONY: nemesis
 nemesis: all $(OUT)/tests/cluster/load $(OUT)/tests/cluster/bank
 	@LOAD=$(OUT)/tests/cluster/load /usr/bin/python3 tests/cluster/raft/nemesis.py \

@@ -1,45 +1,40 @@
-# make conformance    the client libraries against the same scenarios; CLIENTS="c python" and SCENARIOS=word for some
+# make conformance    Run the same scenarios with each client library. CLIENTS="c python" and SCENARIOS=word select some.
 $(OUT)/tests/conformance/driver: $(OUT)/tests/conformance/driver.o $(foreach f,client/c protocol common,$(call objects,$(f)))
 	@mkdir -p $(@D)
 	$(LINK) $^ $(LIBS) -o $@
 
-# make conformance-mistakes    plants mistakes in the libraries, which the scenarios must notice; SCENARIOS=word for some
+# make conformance-mistakes  Check that the scenarios detect mistakes that are planted in the libraries.
 .PHONY: conformance-mistakes
 conformance-mistakes: all node-sqlite
 	@tests/cluster/build-older
 	@tests/conformance/mistakes $(SCENARIOS)
 
-# make bench-clients    the speed of the Python and Node libraries, beside that of C
-.PHONY: bench-clients
-bench-clients: all $(OUT)/tests/conformance/driver node-library
-	@tests/conformance/bench
-
-# make conformance-long CHANGES=n    followers, while half of all events are lost and the nodes are killed in turn
+# make conformance-long CHANGES=n  Test followers while half of all events are lost and the nodes are killed in turn.
 # It ends with a minute without nodes, a certificate that ends, 10 000 aborted followers
 .PHONY: conformance-long
 conformance-long: all $(OUT)/tests/conformance/driver $(OUT)/tests/cluster/clock.so node-library
 	@tests/conformance/storm $(CHANGES)
 	@tests/conformance/endurance
 
-# make client-examples    the examples in the manuals of the libraries, as printed; FROM=--installed installs the libraries first
+# make client-examples  Run the examples in the manuals of the libraries. FROM=--installed installs the libraries first.
 .PHONY: client-examples
 client-examples: all node-library
 	@tests/conformance/examples $(FROM)
 
-# make node-library    build the library for Node into build/node/
+# make node-library   Build the Node library into build/node/.
 .PHONY: node-library conformance
 node-library: build/node/index.js
 build/node/index.js: package-lock.json client/node/tsconfig.json $(wildcard client/node/src/*)
 	@[ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI)
 	@node_modules/.bin/tsc -p client/node
 
-# make node-tools    install the npm packages for tests and lint into tests/node_modules/
+# make node-tools     Install the npm packages for tests and lint into tests/node_modules/.
 NPM_CI := npm ci --ignore-scripts --no-audit --no-fund --silent
 .PHONY: node-tools
 node-tools:
 	@cd tests && { [ node_modules/.package-lock.json -nt package-lock.json ] || $(NPM_CI); }
 
-# make node-sqlite    build the native part of better-sqlite3, unless this Node has node:sqlite
+# make node-sqlite    Build the native part of better-sqlite3, unless this Node has node:sqlite.
 # Its own installer downloads a binary, or else compiles for a minute or more. Without optimization that takes seconds.
 .PHONY: node-sqlite
 node-sqlite: node-library

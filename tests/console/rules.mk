@@ -1,6 +1,6 @@
-# make console        the quick tests of the console in Chromium; CONSOLE_TESTS=word selects among all
-# make console-long   all its tests, with a time limit on the verdict, a million keys and 10,000 consumers
-# make console-screenshots    every view at two widths, light and dark, into build/screenshots/
+# make console        Run the quick tests of the console in Chromium. CONSOLE_TESTS=word selects among all tests.
+# make console-long   Run all tests of the console, including those with a million keys and 10,000 consumers.
+# make console-screenshots  Save a picture of every view of the console into build/screenshots/.
 .PHONY: console console-long console-screenshots
 console: all node-library node-tools
 	@tests/console/run $(CONSOLE_TESTS)

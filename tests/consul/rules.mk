@@ -1,4 +1,4 @@
-# make consul-test     the gateway against a real Consul, and with real clients; needs root; REQUESTS=n, SEED=n
+# make consul-test    Compare the gateway with a real Consul, and run real clients. Takes REQUESTS=n and SEED=n. Needs root.
 .PHONY: consul-test
 consul-test: all node-library node-tools
 	@for program in consul tofu vault ansible ip; do command -v $$program >/dev/null || \

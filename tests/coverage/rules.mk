@@ -1,4 +1,4 @@
-# make coverage   branches of the core that no unit test, transcript or simulation takes
+# make coverage       List the branches of the Raft core that no unit test, transcript or simulation takes.
 # Those of the core include it, or a kit that does.
 CORE_KITS  := $(shell grep -lE '"(consensus/|tests/kit/raft_kit)' tests/kit/*_kit.h)
 empty      :=

@@ -1,5 +1,5 @@
-# make kubernetes-test    the Helm chart on a real control plane, with pods from `make image`; KUBERNETES_TESTS=word for some
-# make kubernetes-manifest    render scripts/kubernetes.yaml from the Helm chart
+# make kubernetes-test  Test the Helm chart on a real control plane. KUBERNETES_TESTS=word selects tests.
+# make kubernetes-manifest  Render scripts/kubernetes.yaml from the Helm chart.
 .PHONY: kubernetes-test kubernetes-manifest
 kubernetes-test:
 	@tests/kubernetes/run --check

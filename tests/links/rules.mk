@@ -1,4 +1,4 @@
-# make links           servers and clients on slow and distant links, beside curl; LINKS=word selects scenarios; needs root
+# make links          Test servers and clients on slow and distant links. LINKS=word selects scenarios. Needs root.
 .PHONY: links
 links cluster-quick cluster cluster-long: $(OUT)/tests/bench/fleet_watchers
 links: all node-library

@@ -1,4 +1,4 @@
-# make models     the mechanisms of the core as Spin models: with the rules, and with each of them broken
+# make models         Check the Spin models of the Raft core, with all rules and with each rule removed.
 .PHONY: models
 models:
 	@command -v spin >/dev/null || { echo "models: needs spin (Debian: apt install spin); nothing was checked"; exit 1; }

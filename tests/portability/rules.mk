@@ -1,4 +1,4 @@
-# make portability    other compilers, glibc 2.34, the static build, arm64, and fresh Debian 12 and 13; needs root
+# make portability    Test other compilers, an old glibc, the static build, arm64, and Debian 12 and 13. Needs root.
 .PHONY: portability
 portability:
 	@tests/portability/run $(PORTABILITY)

@@ -1,5 +1,5 @@
-# make rollouts    "green means live": 500 seeds of publish --wait-for against sync processes with faults; SEEDS, FIRST, SEED, JOBS
-# make releases    200 seeds of publish --stages with killed publishers and machines, full disks, trims and restores; the same options
+# make rollouts       Check that publish --wait-for succeeds only if the files are live. See tests/rollouts/README.md.
+# make releases       Check staged releases under kills, full disks, trims and restores. Needs root.
 # SEEDS=n replaces these counts, because the last --seeds applies.
 .PHONY: rollouts releases
 rollouts: all

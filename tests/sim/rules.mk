@@ -1,6 +1,5 @@
-# make sim SEED=n     one run of the simulator, byte for byte the same each time, with its options and transitions
-#                     TRACE=file: each step of each core, for tests/trace/check.py
-# make sim SEEDS=n    n runs and the summary; FROM=n the first, JOBS=n processes
+# make sim SEEDS=n    Simulate n clusters, starting at seed FROM, in JOBS processes. SEED=n repeats one run exactly.
+# With SEED=n, TRACE=file records each step of each core, for tests/trace/check.py.
 # The simulator runs the core under the sanitizers; SIM_VARIANT=plain is faster.
 SIM_VARIANT ?= san
 SIM_OBJECTS := $(call objects,tests/sim)
@@ -20,12 +19,12 @@ sim:
 	@$(if $(SEED),true,build/$(SIM_VARIANT)/tests/sim/sim --scenarios $(or $(STARTS),200))
 	@$(if $(SEED),true,build/$(SIM_VARIANT)/tests/sim/sim --cells 1)
 
-# make sim-long    thousands of seeds, without sanitizers
+# make sim-long       Simulate thousands of clusters, without sanitizers.
 .PHONY: sim-long
 sim-long:
 	@$(MAKE) --no-print-directory sim SIM_VARIANT=plain SEEDS=$(or $(SEEDS),3000) STARTS=$(or $(STARTS),1000)
 
-# make sim-record RECORD=file SEEDS=n  a slice of SECONDS (100) of a long run, and the sums so far; repeat until n are done
+# make sim-record RECORD=file SEEDS=n  Continue a long simulation for SECONDS (100), and keep its totals in the file.
 .PHONY: sim-record
 sim-record:
 	@$(MAKE) --no-print-directory -s build/plain/tests/sim/sim

@@ -1,5 +1,5 @@
-# make transcripts            every script must leave the trace that stands in it
-# make transcripts-rewrite    writes the traces anew; look at the diff before you commit it
+# make transcripts    Check that the Raft core produces the expected trace for each script.
+# make transcripts-rewrite  Update the expected traces. Review the diff before you commit it.
 $(OUT)/tests/transcripts/transcript: $(OUT)/tests/transcripts/transcript.o $(SIM_WORLD) $(SIM_CORE)
 	$(LINK) $^ $(LIBS) -o $@
 

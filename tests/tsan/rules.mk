@@ -1,4 +1,4 @@
-# make tsan    the threads of storage and of the gateway, under the thread sanitizer
+# make tsan           Test the threads of storage and of the gateway under the thread sanitizer.
 TSAN_UNITS := $(addprefix build/tsan/tests/unit/,$(addsuffix _test,common/worker storage/threads storage/threads_keys \
 	storage/threads_cut storage/journal_thread storage/state/prefetch storage/snapshot/snapshot))
 # The gateway's threads have no unit tests. These tests run it, and the nodes behind it, as real processes.
