@@ -32,6 +32,7 @@ async function killAndRestart({ world, tab, long }, name) {
 }
 
 export async function a_dead_voter_changes_the_verdict(context) {
+  await context.world.put("overview/first", "1"); // an empty cluster has a warning
   const { name } = await chooseVictim(context);
   await context.tab.see(/free of/);
   await context.tab.see("the log is never trimmed");
