@@ -69,7 +69,7 @@ static enum err change_parts_find(struct span body, const struct change_limits *
     struct wire_value map, key, list;
     *parts = (struct change_parts){0};
     if (!wire_next(&body, &map) || map.kind != WIRE_MAP)
-        return fail(ERR_BAD_REQUEST, detail, "body: a msgpack map");
+        return fail(ERR_BAD_REQUEST, detail, "body: must be a msgpack map with `changes`");
     for (uint64_t i = 0; i < map.number; i++) {
         if (!wire_next(&body, &key) || key.kind != WIRE_TEXT)
             return fail(ERR_BAD_REQUEST, detail, "body: must be a map with string keys");
@@ -81,7 +81,9 @@ static enum err change_parts_find(struct span body, const struct change_limits *
         bool is_level = span_is(key.bytes, "feature_level");
         if (!is_deadline && !is_expect && !is_inherit && !is_level &&
             !span_is(key.bytes, "changes"))
-            return fail(ERR_UNSUPPORTED, detail, "body: a field that this version does not know");
+            return fail(ERR_UNSUPPORTED, detail,
+                        "body: a field that this version does not know; the fields of a change "
+                        "belong in a map in the array `changes`");
         if (is_deadline)
             TRY(read_deadline(&body, i == 0, &parts->terms.deadline, detail));
         else if (is_level)
@@ -286,7 +288,8 @@ static struct result read_field(struct span key, struct span *rest,
         return INVALID(ERR_BAD_REQUEST, "a change is truncated");
     if (span_is(key, "data")) {
         if (value.kind != WIRE_BIN && value.kind != WIRE_TEXT)
-            return INVALID(ERR_BAD_REQUEST, "data: bin or text");
+            return INVALID(ERR_BAD_REQUEST, "data: must be a bin or a string; encode "
+                                            "other values first, for example as JSON");
         change->data = value.bytes;
         return VALID;
     }
@@ -296,7 +299,7 @@ static struct result read_field(struct span key, struct span *rest,
         return read_type(&value, &change->type);
     if (span_is(key, "key")) {
         change->has_key = true;
-        return read_text(&value, CHANGE_KEY_MAX, &change->key, "key: a text",
+        return read_text(&value, CHANGE_KEY_MAX, &change->key, "key: must be a string",
                          "key: too long; limit 1024 bytes");
     }
     if (span_is(key, "delete")) {
@@ -308,11 +311,13 @@ static struct result read_field(struct span key, struct span *rest,
         return read_headers(rest, &change->headers);
     }
     if (span_is(key, "ctype"))
-        return read_text(&value, CHANGE_CTYPE_MAX, &change->ctype, "ctype: a text",
+        return read_text(&value, CHANGE_CTYPE_MAX, &change->ctype, "ctype: must be a string",
                          "ctype: too long; limit 128 bytes");
     if (span_is(key, "id") || span_is(key, "ts") || span_is(key, "hash"))
         return read_position(key, &value, change);
-    return INVALID(ERR_UNSUPPORTED, "a change has a field that this version does not know");
+    return INVALID(ERR_UNSUPPORTED,
+                   "a change has a field that this version does not know; "
+                   "the fields are key, data, tags, type, delete, headers and ctype");
 }
 
 static void change_clear(struct change *change)

@@ -79,6 +79,17 @@ def test_a_wrong_field_is_named_with_its_remedy(sandbox: Sandbox) -> None:
         check(advice in reply["detail"], "%r: %r" % (fields, reply))
 
 
+def test_a_wrong_body_is_explained_with_the_fields_that_exist(sandbox: Sandbox) -> None:
+    api = wait_leader(sandbox.cluster(1).nodes).places()["api"]
+    for body, advice in (({"changes": [{"key": "k", "value": "x"}]}, "key, data, tags"),
+                         ({"key": "k", "data": "x"}, "in the array `changes`"),
+                         ([{"key": "k"}], "must be a msgpack map with `changes`"),
+                         ({"changes": [{"data": {"color": "blue"}}]}, "data: must be a bin or a string"),
+                         ({"changes": [{"key": b"k"}]}, "key: must be a string")):
+        reply = ask(api, "put", 10, txid=os.urandom(16), body=msgpack.packb(body))
+        check(advice in reply["detail"], "%r: %r" % (body, reply))
+
+
 def test_unknown_fields_are_allowed_and_named(sandbox: Sandbox) -> None:
     api = wait_leader(sandbox.cluster(1).nodes).places()["api"]
     put = {"txid": os.urandom(16), "body": msgpack.packb({"changes": [{}]})}
