@@ -420,3 +420,34 @@ TEST(the_discarded_bytes_of_a_truncated_frame_are_authenticated)
     settle(&pair, (struct pieces){.most = 4096});
     CHECK(pair.listener.err == ERR_BAD_MESSAGE && pair.listener.messages == 0);
 }
+
+/* The pieces also end inside the heads of the frames, and contain several frames. */
+static void truncate_before_a_message(bool secure, size_t piece, bool decrypts_ahead)
+{
+    SCOPED(pair) pair;
+    SCOPED(bytes) said = {0};
+    say_too_much(&pair, secure);
+    say(&pair.caller, &said, 3, 2);
+    struct span wire = zmtp_waiting(&pair.caller.zmtp);
+    while (wire.size > 0 && pair.listener.err == ERR_NOT_FOUND) {
+        size_t size = receive(&pair.listener, wire, piece);
+        wire = SPAN(wire.data + size, wire.size - size);
+        if (decrypts_ahead)
+            zmtp_decrypt_ahead(&pair.listener.zmtp);
+        hear_all(&pair.listener);
+    }
+    struct span heard = bytes_span(&pair.listener.heard);
+    CHECK(pair.listener.messages == 2 && pair.listener.capacity_max <= KiB(512));
+    CHECK(memcmp(heard.data + sizeof(uint32_t) + sizeof(size_t), body, 1024 - CURVE_BEFORE) == 0);
+    CHECK(span_equal(SPAN(heard.data + heard.size - said.size, said.size), bytes_span(&said)));
+}
+
+TEST(a_truncated_frame_keeps_its_start_and_the_next_message_in_pieces_of_any_size)
+{
+    static const size_t pieces[] = {1, 5, 64, 1024, 1033, 1034, 65535, ONE_PIECE};
+    for (size_t i = 0; i < COUNT_OF(pieces); i++) {
+        truncate_before_a_message(false, pieces[i], false);
+        truncate_before_a_message(true, pieces[i], false);
+        truncate_before_a_message(true, pieces[i], true);
+    }
+}
