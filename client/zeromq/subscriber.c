@@ -145,11 +145,12 @@ static void deliver(msgpack_object change)
 
 static void pack_list(msgpack_packer *out)
 {
-    msgpack_pack_map(out, 5);
+    msgpack_pack_map(out, 6);
     pack(pack(out, "verb"), "list");
     msgpack_pack_uint64(pack(out, "since"), position);
     msgpack_pack_uint64(pack(out, "min_id"), target);
     msgpack_pack_uint64(pack(out, "limit"), 1000);
+    msgpack_pack_uint64(pack(out, "bytes"), 32768);
     msgpack_pack_array(pack(out, "tags"), 1);
     pack(out, tag);
 }
@@ -198,7 +199,7 @@ static void follow(zsock_t *stream)
 
 int main(int argc, char **argv)
 {
-    if (argc < 4)
+    if (argc < 4 || argv[3][strspn(argv[3], "0123456789")] != '\0')
         fail("usage", "subscriber tcp://HOST:PORT TAG POSITION [CREDENTIALS]");
     if (argc > 4 && (credentials = zconfig_load(argv[4])) == NULL)
         fail(argv[4], "cannot be read as a credentials file");

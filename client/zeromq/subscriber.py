@@ -63,7 +63,7 @@ def deliver(change: Any) -> None:
 def catch_up(target: int) -> None:
     global position
     while True:
-        page = request("list", since=position, tags=[tag], min_id=target, limit=1000)
+        page = request("list", since=position, tags=[tag], min_id=target, limit=1000, bytes=32768)
         for change in page.get("changes", []):
             deliver(change)
         position = max(position, page["scanned_to"])

@@ -16,6 +16,7 @@ from kit.harness import ROOT, Sandbox, check, context, log_of, long_only, tool, 
 from kit.manual import blocks
 from kit.nodes import restart_node
 from kit.retention import trim_with_noise
+from kit.slow_link import SlowLink
 
 PAGE = "docs/zeromq.md"
 FILES = ("writer.py", "subscriber.py", "writer.c", "subscriber.c")
@@ -122,6 +123,7 @@ def test_the_zeromq_subscribers_miss_nothing_through_an_overflow_and_a_restart(s
     site = Site(sandbox)
     ids = [int(execute(*argv, code=0).stdout) for argv in site.all_four("writer", "greetings", "hello")]
     check(ids == [1, 2, 3, 4], "the writers printed %s" % ids)
+    execute(*site.both("subscriber", site.plain, "greetings", "4x")[1], code=1)
     subscribers = site.subscribe()
     neighbor = Running(sandbox, site.both("subscriber", site.plain, "greetings2", "0")[0])
     expect_all(subscribers, ids)
@@ -171,6 +173,16 @@ def test_the_zeromq_subscribers_fail_with_a_message_after_a_trim_or_a_restore(sa
     while_paused(subscribers, lambda: restore_in_place(sandbox, site.node, saved))
     for subscriber in subscribers:
         subscriber.expect_failure("the log was replaced")
+
+
+@long_only
+def test_the_zeromq_subscribers_catch_up_over_a_slow_link(sandbox: Sandbox) -> None:
+    """One page with all of these changes would take longer than the timeout of the socket."""
+    site, link = Site(sandbox), SlowLink(sandbox, rtt_ms=100, kbit=512)
+    node = wait_leader(link.cluster([link.near_home]).nodes)
+    ids = [write(node, {"tags": ["greetings"], "data": "x" * 10000}) for _ in range(30)]
+    for argv in site.both("subscriber", node.places()["api"], "greetings", "0"):
+        Running(sandbox, link.command(*argv)).expect(ids)
 
 
 def test_a_zeromq_tenant_is_told_to_use_the_long_poll_which_works(sandbox: Sandbox) -> None:
