@@ -70,9 +70,8 @@ class Product:
         return os.path.join(self.dir, "%s-%d-%d.cred" % (name, key, renewal))
 
     def build_c_consumer(self):
-        sources = [path for folder in ("client", "protocol", "common")
-                   for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)
-                   if not path.startswith("client/program/")]
+        sources = [path for folder in ("client/c", "protocol", "common")
+                   for path in glob.glob(folder + "/**/*.c", root_dir=self.root, recursive=True)]
         objects = [os.path.join(self.root, "build", "plain", path[:-2] + ".o") for path in sources]
         run("gcc", "-std=gnu17", "-D_GNU_SOURCE", "-Wall", "-Wextra", "-Werror", "-fno-lto", "-pthread",
             *([] if self.has_keys else ["-DWITHOUT_KEYS"]),
