@@ -89,8 +89,8 @@ def test_the_loop_on_the_protocol_page_loses_no_update(sandbox):
     loop = read_text(ROOT, "docs", "internals", "protocol.md").split("```python\ndef update(")[1].split("```")[0]
 
     def count_up(node):
-        names = {"os": os, "msgpack": msgpack,
-                 "request": lambda verb, **fields: ask(node.places()["api"], verb, **fields)}
+        names = {"os": os, "msgpack": msgpack, "time": time,
+                 "exchange": lambda verb, **fields: ask(node.places()["api"], verb, **fields) or {"retryable": True}}
         exec("def update(" + loop, names)  # pylint: disable=exec-used
         for _ in range(10):
             names["update"]("counter", lambda old: b"%d" % (int(old or 0) + 1))
