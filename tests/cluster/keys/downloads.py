@@ -155,6 +155,21 @@ def test_slow_readers_of_one_value_share_it_and_hold_up_nobody(sandbox):
             check(reply.get("changes", [reply.get("change")])[0]["data"] == value, "%.200r" % reply)
 
 
+def test_slow_watchers_do_not_keep_a_page_of_another_prefix_waiting(sandbox):
+    _, node, model = node_and_model(sandbox)
+    random_values(node, model, "large/", 1)
+    other = random_values(node, model, "other/", 1)
+    groups = []
+    for _ in range(9):  # in groups, so that none gives up before its page begins to arrive
+        groups.append(SlowReaders(node, [{"verb": "watch_keys", "prefix": "large/"}] * 16))
+        for group in groups:
+            group.show_life()
+    page = ask(node.places()["api"], "watch_keys", 30, prefix="other/")
+    check([row["data"] for row in page.get("changes", [])] == list(other.values()), "%.200r" % page)
+    for group in groups:
+        group.finish([])
+
+
 def test_slow_readers_of_different_pages_fill_only_their_part_of_the_memory(sandbox):
     _, node, model = node_and_model(sandbox)
     large = random_values(node, model, "large/", 30)
