@@ -606,6 +606,24 @@ void ca_watch_fail(struct ca_watch *watch, const char *reason);
  * whose reload has failed. The id is reported from feature level 7 on; 0 means none. */
 void ca_watch_fail_live(struct ca_watch *watch, const char *reason, uint64_t live_id);
 
+enum ca_report_flag {
+    CA_REPORT_PRESENCE = 1,   /* set by the library: the nodes hear from this watcher regularly */
+    CA_REPORT_ONCE = 2,       /* the program exits after this report, so it is never silent */
+    CA_REPORT_UNHEALTHY = 4,  /* its health check fails */
+    CA_REPORT_REGRESSED = 8,  /* with UNHEALTHY: it was healthy before a change, and not since */
+    CA_REPORT_EDITED = 16,    /* its files differ from its version */
+    CA_REPORT_TRYING = 32,    /* it runs an open release */
+    CA_REPORT_REVERTING = 64, /* it has not finished reverting a release that has ended */
+};
+
+/* Replaces the flags and the detail, which may be NULL and is cut to 200 bytes. Does not wait. A
+ * change is reported like an ack, and together with an ack or failure that follows before the next
+ * poll. Below feature level 9, reports are sent without the status.
+ *
+ * The nodes hear from a watch with a `consumer` as long as the program calls ca_poll or another
+ * function that polls. After 30 s without such a call, it counts as silent. */
+void ca_watch_set_status(struct ca_watch *watch, uint64_t flags, const char *detail);
+
 /* Waits until the last report is stored; ca_watch_close does not. Returns CA_TIMEOUT, or CA_REFUSED
  * with E_DENIED, E_LIMIT, E_HISTORY or E_UNSUPPORTED (the cluster is below feature level 5). */
 enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms);

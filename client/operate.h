@@ -330,7 +330,10 @@ struct ca_consumer_info {
     uint64_t live;     /* see ca_watch_fail_live */
     bool is_starting;  /* it has announced itself, and has not reported a state since */
     bool is_rejected;  /* the cluster does not accept its reports; `failure` says why */
-    char spare[CA_SPARE - sizeof(uint32_t) - sizeof(uint64_t) - 2 * sizeof(bool)];
+    char padding[6];
+    uint64_t flags;     /* enum ca_report_flag */
+    const char *detail; /* of the flags, or NULL */
+    char spare[CA_SPARE - sizeof(uint32_t) - 3 * sizeof(uint64_t) - sizeof(const char *)];
 };
 
 /* A zeroed query reads the first page of all consumers. */
@@ -357,6 +360,33 @@ struct ca_consumer_page {
 enum ca_code ca_consumer_page(struct ca *ca, const struct ca_consumer_query *query,
                               struct ca_consumer_page *page);
 void ca_consumer_page_close(struct ca_consumer_page *page);
+
+/* A process that a node has heard from under the name of a watcher. A running watcher is heard at
+ * least every 7 s, by the node that it uses. Two processes have run at the same time if the
+ * `age_ms` of each is less than the `known_ms` of the other; after a restart, that is not so. */
+struct ca_presence_info {
+    const char *name;  /* belongs to the page */
+    uint64_t process;  /* the same at every node; the workers of one server share it */
+    uint64_t age_ms;   /* since its last request arrived */
+    uint64_t known_ms; /* since its first request arrived at this node */
+    char spare[CA_SPARE];
+};
+
+struct ca_presence_page {
+    struct ca_presence_info *at; /* in the order of their names, with up to 4 rows for each */
+    uint32_t count;
+    bool at_end;           /* if false, count is at least 1 */
+    uint64_t listening_ms; /* for how long this node has been recording without a gap */
+    uint64_t now;          /* log time, which advances here even while nothing is written */
+    char spare[CA_SPARE];
+};
+
+/* Reads a page of the watchers that the node in `slot` has heard from, with the permissions of
+ * ca_consumer_page. `query` may be NULL; its `limit` counts names, and its `change` is ignored. All
+ * rows of a name are on one page. Returns CA_REFUSED with E_UNSUPPORTED if the node is too old. */
+enum ca_code ca_presence_page(struct ca *ca, int slot, const struct ca_consumer_query *query,
+                              struct ca_presence_page *page);
+void ca_presence_page_close(struct ca_presence_page *page);
 
 /* Adds a consumer or moves its place, also back. CA_UNCHANGED keeps position or hold_s.
  * CA_TRUNCATED: the changes behind the position are cut. CA_REFUSED: E_AHEAD, E_DENIED, E_LIMIT,

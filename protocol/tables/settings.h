@@ -24,8 +24,9 @@
  * may have the table of storage/keys/tombstones.h.
  * Level 7: consumers can expire, and rejected reports are recorded (consumer_reports.h). The names
  * of writers are stored.
- * Level 8: a condition can name the history of its id, and a put can have more conditions. */
-#define SETTINGS_FEATURE_LEVEL 8
+ * Level 8: a condition can name the history of its id, and a put can have more conditions.
+ * Level 9: the report of a watcher has a status (consumer_reports.h). */
+#define SETTINGS_FEATURE_LEVEL 9
 
 enum {
     SETTINGS_LEVEL_INHERITANCE = 3,
@@ -41,6 +42,7 @@ enum {
     SETTINGS_LEVEL_FLEETS = 7,
     SETTINGS_LEVEL_WRITER_NAMES = 7,
     SETTINGS_LEVEL_CONDITION_CURSORS = 8,
+    SETTINGS_LEVEL_STATUS = 9,
     SETTINGS_LEVEL_KEYS = CHANGE_LEVEL_KEYS
 };
 
