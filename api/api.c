@@ -63,7 +63,7 @@ static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_MEMBERS] = admin_members_request,
     [MESSAGE_BACKUP] = backup_request,
     [MESSAGE_SCAN] = reads_request,
-    [MESSAGE_WATCH_KEYS] = reads_request,
+    [MESSAGE_WATCH_KEYS] = presence_requests_watch,
     [MESSAGE_SCAN_AT] = reads_request,
     [MESSAGE_KEY_HISTORY] = reads_request,
     [MESSAGE_WRITER_NAME] = writer_names_request,
@@ -72,6 +72,8 @@ static request_handler *const handlers[MESSAGE_TYPE_MAX] = {
     [MESSAGE_CHECKPOINTS] = checkpoints_request,
     [MESSAGE_CONSUMERS] = consumers_request,
     [MESSAGE_CONSUMER_PAGE] = consumers_request,
+    [MESSAGE_HEARTBEAT] = presence_requests_heartbeat,
+    [MESSAGE_PRESENCE_PAGE] = presence_requests_page,
 };
 
 static struct refusal check_rights(struct api *api, const struct frontend_route *route,
@@ -240,6 +242,7 @@ static void on_expire(void *owner)
     backup_expire(api);
     interest_lower(api);
     listeners_expire(api);
+    presence_tick(&api->presence, api_now_ms(api));
     requesters_ask_members(api);
 }
 
@@ -288,6 +291,9 @@ static enum err api_open(void *owner)
     limit_memory();
     base->loop.now_ms = api->contact_ms = clock_now_ms();
     random_fill(api->fingerprint_key, sizeof api->fingerprint_key);
+    uint8_t presence_key[HASH_KEY_SIZE];
+    random_fill(presence_key, sizeof presence_key);
+    presence_open(&api->presence, presence_key, api_now_ms(api));
     node_state_open(api);
     hello_open(api);
     api->write_queues.ticket = random_u64() / 2;
@@ -318,6 +324,7 @@ static void api_close(void *owner)
     admin_members_close(api);
     ack_all_close(api);
     pending_reads_close(&api->pending_reads);
+    presence_close(&api->presence);
     downloads_close(api);
     recent_changes_close(&api->recent_changes);
     subscriptions_close(api);

@@ -15,6 +15,7 @@
 #include "api/core/pending_reads.h"
 #include "api/core/pending_writes.h"
 #include "api/core/member_list.h"
+#include "api/core/presence.h"
 #include "api/core/quota.h"
 #include "api/core/recent_changes.h"
 #include "api/core/reply_filter.h"
@@ -184,6 +185,7 @@ struct api {
     struct limits limits;
     struct stream_limits stream_limits;
     struct pending_reads pending_reads;
+    struct presence presence;
     struct recent_changes recent_changes;
     uint64_t watched_until_ms; /* they are kept until then */
     struct downloads downloads;

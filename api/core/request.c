@@ -27,8 +27,11 @@ static struct refusal check_consumer_body(uint64_t feature_level, struct span bo
     struct consumer_report report;
     enum err err = table_check(&consumer_reports_table, body, &detail);
     if (consumer_reports_parse(body, &report) == ERR_NONE && feature_level < report.feature_level)
-        return REFUSED(ERR_UNSUPPORTED, "live, expire_s, starting: need cluster.feature_level 7; "
-                                        "upgrade all servers");
+        return REFUSED(
+            ERR_UNSUPPORTED,
+            report.feature_level == SETTINGS_LEVEL_STATUS
+                ? "flags, detail: need cluster.feature_level 9; upgrade all servers"
+                : "live, expire_s, starting: need cluster.feature_level 7; upgrade all servers");
     if (feature_level >= consumer_reports_table.feature_level)
         return REFUSED(err, detail);
     enum err earlier_err = table_check(&consumers_table, body, &detail);

@@ -7,8 +7,7 @@
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_reports.h"
 
-/* The name of a client that is no operator; empty: it may see all. */
-static struct span owner_of(struct api *api, const struct frontend_route *route)
+struct span consumers_owner(struct api *api, const struct frontend_route *route)
 {
     const uint8_t *key = frontend_peer_key(&api->frontend, route);
     const struct client *client = key != NULL ? clients_of_key(&api->state.clients, key) : NULL;
@@ -40,7 +39,7 @@ void consumers_fill_query(struct api *api, struct pending_read *pending, struct 
         .after = pending->query.keys.after,
         .limit = pending->query.keys.limit,
         .change = pending->query.read.since,
-        .owner = owner_of(api, &pending->route),
+        .owner = consumers_owner(api, &pending->route),
         .reads_all_keys = limits == NULL || limits->read.all,
         .applied_index = api->state.applied_index,
         .now = expiry_time(api),
@@ -121,7 +120,7 @@ enum err consumers_on_table(void *owner, uint32_t neighbour, const struct messag
     if (err == ERR_NONE) {
         struct message_consumer_page_read read = {.at_end = true};
         consumer_set_import(&set, table);
-        read.count = consumer_listing_encode_unpaged(&set, owner_of(owner, &pending->route),
+        read.count = consumer_listing_encode_unpaged(&set, consumers_owner(owner, &pending->route),
                                                      pending->query.keys.prefix, &rows);
         read.rows = bytes_span(&rows);
         finish(owner, pending, &read);

@@ -105,6 +105,9 @@ static inline bool consumers_has(enum message_type verb)
     return verb == MESSAGE_CONSUMERS || verb == MESSAGE_CONSUMER_PAGE;
 }
 
+/* The name of a client that is no operator; empty: it may see all. */
+struct span consumers_owner(struct api *api, const struct frontend_route *route);
+
 void consumers_fill_query(struct api *api, struct pending_read *pending, struct message *message);
 link_handler consumers_on_read;
 link_handler consumers_on_table; /* from storage of an earlier release */
@@ -114,6 +117,11 @@ link_handler consumers_on_table; /* from storage of an earlier release */
  * then borrows its body from the empty `body`. */
 void consumers_set_sender(struct api *api, const struct frontend_route *route, struct entry *entry,
                           struct bytes *body);
+
+/* ---- presence_requests.c --------------------------------------------------------------------- */
+
+request_handler presence_requests_heartbeat, presence_requests_page;
+request_handler presence_requests_watch; /* records its name, and passes it to reads_request */
 
 /* ---- status.c -------------------------------------------------------------------------------- */
 

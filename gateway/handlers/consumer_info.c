@@ -41,6 +41,10 @@ static void write_consumer(struct json_out *json, const struct consumer_states *
         json_out_flag(json, "starting", true);
     if (info->is_rejected)
         json_out_flag(json, "rejected", true);
+    if (info->flags != 0)
+        json_out_number(json, "flags", info->flags);
+    if (info->detail != NULL)
+        json_out_string(json, "detail", info->detail);
     if (info->prefix != NULL)
         json_out_string(json, "prefix", info->prefix);
     if (info->failure != NULL) {

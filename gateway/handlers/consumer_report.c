@@ -98,6 +98,8 @@ static enum ca_code send_start(const struct params *params, struct ca *ca)
         .prefix = SPAN_TEXT(key_params_selection(params)),
         .expire_s = params->number[PARAM_EXPIRE],
         .starting = true,
+        .flags = params->number[PARAM_FLAGS] & ~(uint64_t)CA_REPORT_PRESENCE,
+        .detail = params->text[PARAM_DETAIL],
     };
     return consumer_put_report(ca, &report, &result);
 }
@@ -123,6 +125,8 @@ static enum ca_code send_report(const struct http_request *request, struct ca *c
         .prefix = SPAN_TEXT(key_params_selection(params)),
         .failure = bytes_span(&reason),
         .failed_at = cursor->id,
+        .flags = params->number[PARAM_FLAGS] & ~(uint64_t)CA_REPORT_PRESENCE,
+        .detail = params->text[PARAM_DETAIL],
         .expire_s = params->number[PARAM_EXPIRE],
     };
     return consumer_put_report(ca, &report, &result);

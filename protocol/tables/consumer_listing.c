@@ -110,7 +110,8 @@ void consumer_listing_encode(const struct consumer_row *row, const char *lockout
     bool is_rejected = lockout != NULL || consumer_set_is_rejection(row);
     encode_position(row,
                     row->has_prefix + 2u * has_failed + (state != NULL) + (row->live > 0) +
-                        (row->expire_s > 0) + is_starting + is_rejected,
+                        (row->expire_s > 0) + is_starting + is_rejected + (row->flags != 0) +
+                        (row->detail.size > 0),
                     out);
     if (row->has_prefix)
         encode_text("prefix", row->prefix, out);
@@ -128,6 +129,10 @@ void consumer_listing_encode(const struct consumer_row *row, const char *lockout
         encode_flag("starting", out);
     if (is_rejected)
         encode_flag("rejected", out);
+    if (row->flags != 0)
+        wire_pack_counter(out, "flags", row->flags);
+    if (row->detail.size > 0)
+        encode_text("detail", row->detail, out);
 }
 
 uint32_t consumer_listing_encode_unpaged(const struct consumer_set *set, struct span owner,

@@ -20,7 +20,9 @@ enum {
     EXPIRE_S,
     STARTING,
     SENDER,
-    UNTIL_S
+    UNTIL_S,
+    FLAGS,
+    DETAIL
 };
 
 const char consumer_reports_expiry_rule[] =
@@ -30,6 +32,8 @@ static const char name_rule[] =
 static const char starting_rule[] =
     "starting: must be a boolean; it needs a prefix, and excludes position, history and failure";
 static const char sender_rule[] = "sender, until_s: are set by the node";
+static const char status_rule[] =
+    "flags, detail: must be a number, and at most 200 bytes of UTF-8; they need a prefix";
 
 static const char failure_rule[] = "failure: must be 1 to 200 bytes of UTF-8; it needs a prefix, "
                                    "and failed_at and live need a failure";
@@ -87,6 +91,11 @@ static enum err parse_failure(const struct wire_value *value, void *to)
     return value->bytes.size > 0 ? borrow_text(value, CONSUMER_FAILURE_MAX, to) : ERR_BAD_REQUEST;
 }
 
+static enum err parse_detail(const struct wire_value *value, void *to)
+{
+    return borrow_text(value, CONSUMER_DETAIL_MAX, to);
+}
+
 static enum err check_level_7(const struct table_request *parsed, const char **detail)
 {
     const struct consumer_report *report = (const void *)parsed->values;
@@ -111,6 +120,8 @@ static enum err check(const struct table_request *parsed, const char **detail)
     if (table_only_key_given(parsed))
         return ERR_NONE;
     TRY(check_level_7(parsed, detail));
+    if ((table_given(parsed, FLAGS) || table_given(parsed, DETAIL)) && !table_given(parsed, PREFIX))
+        return table_reject(ERR_BAD_REQUEST, status_rule, detail);
     if ((table_given(parsed, FAILURE) && !table_given(parsed, PREFIX)) ||
         (table_given(parsed, FAILED_AT) && !table_given(parsed, FAILURE)))
         return table_reject(ERR_BAD_REQUEST, failure_rule, detail);
@@ -247,6 +258,10 @@ static void merge(struct consumer_row *row, const struct consumer_report *report
     }
     if (report->hold_s != CONSUMER_UNCHANGED)
         row->hold_s = report->hold_s;
+    if (is_watcher || !report->move) { /* an operator who moves the position keeps the status */
+        row->flags = report->flags;
+        row->detail = report->detail;
+    }
     row->acked = log->ts;
 }
 
@@ -315,6 +330,8 @@ void consumer_reports_encode(const struct consumer_report *report, struct bytes 
         [STARTING] = {.kind = report->starting ? WIRE_BOOL : WIRE_NIL, .flag = true},
         [SENDER] = table_optional_text(report->sender),
         [UNTIL_S] = unless_zero(report->until_s),
+        [FLAGS] = {.kind = report->flags != 0 ? WIRE_U64 : WIRE_NIL, .number = report->flags},
+        [DETAIL] = table_optional_text(report->detail.size > 0 ? report->detail : (struct span){0}),
     };
     table_encode_body(&consumer_reports_table, values, is_removal(report) ? 1 : COUNT_OF(values),
                       out);
@@ -395,6 +412,9 @@ static const struct column columns[] = {
     [SENDER] = {FIELD(sender, COLUMN_TEXT), sender_rule, .parse = parse_sender,
                 .feature_level = SETTINGS_LEVEL_FLEETS},
     [UNTIL_S] = {FIELD(until_s, COLUMN_U64), sender_rule, .feature_level = SETTINGS_LEVEL_FLEETS},
+    [FLAGS] = {FIELD(flags, COLUMN_U64), status_rule, .feature_level = SETTINGS_LEVEL_STATUS},
+    [DETAIL] = {FIELD(detail, COLUMN_TEXT), status_rule, .parse = parse_detail,
+                .feature_level = SETTINGS_LEVEL_STATUS},
     {0},
 };
 
@@ -406,6 +426,6 @@ const struct table_def consumer_reports_table = {
     .columns = columns,
     .body_max = 2048,
     .rule = "body: must be a msgpack map {name, position, history, hold_s, move, prefix, failure, "
-            "failed_at, live, expire_s, starting} of a consumer",
+            "failed_at, live, expire_s, starting, flags, detail} of a consumer",
     .check = check,
 };

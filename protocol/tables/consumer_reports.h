@@ -2,7 +2,7 @@
  *
  * The body is that of consumers.h, with a longer name and with the fields that a watcher reports:
  * {prefix, failure, failed_at}. Level 7 adds {live, expire_s, starting}, and {sender, until_s},
- * which the api sets for a client with a certificate. */
+ * which the api sets for a client with a certificate. Level 9 adds the status, {flags, detail}. */
 #ifndef PROTOCOL_TABLES_CONSUMER_REPORTS_H
 #define PROTOCOL_TABLES_CONSUMER_REPORTS_H
 
@@ -27,6 +27,8 @@ struct consumer_report {
     uint64_t live, expire_s, until_s; /* as in struct consumer_row; 0: left out */
     bool starting;                    /* instead of a history, a position and a failure */
     struct span sender;               /* the name in the certificate; empty: left out */
+    uint64_t flags;                   /* 0: left out */
+    struct span detail;               /* empty: left out */
     uint64_t feature_level;           /* set by consumer_reports_parse(): the level that it needs */
 };
 

@@ -3,18 +3,24 @@
 #include "common/hash.h"
 
 /* A saved row is this struct, little-endian, followed by the prefix and the failure. If it has
- * SAVED_EXTENSION, a struct saved_extension comes before the prefix. */
+ * SAVED_EXTENSION, a struct saved_extension comes before the prefix. If it has SAVED_STATUS, a
+ * struct saved_status and the detail come after that, and before the prefix. */
 struct saved_row {
     uint64_t position, acked, hold_s, failed_at, history, failure_history;
     uint32_t flags, prefix_size;
 };
 
-enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2 };
+enum { SAVED_PREFIX = 1, SAVED_EXTENSION = 2, SAVED_STATUS = 4 };
 
 /* The members of feature level 7. It is left out if all are zero. */
 struct saved_extension {
     uint64_t kind, live, expire_s, reprieved, report_history, until_s;
     uint8_t writer[16];
+};
+
+/* The members of feature level 9. It is left out if both are zero. */
+struct saved_status {
+    uint64_t flags, detail_size;
 };
 
 _Static_assert(sizeof(struct saved_row) == 56, "saved rows have no padding");
@@ -34,10 +40,19 @@ static struct span extension_of(const struct consumer_row *row, struct saved_ext
     return SPAN(extension, memcmp(extension, &empty, sizeof empty) != 0 ? sizeof empty : 0);
 }
 
+/* Returns the bytes to save, which are borrowed from `status`. */
+static struct span status_of(const struct consumer_row *row, struct saved_status *status)
+{
+    *status = (struct saved_status){row->flags, row->detail.size};
+    return SPAN(status, row->flags != 0 || row->detail.size > 0 ? sizeof *status : 0);
+}
+
 static struct saved_row numbers_of(const struct consumer_row *row)
 {
     struct saved_extension extension;
+    struct saved_status status;
     bool is_extended = extension_of(row, &extension).size > 0;
+    bool has_status = status_of(row, &status).size > 0;
     return (struct saved_row){
         .position = row->position,
         .acked = row->acked,
@@ -45,7 +60,8 @@ static struct saved_row numbers_of(const struct consumer_row *row)
         .failed_at = row->failed_at,
         .history = row->history,
         .failure_history = row->failure_history,
-        .flags = (row->has_prefix ? SAVED_PREFIX : 0) | (is_extended ? SAVED_EXTENSION : 0),
+        .flags = (row->has_prefix ? SAVED_PREFIX : 0) | (is_extended ? SAVED_EXTENSION : 0) |
+                 (has_status ? SAVED_STATUS : 0),
         .prefix_size = (uint32_t)row->prefix.size,
     };
 }
@@ -55,7 +71,9 @@ static uint32_t checksum_of(const struct consumer_row *row)
     const struct saved_row numbers = numbers_of(row);
     uint32_t crc = hash_crc32c(hash_crc32c(0, row->name), SPAN(&numbers, sizeof numbers));
     struct saved_extension extension;
+    struct saved_status status;
     crc = hash_crc32c(crc, extension_of(row, &extension));
+    crc = hash_crc32c(hash_crc32c(crc, status_of(row, &status)), row->detail);
     return hash_crc32c(hash_crc32c(crc, row->prefix), row->failure);
 }
 
@@ -71,13 +89,14 @@ static struct span copy_string(uint8_t **to, struct span string)
 /* The row and its strings are one allocation. */
 static struct consumer_row *copy_row(const struct consumer_row *row)
 {
-    struct consumer_row *copy =
-        bytes_zeroed(1, sizeof *copy + row->name.size + row->prefix.size + row->failure.size);
+    struct consumer_row *copy = bytes_zeroed(1, sizeof *copy + row->name.size + row->prefix.size +
+                                                    row->failure.size + row->detail.size);
     uint8_t *strings = (uint8_t *)(copy + 1);
     *copy = *row;
     copy->name = copy_string(&strings, row->name);
     copy->prefix = copy_string(&strings, row->prefix);
     copy->failure = copy_string(&strings, row->failure);
+    copy->detail = copy_string(&strings, row->detail);
     return copy;
 }
 
@@ -240,6 +259,21 @@ static enum err take_extension(struct span *rest, struct consumer_row *row)
     return ERR_NONE;
 }
 
+static enum err take_status(struct span *rest, struct consumer_row *row)
+{
+    struct saved_status status;
+    if (rest->size < sizeof status)
+        return ERR_BAD_MESSAGE;
+    memcpy(&status, rest->data, sizeof status);
+    if (status.detail_size > rest->size - sizeof status)
+        return ERR_BAD_MESSAGE;
+    row->flags = status.flags;
+    row->detail = SPAN(rest->data + sizeof status, status.detail_size);
+    *rest =
+        SPAN(row->detail.data + row->detail.size, rest->size - sizeof status - row->detail.size);
+    return ERR_NONE;
+}
+
 void consumer_set_encode_update(const struct consumer_set *set, struct span name,
                                 struct bytes *updates)
 {
@@ -249,11 +283,17 @@ void consumer_set_encode_update(const struct consumer_set *set, struct span name
         return;
     }
     struct saved_extension extension;
-    const struct span more = extension_of(row, &extension);
+    struct saved_status saved_status;
+    const struct span more = extension_of(row, &extension), status = status_of(row, &saved_status);
     const struct saved_row numbers = numbers_of(row);
-    encode_header(name, sizeof numbers + more.size + row->prefix.size + row->failure.size, updates);
+    encode_header(name,
+                  sizeof numbers + more.size + status.size + row->detail.size + row->prefix.size +
+                      row->failure.size,
+                  updates);
     bytes_append(updates, &numbers, sizeof numbers);
     bytes_append_span(updates, more);
+    bytes_append_span(updates, status);
+    bytes_append_span(updates, row->detail);
     bytes_append_span(updates, row->prefix);
     bytes_append_span(updates, row->failure);
 }
@@ -301,6 +341,8 @@ enum err consumer_set_apply_update(struct consumer_set *set, const struct consum
     };
     if ((saved.flags & SAVED_EXTENSION) != 0)
         TRY(take_extension(&strings, &row));
+    if ((saved.flags & SAVED_STATUS) != 0)
+        TRY(take_status(&strings, &row));
     if (saved.prefix_size > strings.size)
         return ERR_BAD_MESSAGE;
     row.prefix = SPAN(strings.data, saved.prefix_size);

@@ -13,6 +13,7 @@ enum {
     CONSUMER_LONG_NAME_MAX = 128,
     CONSUMER_PREFIX_MAX = 1024,
     CONSUMER_FAILURE_MAX = 200,
+    CONSUMER_DETAIL_MAX = 200,
 };
 
 /* The numbers are stored. */
@@ -38,6 +39,9 @@ struct consumer_row {
     uint64_t report_history; /* in which the last report was stored */
     uint64_t until_s;        /* the end of the certificate that sent it, or 0 */
     uint8_t writer[16];      /* as in its entry */
+    /* From feature level 9 on: the status of a watcher, which the nodes do not interpret. */
+    uint64_t flags;
+    struct span detail;
 };
 
 static inline bool consumer_set_is_rejection(const struct consumer_row *row)

@@ -45,6 +45,8 @@ static void copy_field(void *row, struct span key, const struct wire_value *valu
         reader->info.prefix = keep_string(reader, value->bytes);
     else if (span_is(key, "failure"))
         reader->info.failure = keep_string(reader, value->bytes);
+    else if (span_is(key, "detail"))
+        reader->info.detail = keep_string(reader, value->bytes);
     else if (span_is(key, "state"))
         reader->info.state = state_by_name(value->bytes);
 }
@@ -55,6 +57,7 @@ static const struct reply_column columns[] = {
     REPLY_COLUMN("hold_s", WIRE_U64, row_reader, info.hold_s),
     REPLY_COLUMN("failed_at", WIRE_U64, row_reader, info.failed_at),
     REPLY_COLUMN("live", WIRE_U64, row_reader, info.live),
+    REPLY_COLUMN("flags", WIRE_U64, row_reader, info.flags),
     REPLY_COLUMN("starting", WIRE_BOOL, row_reader, info.is_starting),
     REPLY_COLUMN("rejected", WIRE_BOOL, row_reader, info.is_rejected),
     {0},

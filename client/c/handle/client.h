@@ -149,6 +149,7 @@ struct ca {
     uint32_t change_bytes_max, body_bytes_max;
     struct ca_follow *follows;
     struct ca_watch *watches;
+    bool rejects_status; /* the cluster is too old for the status of a report */
     struct history_survey survey;
     struct wait_log wait_log;
     struct log_limit log_limit;

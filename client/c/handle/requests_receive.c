@@ -9,6 +9,7 @@
 #include "common/clock.h"
 #include "common/text.h"
 #include "protocol/log/cursor.h"
+#include "protocol/tables/settings.h"
 
 #include <stdio.h>
 
@@ -342,6 +343,10 @@ static void note_progress(struct ca *ca, const struct message *reply)
         break;
     case MESSAGE_WATCH_PAGE:
         note_born(ca, reply->watch_page.born);
+        break;
+    case MESSAGE_HEARTBEAT_IS:
+        if (reply->heartbeat_is.feature_level >= SETTINGS_LEVEL_STATUS)
+            ca->rejects_status = false;
         break;
     case MESSAGE_FAILED:
         note_born(ca, reply->failed.born);

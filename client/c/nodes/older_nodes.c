@@ -21,6 +21,7 @@ bool older_nodes_is_reply(const struct message *request, const struct message *r
     case MESSAGE_KEY_HISTORY:
     case MESSAGE_WRITER_NAME:
     case MESSAGE_CONSUMER_PAGE:
+    case MESSAGE_PRESENCE_PAGE:
         return reply->type == MESSAGE_FAILED &&
                span_is(reply->failed.error, err_name(ERR_UNKNOWN_VERB));
     default:
@@ -53,6 +54,8 @@ static const char *advice_for(enum message_type type)
         return "no reachable server knows the names of writers; upgrade the servers";
     case MESSAGE_CONSUMER_PAGE:
         return "no reachable server can tell which consumers have a change; upgrade the servers";
+    case MESSAGE_PRESENCE_PAGE:
+        return "this server does not record which watchers are running; upgrade it";
     case MESSAGE_HEAD:
         return "no reachable server can find the newest change of a prefix; upgrade the servers";
     default:
@@ -64,8 +67,8 @@ void older_nodes_on_reply(struct ca *ca, struct client_request *request, uint32_
                           uint32_t send)
 {
     request->older_nodes |= (uint64_t)1 << slot;
-    const struct attempt_refusal refusal = {.error = ERR_UNSUPPORTED,
-                                            .retryable = has_node_to_ask(ca, request)};
+    const struct attempt_refusal refusal = {
+        .error = ERR_UNSUPPORTED, .retryable = !request->pinned && has_node_to_ask(ca, request)};
     client_describe_error(&request->result.error, ERR_UNSUPPORTED,
                           advice_for(request->message.type));
     attempt_refused(&request->attempt, send, &refusal, clock_now_ms(), (uint32_t)request->number);

@@ -76,6 +76,7 @@ static void start_request(struct ca_watch *watch)
     }
     watch->request = request;
     request->message.watch_keys.push = true;
+    watch_report_name_request(watch->report, &request->message.watch_keys);
     request->push = accept_page;
     request->is_background = true;
     request->page_bytes = &watch->step.bytes;

@@ -1,5 +1,6 @@
 #include "client/c/watch/watch_report.h"
 
+#include "client/c/watch/heartbeat.h"
 #include "client/c/watch/watch.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -16,6 +17,7 @@ enum {
     REJECTED_MS = 180000, /* after an error that a quick retry would meet again */
     IDLE_MS = 3600000,
     IDLE_JITTER_MS = 600000,
+    HEARTBEAT_MS = 6000, /* longer than a long poll, so that an idle watch needs none */
 };
 
 struct synced_state {
@@ -41,6 +43,8 @@ struct watch_report {
     bool has_used;
     char failure[CONSUMER_FAILURE_MAX + 1]; /* empty: none */
     uint64_t live;
+    uint64_t flags;
+    char detail[CONSUMER_DETAIL_MAX + 1];
     uint64_t version,
         move_version; /* count what must be reported; the last one that needs `move` */
 
@@ -51,6 +55,9 @@ struct watch_report {
     bool was_denied;
     bool sends_start, sends_level_7; /* what the request contains */
     uint64_t older_until_ms;         /* until then, the cluster is taken to be below level 7 */
+    bool sends_status, owes_status;  /* the last report had the status; had to leave it out */
+
+    uint64_t process, heartbeat_ms; /* when the next heartbeat is due */
 };
 
 /* ---- sending --------------------------------------------------------------------------------- */
@@ -122,6 +129,9 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
         report->was_denied = false;
         if (report->sends_start && !report->is_starting)
             report->not_before_ms = 0;
+    } else if (report->sends_status && is_too_new(error)) {
+        ca->rejects_status = true;
+        report->not_before_ms = 0;
     } else if (report->sends_level_7 && is_too_new(error)) {
         on_older_cluster(report);
     } else if (error->code == CA_REFUSED && !error_is_repairable(error) &&
@@ -165,6 +175,12 @@ static void encode(struct watch_report *report, uint64_t now_ms, struct bytes *o
         body.live = is_older ? 0 : report->live;
         body.expire_s = is_older ? 0 : report->expire_s;
     }
+    report->sends_status = !report->has_signed_off && !report->ca->rejects_status;
+    report->owes_status = !report->has_signed_off && report->ca->rejects_status;
+    if (report->sends_status) {
+        body.flags = report->flags | CA_REPORT_PRESENCE;
+        body.detail = SPAN_TEXT(report->detail);
+    }
     report->sends_start = body.starting;
     report->sends_level_7 = body.starting || body.live > 0 || body.expire_s > 0;
     consumer_reports_encode(&body, out);
@@ -187,8 +203,24 @@ static void send_report(struct watch_report *report, uint64_t now_ms)
     requests_start(report->ca, request, on_sent, report);
 }
 
+static void send_heartbeat(struct watch_report *report, uint64_t now_ms)
+{
+    const struct message_heartbeat heartbeat = {SPAN_TEXT(report->name),
+                                                SPAN_TEXT(report->watch->prefix), report->process};
+    if (!report->has_signed_off && report->watch->error.code == CA_OK &&
+        heartbeat_send(report->ca, &heartbeat))
+        report->heartbeat_ms = now_ms + HEARTBEAT_MS;
+}
+
+/* A handle ticks at least once a second, which is often enough for heartbeats. */
 static void tick(struct ca_watch *watch, uint64_t now_ms)
 {
+    if (now_ms >= watch->report->heartbeat_ms)
+        send_heartbeat(watch->report, now_ms);
+    if (watch->report->owes_status && !watch->ca->rejects_status) {
+        watch->report->owes_status = false;
+        watch->report->version++;
+    }
     if (now_ms >= due_ms(watch->report))
         send_report(watch->report, now_ms);
     watch->tick_due_ms = due_ms(watch->report);
@@ -197,14 +229,14 @@ static void tick(struct ca_watch *watch, uint64_t now_ms)
 /* ---- what the program says ------------------------------------------------------------------- */
 
 /* Cuts the text at a character boundary, and replaces bytes that are not UTF-8. */
-static void copy_reason(char to[CONSUMER_FAILURE_MAX + 1], const char *reason)
+static void copy_text(char *to, size_t size_max, const char *text)
 {
-    struct span rest = SPAN_TEXT(reason != NULL && reason[0] != '\0' ? reason : "failed");
+    struct span rest = client_text(text);
     size_t used = 0;
     while (rest.size > 0) {
         size_t size = utf8_first_size(rest);
         struct span character = size > 0 ? SPAN(rest.data, size) : SPAN_TEXT("?");
-        if (used + character.size > CONSUMER_FAILURE_MAX)
+        if (used + character.size > size_max)
             break;
         memcpy(to + used, character.data, character.size);
         used += character.size;
@@ -283,6 +315,7 @@ enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *opt
                                     .watch = watch,
                                     .hold_s = options->hold_s,
                                     .expire_s = options->expire_s,
+                                    .process = heartbeat_process(options->consumer),
                                     .announces = options->announce};
     span_to_string(report->name, sizeof report->name, SPAN_TEXT(options->consumer));
     watch->report = report;
@@ -296,6 +329,17 @@ void watch_report_close(struct watch_report *report)
     if (report != NULL && report->request != NULL)
         requests_cancel(report->ca, report->request);
     free(report);
+}
+
+/* Only the reply to a heartbeat says when the cluster starts to accept the status. */
+void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request)
+{
+    if (report == NULL || report->has_signed_off)
+        return;
+    request->consumer = SPAN_TEXT(report->name);
+    request->process = report->process;
+    if (!report->owes_status)
+        report->heartbeat_ms = clock_now_ms() + HEARTBEAT_MS;
 }
 
 void watch_report_note(struct watch_report *report, const struct ca_watch_event *event)
@@ -336,9 +380,26 @@ void ca_watch_fail_live(struct ca_watch *watch, const char *reason, uint64_t liv
     char failure[CONSUMER_FAILURE_MAX + 1];
     if (report == NULL || !report->has_synced || report->has_signed_off)
         return;
-    copy_reason(failure, reason);
+    copy_text(failure, CONSUMER_FAILURE_MAX,
+              reason != NULL && reason[0] != '\0' ? reason : "failed");
     report->failed = report->synced;
     set_failure(watch, failure, live_id);
+}
+
+void ca_watch_set_status(struct ca_watch *watch, uint64_t flags, const char *detail)
+{
+    struct watch_report *report = watch->report;
+    char text[CONSUMER_DETAIL_MAX + 1];
+    copy_text(text, CONSUMER_DETAIL_MAX, detail);
+    flags &= ~(uint64_t)CA_REPORT_PRESENCE;
+    if (report == NULL || report->has_signed_off ||
+        (flags == report->flags && strcmp(text, report->detail) == 0))
+        return;
+    report->flags = flags;
+    span_to_string(report->detail, sizeof report->detail, SPAN_TEXT(text));
+    if (report->version > 0 && !report->owes_status) /* otherwise it comes with a later report */
+        report->version++;
+    watch->tick_due_ms = due_ms(report);
 }
 
 enum ca_code ca_watch_flush(struct ca_watch *watch, uint32_t wait_ms)

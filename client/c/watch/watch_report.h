@@ -2,7 +2,10 @@
  *
  * A report tells the cluster which state the program uses, or which one it could not use. It is
  * sent at the start, after a state that differs from the one before, and otherwise rarely, so that
- * an idle fleet does not fill the log. A report that fails never ends the watch. */
+ * an idle fleet does not fill the log. A report that fails never ends the watch.
+ *
+ * In between, the requests of the watch show that it is running. While it makes none, it sends
+ * heartbeats. */
 #ifndef CLIENT_C_WATCH_WATCH_REPORT_H
 #define CLIENT_C_WATCH_WATCH_REPORT_H
 
@@ -17,6 +20,9 @@ enum ca_code watch_report_open(struct ca *ca, const struct ca_watch_options *opt
 
 /* The functions below accept NULL. */
 void watch_report_close(struct watch_report *report);
+
+/* Adds the name to a request of the watch that is about to be sent. */
+void watch_report_name_request(struct watch_report *report, struct message_watch_keys *request);
 
 /* To be called for each event that the program receives. */
 void watch_report_note(struct watch_report *report, const struct ca_watch_event *event);

@@ -3,15 +3,19 @@
  *   next ID    waits for a synced event with at least this id
  *   ack, fail REASON, flush, off
  *   live ID    fails with this live state
+ *   status FLAGS DETAIL
+ *   poll S     only calls ca_poll for this long
+ *   heard NAME fails unless this is the first name that the node has heard
  *
  * It answers each with a line, which is "ok" or the name of the error.
  *
  * Usage: report_client ENDPOINT NAME PREFIX HOLD_S [EXPIRE_S]; the last one also announces */
-#include "client/changeagent.h"
+#include "client/operate.h"
 
 #include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
+#include <time.h>
 
 enum { PATIENCE_MS = 60000 };
 
@@ -25,8 +29,29 @@ static enum ca_code wait_for_state(struct ca_watch *watch, uint64_t id)
     }
 }
 
-static enum ca_code run(struct ca_watch *watch, const char *line)
+static enum ca_code poll_for(struct ca *ca, long seconds)
 {
+    for (time_t end = time(NULL) + seconds; time(NULL) < end;)
+        ca_poll(ca, 100);
+    return CA_OK;
+}
+
+static enum ca_code check_heard(struct ca *ca, const char *name)
+{
+    struct ca_presence_page page;
+    enum ca_code code = ca_presence_page(ca, 0, NULL, &page);
+    if (code == CA_OK && (page.count == 0 || strcmp(page.at[0].name, name) != 0))
+        code = CA_NOT_FOUND;
+    ca_presence_page_close(&page);
+    return code;
+}
+
+static enum ca_code run(struct ca *ca, struct ca_watch *watch, const char *line)
+{
+    if (strncmp(line, "poll ", 5) == 0)
+        return poll_for(ca, strtol(line + 5, NULL, 10));
+    if (strncmp(line, "heard ", 6) == 0)
+        return check_heard(ca, line + 6);
     if (strncmp(line, "next ", 5) == 0)
         return wait_for_state(watch, strtoull(line + 5, NULL, 10));
     if (strcmp(line, "flush") == 0)
@@ -35,6 +60,8 @@ static enum ca_code run(struct ca_watch *watch, const char *line)
         return ca_watch_sign_off(watch, PATIENCE_MS);
     if (strcmp(line, "ack") == 0)
         ca_watch_ack(watch);
+    else if (strncmp(line, "status ", 7) == 0)
+        ca_watch_set_status(watch, strtoull(line + 7, NULL, 10), strchr(line + 7, ' ') + 1);
     else if (strncmp(line, "live ", 5) == 0)
         ca_watch_fail_live(watch, "reload", strtoull(line + 5, NULL, 10));
     else
@@ -59,7 +86,7 @@ int main(int argc, char **argv)
         return 2;
     while (fgets(line, sizeof line, stdin) != NULL) {
         line[strcspn(line, "\n")] = '\0';
-        puts(run(watch, line) == CA_OK ? "ok" : ca_last_error(ca)->name);
+        puts(run(ca, watch, line) == CA_OK ? "ok" : ca_last_error(ca)->name);
         fflush(stdout);
     }
     ca_watch_close(watch);

@@ -1,0 +1,66 @@
+/* presence.h - PURE: when this node last heard from each named watcher.
+ *
+ * The table is only in memory. Each name counts toward the limit of the client that first sent it,
+ * and makes room for another only after PRESENCE_SILENT_MS, so no client can displace a running
+ * watcher. A heartbeat costs O(log n), and a page a bounded amount of work. */
+#ifndef API_CORE_PRESENCE_H
+#define API_CORE_PRESENCE_H
+
+#include "common/hash_table.h"
+#include "protocol/log/terms.h"
+#include "protocol/tables/consumer_set.h"
+
+enum {
+    PRESENCE_NAMES_MAX = 8 * CONSUMER_SET_MAX,
+    PRESENCE_PROCESSES_MAX = 4, /* of one name; the one that was heard longest ago is replaced */
+    PRESENCE_SILENT_MS = 30000,
+    PRESENCE_PAGE_NAMES_MAX = 1000,
+    PRESENCE_PAGE_STEPS_MAX = 16384,
+    PRESENCE_LEVELS = 12,
+};
+
+struct presence {
+    struct presence_name *first[PRESENCE_LEVELS]; /* a skip list, in the order of the names */
+    struct hash_table names;                      /* by id, in the order in which they were heard */
+    struct hash_table senders;
+    uint8_t key[HASH_KEY_SIZE]; /* random, for the ids */
+    uint64_t since_ms;          /* nothing was missed after this time */
+    uint64_t tick_ms;
+};
+
+struct presence_heartbeat {
+    struct span name, prefix;
+    uint64_t process;
+    struct span sender; /* the owner as in consumer_reports_may_send() */
+    uint64_t limit;     /* of the sender's consumers */
+};
+
+struct presence_query {
+    struct span pattern, after, resume;
+    uint64_t limit;
+    struct span owner;                   /* its names are listed; empty: all */
+    const struct key_prefixes *readable; /* so are the watchers of these prefixes; NULL: all */
+};
+
+struct presence_page {
+    struct bytes rows; /* of `presence_page_is`, without the header of their array */
+    uint32_t count;
+    bool at_end;
+    struct span resume; /* borrowed until the table changes; it does not reveal a name */
+};
+
+void presence_open(struct presence *presence, const uint8_t key[HASH_KEY_SIZE], uint64_t now_ms);
+void presence_close(struct presence *presence);
+
+/* To be called every second or more often. A long gap means that this process was not running. */
+void presence_tick(struct presence *presence, uint64_t now_ms);
+
+/* Ignores a name that the sender may not use, or for which it has no room. */
+void presence_hear(struct presence *presence, const struct presence_heartbeat *heartbeat,
+                   uint64_t now_ms);
+
+/* Fills a zeroed page, whose `rows` the caller closes. */
+void presence_list(const struct presence *presence, const struct presence_query *query,
+                   uint64_t now_ms, struct presence_page *page);
+
+#endif

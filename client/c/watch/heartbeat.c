@@ -1,0 +1,40 @@
+#include "client/c/watch/heartbeat.h"
+
+#include "common/clock.h"
+#include "common/hash.h"
+
+#include <sys/auxv.h>
+
+enum { AT_RANDOM_SIZE = 16 };
+
+enum { UNTRACKED_REQUEST = 1 }; /* neither that of a hello, nor one that send_to can produce */
+
+/* The kernel draws these bytes at each exec. They also protect the stack, so only a hash is sent.
+ */
+uint64_t heartbeat_process(const char *name)
+{
+    const void *random = (const void *)getauxval(AT_RANDOM); /* NOLINT(performance-no-int-to-ptr) */
+    uint8_t hash[HASH_SIZE];
+    struct hash_state hashing;
+    hash_begin(&hashing);
+    hash_add(&hashing, SPAN(random, random != NULL ? AT_RANDOM_SIZE : 0));
+    hash_add(&hashing, SPAN_TEXT(name));
+    hash_end(&hashing, hash);
+    return load_u64(hash) >> 11; /* exact in a double, for JSON and JavaScript */
+}
+
+bool heartbeat_send(struct ca *ca, const struct message_heartbeat *heartbeat)
+{
+    struct message message = {
+        .type = MESSAGE_HEARTBEAT, .request = UNTRACKED_REQUEST, .heartbeat = *heartbeat};
+    for (uint32_t step = 0; step < ca->endpoints.count; step++) {
+        uint32_t slot = (ca->endpoints.current + step) % ca->endpoints.count;
+        struct node *node = &ca->nodes[slot];
+        if (ca->endpoints.at[slot].state != ENDPOINT_READY || node->is_retired ||
+            rpc_send(&node->conn, &message) != ERR_NONE)
+            continue;
+        node->used_ms = clock_now_ms(); /* so that its silence is noticed; see standby.h */
+        return true;
+    }
+    return false;
+}
