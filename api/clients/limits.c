@@ -324,7 +324,7 @@ bool limits_check_reply(struct api *api, const struct frontend_route *route,
     if (reply->type != MESSAGE_GET_IS && reply->type != MESSAGE_LIST_IS &&
         reply->type != MESSAGE_SCAN_IS && reply->type != MESSAGE_WATCH_PAGE &&
         reply->type != MESSAGE_SCAN_AT_IS && reply->type != MESSAGE_KEY_HISTORY_IS &&
-        reply->type != MESSAGE_CONSUMER_PAGE_IS)
+        reply->type != MESSAGE_CONSUMER_PAGE_IS && reply->type != MESSAGE_PRESENCE_PAGE_IS)
         return true;
     struct usage *usage = limits_usage(api, route);
     if (usage == NULL || usage->connections.unsent < usage->connections.unsent_max)

@@ -161,6 +161,7 @@ static bool client_may(const struct certificate *certificate, const struct messa
     case MESSAGE_CHECKPOINTS:
     case MESSAGE_CONSUMERS:
     case MESSAGE_CONSUMER_PAGE:
+    case MESSAGE_PRESENCE_PAGE:
     case MESSAGE_WRITER_NAME:
         return certificate_may_read(certificate);
     case MESSAGE_HOLDERS:
@@ -224,6 +225,8 @@ static bool needs_all_keys(const struct message *message, struct span *key)
     const struct message_scan_at *scan = &message->scan_at;
     if (message->type == MESSAGE_WATCH_KEYS)
         *key = message->watch_keys.prefix;
+    else if (message->type == MESSAGE_HEARTBEAT)
+        *key = message->heartbeat.prefix;
     else if (message->type == MESSAGE_SCAN_AT)
         *key = scan->key.size > 0 ? scan->key : scan->prefix;
     else if (message->type == MESSAGE_KEY_HISTORY)
