@@ -120,6 +120,10 @@ def test_gateway_lets_the_name_of_a_silent_watcher_expire(sandbox: Sandbox) -> N
     same(consumers(gateway, {}), [("web", "behind")])
     call(gateway, "PUT", path + "&expire=600")
     same(call(gateway, "GET", "/consumers")["consumers"][0]["expireS"], 600)
+    wait_level(node)
+    call(gateway, "PUT", path + "&flags=5&detail=down")  # nothing sends heartbeats for it, so it may not claim 1
+    row = call(gateway, "GET", "/consumers")["consumers"][0]
+    same((row["flags"], row["detail"]), (4, "down"))
     call(gateway, "PUT", path + "&expire=3")
     wait_for("the name to expire", 60, lambda: not consumers(gateway, {}))
 
