@@ -47,4 +47,8 @@ void consumer_list_write_details(struct json_out *json, const struct ca_consumer
         json_out_flag(json, "starting", true);
     if (info->is_rejected)
         json_out_flag(json, "rejected", true);
+    if (info->flags != 0)
+        json_out_number(json, "flags", info->flags);
+    if (info->detail != NULL)
+        json_out_string(json, "detail", info->detail);
 }
