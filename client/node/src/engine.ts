@@ -4,6 +4,7 @@
 import { Attempt, type Outcome } from "./attempt.js";
 import { setDeadline } from "./codec.js";
 import { TimedOut, type ChangeagentError } from "./errors.js";
+import { HEARTBEAT_MS, STATUS_LEVEL } from "./heartbeat.js";
 import { NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, PageSize, PROOF_MS, QUIET_MS, SLOW_MS, STALL_MS } from "./link.js";
 import { encode, type Fields } from "./msgpack.js";
 import { Node, Refresh, updateMembers } from "./nodes.js";
@@ -135,6 +136,9 @@ export class Engine {
   #sends = new Map<number, { request: Request; send: number }>();
   #requests = new Set<Request>();
   #number = 0;
+  /** Of the named mirrors. Each has a function that is called whenever a reply shows that reports can have `flags`. */
+  readonly heartbeats = new Map<Fields, () => void>();
+  #heartbeatMs = 0;
   /** No request has a timeout before this. */
   #dueMs = Infinity;
 
@@ -232,6 +236,7 @@ export class Engine {
     if (this.#hasTwoHistories) this.#noteServed(slot, reply);
     if (reply.born) this.#noteBorn(BigInt(reply.born), nowMs);
     if (reply.verb === "hello_is") this.#onHello(slot, reply, nowMs);
+    else if (reply.verb === "heartbeat_is" && reply.feature_level >= STATUS_LEVEL) this.heartbeats.forEach((tell) => tell());
     else if (reply.verb === "failed" && !(reply.req > 0 && reply.req < HELLO_NUMBER)) this.#onHelloFailed(slot, reply);
     const found = this.#sends.get(reply.req ?? 0);
     if (found === undefined) return; // it has finished; this reply was late
@@ -463,6 +468,7 @@ export class Engine {
     this.#needsBorn = false;
     if (this.#queue.length > 0) this.#sendQueue(nowMs, out);
     if (this.#needsBorn) this.#sendHellos(nowMs, out);
+    if (this.heartbeats.size > 0 && nowMs >= this.#heartbeatMs) this.#sendHeartbeats(nowMs, out);
     return out;
   }
 
@@ -488,6 +494,7 @@ export class Engine {
   nextMs(): number {
     let due = this.#dueMs;
     for (const node of this.nodes) if (node.state === "unknown" && node.up) due = Math.min(due, node.helloDueMs);
+    if (this.heartbeats.size > 0 && this.nodes.some((node) => node.state === "answers")) due = Math.min(due, this.#heartbeatMs);
     if (this.hasKeys && this.nodes.some((node) => node.state === "answers")) due = Math.min(due, this.#refresh.dueMs);
     return this.#needsHello() ? Math.min(due, this.#bornDueMs) : due;
   }
@@ -556,6 +563,17 @@ export class Engine {
         this.#sendHello(slot, nowMs, out);
     });
     if (allOfThem) this.#bornDueMs = nowMs + BORN_MS;
+  }
+
+  #sendHeartbeats(nowMs: number, out: Send[]): void {
+    const ring = this.nodes.map((_, step) => (this.#current + step) % this.nodes.length);
+    const slot = ring.find((next) => this.nodes[next]!.state === "answers");
+    if (slot === undefined) return;
+    this.#heartbeatMs = nowMs + HEARTBEAT_MS;
+    for (const heartbeat of this.heartbeats.keys()) {
+      this.#number = (this.#number % 0xffffffff) + 1;
+      out.push([slot, encode({ ...heartbeat, req: this.#number })]);
+    }
   }
 
   #sendHello(slot: number, nowMs: number, out: Send[]): void {

@@ -5,6 +5,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { parseCursor } from "./codec.js";
 import { Request, type Engine } from "./engine.js";
 import { NoLeader, OutcomeOpen, TimedOut, type ChangeagentError } from "./errors.js";
+import { heartbeatOf, PRESENCE } from "./heartbeat.js";
 import { encode, type Fields } from "./msgpack.js";
 import { nowMs } from "./sockets.js";
 import type { Ask } from "./watcher.js";
@@ -36,9 +37,23 @@ export class Reporter {
   #timer: NodeJS.Timeout | undefined;
   #sending: Promise<void> | undefined;
   #isEnding = false;
+  readonly #heartbeat: Fields;
+  /** The cluster is too old for `flags`. */
+  #omitsFlags = false;
 
+  /** `mayBlock` says whether a listener could hold up the event loop, and with it the heartbeats. */
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly name: string,
-    private readonly prefix: string, private readonly holdS: number) {}
+    private readonly prefix: string, private readonly holdS: number, private readonly mayBlock: () => boolean) {
+    this.#heartbeat = heartbeatOf(name, prefix);
+    engine.heartbeats.set(this.#heartbeat, () => this.#onFlagsAccepted());
+  }
+
+  #onFlagsAccepted(): void {
+    if (!this.#omitsFlags) return;
+    this.#omitsFlags = false;
+    this.#hasNews = true;
+    this.#schedule();
+  }
 
   /** Makes a rollout wait for this mirror until its next state has been reported. */
   announce(): void {
@@ -93,6 +108,7 @@ export class Reporter {
   async #send(): Promise<void> {
     if (this.#isStarting) return this.#sendStart();
     const body: Fields = { name: this.name, prefix: this.prefix, history: this.#history, ...this.#failure };
+    if (!this.#omitsFlags && !this.mayBlock()) body.flags = PRESENCE;
     if (this.holdS) body.hold_s = this.holdS;
     if (this.#position !== undefined) body.position = this.#position;
     if (this.#position !== undefined && this.#moves) [body.move, this.#moves] = [true, false];
@@ -104,7 +120,10 @@ export class Reporter {
     } catch (error) {
       this.#hasNews = true;
       this.#moves ||= Boolean(body.move);
-      if (!this.#closing.signal.aborted) this.#onFailed(error as ChangeagentError);
+      if (this.#closing.signal.aborted) return;
+      if (!body.flags || !TOO_OLD.includes((error as ChangeagentError).code)) return this.#onFailed(error as ChangeagentError);
+      this.#omitsFlags = true;
+      await this.#send();
     }
   }
 
@@ -123,6 +142,7 @@ export class Reporter {
   /** Sends the report that is due, and waits for it for a short time. */
   async close(): Promise<void> {
     this.#isEnding = true;
+    this.engine.heartbeats.delete(this.#heartbeat);
     clearTimeout(this.#timer);
     sleep(END_MS + this.engine.slackMs, undefined, { signal: this.#closing.signal }).then(() => this.#closing.abort(), () => {});
     await this.#sending;

@@ -11,6 +11,7 @@ from typing import Callable, Deque, Dict, List, Optional, Sequence, Tuple
 
 from ._attempt import DONE, FAILED, PAUSED, READY, SENT, Attempt, Refusal
 from ._codec import pack, set_deadline
+from ._heartbeat import HEARTBEAT_MS, STATUS_LEVEL
 from ._link import (LONG_AGO, NEAR_MS, PAGE_BYTES_MAX, PART_BYTES, PROOF_MS, QUIET_MS, ROUND_TRIP_MAX_MS, SLOW_MS,
                     STALL_MS, PageSize)
 from ._log import Log
@@ -60,6 +61,9 @@ class Engine:
         self._page_size, self._stepped_ms = PageSize(), 0
         self._was_waiting = False  # the last step left requests unsent, so the program waits for the nodes
         self.page_moved_ms = LONG_AGO  # the last sign that a page is arriving, or waiting for its turn
+        self.heartbeat: Optional[Reply] = None  # of a named mirror, which has its own engine
+        self._heartbeat_ms = 0
+        self.rejects_status = False  # the cluster is too old for `flags` in a report
 
     # ---- the beginning and the end of a request ----
 
@@ -198,6 +202,8 @@ class Engine:
             return self._on_working(slot, reply, now_ms)
         if verb == "hello_is":
             self._on_hello(slot, reply, now_ms)
+        elif verb == "heartbeat_is" and (reply.get("feature_level") or 0) >= STATUS_LEVEL:
+            self.rejects_status = False
         elif verb == "failed" and not 0 < number < HELLO_NUMBER:
             self._on_hello_failed(slot, reply)
         found = self._sends.get(number)
@@ -415,6 +421,8 @@ class Engine:
         if self._queue:
             self._send_queue(now_ms, out)
         self._was_waiting = bool(self._queue)
+        if self.heartbeat is not None and now_ms >= self._heartbeat_ms:
+            self._send_heartbeat(self.heartbeat, now_ms, out)
         return out
 
     def lost(self, slot: int, now_ms: int) -> None:
@@ -440,6 +448,8 @@ class Engine:
         """When step() has something to do, if nothing arrives."""
         due = self._due_ms
         for node in self.nodes:
+            if self.heartbeat is not None and node.state == ANSWERS:
+                due = min(due, self._heartbeat_ms)
             if self._lacks_hello(node):
                 due = min(due, node.hello_due_ms)
             if node.link.awaits_hello() and self.now_ms < node.link.asked_ms + ROUND_TRIP_MAX_MS:
@@ -518,6 +528,13 @@ class Engine:
         shown = {"certificate": self.certificate} if self.certificate else {}
         out.append((slot, pack({**HELLO, "req": HELLO_NUMBER + now_ms, **shown})))
         self.nodes[slot].hello_due_ms = self.nodes[slot].link.hello_sent(now_ms)
+
+    def _send_heartbeat(self, heartbeat: Reply, now_ms: int, out: List[Tuple[int, bytes]]) -> None:
+        ring = ((self.current + step) % len(self.nodes) for step in range(len(self.nodes)))
+        slot = next((slot for slot in ring if self.nodes[slot].state == ANSWERS), -1)
+        if slot >= 0:
+            self._number, self._heartbeat_ms = self._number % 0xffffffff + 1, now_ms + HEARTBEAT_MS
+            out.append((slot, pack({**heartbeat, "req": self._number})))
 
     def _choose(self, request: Request) -> int:
         """The slot of a node that answers; -1: there is none. The current one is kept while it does."""

@@ -9,6 +9,7 @@ from typing import Any, Dict, NamedTuple, Optional
 
 from ._codec import cursor_parse, pack
 from ._engine import NEVER, Engine
+from ._heartbeat import PRESENCE
 from ._request import Reply, Request
 from .errors import Refused
 from .types import Synced
@@ -42,6 +43,7 @@ class Reporter:
         self._failure, self._failed_at = "", 0
         self._resets, self._moved = 1, 0      # the position may go back while these differ
         self._has_news = self.is_starting = False
+        self._owes_status = False             # the last report had to leave it out
         self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
         self.request: Optional[Request] = None
 
@@ -73,6 +75,8 @@ class Reporter:
         return self._send_ms if self._has_news else max(self._send_ms, self._renew_ms)
 
     def step(self, engine: Engine, now_ms: int) -> None:
+        if self._owes_status and not engine.rejects_status:
+            self._owes_status, self._has_news = False, True
         if now_ms >= self.next_ms():
             self._send(engine, now_ms)
 
@@ -98,11 +102,16 @@ class Reporter:
 
     def _send(self, engine: Engine, now_ms: int) -> None:
         body, resets, hold_ms = self._body(), self._resets, self._consumer.hold_s * 1000
+        self._owes_status = engine.rejects_status and not self.is_starting
+        if not engine.rejects_status and not self.is_starting:
+            body["flags"] = PRESENCE
 
         def done(request: Request, reply: Optional[Reply]) -> None:
             self.request = None
             if "starting" in body:  # it is not repeated: earlier servers reject it, and a real report follows
                 self._send_ms = 0
+            elif "flags" in body and request.error is not None and request.error.name in TOO_OLD:
+                engine.rejects_status, self._has_news, self._send_ms = True, True, 0
             elif reply is None:
                 self._on_failed(engine, request)
             else:

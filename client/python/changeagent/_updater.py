@@ -12,12 +12,13 @@ import os
 import threading
 import time
 import weakref
-from typing import Callable, Dict, FrozenSet, List, NamedTuple, Optional, Sequence, Tuple
+from typing import Callable, Dict, FrozenSet, Iterator, List, NamedTuple, Optional, Sequence, Tuple
 
 from . import _uwsgi
 from ._codec import cursor_parse, cursor_print, decode_change
 from ._engine import NEVER, Engine
 from ._follow import BLOCK_MS
+from ._heartbeat import heartbeat_of
 from ._log import Log
 from ._loop import Waiter
 from ._marker import MarkerHold
@@ -39,6 +40,7 @@ TICK_MS = 1000       # how often it checks that a node replies, and that the mir
 HURRY_MS = 20        # how long wait_for() waits for a change under the prefix before it asks for the position
 POLL_MS = 100        # between two such requests to a node that has not reached the id
 STUCK_MS = 10000     # a callback that runs longer is the reason why the mirror is not updated
+BUSY_S = 2           # a callback that runs longer makes another thread send the heartbeats
 RETRY_S = 5          # after an error that ended the watch
 LAST_REPORT_MS, JOIN_S = 2500, 10
 FALLBACK_MS = 800    # how long wait_ready() waits for the cluster if the file has a state
@@ -221,11 +223,39 @@ class Updater:
         for wake in list(self._waiters):
             wake()
 
+    def _open_session(self) -> Session:
+        origin, consumer = self._origin, self._consumer
+        engine = Engine(origin.endpoints, origin.timeout_ms, origin.patience_ms, self._log)
+        engine.heartbeat = None if consumer is None else heartbeat_of(consumer.name, consumer.prefix)
+        return Session(engine, origin.access)
+
+    def _send_heartbeats(self, done: threading.Event) -> None:
+        if done.wait(BUSY_S):
+            return
+        with contextlib.suppress(Error), contextlib.closing(self._open_session()) as session, session.loop.lock:
+            while not done.is_set() and not self.is_stopped:
+                session.loop.wait(Waiter(), clock_ms() + TICK_MS, session.work)
+
+    @contextlib.contextmanager
+    def _staying_present(self) -> Iterator[None]:
+        """The nodes keep hearing from a named mirror while a callback blocks its thread."""
+        done, pid = threading.Event(), os.getpid()
+        if self._consumer is not None:
+            with contextlib.suppress(RuntimeError):  # no thread can be started
+                threading.Thread(target=self._send_heartbeats, args=(done,), name="changeagent-mirror-heartbeat",
+                                 daemon=True).start()
+        try:
+            yield
+        finally:
+            if pid == os.getpid():  # the callback may have forked
+                done.set()
+
     def _call(self, callback: Callback, keys: FrozenSet[str]) -> str:
         """Returns its failure, which is empty if it succeeded."""
         self._call_ms = clock_ms()
         try:
-            callback(keys)
+            with self._staying_present():
+                callback(keys)
         except Abandoned:
             raise
         except BaseException as error:  # SystemExit would silently end this thread
@@ -384,15 +414,14 @@ class Updater:
     def _flush_report(self, session: Session, reporter: Reporter) -> None:
         end_ms = clock_ms() + LAST_REPORT_MS + session.engine.slack_ms()
         with session.loop.lock:
-            for _ in range(2):  # the one in flight, and a newer one
+            for _ in range(3):  # the one in flight, a newer one, and that without its status
                 reporter.finish(session.engine, clock_ms())
                 while (reporter.request is not None and clock_ms() < end_ms
                        and any(node.up for node in session.engine.nodes)):
                     session.loop.wait(Waiter(), clock_ms() + 2, session.work)
 
     def _connect_and_watch(self) -> None:
-        origin = self._origin
-        session = Session(Engine(origin.endpoints, origin.timeout_ms, origin.patience_ms, self._log), origin.access)
+        session = self._open_session()
         reporter = None if self._consumer is None else Reporter(self._consumer)
         if reporter is not None and self._announces:
             reporter.announce()

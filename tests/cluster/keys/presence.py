@@ -1,0 +1,187 @@
+"""The status in a watcher's report, and what the nodes hear from running watchers."""
+import json
+import os
+import signal
+import subprocess
+import sys
+
+from kit.backups import backup, restored
+from kit.consumers import NamedWatch, consumer_rows, report, try_report
+from kit.credentials import expect_denied, patient_node, sign
+from kit.disks import verify
+from kit.harness import check, run_tool, tool, wait_for, wait_leader
+from kit.keys import Model, expect
+from kit.node_library import NODE_LIBRARY, need_library
+from kit.nodes import one_node, wait_level
+from kit.python_library import LIBRARY
+from kit.releases import LEVEL5, LEVEL7, older_node, older_programs, run_older, start_with
+
+PRESENCE, UNHEALTHY, EDITED = 1, 4, 16
+
+PYTHON_MIRROR = """
+import changeagent, sys, time
+mirror = changeagent.Client(*sys.argv[1].split(",")).mirror("a/", consumer=sys.argv[2])
+mirror.on_change(lambda keys: "a/slow" in keys and time.sleep(600))
+time.sleep(600)
+"""
+NODE_MIRROR = """
+const { Client } = await import(process.argv[1]);
+const mirror = new Client(process.argv[2].split(",")).mirror("a/", { consumer: process.argv[3] });
+if (process.argv[4]) mirror.on("change", () => {});
+"""
+
+
+def python_mirror(sandbox, endpoints, name):
+    return sandbox.run([sys.executable, "-B", "-c", PYTHON_MIRROR, endpoints, name],
+                       env=dict(os.environ, PYTHONPATH=LIBRARY))
+
+
+def node_mirror(sandbox, endpoints, name, *listens):
+    need_library()
+    return sandbox.run(["node", "--input-type=module", "-e", NODE_MIRROR, NODE_LIBRARY, endpoints, name, *listens])
+
+
+def statuses(node):
+    return {row["name"]: (row.get("flags", 0), row.get("detail")) for row in consumer_rows(node)
+            if not row.get("starting")}
+
+
+def wait_statuses(node, /, **wanted):
+    wait_for("the statuses %r" % wanted, 60, lambda: statuses(node) == wanted, every=0.1)
+
+
+def heard(node, pattern=""):
+    return expect(node, "presence_page", pattern=pattern)["watchers"]
+
+
+def wait_heard_for(node, name, span_ms):
+    """Waits until the first and the last request of one process are this far apart."""
+    wait_for("heartbeats of " + name, 60,
+             lambda: any(row["known_ms"] - row["age_ms"] >= span_ms for row in heard(node, name)), every=0.2)
+
+
+def test_a_status_is_stored_until_the_next_report(sandbox):
+    cluster = sandbox.cluster(1)
+    node = wait_level(wait_leader(cluster.nodes))
+    Model().put(node, [("a/1", b"x")])
+    watch = NamedWatch(sandbox, node, "web", "a/")
+    watch.run(b"status 20 " + "é".encode() * 150, b"next 1", b"ack", b"flush", b"heard web")
+    report(node, "db", prefix="a/", failure="no", failed_at=1, flags=2 ** 63, detail="d")
+    wanted = {"web": (PRESENCE | UNHEALTHY | EDITED, "é" * 100), "db": (2 ** 63, "d")}
+    check(statuses(node) == wanted, statuses(node))
+    rows = consumer_rows(node)
+    watch.run(b"status 20 " + "é".encode() * 100, b"ack", b"flush")
+    check(consumer_rows(node) == rows, "the same status was reported again")
+    listed = json.loads(run_tool(node, "consumer", "list", "web", "-o", "json")[1])["consumers"][0]
+    check((listed["flags"], listed["detail"]) == wanted["web"], listed)
+    check(try_report(node, "db", position=1, flags=4)["error"] == "E_BAD_REQUEST", "a status without a prefix")
+    check(try_report(node, "db", prefix="", detail="x" * 201)["error"] == "E_LIMIT", "a long detail")
+
+    node.stop()
+    check(verify(node.data) == 0, "verify finds damage")
+    cluster.up()
+    check(consumer_rows(node) == rows, "the rows differ after a restart")
+    directory = os.path.join(sandbox.dir, "backup")
+    backup(node, directory)
+    watch.run(b"status 0 ", b"flush")
+    report(node, "db", prefix="a/", position=1)
+    check(statuses(node) == {"web": (PRESENCE, None), "db": (0, None)}, statuses(node))
+    check(consumer_rows(restored(sandbox, cluster, directory)) == rows, "the rows differ after a restore")
+
+
+def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sandbox):
+    node, model = one_node(sandbox), Model()
+    api = wait_level(node).places()["api"]
+    model.put(node, [("a/1", b"x")])
+    watch, clone = NamedWatch(sandbox, node, "c", "a/"), NamedWatch(sandbox, node, "c", "a/")
+    processes = [watch.process, python_mirror(sandbox, api, "python"), python_mirror(sandbox, api, "python"),
+                 node_mirror(sandbox, api, "node"), node_mirror(sandbox, api, "listener", "yes")]
+    watch.run(b"next 1", b"ack", b"flush")
+    clone.run(b"next 1")
+    wait_statuses(node, c=(PRESENCE, None), python=(PRESENCE, None), node=(PRESENCE, None), listener=(0, None))
+    model.put(node, [("a/slow", b"x")])
+    watch.process.stdin.write(b"poll 600\n")
+    watch.process.stdin.flush()
+    known_ms = max(row["known_ms"] for row in heard(node))
+    for name in "c", "python", "node":
+        wait_heard_for(node, name, known_ms + 6000)
+    check([row["name"] for row in heard(node)] == ["c", "c", "listener", "node", "python"], heard(node))
+    for process in processes:
+        process.send_signal(signal.SIGSTOP)
+    wait_for("silence", 60, lambda: all(row["age_ms"] > 7000 for row in heard(node)), every=0.2)
+    for process in processes:
+        process.send_signal(signal.SIGCONT)
+    wait_for("their return", 60, lambda: sum(row["age_ms"] < 7000 for row in heard(node)) == 4, every=0.2)
+
+
+def test_watchers_are_heard_by_another_node_when_theirs_stops_responding(sandbox):
+    nodes = sandbox.cluster(3).nodes
+    Model().put(wait_level(wait_leader(nodes)), [("a/1", b"x")])
+    endpoints = ",".join(node.places()["api"] for node in nodes)
+    python_mirror(sandbox, endpoints, "python")
+    node_mirror(sandbox, endpoints, "node")
+    sandbox.run([os.path.join(tool.BIN, "changeagent"), "sync", "a/", os.path.join(sandbox.dir, "files"), "--consumer",
+                 "sync", "--endpoints", endpoints], stdout=subprocess.DEVNULL)
+    for name in "sync", "python", "node":
+        def users(among, name=name):
+            return [node for node in among if any(row["age_ms"] < 1000 for row in heard(node, name))]
+        first = wait_for("a node that hears " + name, 60, lambda: users(nodes), every=0.1)[0]
+        process, api = heard(first, name)[0]["process"], first.processes()["api"]
+        tool.send_signal(api, signal.SIGSTOP)
+        others = [node for node in nodes if node is not first]
+        second = wait_for("another node to hear " + name, 25, lambda others=others: users(others), every=0.1)[0]
+        tool.send_signal(api, signal.SIGCONT)
+        check([row["process"] for row in heard(second, name)] == [process], "it looks like another process")
+
+
+def test_a_client_is_heard_only_under_its_names_and_sees_only_its_prefixes(sandbox):
+    node = patient_node(sandbox)
+    edge, other = sign(node, "edge", "--read-keys", "web/"), sign(node, "other", "--read-keys", "db/")
+    publisher = sign(node, "publisher", "--read-keys", "web/")
+    edge.ask("heartbeat", consumer="edge.1", prefix="web/", process=1)
+    other.ask("watch_keys", consumer="other", prefix="db/", process=2)
+    other.ask("watch_keys", consumer="edge.2", prefix="db/", process=2)
+    expect_denied(other.ask("heartbeat", consumer="other.2", prefix="web/", process=2))
+    for client, names in (edge, ["edge.1"]), (publisher, ["edge.1"]), (other, ["other"]), \
+            (node.operator, ["edge.1", "other"]):
+        page = client.ask("presence_page")
+        check([row["name"] for row in page["watchers"]] == names, page)
+
+
+def test_the_status_arrives_by_itself_after_a_rolling_upgrade(sandbox):
+    nodes = sandbox.cluster(3, start=False).nodes
+    start_with(older_programs(LEVEL7), nodes)
+    Model().put(wait_level(wait_leader(nodes, 60), 7), [("a/1", b"x")])
+    watches = [NamedWatch(sandbox, node, name, "a/", "600") for node, name in zip(nodes, ("early", "late"))]
+    watches[1].run(b"status 4 down", b"next 1", b"ack", b"flush")
+    nodes[0].stop()
+    nodes[0].start()
+    watches[0].run(b"status 4 down", b"next 1", b"ack", b"flush", b"heard early")
+    python_mirror(sandbox, nodes[0].places()["api"], "python")
+    node_mirror(sandbox, nodes[1].places()["api"], "node")
+    wait_statuses(nodes[0], early=(0, None), late=(0, None), python=(0, None), node=(0, None))
+    check([row["expire_s"] for row in consumer_rows(nodes[0])[:2]] == [600, 600], "the expiry was left out")
+    for watch in watches:
+        watch.process.stdin.write(b"next 99\n")
+        watch.process.stdin.flush()
+    for node in nodes[1:]:
+        node.stop()
+        node.start()
+    down = (PRESENCE | UNHEALTHY, "down")
+    wait_statuses(nodes[0], early=down, late=down, python=(PRESENCE, None), node=(PRESENCE, None))
+    for release in LEVEL5, LEVEL7:
+        endpoints = "--endpoints", nodes[0].places()["api"]
+        check("early" in run_older(release, "consumer", "list", *endpoints), "an earlier release lists nothing")
+
+
+def test_a_watcher_reports_to_a_node_of_level_5(sandbox):
+    node = wait_level(older_node(sandbox, LEVEL5), 5)
+    Model().put(node, [("a/1", b"x")])
+    watch = NamedWatch(sandbox, node, "c", "a/", "600")
+    watch.run(b"status 4 down", b"next 1", b"ack", b"flush")
+    python_mirror(sandbox, node.places()["api"], "python")
+    node_mirror(sandbox, node.places()["api"], "node")
+    wait_statuses(node, c=(0, None), python=(0, None), node=(0, None))
+    watch.process.stdin.write(b"heard c\n")
+    watch.process.stdin.flush()
+    check(watch.process.stdout.readline() == b"E_UNSUPPORTED\n", "presence at an earlier node")
