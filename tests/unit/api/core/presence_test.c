@@ -90,3 +90,5 @@ TEST(a_node_that_was_paused_has_not_been_listening)
     presence_tick(&presence, 60000);
     CHECK(presence.since_ms == 60000);
 }
+
+TEST_MAIN()
