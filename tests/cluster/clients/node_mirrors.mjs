@@ -286,7 +286,7 @@ async function reportsWhatItsListenersAccept() {
   assert.equal((await follower.next()).value.id, first);
 }
 
-/** The proxy rejects the first two reports, as a cluster below feature level 5 does, and marks all states as stale. */
+/** The proxy rejects the first three reports, as a cluster below feature level 5 does, and marks all states as stale. */
 async function retriesItsReports() {
   const proxied = new Client(settings.proxy, { log: (line) => lines.push(line) }), mirror = proxied.mirror("o/", { consumer: "edge.1" });
   await waitForWarning(/report of the mirror edge.1 was not stored: the servers are too old/);

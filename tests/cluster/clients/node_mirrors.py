@@ -26,7 +26,7 @@ def test_node_mirror_reports_what_its_listeners_accept(sandbox):
     api, proxy = plain_node(sandbox).places()["api"], load_module("proxy", os.path.join(ROOT, "tests", "conformance",
                                                                                         "proxy.py"))
     front = proxy.Proxy(1, api, sandbox.clusters[0].nodes[0].places()["stream"], tool.free_ports(2))
-    front.faults = proxy.Faults([{"on": "put", "do": "refuse", "count": 2, "fields": {"error": "E_UNSUPPORTED"}},
+    front.faults = proxy.Faults([{"on": "put", "do": "refuse", "count": 3, "fields": {"error": "E_UNSUPPORTED"}},
                                  {"on": "watch_page", "do": "set", "fields": {"stale": True}}])
     try:
         run(sandbox, "reportsWhatItsListenersAccept", "retriesItsReports", api=api, proxy=front.api)

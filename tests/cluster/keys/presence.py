@@ -6,6 +6,7 @@ import subprocess
 import sys
 
 from kit.backups import backup, restored
+from kit.buffering_proxy import BufferingProxy
 from kit.consumers import NamedWatch, consumer_rows, report, try_report
 from kit.credentials import expect_denied, patient_node, sign
 from kit.disks import verify
@@ -112,6 +113,19 @@ def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sa
     for process in processes:
         process.send_signal(signal.SIGCONT)
     wait_for("their return", 60, lambda: sum(row["age_ms"] < 7000 for row in heard(node)) == 4, every=0.2)
+
+
+def test_watchers_are_heard_during_a_slow_download(sandbox):
+    node = one_node(sandbox)
+    Model().put(node, [("a/large", os.urandom(900000))])
+    slow = [BufferingProxy(node.places()["api"], 15000).endpoint for _ in range(3)]
+    python_mirror(sandbox, slow[0], "python")
+    node_mirror(sandbox, slow[1], "node")
+    sandbox.run([os.path.join(tool.BIN, "changeagent"), "sync", "a/", os.path.join(sandbox.dir, "files"), "--consumer",
+                 "sync", "--endpoints", slow[2]], stdout=subprocess.DEVNULL)
+    for name in "sync", "python", "node":
+        wait_heard_for(node, name, 9000)
+    check(not statuses(node), "a download has already ended")
 
 
 def test_watchers_are_heard_by_another_node_when_theirs_stops_responding(sandbox):
