@@ -93,6 +93,8 @@ class Neighbor:
     def report_failure(self):
         """Reports as a watcher, through the gateway that A's token uses too."""
         world, label = self.world, self.chance.choice(names.B_LABELS)
+        world.clients[label.partition(".")[0]].ask("heartbeat", consumer=label, process=self.chance.randrange(10 ** 6),
+                                                   prefix=self.chance.choice(names.B_PATHS))
         path = "/consumers/%s?prefix=%s&cursor=%s&failed=1" % (label, self.chance.choice(names.B_PATHS),
                                                                world.cursor(world.last_id))
         world.gateways["operator"].json("PUT", path, secret(self.chance),
@@ -104,6 +106,8 @@ class Neighbor:
         report = {"name": chance.choice(names.A_CONSUMERS + names.B_LABELS), "position": world.last_id,
                   "history": world.hello["history"], "prefix": chance.choice(names.A_READ_KEYS + names.B_PATHS)}
         world.put(chance.choice(names.B_CLIENTS), report, consumer=True)
+        world.clients[chance.choice(names.B_CLIENTS)].ask("heartbeat", consumer=report["name"], prefix=report["prefix"],
+                                                          process=chance.randrange(10 ** 6))
 
     def change_tables(self):
         """Changes the tables in ways that do not stop a trim."""

@@ -8,13 +8,13 @@ from neighbor import txid_of
 
 ALLOWED = {"hello", "put", "get", "list", "head", "status", "members", "outcome", "checkpoints", "consumers",
            "settings", "rules", "scan", "estimate", "batch", "watch_keys", "scan_at", "key_history",
-           "consumer_page", "writer_name"}
+           "consumer_page", "writer_name", "heartbeat", "presence_page"}
 DENIED = {"validators", "node", "holders", "clients", "backup"}
 TABLES = ("import", "settings", "holder", "rule", "client", "checkpoint", "validator", "revoke")
 DENIED_FIELDS = {"members.ops", "head.all_keys", *("put." + flag for flag in TABLES)}
 REQUIRED = {"put": ["txid", "born", "attempt", "body"], "outcome": ["txid", "born"], "scan": ["prefix"],
             "batch": ["requests"], "node": ["action"], "hello": ["certificate"], "watch_keys": ["prefix"],
-            "key_history": ["key"], "writer_name": ["writer"]}
+            "key_history": ["key"], "writer_name": ["writer"], "heartbeat": ["consumer", "prefix"]}
 EITHER = {"get": ("id", "key"), "scan_at": ("key", "prefix")}  # a request has exactly one of these fields
 REQUIRED_PARAMETERS = {"keys_read": ["prefix"], "watch": ["prefix"], "tree": ["prefix"], "search": ["text", "prefix"],
                        "value_read": ["key"], "value_write": ["key", "base"], "value_delete": ["key", "base"],
@@ -247,8 +247,11 @@ FIELDS = {
     "watch_keys.decoded_max": among(1),  # compressed bytes contain log times, which differ; see keys/downloads.py
     **each("hello.notices hello.parts", among(False)),  # as for push
     **each("allow_stale hello.quiet", among(True)),
-    **each("consumers.name consumer_page.after", Draw.consumer),
-    "consumer_page.pattern": lambda draw: draw.one("*", "*.?", draw.consumer() + "*"),
+    **each("consumers.name consumer_page.after presence_page.after", Draw.consumer),
+    **each("heartbeat.consumer watch_keys.consumer", Draw.consumer),
+    "process": among(1, 2),
+    "presence_page.resume": among(bytes(8)),
+    **each("consumer_page.pattern presence_page.pattern", lambda draw: draw.one("*", "*.?", draw.consumer() + "*")),
     "consumer_page.change": Draw.id,
     "writer_name.writer": lambda draw: draw.one(bytes(16), *draw.world.credentials.writers.values()),
     "members.ops": among(["cancel"]),
@@ -295,6 +298,8 @@ PARAMETERS = {
     **each("failed reveal", among(1)),
     "puts.before": Draw.id,
     "expire": among(9999),
+    "flags": among(4, 17),
+    "detail": among("down"),
     "consumer_report.prefix": lambda draw: draw.mostly(names.A_READ_KEYS, [draw.prefix()]),
     **each("release.prefix release_diff.prefix release_abort.prefix",
            lambda draw: draw.mostly(["flags/"], [draw.prefix()], 0.5)),
