@@ -4,19 +4,12 @@
 
 #include <errno.h>
 #include <fcntl.h>
-#include <ftw.h>
+#include <fts.h>
 #include <libgen.h>
 #include <limits.h>
 #include <stdio.h>
 #include <sys/stat.h>
 #include <unistd.h>
-
-enum { WALK_FDS_MAX = 64 };
-
-static int remove_entry(const char *path, const struct stat *info, int type, struct FTW *walk)
-{
-    return type == FTW_DP || type == FTW_DNR ? rmdir(path) : unlink(path);
-}
 
 static enum err fail(enum err err, const char *text, const char **reason)
 {
@@ -170,8 +163,38 @@ bool file_sync(const char *path)
     return synced;
 }
 
+/* A directory is entered only if rmdir says that it is not empty; for a mount point it says EBUSY.
+ * Device numbers cannot tell: a bind mount may have that of its parent, and the files of an overlay
+ * have those of their layers. Returns an errno. */
+static int remove_entry(FTS *walk, FTSENT *entry)
+{
+    if (entry->fts_info == FTS_NS || entry->fts_info == FTS_ERR || entry->fts_info == FTS_DNR)
+        return entry->fts_errno;
+    if (entry->fts_info != FTS_D && entry->fts_info != FTS_DP)
+        return unlink(entry->fts_accpath) == 0 ? 0 : errno;
+    int error = rmdir(entry->fts_accpath) == 0 ? 0 : errno;
+    if (entry->fts_info == FTS_D && (error == ENOTEMPTY || error == EEXIST))
+        return 0;
+    if (entry->fts_info == FTS_D)
+        (void)fts_set(walk, entry, FTS_SKIP);
+    return error;
+}
+
 bool file_remove_tree(const char *path)
 {
-    return nftw(path, remove_entry, WALK_FDS_MAX, FTW_DEPTH | FTW_PHYS | FTW_MOUNT) == 0 ||
-           errno == ENOENT;
+    char *const roots[] = {(char *)(uintptr_t)path, NULL};
+    FTS *walk = fts_open(roots, FTS_PHYSICAL | FTS_NOCHDIR, NULL);
+    if (walk == NULL)
+        return errno == ENOENT;
+    int error = 0;
+    while (error == 0 || error == ENOENT) {
+        errno = 0;
+        FTSENT *entry = fts_read(walk);
+        error = entry != NULL ? remove_entry(walk, entry) : errno;
+        if (entry == NULL)
+            break;
+    }
+    (void)fts_close(walk);
+    errno = error;
+    return error == 0 || error == ENOENT;
 }

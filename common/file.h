@@ -50,8 +50,8 @@ bool file_write_all(int fd, struct span data);
 /* Syncs a file or a directory. Returns false with errno set. */
 bool file_sync(const char *path);
 
-/* Removes a file or a tree without following symbolic links or entering other file systems. A path
- * that does not exist is no error. Returns false with errno set. */
+/* Removes a file or a tree without following symbolic links or entering mount points. A path that
+ * does not exist is no error. Returns false with errno set. */
 bool file_remove_tree(const char *path);
 
 #endif
