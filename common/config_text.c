@@ -123,3 +123,11 @@ bool config_text_clean(struct span text, struct bytes *out, uint32_t *count,
     *count = cleaner.section_count;
     return true;
 }
+
+bool config_text_is_section(struct span name)
+{
+    for (struct span rest = SPAN_TEXT(CONFIG_TEXT_SECTIONS); rest.size > 0;)
+        if (span_equal(span_take_until(&rest, ' '), name))
+            return true;
+    return false;
+}

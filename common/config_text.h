@@ -18,4 +18,10 @@ struct config_text_fault {
 bool config_text_clean(struct span text, struct bytes *out, uint32_t *count,
                        struct config_text_fault *fault);
 
+#define CONFIG_TEXT_SECTIONS \
+    "node supervisor storage consensus discovery api checkpointer gateway outbox validator sync"
+
+/* Returns true for the section of any program. Each reads its own and skips the others. */
+bool config_text_is_section(struct span name);
+
 #endif

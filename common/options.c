@@ -164,11 +164,6 @@ static bool option_value_set(const struct option *option, void *target, const ch
 
 enum { FILE_BYTES_MAX = 1 << 20 };
 
-/* Sections of all programs: each reads its own and skips the others. */
-static const char *const sections[] = {"node", "supervisor",   "storage", "consensus", "discovery",
-                                       "api",  "checkpointer", "gateway", "outbox",    "validator",
-                                       NULL};
-
 struct reader {
     const struct option *const *tables;
     const char *program;
@@ -216,14 +211,6 @@ static bool has_section(const struct reader *reader, const char *section)
 {
     for (const struct option *const *table = reader->tables; *table != NULL; table++)
         if ((*table)->name != NULL && strcmp((*table)->section, section) == 0)
-            return true;
-    return false;
-}
-
-static bool is_section(const char *name)
-{
-    for (const char *const *section = sections; *section != NULL; section++)
-        if (strcmp(*section, name) == 0)
             return true;
     return false;
 }
@@ -303,10 +290,9 @@ static enum err read_sections(const struct reader *reader, zconfig_t *root)
     for (zconfig_t *section = zconfig_child(root); section; section = zconfig_next(section)) {
         const char *name = zconfig_name(section);
         unsigned line = line_of(reader->text, NULL, name, 1);
-        if (!is_section(name))
+        if (!config_text_is_section(SPAN_TEXT(name)))
             return refuse(reader, name, line,
-                          "is not a section; the sections are node supervisor storage consensus "
-                          "discovery api checkpointer gateway outbox validator");
+                          "is not a section; the sections are " CONFIG_TEXT_SECTIONS);
         if (zconfig_value(section) != NULL && *zconfig_value(section) != '\0')
             return refuse(
                 reader, name, line,
@@ -481,6 +467,24 @@ static struct flag next_flag(int argc, char **argv, int *at)
     return flag;
 }
 
+/* `at` is the argument after the flag. The supervisor overrides flags on purpose. */
+static void warn_if_replaced(const struct reader *reader, struct flag flag, int argc, char **argv,
+                             int at)
+{
+    if (reader->by_supervisor || flag.value == NULL)
+        return;
+    const struct option *option = option_of_flag(reader, flag.name + 2);
+    while (at < argc && (option == NULL || option->kind != OPTION_LIST)) {
+        struct flag next = next_flag(argc, argv, &at);
+        if (strcmp(next.name, flag.name) != 0 || next.value == NULL)
+            continue;
+        if (strcmp(next.value, flag.value) != 0)
+            fprintf(stderr, "%s: warning: %s is given more than once; only its last value counts\n",
+                    reader->program, flag.name);
+        return;
+    }
+}
+
 enum err options_read(const struct option *const *tables, const char *program, const char *about,
                       int argc, char **argv, void *target, bool *done)
 {
@@ -520,6 +524,7 @@ enum err options_read(const struct option *const *tables, const char *program, c
         if (strcmp(flag.name, "--check-config") != 0 &&
             (strcmp(flag.name, "--config") != 0 || flag.value == NULL))
             TRY(read_flag(&reader, flag.name, flag.value));
+        warn_if_replaced(&reader, flag, argc, argv, at);
     }
     *done = check;
     return ERR_NONE;

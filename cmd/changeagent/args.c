@@ -1,6 +1,7 @@
 #include "cmd/changeagent/args.h"
 
 #include "common/endpoint.h"
+#include "cmd/changeagent/args_file.h"
 #include "cmd/changeagent/forms.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/suggest.h"
@@ -16,6 +17,18 @@ enum { MESSAGE_MAX = 800 };
 
 /* ---- errors ---------------------------------------------------------------------------------- */
 
+/* Returns the setting of the configuration file whose flag comes first in the message, or NULL. */
+static const struct given_flag *find_mentioned(const struct args *args, const char *message)
+{
+    for (const char *at = message; (at = strstr(at, "--")) != NULL; at += 2) {
+        struct span name = SPAN(at, strspn(at, "-abcdefghijklmnopqrstuvwxyz"));
+        for (size_t i = 0; i < args->given.count; i++)
+            if (args->given.at[i].line > 0 && span_is(name, args->given.at[i].flag->name))
+                return &args->given.at[i];
+    }
+    return NULL;
+}
+
 int args_usage(const struct args *args, const char *format, ...)
 {
     char text[MESSAGE_MAX], command[64] = "";
@@ -26,6 +39,13 @@ int args_usage(const struct args *args, const char *format, ...)
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
+    const struct given_flag *setting = find_mentioned(args, text);
+    if (setting != NULL) {
+        char name[ARGS_SETTING_SIZE];
+        print_stderr("%s:%u: %s/%s: %s", args->config, setting->line, command,
+                     args_file_setting(setting->flag, name), text);
+        return EXIT_USAGE;
+    }
     print_stderr("%s%s%s; see changeagent %s%s--help", command, *command != '\0' ? ": " : "", text,
                  command, *command != '\0' ? " " : "");
     return EXIT_USAGE;
@@ -115,7 +135,7 @@ static bool set_value(struct args *args, const struct verb_row *flag, const char
         return true;
     case ROW_TEXT:
     case ROW_NAME:
-        *(const char **)at = value;
+        *(const char **)at = args_given_join(&args->given, flag);
         return true;
     case ROW_ANY_NUMBER:
         *(bool *)((char *)args + flag->has_offset) = true;
@@ -264,7 +284,7 @@ static bool refuse_foreign(const struct args *args, const char *name, size_t siz
                        name, verbs);
 }
 
-static bool read_flags(struct args *args, int argc, char **argv)
+static bool collect_flags(struct args *args, int argc, char **argv)
 {
     struct reader reader = {.argv = argv, .argc = argc};
     struct argument argument;
@@ -276,8 +296,50 @@ static bool read_flags(struct args *args, int argc, char **argv)
             verb_find_flag(verb, args->action, argument.text, argument.name_size);
         if (flag == NULL)
             return refuse_foreign(args, argument.text, argument.name_size);
-        if (!set_value(args, flag, argument.value))
+        args_given_add(&args->given, (struct given_flag){flag, argument.value, 0});
+    }
+    return true;
+}
+
+/* Values are not shown, because one may be a secret. */
+static void warn_if_replaced(const struct args *args, size_t slot)
+{
+    const struct given_flag *given = &args->given.at[slot];
+    const struct given_flag *next = args_given_find(&args->given, slot + 1, given->flag);
+    if (next == NULL || given->flag->kind == ROW_SWITCH || args_given_accumulates(given->flag) ||
+        strcmp(given->value, next->value) == 0)
+        return;
+    if (next->flag == given->flag)
+        print_stderr("warning: %s is given more than once; only its last value counts",
+                     given->flag->name);
+    else
+        print_stderr("warning: %s replaces %s, which means the same here", next->flag->name,
+                     given->flag->name);
+}
+
+/* The unit passes its --consumer before those of the user. */
+static void drop_unit_default(struct args_given *given)
+{
+    size_t slot = 0;
+    while (slot < given->count && !args_file_is_unit_default(&given->at[slot]))
+        slot++;
+    if (slot == given->count)
+        return;
+    const struct given_flag *own = &given->at[slot];
+    if (args_given_find(given, 0, own->flag) != own ||
+        args_given_find(given, slot + 1, own->flag) != NULL)
+        memmove(&given->at[slot], own + 1, (--given->count - slot) * sizeof *own);
+}
+
+static bool read_flags(struct args *args, int argc, char **argv)
+{
+    if (!collect_flags(args, argc, argv) || !args_file_read(args))
+        return false;
+    drop_unit_default(&args->given);
+    for (size_t i = 0; i < args->given.count; i++) {
+        if (!set_value(args, args->given.at[i].flag, args->given.at[i].value))
             return false;
+        warn_if_replaced(args, i);
     }
     return true;
 }
@@ -381,5 +443,6 @@ void args_close(struct args *args)
 {
     for (uint32_t i = 0; i < args->endpoints.count; i++)
         bytes_free((void *)(uintptr_t)args->endpoints.at[i]);
+    args_given_close(&args->given);
     *args = (struct args){0};
 }

@@ -8,6 +8,7 @@
 
 #include "client/changeagent.h"
 #include "client/program/exit_code.h"
+#include "cmd/changeagent/args_given.h"
 #include "cmd/changeagent/command_args.h"
 #include "cmd/changeagent/verb_table.h"
 
@@ -64,6 +65,7 @@ struct args {
     struct rollout_args rollout;
     struct sync_args sync;
     enum output output;
+    struct args_given given;
     const char
         *words[ARGS_WORDS_MAX + 1];   /* arguments after the verb that are not flags, and NULL */
     uint32_t word_count, plain_words; /* plain: those in front of "--" */

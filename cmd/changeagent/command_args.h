@@ -66,6 +66,8 @@ struct publish_args {
 };
 
 struct sync_args {
+    const char *instance;
+    bool check_config;
     const char *sqlite, *mode;
     const char *render, *check, *reload, *command_timeout;
     const char *min_interval, *keep_old;

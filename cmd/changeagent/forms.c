@@ -43,6 +43,8 @@ bool forms_insert_words(struct args *args, uint32_t used, char wrong[FORMS_WRONG
     if (at > args->word_count)
         return true; /* the caller reports the action or argument that is missing */
     uint32_t count = args->word_count + values->count;
+    if (values->count > 1 && !string_starts_with(name + strlen(flag->value), "…"))
+        return reject(wrong, "%s is given more than once; remove all but one", flag->name);
     if (strstr(wanted, "…") == NULL && count > used + count_spaces(wanted, strchr(wanted, 0)) + 1)
         return reject(wrong, "give either %s or %s, not both", flag->value, flag->name);
     if (count > ARGS_WORDS_MAX)

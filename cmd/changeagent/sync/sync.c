@@ -137,6 +137,19 @@ static const char *consumer_name(const char *given, const char *certificate, cha
     return name;
 }
 
+/* Shows what has arrived through the quoting of shells and of systemd. */
+static void log_commands(const struct args *args)
+{
+    for (size_t i = 0; i < args->given.count; i++) {
+        const struct given_flag *given = &args->given.at[i];
+        if (!args_given_is_command(given->flag))
+            continue;
+        fprintf(stderr, "changeagent: sync: %s ", given->flag->name);
+        print_escaped(stderr, SPAN_TEXT(given->value));
+        fputc('\n', stderr);
+    }
+}
+
 static int run(const struct args *args, const struct settings *settings, struct ca *ca)
 {
     const struct sync_args *flags = &args->sync;
@@ -200,7 +213,8 @@ int verb_sync(const struct args *args)
                      flags->consumer);
     if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
         return EXIT_USAGE;
-    exit = run(args, &settings, ca);
+    log_commands(args);
+    exit = flags->check_config ? EXIT_OK : run(args, &settings, ca);
     ca_close(ca);
     return exit;
 }

@@ -1,0 +1,47 @@
+/* args_given.h - the flags of a command in the order in which they were given, and what it means
+ * to repeat one.
+ *
+ * Lists keep each value. The values of other flags are joined if the word for their value in
+ * verbs.def is COMMAND, LIST, PATTERN or A,B. Of any other flag, the last value counts. */
+#ifndef CMD_CHANGEAGENT_ARGS_GIVEN_H
+#define CMD_CHANGEAGENT_ARGS_GIVEN_H
+
+#include "cmd/changeagent/verb_table.h"
+#include "common/bytes.h"
+
+struct given_flag {
+    const struct verb_row *flag;
+    const char *value; /* NULL for a switch */
+    unsigned line;     /* in the configuration file; 0: on the command line */
+};
+
+/* Zeroed is empty. */
+struct args_given {
+    struct given_flag *at;
+    size_t count;
+    char **texts; /* strings that struct args points to */
+    size_t text_count;
+};
+
+/* Settings of a file come before the flags of the command line. The value is borrowed. */
+void args_given_add(struct args_given *given, struct given_flag flag);
+
+/* Returns the first flag at or after `from` that sets the same field as `flag`, or NULL. */
+const struct given_flag *args_given_find(const struct args_given *given, size_t from,
+                                         const struct verb_row *flag);
+
+/* Returns a copy that is valid until args_given_close. */
+const char *args_given_copy(struct args_given *given, struct span text);
+
+/* Returns the value for the field of `flag`: all of its values joined, or else the last one. Joined
+ * commands run in order, each in a shell of its own, until one fails. */
+const char *args_given_join(struct args_given *given, const struct verb_row *flag);
+
+bool args_given_is_command(const struct verb_row *flag);
+
+/* Returns true if every value of the flag counts. */
+bool args_given_accumulates(const struct verb_row *flag);
+
+void args_given_close(struct args_given *given);
+
+#endif

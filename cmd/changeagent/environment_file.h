@@ -1,0 +1,21 @@
+/* environment_file.h - PURE: finds what systemd drops from the EnvironmentFile= of sync's unit.
+ *
+ * systemd reads the file as systemd.exec(5) describes, and then splits $SYNC_ARGUMENTS into words.
+ * Each of the two steps removes one level of backslashes, the second even inside single quotes. */
+#ifndef CMD_CHANGEAGENT_ENVIRONMENT_FILE_H
+#define CMD_CHANGEAGENT_ENVIRONMENT_FILE_H
+
+#include "common/bytes.h"
+
+struct environment_finding {
+    const char *text; /* constant, with cause and remedy; NULL: nothing was found */
+    unsigned line;
+    bool is_error; /* otherwise a warning */
+};
+
+/* Returns the first error, or else the first warning. `lookup` returns the value that systemd has
+ * given a variable, or NULL; it decides where the versions of systemd differ. */
+struct environment_finding environment_file_check(struct span text,
+                                                  char *(*lookup)(const char *name));
+
+#endif
