@@ -69,7 +69,8 @@ struct sync_args {
     const char *sqlite, *mode;
     const char *render, *check, *reload, *command_timeout;
     const char *min_interval, *keep_old;
-    const char *health, *health_interval;
+    const char *health, *health_interval, *audit_interval;
+    struct args_list audit_ignore;
     const char *consumer, *for_time, *expire;
     bool check_at_dir, allow_empty, once;
 };

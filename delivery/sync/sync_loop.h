@@ -3,6 +3,7 @@
 #ifndef DELIVERY_SYNC_SYNC_LOOP_H
 #define DELIVERY_SYNC_SYNC_LOOP_H
 
+#include "delivery/source/source_options.h"
 #include "delivery/sync/directory.h"
 
 struct sync_options {
@@ -13,6 +14,8 @@ struct sync_options {
     struct directory *directory; /* NULL with --sqlite */
     uint64_t interval_ms;        /* the shortest time between two reloads */
     uint64_t health_interval_ms;
+    uint64_t audit_interval_ms;      /* 0: no audits between changes */
+    struct source_list audit_ignore; /* see path_pattern.h */
     bool once;
     uint64_t timeout_ms; /* with `once`: how long to wait for a state; 0: without limit */
     int (*report_error)(const struct ca_error *error); /* of the cluster; returns the exit code */

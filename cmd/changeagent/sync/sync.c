@@ -18,6 +18,7 @@ enum {
     TIMEOUT_DEFAULT_S = 60,
     KEEP_DEFAULT_S = 60,
     HEALTH_INTERVAL_DEFAULT_MS = 5000,
+    AUDIT_INTERVAL_DEFAULT_MS = 15000,
     EXPIRE_MIN_S = 3,
     HOLD_MAX_S = 2592000
 };
@@ -25,6 +26,7 @@ enum {
 struct settings {
     struct file_modes modes;
     uint64_t command_timeout_s, hold_s, interval_s, keep_s, expire_s, health_interval_ms;
+    uint64_t audit_interval_ms;
 };
 
 /* Executables and directories get the execute bit wherever files have the read bit. */
@@ -42,6 +44,22 @@ static bool parse_modes(const char *text, struct file_modes *modes)
 static bool parse_time(const char *text, uint64_t *seconds)
 {
     return text == NULL || (duration_parse(text, seconds) && *seconds <= HOLD_MAX_S);
+}
+
+static int read_audit_settings(const struct args *args, struct settings *settings)
+{
+    const struct sync_args *flags = &args->sync;
+    uint64_t *interval_ms = &settings->audit_interval_ms;
+    if (flags->sqlite != NULL && (flags->audit_interval != NULL || flags->audit_ignore.count > 0))
+        return args_usage(args, "--audit-interval and --audit-ignore need a directory");
+    if (flags->audit_interval == NULL)
+        *interval_ms = AUDIT_INTERVAL_DEFAULT_MS;
+    else if (strcmp(flags->audit_interval, "0") == 0)
+        *interval_ms = 0;
+    else if (!quantity_parse_suffixed(SPAN_TEXT(flags->audit_interval), UNIT_MS, interval_ms) ||
+             *interval_ms / 1000 > HOLD_MAX_S)
+        return args_usage(args, "--audit-interval needs 0 or a duration up to 30d, such as 1m");
+    return EXIT_OK;
 }
 
 static int read_health_settings(const struct args *args, struct settings *settings)
@@ -64,7 +82,7 @@ static int read_health_settings(const struct args *args, struct settings *settin
         (!quantity_parse_suffixed(SPAN_TEXT(flags->health_interval), UNIT_MS, interval_ms) ||
          *interval_ms == 0 || *interval_ms / 1000 > HOLD_MAX_S))
         return args_usage(args, "--health-interval needs a duration from 1ms to 30d, such as 10s");
-    return EXIT_OK;
+    return read_audit_settings(args, settings);
 }
 
 static int read_settings(const struct args *args, struct settings *settings)
@@ -177,6 +195,8 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .directory = is_directory ? &directory : NULL,
         .interval_ms = 1000 * settings->interval_s,
         .health_interval_ms = settings->health_interval_ms,
+        .audit_interval_ms = settings->audit_interval_ms,
+        .audit_ignore = {flags->audit_ignore.at, flags->audit_ignore.count},
         .once = flags->once,
         .timeout_ms = args->timeout_ms,
         .report_error = args_fail};
