@@ -1,0 +1,77 @@
+/* machine_list.h - reads the machines of a cluster with their states, and writes them as JSON.
+ *
+ *   {"now": 1798553694000000000,                     log time
+ *    "total": 500,
+ *    "counts": {"silent": 1, "failed": 0, "unhealthy": 1, "edited": 1, "unknown": 0,
+ *               "trying": 0, "behind": 0, "ok": 497},
+ *    "prefixes": [{"prefix": "web/", "total": 500, "counts": {...}}],
+ *    "unanswered": [{"member": "n3", "reason": "does not reply"}],
+ *    "matched": 500,                                 machines in the selected states
+ *    "machines": [{"name": "edge.fra-3", "state": "unhealthy", "prefix": "web/",
+ *                  "position": 1207, "seen_ms": 0, "detail": "health: curl: (22) 503",
+ *                  "version": 1200, "message": "six workers", "release": "3fa9..."}]}
+ *
+ * `version`, `message` and `release` are left out if they are not known or do not apply. */
+#ifndef DELIVERY_MACHINES_MACHINE_LIST_H
+#define DELIVERY_MACHINES_MACHINE_LIST_H
+
+#include "delivery/machines/machine_state.h"
+#include "delivery/rollout/consumer_states.h"
+
+struct machine {
+    struct machine_facts facts; /* facts.report has its name and prefix */
+    enum machine_state state;
+    uint32_t group;
+    /* From machine_versions_read. The strings belong to the list, and may be NULL. */
+    uint64_t version;    /* the newest change of its prefix that it runs; 0: not known */
+    const char *message; /* of the put of that change */
+    const char *release; /* the id of the release that it runs instead */
+};
+
+/* The machines that watch one prefix. */
+struct machine_group {
+    const char *prefix;
+    uint64_t total, counts[MACHINE_STATES];
+};
+
+/* Set any of the first four members, and zero the rest. A list must not be moved once it is read.
+ */
+struct machine_list {
+    const char *pattern; /* for the names; NULL: all */
+    const char *prefix;  /* only machines that can receive keys under it; NULL: all */
+    bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
+    const void *owner;
+
+    struct machine *at; /* in the order of their states, and then of their names */
+    size_t count;
+    uint64_t counts[MACHINE_STATES];
+    struct machine_group *groups; /* in the order of their prefixes */
+    uint32_t group_count;
+    uint64_t now_ns;
+    struct presence presence;
+    struct consumer_states consumers; /* consumers.list.all also has those that are no machines */
+    struct bytes strings;             /* char *, to be freed */
+};
+
+/* Reads the consumers, and asks every member whom it has heard. A member that does not reply costs
+ * about a second, and is no error. Needs no leader unless the handle is linearizable. Returns the
+ * errors of ca_head and ca_consumer_page. */
+enum ca_code machine_list_read(struct machine_list *list, struct ca *ca);
+void machine_list_close(struct machine_list *list);
+
+/* Zeroed selects all machines. */
+struct machine_selection {
+    uint32_t states;        /* as from machine_state_parse_set; 0: all */
+    uint64_t offset, limit; /* among those; a limit of 0 is none */
+};
+
+bool machine_is_selected(const struct machine *machine, uint32_t states);
+
+/* Writes the fields above into an object that is open. The selection does not affect the counts. */
+void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,
+                        struct json_out *json);
+
+/* Writes only `total` and `counts`. */
+void machine_list_write_counts(const uint64_t counts[MACHINE_STATES], struct json_out *json);
+
+#endif

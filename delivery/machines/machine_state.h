@@ -1,0 +1,54 @@
+/* machine_state.h - PURE: decides the state of a machine from its last report, and from what the
+ * members have heard of it. Every view of machines uses this; docs/machines.md has the table. */
+#ifndef DELIVERY_MACHINES_MACHINE_STATE_H
+#define DELIVERY_MACHINES_MACHINE_STATE_H
+
+#include "delivery/rollout/presence.h"
+#include "delivery/rollout/rollout.h"
+
+/* A machine has the first state that applies. */
+enum machine_state {
+    MACHINE_SILENT,
+    MACHINE_FAILED,
+    MACHINE_UNHEALTHY,
+    MACHINE_EDITED,
+    MACHINE_UNKNOWN,
+    MACHINE_TRYING,
+    MACHINE_BEHIND,
+    MACHINE_OK,
+    MACHINE_STATES
+};
+
+/* A running watcher repeats its report every hour. */
+enum { MACHINE_REPORT_SILENT_MS = 2 * 3600 * 1000 };
+
+struct machine_facts {
+    const struct ca_consumer_info *report;
+    enum rollout_state rollout; /* for the newest change */
+    struct presence_contact contact;
+    const struct presence_gap *gap; /* the first member that did not answer; NULL: all did */
+    uint64_t now_ns;                /* log time */
+};
+
+/* Returns true for a named watcher, except the watch of a release plan. */
+bool machine_is_one(const struct ca_consumer_info *report);
+
+enum machine_state machine_state_of(const struct machine_facts *facts);
+
+/* Returns the time since its last request or report. */
+uint64_t machine_seen_ms(const struct machine_facts *facts);
+
+/* Appends why it has its state, which may be nothing. The machine has chosen parts of this text. */
+void machine_state_explain(const struct machine_facts *facts, struct bytes *detail);
+
+/* Returns true for silent, failed, unhealthy and edited. */
+bool machine_state_is_fault(enum machine_state state);
+
+/* The name in JSON, such as "silent". */
+const char *machine_state_name(enum machine_state state);
+
+/* Reads names with commas between them, in any letter case, into a set with the bit 1 << state for
+ * each. Returns false if one is no state. */
+bool machine_state_parse_set(struct span text, uint32_t *states);
+
+#endif

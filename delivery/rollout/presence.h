@@ -1,0 +1,44 @@
+/* presence.h - PURE: combines what the members of a cluster have heard from named watchers.
+ *
+ * The members are asked in presence_survey.h. All ages come from the nodes. */
+#ifndef DELIVERY_ROLLOUT_PRESENCE_H
+#define DELIVERY_ROLLOUT_PRESENCE_H
+
+#include "client/operate.h"
+#include "common/string_table.h"
+
+enum {
+    PRESENCE_SILENT_MS = 30000,
+    /* The last request of a process that has died may still wait while its successor starts. */
+    PRESENCE_OVERLAP_MS = 25000,
+};
+
+/* A member that may have heard more than is known. */
+struct presence_gap {
+    char member[136];
+    const char *reason; /* a constant, such as "does not reply" */
+};
+
+/* Zeroed is empty. Set a random key in `names` before the first row. */
+struct presence {
+    struct presence_gap gaps[CA_MEMBERS_MAX];
+    uint32_t gap_count;
+    uint64_t now_ns; /* the latest log time of a member */
+    struct string_table names;
+    struct bytes newest, processes;
+};
+
+/* What is known of one name. */
+struct presence_contact {
+    uint64_t age_ms;    /* since any member has heard it; UINT64_MAX: none has */
+    uint32_t processes; /* that keep polling at the same time; above 1 for cloned machines */
+};
+
+/* Adds a row of a member. `known_ms` is the time since that member first heard the process. */
+void presence_add(struct presence *presence, const char *name, uint64_t process, uint64_t age_ms,
+                  uint64_t known_ms);
+void presence_add_gap(struct presence *presence, const char *member, const char *reason);
+struct presence_contact presence_find(const struct presence *presence, const char *name);
+void presence_close(struct presence *presence);
+
+#endif
