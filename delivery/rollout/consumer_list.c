@@ -1,5 +1,7 @@
 #include "delivery/rollout/consumer_list.h"
 
+#include <stdlib.h>
+
 static void add_page(struct consumer_list *list, const struct ca_consumer_page *page)
 {
     uint32_t count = list->all.count;
@@ -25,6 +27,40 @@ enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const
             return CA_OK;
         query.after = page.at[page.count - 1].name;
     }
+}
+
+static int compare_names(const void *one, const void *other)
+{
+    return strcmp(((const struct ca_consumer_info *)one)->name,
+                  ((const struct ca_consumer_info *)other)->name);
+}
+
+static void sort_unique(struct ca_consumer_page *all)
+{
+    uint32_t kept = 0;
+    qsort(all->at, all->count, sizeof *all->at, compare_names);
+    for (uint32_t i = 0; i < all->count; i++)
+        if (kept == 0 || compare_names(&all->at[kept - 1], &all->at[i]) != 0)
+            all->at[kept++] = all->at[i];
+    all->count = kept;
+}
+
+enum ca_code consumer_list_read_any(struct consumer_list *list, struct ca *ca, const char *patterns,
+                                    uint64_t change)
+{
+    if (patterns == NULL || strchr(patterns, ',') == NULL)
+        return consumer_list_read(list, ca, patterns, change);
+    SCOPED(bytes) pattern = {0};
+    enum ca_code code = CA_OK;
+    for (struct span rest = SPAN_TEXT(patterns); rest.size > 0 && code == CA_OK;) {
+        bytes_clear(&pattern);
+        bytes_append_string(&pattern, span_take_until(&rest, ','));
+        if (pattern.size > 1)
+            code = consumer_list_read(list, ca, (const char *)pattern.data, change);
+    }
+    if (list->all.count > 0)
+        sort_unique(&list->all);
+    return code;
 }
 
 void consumer_list_close(struct consumer_list *list)

@@ -17,6 +17,10 @@ struct consumer_list {
  * `change` other than 0, each has a state. Returns the errors of ca_consumer_page. */
 enum ca_code consumer_list_read(struct consumer_list *list, struct ca *ca, const char *pattern,
                                 uint64_t change);
+
+/* The same for those that match any of several patterns, which are separated by commas. */
+enum ca_code consumer_list_read_any(struct consumer_list *list, struct ca *ca, const char *patterns,
+                                    uint64_t change);
 void consumer_list_close(struct consumer_list *list);
 
 /* Writes those of live, expire_s, starting and rejected that are set, into an open object. */

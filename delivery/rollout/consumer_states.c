@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
+#include "protocol/tables/consumer_listing.h"
 
 /* Returns true if the consumer can receive keys that begin with `prefix`. */
 static bool follows(const struct ca_consumer_info *info, const char *prefix)
@@ -63,12 +64,30 @@ static void count(struct consumer_states *states, struct ca *ca)
     }
 }
 
+/* A rejection stands for names that it does not show, so it may be the match of any pattern. */
+static struct span find_unmatched(const struct consumer_states *states, struct span patterns)
+{
+    while (patterns.size > 0 && states->rejected == 0) {
+        struct span pattern = span_take_until(&patterns, ',');
+        const struct ca_consumer_info *info;
+        size_t slot = 0;
+        while ((info = consumer_states_counted(states, slot)) != NULL &&
+               !consumer_listing_matches(pattern, SPAN_TEXT(info->name)))
+            slot++;
+        if (info == NULL)
+            return pattern;
+    }
+    return SPAN("", 0);
+}
+
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern)
 {
-    enum ca_code code = consumer_list_read(&states->list, ca, pattern, states->change);
+    enum ca_code code = consumer_list_read_any(&states->list, ca, pattern, states->change);
     if (code == CA_OK)
         count(states, ca);
+    if (code == CA_OK && pattern != NULL && strchr(pattern, ',') != NULL)
+        states->rollout.unmatched = find_unmatched(states, SPAN_TEXT(pattern));
     return code;
 }
 

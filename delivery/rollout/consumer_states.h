@@ -23,7 +23,8 @@ struct consumer_states {
 };
 
 /* Reads all consumers whose names match `pattern`, which may be NULL, except the watches of release
- * plans. Returns an error of ca_consumer_page. */
+ * plans. Of several patterns, with commas between them, each must match. Returns an error of
+ * ca_consumer_page. */
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern);
 

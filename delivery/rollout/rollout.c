@@ -26,6 +26,8 @@ enum rollout_result rollout_result(const struct rollout *rollout)
         return ROLLOUT_NO_CONSUMERS;
     if (rollout->counts[ROLLOUT_FAILED] > 0)
         return ROLLOUT_HAS_FAILURES;
+    if (rollout->unmatched.size > 0)
+        return ROLLOUT_NO_CONSUMERS;
     if (rollout->counts[ROLLOUT_BEHIND] > 0 || rollout_total(rollout) < rollout->expected)
         return ROLLOUT_INCOMPLETE;
     return ROLLOUT_COMPLETE;

@@ -4,6 +4,8 @@
 #ifndef DELIVERY_ROLLOUT_ROLLOUT_H
 #define DELIVERY_ROLLOUT_ROLLOUT_H
 
+#include "common/bytes.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -21,6 +23,7 @@ struct rollout {
     uint64_t expected;      /* the minimum number of consumers */
     uint64_t seen_within_s; /* consumers that have not reported for longer are ignored; 0: none */
     uint64_t counts[ROLLOUT_STATES], ignored;
+    struct span unmatched; /* one of several patterns that matches no consumer, or empty */
 };
 
 /* Counts a consumer whose last report was at the log time `acked_ns`. Returns false if it is

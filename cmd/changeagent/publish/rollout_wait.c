@@ -32,8 +32,13 @@ static bool is_included(const void *owner, const struct ca_consumer_info *info)
 {
     const struct rollout_wait *wait = owner;
     struct span client = consumer_rejections_client(SPAN_TEXT(info->name));
-    return wait->ignored_clients == NULL || wait->ignored_clients[0] == '\0' || client.size == 0 ||
-           !consumer_listing_matches(SPAN_TEXT(wait->ignored_clients), client);
+    struct span rest = SPAN_TEXT(wait->ignored_clients != NULL ? wait->ignored_clients : "");
+    while (client.size > 0 && rest.size > 0) {
+        struct span pattern = span_take_until(&rest, ',');
+        if (pattern.size > 0 && consumer_listing_matches(pattern, client))
+            return false;
+    }
+    return true;
 }
 
 /* A consumer of another prefix "has" every change that does not concern it. */
@@ -90,6 +95,10 @@ static void print_next_step(const struct rollout_wait *wait, const struct consum
     enum rollout_result result = rollout_result(&states->rollout);
     if (result == ROLLOUT_HAS_FAILURES)
         advise_rollback(wait, ca);
+    else if (states->rollout.unmatched.size > 0)
+        print_stderr("no consumer that counts matches '%.*s'; see: changeagent consumer list",
+                     (int)states->rollout.unmatched.size,
+                     (const char *)states->rollout.unmatched.data);
     else if (states->rejected > 0)
         print_stderr("correct the certificates or names, and restart these consumers; if they are "
                      "retired, use changeagent consumer remove");
