@@ -234,5 +234,6 @@ void tree_walk_mask(const char *root, struct secret_mask *mask)
 
 bool tree_walk_remove(const char *root)
 {
-    return file_remove_tree(root) || (tree_walk_unlock(root) && file_remove_tree(root));
+    return file_remove_tree(root) ||
+           (errno == EACCES && tree_walk_unlock(root) && file_remove_tree(root));
 }
