@@ -127,7 +127,9 @@ static bool remove_oldest(struct series *series, uint64_t keep)
         return false;
     }
     while (find_oldest(series, oldest) >= keep) {
-        if (rename(path_join(path, sizeof path, series->path, oldest), series->incomplete) != 0)
+        /* An overlay cannot rename a directory of its lower layer. */
+        if (rename(path_join(path, sizeof path, series->path, oldest), series->incomplete) != 0 &&
+            (errno != EXDEV || !file_remove_tree(path)))
             return failed(path);
         if (!remove_incomplete(series))
             return false;
