@@ -9,6 +9,7 @@
 #include "common/file.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "common/utf8.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -85,7 +86,10 @@ static bool has_key_flags(const struct args *args)
 static void warn_about_prefixes(const struct args_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
-        if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
+        if (strchr(list->at[i], ',') != NULL)
+            print_stderr("warning: '%s' is one prefix with a comma; repeat the flag for several",
+                         list->at[i]);
+        else if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
             print_stderr("warning: the prefix '%s' does not end in /, so it also covers keys such "
                          "as '%s-other'",
                          list->at[i], list->at[i]);
@@ -102,6 +106,41 @@ static bool set_limits(const struct args *args, struct client_limits *limits)
     return true;
 }
 
+static void warn_of_loss(struct span name, const char *flag, struct span lost)
+{
+    print_stderr("warning: %.*s loses %s '%.*s'; to keep it, sign again with all values of %s",
+                 (int)name.size, (const char *)name.data, flag, (int)lost.size,
+                 (const char *)lost.data, flag);
+}
+
+static void warn_of_lost_terms(struct span name, const char *flag, const struct terms *former,
+                               const struct terms *terms)
+{
+    if (former->all && !terms->all)
+        warn_of_loss(name, flag, SPAN_TEXT("*"));
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!terms_cover(terms, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+static void warn_of_lost_prefixes(struct span name, const char *flag,
+                                  const struct key_prefixes *former,
+                                  const struct key_prefixes *prefixes)
+{
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!key_prefixes_cover(prefixes, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+/* A flag is easily taken for an addition. */
+static void warn_of_lost_rights(const struct certificate *former, const struct certificate *next)
+{
+    warn_of_lost_terms(next->name, "--read", &former->read, &next->read);
+    warn_of_lost_terms(next->name, "--write", &former->write, &next->write);
+    warn_of_lost_prefixes(next->name, "--read-keys", &former->read_keys, &next->read_keys);
+    warn_of_lost_prefixes(next->name, "--write-keys", &former->write_keys, &next->write_keys);
+}
+
 /* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
  * it keeps its terms only if none are given. */
 static bool set_rights(const struct args *args, bool revoked, struct certificate *certificate)
@@ -110,6 +149,7 @@ static bool set_rights(const struct args *args, bool revoked, struct certificate
         certificate->read = certificate->write = (struct terms){0};
         certificate->read_keys = certificate->write_keys = (struct key_prefixes){0};
     }
+    const struct certificate former = *certificate;
     if (!set_terms(args, &args->read_terms, &certificate->read) ||
         !set_terms(args, &args->write_terms, &certificate->write) ||
         !set_prefixes(args, &args->read_keys, &certificate->read_keys) ||
@@ -122,6 +162,8 @@ static bool set_rights(const struct args *args, bool revoked, struct certificate
     if (!has_any)
         args_usage(args, "a client needs permissions; give --read TAG and --write TAG, or "
                          "--read-keys PREFIX and --write-keys PREFIX");
+    else
+        warn_of_lost_rights(&former, certificate);
     return has_any;
 }
 
@@ -426,8 +468,10 @@ static int sign_lines(const struct signing *signing, enum certificate_role role,
 static bool read_names(const struct args *args, struct bytes *lines)
 {
     const char *reason, *path = strcmp(args->file, "-") == 0 ? "/dev/stdin" : args->file;
-    return file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) == ERR_NONE ||
-           ARGS_REJECT(args, "%s: %s", args->file, reason);
+    if (file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) != ERR_NONE)
+        return ARGS_REJECT(args, "%s: %s", args->file, reason);
+    return memchr(lines->data, 0, lines->size) == NULL ||
+           ARGS_REJECT(args, "%s: it is UTF-16 or has a zero byte; save it as UTF-8", args->file);
 }
 
 /* ---- verbs ----------------------------------------------------------------------------------- */
@@ -469,6 +513,10 @@ static int sign_names(const struct signing *signing, struct span lines)
         return args_usage(args, "--limit is for clients; servers and operators have no limits");
     if (has_key_flags(args) && role != CERTIFICATE_CLIENT)
         return args_usage(args, "--read-keys and --write-keys can only be used for clients");
+    if (role != CERTIFICATE_CLIENT && (args->read_terms.count + args->write_terms.count > 0 ||
+                                       args->has_changes_s || args->has_bytes_s))
+        print_stderr("warning: --read, --write and rates apply only to clients; they do not "
+                     "restrict this role");
     struct span key = SPAN_TEXT(args->public_key != NULL ? args->public_key : "");
     for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++)
         code = sign_name(signing, role, SPAN_TEXT(args->words[i]),
@@ -498,7 +546,8 @@ static int run_sign(const struct args *args)
     if (authority_open(&authority, args->words[1], true) &&
         (args->also == NULL || authority_open(&also, args->also, false))) {
         signing.also = args->also != NULL ? &also : NULL;
-        code = args->all ? sign_all(&signing) : sign_names(&signing, bytes_span(&lines));
+        code = args->all ? sign_all(&signing)
+                         : sign_names(&signing, utf8_without_bom(bytes_span(&lines)));
     }
     if (code == EXIT_OK)
         code = write_batch(&signing);

@@ -19,6 +19,16 @@ static int list(struct ca *ca, const struct args *args)
     return EXIT_OK;
 }
 
+static void warn_if_key_replaced(const struct ca_clients *former, const struct ca_client *client)
+{
+    for (uint32_t i = 0; i < former->count && client->key[0] != '\0'; i++)
+        if (strcmp(former->at[i].name, client->name) == 0 &&
+            strcmp(former->at[i].key, client->key) != 0)
+            print_stderr("warning: the former key of %s, %s, can no longer connect; to keep both "
+                         "keys, give each its own name",
+                         client->name, former->at[i].key);
+}
+
 static int set(struct ca *ca, const struct args *args)
 {
     const char *name = args->words[1], *key = args->public_key != NULL ? args->public_key : "";
@@ -35,8 +45,12 @@ static int set(struct ca *ca, const struct args *args)
                                 "FILE` prints");
     memcpy(client.name, name, strlen(name));
     memcpy(client.key, key, strlen(key));
+    struct ca_clients former;
+    if (ca_clients(ca, &former) != CA_OK)
+        return args_fail(ca_last_error(ca));
     if (ca_client_set(ca, &client, NULL) != CA_OK)
         return args_fail(ca_last_error(ca));
+    warn_if_key_replaced(&former, &client);
     return list(ca, args);
 }
 

@@ -7,6 +7,7 @@
 #include "cmd/changeagent/verbs.h"
 #include "common/clock.h"
 #include "common/json_out.h"
+#include "common/text.h"
 #include "common/time_parse.h"
 #include "delivery/rollout/consumer_list.h"
 #include "doctor/status_counter.h"
@@ -539,6 +540,21 @@ static int list_validators(struct ca *ca, const struct args *args)
     return EXIT_OK;
 }
 
+static void warn_if_selector_replaced(const struct ca_validator *former, const struct args *args)
+{
+    bool had_prefix = former->prefix[0] != '\0';
+    const char *old = had_prefix ? former->prefix : former->tag;
+    const char *given = args->prefix != NULL ? args->prefix : args->tag;
+    if (strcmp(former->name, args->words[1]) != 0 || given == NULL || *given == '\0' ||
+        *old == '\0')
+        return;
+    if (had_prefix ? args->prefix == NULL || !string_starts_with(old, given)
+                   : args->tag == NULL || strcmp(old, given) != 0)
+        print_stderr("warning: %s no longer checks the %s %s; to check both, set two "
+                     "validators",
+                     former->name, had_prefix ? "prefix" : "tag", old);
+}
+
 static int set_validator(struct ca *ca, const struct args *args)
 {
     struct ca_validator_change change = {
@@ -558,8 +574,13 @@ static int set_validator(struct ca *ca, const struct args *args)
         return args_usage(args, "give either --tag or --prefix; to check both, set two validators");
     if (args->prefix != NULL && args->prefix[0] != '\0' && !check_prefix(args))
         return EXIT_USAGE;
+    struct ca_validators former;
+    if (ca_validators(ca, &former) != CA_OK)
+        return args_fail(ca_last_error(ca));
     if (ca_validator_set_prefix(ca, &change, args->prefix, NULL) != CA_OK)
         return args->prefix != NULL ? fail_with_prefix(ca) : args_fail(ca_last_error(ca));
+    for (uint32_t i = 0; i < former.count; i++)
+        warn_if_selector_replaced(&former.at[i], args);
     return list_validators(ca, args);
 }
 
