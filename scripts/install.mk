@@ -109,7 +109,8 @@ FILES = $(USER_PROGRAMS:%=$(bindir)/%) $(bindir)/changeagent-convert $(mandir)/m
 	$(DAEMON_PAGES:%=$(mandir)/man8/%) $(mandir)/man5/changeagent.conf.5 \
 	$(SERVICES:%=$(unitdir)/%.service) $(unitdir)/changeagent-sync@.service \
 	$(SERVICES:%=$(sysusersdir)/%.conf) $(bashcompdir)/changeagent $(zshcompdir)/_changeagent \
-	$(fishcompdir)/changeagent.fish $(sysconfdir)/changeagent/sync/sync.conf.example
+	$(fishcompdir)/changeagent.fish $(sysconfdir)/changeagent/sync/sync.conf.example \
+	$(sysconfdir)/changeagent/sync/sync.zpl.example
 
 install: installable
 	$(INSTALL) -d $(PLACES:%=$(DESTDIR)%)
@@ -134,6 +135,7 @@ install: installable
 	done
 	$(call fill,debian/changeagent-sync@.service,$(unitdir),changeagent-sync@.service)
 	$(call fill,debian/sync.conf.example,$(sysconfdir)/changeagent/sync,sync.conf.example)
+	$(call fill,debian/sync.zpl.example,$(sysconfdir)/changeagent/sync,sync.zpl.example)
 	$(call fill,debian/changeagent.pc.in,$(libdir)/pkgconfig,changeagent.pc)
 	for file in $(SETTINGS); do \
 		[ -e $(DESTDIR)$(sysconfdir)/changeagent/$$file ] || \
