@@ -105,7 +105,7 @@ def test_the_recipe_for_an_encrypted_key(sandbox):
 
 def test_the_packaged_unit_with_a_shared_certificate_and_with_one_for_the_host(sandbox):
     node, unit = Node(sandbox), read_text(ROOT, "debian/changeagent-sync@.service")
-    port = re.search(r"CHANGEAGENT_ENDPOINTS=[^,]*:(\d+)", read_text(ROOT, "docs/sync.md")).group(1)
+    port = re.search(r"endpoints = [^,]*:(\d+)", read_text(ROOT, "docs/sync.md")).group(1)
     check(port == "7603", "the sample pairs credentials with port " + port)
     check("\nRestart=always\n" in unit, "the service stays down after SIGHUP")
     name = re.search(r"^Environment=SYNC_CONSUMER=(.*)", unit, re.M).group(1).replace("%i", "edge")
