@@ -46,7 +46,7 @@ static const char daily[] =
     "  list --since -1h          list changes in the order of the log\n"
     "  follow                    print all changes, then wait for more\n"
     "Files:\n"
-    "  publish DIR PREFIX        make the keys under a prefix equal to a directory\n"
+    "  publish DIR PREFIX        write a directory to the keys under a prefix\n"
     "  sync PREFIX DIR           keep a directory equal to the keys under a prefix\n"
     "  rollback PREFIX --to -1h  return the keys under a prefix to an earlier point\n"
     "The cluster:\n"
