@@ -326,6 +326,10 @@ int tokens_print_new(int argc, char **argv)
         bool is_term = strcmp(argv[i], "--read") == 0 || strcmp(argv[i], "--write") == 0;
         if (is_term && strpbrk(value, " \t\r\n") != NULL)
             return usage("a TERM of a token must not contain whitespace");
+        if (strcmp(argv[i], "--new-token") == 0 && name != NULL)
+            fputs("changeagent-gateway: warning: --new-token is given more than once; only its "
+                  "last value counts\n",
+                  stderr);
         if (strcmp(argv[i], "--new-token") == 0)
             name = value;
         else if (strcmp(argv[i], "--read") == 0)
