@@ -112,6 +112,9 @@ bool config_text_clean(struct span text, struct bytes *out, uint32_t *count,
         return fail(&cleaner, (struct span){0}, "is saved as UTF-16; save it as UTF-8");
     if (memchr(text.data, 0, text.size) != NULL)
         return fail(&cleaner, (struct span){0}, "contains a zero byte; is it the right file?");
+    if (text.size > 1 && memchr(text.data, '\n', text.size) == NULL &&
+        memchr(text.data, '\r', text.size - 1) != NULL)
+        return fail(&cleaner, (struct span){0}, "ends its lines with CR; save it with LF or CR LF");
     text = utf8_without_bom(text);
     while (text.size > 0) {
         cleaner.line++;

@@ -149,6 +149,10 @@ static bool set_value(struct args *args, const struct verb_row *flag, const char
         args->argument_flag = flag;
         return add(args, at, value);
     case ROW_LIST:
+        if (strcmp(flag->value, "PATTERN") == 0 && strchr(value, ',') != NULL)
+            print_stderr(
+                "warning: %s '%s' is one pattern with a comma; repeat the flag for several",
+                flag->name, value);
         return add(args, at, value);
     case ROW_TAGS:
     case ROW_TERMS:

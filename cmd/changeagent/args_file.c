@@ -48,6 +48,11 @@ static struct span trim(struct span text)
 
 /* ---- names ----------------------------------------------------------------------------------- */
 
+static const struct verb_row *find_flag(const struct args *args, const char *name)
+{
+    return verb_find_flag(args->verb, NULL, name, strlen(name));
+}
+
 static bool is_setting(const struct verb_row *row)
 {
     static const char *const others[] = {"--help", "--version", "--config", "--check-config",
@@ -203,8 +208,7 @@ static bool add_directory(struct reader *reader)
 {
     struct args *args = reader->args;
     const struct given_flag *directory = args_given_find(&reader->seen, 0, &directory_row);
-    const struct verb_row *prefix =
-        verb_find_flag(args->verb, NULL, "--prefix", strlen("--prefix"));
+    const struct verb_row *prefix = find_flag(args, "--prefix");
     uint32_t before = args->word_count + (args_given_find(&args->given, 0, prefix) != NULL);
     if (directory == NULL)
         return true;
@@ -273,28 +277,28 @@ static bool read_instance(struct args *args, const char *instance)
     if (!check_environment_file(path))
         return false;
     snprintf(path, sizeof path, "%s.zpl", instance);
-    if (access(path, F_OK) != 0)
-        return has_arguments || args->word_count > 0 || args->config != NULL ||
-               ARGS_REJECT(args, "cannot find %s, and %s.conf does not set SYNC_ARGUMENTS", path,
-                           instance);
-    if (has_arguments || args->config != NULL)
-        return ARGS_REJECT(args, "both %s and %s configure this instance; remove one", path,
-                           has_arguments ? "SYNC_ARGUMENTS" : "--config");
-    args->config = args_given_copy(&args->given, SPAN_TEXT(path));
+    bool has_file = access(path, F_OK) == 0, has_other = has_arguments || args->config != NULL;
+    if (has_file && has_other) {
+        print_stderr("both %s and %s configure this instance; remove one", path,
+                     has_arguments ? "SYNC_ARGUMENTS" : "--config");
+        return false;
+    }
+    if (!has_file && !has_other && args->word_count == 0) {
+        print_stderr("cannot find %s, and %s.conf does not set SYNC_ARGUMENTS", path, instance);
+        return false;
+    }
+    if (has_file)
+        args->config = args_given_copy(&args->given, SPAN_TEXT(path));
     return true;
-}
-
-static const char *last_value(struct args *args, const char *name)
-{
-    return args_given_join(&args->given, verb_find_flag(args->verb, NULL, name, strlen(name)));
 }
 
 bool args_file_read(struct args *args)
 {
-    if (args->verb == NULL || strcmp(args->verb->name, "sync") != 0)
+    if (args->verb == NULL || strcmp(args->verb->name, "sync") != 0 ||
+        args_given_find(&args->given, 0, find_flag(args, "--help")) != NULL)
         return true;
-    const char *instance = last_value(args, "--instance");
-    args->config = last_value(args, "--config");
+    const char *instance = args_given_join(&args->given, find_flag(args, "--instance"));
+    args->config = args_given_join(&args->given, find_flag(args, "--config"));
     return (instance == NULL || read_instance(args, instance)) &&
            (args->config == NULL || read_config(args));
 }

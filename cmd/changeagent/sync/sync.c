@@ -8,6 +8,7 @@
 #include "common/quantity.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "protocol/tables/consumer_reports.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -109,6 +110,9 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (flags->command_timeout != NULL &&
         !duration_parse(flags->command_timeout, &settings->command_timeout_s))
         return args_usage(args, "--command-timeout needs a duration such as 90s or 5m");
+    if (flags->consumer != NULL && !consumer_reports_is_name(SPAN_TEXT(flags->consumer)))
+        return args_usage(args, "--consumer: the name of a consumer must have 1 to 128 characters "
+                                "from a-z, A-Z, 0-9, '.', '_' and '-'");
     if (flags->for_time != NULL && flags->consumer == NULL)
         return args_usage(args, "--for needs --consumer");
     if (!parse_time(flags->for_time, &settings->hold_s))

@@ -62,6 +62,10 @@ def test_other_flags_warn(sandbox):
     check("warning" not in run("put", "x", "-k", "a", "-k", "a", "-t", "a", "-t", "b"), "nothing was lost")
     check("--timeout replaces --wait" in run("watch", "--once", "--wait", "9s", "--timeout", "8s"), "no warning")
     check("--consumer is given" in Target(sandbox, node, "live").once("--consumer", "a", "--consumer", "b"), "no warning")
+    write_files(sandbox.dir + "/site", {"a": "1"})
+    check("with a comma" in run("publish", "site", "app/", "--exclude", "*.key,*.pem"), "no warning")
+    said = execute(tool.BIN + "/changeagent-gateway", "--new-token", "a", "--new-token", "b", "--read", "*").stderr
+    check("--new-token is given more than once" in said, said)
     run("sync", "--prefix", "a/", "--prefix", "b/", "--once", code=2)
     run("lock", "--key", "a", "--key", "echo", "--", "true", code=2)
     said = execute(tool.BIN + "/changeagent-gateway", "--listen", "127.0.0.1:1", "--listen", "127.0.0.1:2",

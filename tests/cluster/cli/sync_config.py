@@ -72,13 +72,14 @@ def test_errors_name_the_line_and_the_setting(sandbox):
                          ("check = a \\", "check: ends in a backslash"), ("check = 'a", "check: has no closing quote"),
                          ('check = "a "b""', "check: continues after"), ("consumer = a#b", "consumer: contains #"),
                          ("credentials = ~/a", "credentials: ~ and"), ("mode = 0777", "mode: --mode must be"),
+                         ("consumer = a.$(hostname)", "consumer: --consumer: the name"),
                          ("timeout = soon", "timeout: --timeout takes"), ("config = f", "config: is not known"),
                          ("  check = a", "check: is indented more"), ("check = " + "a" * 4097, "check: is longer")]:
         said = check_config(sandbox, HEAD + "    " + line, code=2)
         check("f:4: sync/" + wanted in said, said)
     for text, wanted in [(HEAD.encode("utf-16"), "UTF-16"), ("", "sets nothing"), ("SYNC_ARGUMENTS=a/ b", "not a section"),
                          ("sync\n  directory = a\n  sqlite = b", "needs a prefix"),
-                         (HEAD.encode() + b"    check = \xe9", "not UTF-8")]:
+                         (HEAD.replace("\n", "\r"), "with CR"), (HEAD.encode() + b"    check = \xe9", "not UTF-8")]:
         check(wanted in check_config(sandbox, text, code=2), wanted)
     check("also given as an argument" in check_config(sandbox, HEAD, "other", code=2), "an argument is misread")
 
