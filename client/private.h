@@ -109,6 +109,16 @@ const char *node_list_endpoint(const struct ca *ca, uint32_t slot);
 /* Returns the slot of the node that gets the requests that are not for a particular one. */
 uint32_t node_list_current(const struct ca *ca);
 
+/* Tells whether a request to the node of a slot can be sent without waiting for a connection. */
+enum node_reach { NODE_ABSENT, NODE_CONNECTING, NODE_FAILED, NODE_READY };
+enum node_reach node_probe_reach(const struct ca *ca, uint32_t slot);
+
+/* Sets the timeout of later calls, and returns the previous one. */
+uint32_t node_probe_swap_timeout(struct ca *ca, uint32_t timeout_ms);
+
+/* Returns true if the handle uses encrypted endpoints. */
+bool node_probe_has_keys(const struct ca *ca);
+
 /* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782.
  * Without records, these are the addresses of the name at the default port for `has_keys`.
  * Blocks for at most wait_ms. Returns why there is no server, as a constant, or NULL. */
