@@ -59,6 +59,7 @@ struct args {
     struct confirm_args confirm; /* of delete */
     struct publish_args publish;
     struct diff_args diff;
+    struct machines_args machines;
     struct release_args release;
     struct rollback_args rollback;
     struct rollout_args rollout;

@@ -31,6 +31,10 @@ struct rollout_args {
     uint64_t expect;
 };
 
+struct machines_args {
+    const char *prefix, *states;
+};
+
 /* What publish and rollback have in common; see publish/prefix_command.h. */
 struct plan_args {
     const char *message;
