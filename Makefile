@@ -60,7 +60,7 @@ $(error assertions are always on: NDEBUG is not allowed)
 endif
 
 # The folders of each program, with their subfolders.
-DELIVERY_SHARED := $(addprefix delivery/,format diff publish rollout release)
+DELIVERY_SHARED := $(addprefix delivery/,format diff publish rollout release machines)
 FOLDERS_changeagentd              := supervisor common
 FOLDERS_changeagent-consensus     := consensus protocol common
 FOLDERS_changeagent-storage       := storage protocol common
