@@ -223,7 +223,7 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
                  "%.130s`",
                  node->endpoint);
         doctor_findings_add(
-            findings, DOCTOR_BAD, subject, remedy,
+            findings, FINDING_NODE_RETIRED, DOCTOR_BAD, subject, remedy,
             "is retired, because force-new-cluster has continued the cluster at another site");
         return;
     }
@@ -235,7 +235,7 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
              "`changeagent salvage DIR` prints the changes in the old directory. To return to this "
              "history instead, stop the new site and run `changeagent node reinstate`",
              successor->endpoint);
-    doctor_findings_add(findings, DOCTOR_BAD, subject, remedy,
+    doctor_findings_add(findings, FINDING_NODE_RETIRED, DOCTOR_BAD, subject, remedy,
                         "is retired, because force-new-cluster has continued the cluster at %s%s",
                         name_of(successor), missing);
 }
@@ -254,12 +254,12 @@ void doctor_judge_no_leader(const struct doctor_facts *facts, struct doctor_find
         has_missed_retirement(facts, survivor)) {
         doctor_advise_force(facts, "start the other nodes; a majority of the voters must be up",
                             remedy);
-        doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
+        doctor_findings_add(findings, FINDING_NO_LEADER, DOCTOR_BAD, "cluster", remedy,
                             "no node knows a leader, so nothing can be written");
         return;
     }
     advise_force(survivor, "", remedy);
-    doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
+    doctor_findings_add(findings, FINDING_NO_LEADER, DOCTOR_BAD, "cluster", remedy,
                         "no node knows a leader, and none can be elected: %u of %u voters have "
                         "lost their data",
                         lost, voters);
@@ -280,7 +280,7 @@ void doctor_judge_histories(const struct doctor_facts *facts, const char *cluste
         }
     if (count > 1)
         doctor_findings_add(
-            findings, DOCTOR_BAD, "cluster",
+            findings, FINDING_HISTORIES_DIFFER, DOCTOR_BAD, "cluster",
             "decide which history to keep: the new one if the restore or force-new-cluster was "
             "intended, otherwise the old one. Stop each node that has another history, move its "
             "data directory aside, and start it without --restore and with `--join ENDPOINT` of a "
@@ -298,7 +298,7 @@ static void report_left_behind(const struct doctor_node *reference,
              ". Then stop the empty nodes, move their data directories aside, and start them with "
              "`--join %.130s`",
              survivor->endpoint);
-    doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
+    doctor_findings_add(findings, FINDING_CLUSTER_REPLACED, DOCTOR_BAD, "cluster", remedy,
                         "is new and empty: no change has ever been written to cluster %s, but "
                         "%.80s has the changes of another cluster up to %" PRIu64,
                         reference->status.cluster, name_of(survivor), survivor->status.last_id);
@@ -320,7 +320,7 @@ void doctor_judge_empty(const struct doctor_facts *facts, const struct doctor_no
         report_left_behind(reference, survivor, findings);
     else
         doctor_findings_add(
-            findings, DOCTOR_WARN, "cluster",
+            findings, FINDING_CLUSTER_EMPTY, DOCTOR_WARN, "cluster",
             "this is normal after an installation. If the cluster had data, do not write to it. If "
             "a replica is left, run doctor with its endpoint too. Otherwise, stop all nodes, move "
             "their data directories aside, run the usual command of one node with `--restore-only "

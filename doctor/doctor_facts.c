@@ -54,6 +54,7 @@ static const void *result(enum ca_code code, const void *table, bool *is_silent)
 
 bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct doctor_facts *facts)
 {
+    const struct ca_consumer_page *consumers = &tables->machines.consumers.list.all;
     bool is_silent;
     facts->members =
         result(ca_members(ca, NULL, 0, 0, 0, &tables->members), &tables->members, &is_silent);
@@ -68,10 +69,11 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
         facts->checkpoints =
             result(ca_checkpoints(ca, &tables->checkpoints), &tables->checkpoints, &is_silent);
     if (!is_silent)
-        facts->consumers = result(consumer_list_read(&tables->consumers, ca, NULL, 0),
-                                  &tables->consumers.all, &is_silent);
+        facts->machines =
+            result(machine_list_read(&tables->machines, ca), &tables->machines, &is_silent);
+    facts->consumers = facts->machines != NULL ? consumers : NULL;
     if (!is_silent)
-        facts->unfinished = result(unfinished_read(&tables->unfinished, ca, &tables->consumers.all),
+        facts->unfinished = result(unfinished_read(&tables->unfinished, ca, consumers),
                                    &tables->unfinished, &is_silent);
     return !is_silent;
 }
@@ -79,5 +81,5 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
 void doctor_tables_close(struct doctor_tables *tables)
 {
     ca_checkpoints_close(&tables->checkpoints);
-    consumer_list_close(&tables->consumers);
+    machine_list_close(&tables->machines);
 }

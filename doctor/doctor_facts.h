@@ -4,14 +4,13 @@
 #ifndef DOCTOR_DOCTOR_FACTS_H
 #define DOCTOR_DOCTOR_FACTS_H
 
-#include "delivery/rollout/consumer_list.h"
 #include "doctor/doctor_rules.h"
 
 /* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
 struct doctor_tables {
     struct ca_members members;
     struct ca_holders holders;
-    struct consumer_list consumers;
+    struct machine_list machines; /* with all consumers; its `handles` may be set */
     struct ca_settings settings;
     struct ca_validators validators;
     struct ca_checkpoints checkpoints;

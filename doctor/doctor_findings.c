@@ -9,6 +9,27 @@ const char *doctor_level_name(enum doctor_level level)
     return names[level];
 }
 
+static const struct {
+    const char *name;
+    bool needs_person;
+} kinds[] = {
+#define ALERT(id, name) {#name, true},
+#define NOTE(id, name)  {#name, false},
+#include "doctor/finding_kinds.def"
+#undef ALERT
+#undef NOTE
+};
+
+const char *finding_kind_name(enum finding_kind kind)
+{
+    return kinds[kind].name;
+}
+
+bool finding_kind_needs_person(enum finding_kind kind)
+{
+    return kinds[kind].needs_person;
+}
+
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json)
 {
     json_out_begin(json, NULL, '{');
@@ -16,18 +37,22 @@ void doctor_write_finding(const struct doctor_finding *finding, struct json_out 
     json_out_string(json, "subject", finding->subject);
     json_out_string(json, "text", finding->text);
     json_out_string(json, "remedy", finding->remedy);
+    json_out_string(json, "kind", finding_kind_name(finding->kind));
     json_out_end(json, '}');
 }
 
-void doctor_findings_add(struct doctor_findings *findings, enum doctor_level level,
-                         const char *subject, const char *remedy, const char *format, ...)
+void doctor_findings_add(struct doctor_findings *findings, enum finding_kind kind,
+                         enum doctor_level level, const char *subject, const char *remedy,
+                         const char *format, ...)
 {
     va_list list;
+    findings->kind_counts[kind]++;
     if (level > findings->worst)
         findings->worst = level;
     if (findings->count == DOCTOR_FINDINGS_MAX)
         return;
     struct doctor_finding *finding = &findings->at[findings->count++];
+    finding->kind = kind;
     finding->level = level;
     finding->headline[0] = '\0';
     snprintf(finding->remedy, sizeof finding->remedy, "%s", remedy);

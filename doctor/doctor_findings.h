@@ -6,9 +6,19 @@
 
 enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
 
+enum finding_kind {
+#define ALERT(id, name) FINDING_##id,
+#define NOTE(id, name)  FINDING_##id,
+#include "doctor/finding_kinds.def"
+#undef ALERT
+#undef NOTE
+    FINDING_KINDS
+};
+
 enum { DOCTOR_REMEDY_MAX = 512 };
 
 struct doctor_finding {
+    enum finding_kind kind;
     enum doctor_level level;
     char subject[160]; /* a node, or "cluster" */
     char text[600];
@@ -23,17 +33,25 @@ struct doctor_findings {
     struct doctor_finding at[DOCTOR_FINDINGS_MAX];
     uint32_t count;
     enum doctor_level worst;
+    uint32_t kind_counts[FINDING_KINDS]; /* also of those that are left out */
 };
 
 /* Returns "ok", "warn" or "bad". */
 const char *doctor_level_name(enum doctor_level level);
 
+/* The name in JSON and in metrics, such as "member_down". */
+const char *finding_kind_name(enum finding_kind kind);
+
+/* Returns true for an ALERT of finding_kinds.def. */
+bool finding_kind_needs_person(enum finding_kind kind);
+
 /* Writes a finding as an object. */
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
 /* Adds a finding. The texts are copied. */
-__attribute__((format(printf, 5, 6))) void
-doctor_findings_add(struct doctor_findings *findings, enum doctor_level level, const char *subject,
-                    const char *remedy, const char *format, ...);
+__attribute__((format(printf, 6, 7))) void
+doctor_findings_add(struct doctor_findings *findings, enum finding_kind kind,
+                    enum doctor_level level, const char *subject, const char *remedy,
+                    const char *format, ...);
 
 #endif

@@ -2,7 +2,7 @@
 
 static void add_large(const struct unfinished *publish, struct doctor_findings *findings)
 {
-    doctor_findings_add(findings, DOCTOR_BAD, publish->prefix,
+    doctor_findings_add(findings, FINDING_PUBLISH_UNFINISHED, DOCTOR_BAD, publish->prefix,
                         "run the same command again, or `changeagent release resume` if it had "
                         "stages; to undo it, run `changeagent rollback --large`",
                         "a large publish stopped halfway %llu s ago, so machines receive no "
@@ -12,7 +12,7 @@ static void add_large(const struct unfinished *publish, struct doctor_findings *
 
 static void add_release(const struct unfinished *publish, struct doctor_findings *findings)
 {
-    doctor_findings_add(findings, DOCTOR_WARN, publish->prefix,
+    doctor_findings_add(findings, FINDING_RELEASE_ABANDONED, DOCTOR_WARN, publish->prefix,
                         "continue it with `changeagent release resume`, or end it with "
                         "`changeagent release abort`",
                         "the release has lost its publisher, and has not advanced for %llu s",

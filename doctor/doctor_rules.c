@@ -61,7 +61,7 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
         voters += votes;
         down += votes && is_down(facts, member);
         if (is_down(facts, member))
-            doctor_findings_add(findings, DOCTOR_BAD, name,
+            doctor_findings_add(findings, FINDING_MEMBER_DOWN, DOCTOR_BAD, name,
                                 "start the node; if its data is lost, start it with an empty data "
                                 "directory (without credentials, add --join); if the machine is "
                                 "permanently lost, remove it with `changeagent member remove`",
@@ -70,17 +70,17 @@ static void judge_members(const struct doctor_facts *facts, struct doctor_findin
                                 address[0] != '\0' ? "; its address is " : "", address);
         else if (!facts->finds_endpoints && !is_listed(facts, member) && member->api[0] != '\0')
             doctor_findings_add(
-                findings, DOCTOR_WARN, name,
+                findings, FINDING_ENDPOINT_MISSING, DOCTOR_WARN, name,
                 "add its address, so that clients keep working if the other nodes fail",
                 "is a member, but --endpoints does not name %.120s", member->api);
     }
     if (voters == 2 || (voters > 2 && down > 0 && voters - down == voters / 2 + 1))
-        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+        doctor_findings_add(findings, FINDING_QUORUM_AT_RISK, DOCTOR_WARN, "cluster",
                             voters == 2 ? "add a third voter" : "start the voters that are down",
                             "%u of %u voters are up: if one more stops, nothing can be written",
                             voters - down, voters);
     if (members != NULL && !members->done && members->waits_for[0] != '\0')
-        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+        doctor_findings_add(findings, FINDING_MEMBER_CHANGE_WAITING, DOCTOR_WARN, "cluster",
                             "fix what it waits for, or cancel it with `changeagent member cancel`",
                             "a change of the members waits for %.300s", members->waits_for);
 }
@@ -94,7 +94,8 @@ static void judge_validator(const struct ca_status *leader, const struct ca_vali
     char reason[VALIDATOR_FAILURE_TEXT_MAX];
     validator_failure_text(failure, reason);
     if (validator_state(leader, validator) == VALIDATOR_DOWN)
-        doctor_findings_add(findings, validator->accepts_on_failure ? DOCTOR_WARN : DOCTOR_BAD,
+        doctor_findings_add(findings, FINDING_VALIDATOR_DOWN,
+                            validator->accepts_on_failure ? DOCTOR_WARN : DOCTOR_BAD,
                             validator->name,
                             "start the validator, or remove it with `changeagent validator remove`",
                             "this validator does not reply at %.200s: %s", validator->url,
@@ -102,7 +103,7 @@ static void judge_validator(const struct ca_status *leader, const struct ca_vali
                                                           : "puts that need it are rejected");
     else if (failure != VALIDATOR_FAILURE_NONE)
         doctor_findings_add(
-            findings, DOCTOR_WARN, validator->name,
+            findings, FINDING_VALIDATOR_FAILING, DOCTOR_WARN, validator->name,
             "check the validator; this warning ends with its next successful request",
             "the last request to this validator failed: %s", reason);
 }
@@ -134,7 +135,7 @@ static void judge_holders(const struct doctor_facts *facts, struct doctor_findin
         const struct ca_holder *holder = &facts->holders->at[i];
         if (holder->from < facts->holders->first_id)
             doctor_findings_add(
-                findings, DOCTOR_BAD, holder->name,
+                findings, FINDING_HOLDER_TRIMMED, DOCTOR_BAD, holder->name,
                 "take these changes from a backup or archive, then set the holder again",
                 "needs changes from id %llu on, and the log begins at %llu",
                 (unsigned long long)holder->from, (unsigned long long)facts->holders->first_id);
@@ -148,34 +149,12 @@ static void judge_consumers(const struct doctor_facts *facts, struct doctor_find
     for (uint32_t i = 0; consumers != NULL && i < consumers->count; i++)
         if (consumers->at[i].prefix == NULL && consumers->at[i].position + 1 < consumers->first_id)
             doctor_findings_add(
-                findings, DOCTOR_BAD, consumers->at[i].name,
+                findings, FINDING_CONSUMER_TRIMMED, DOCTOR_BAD, consumers->at[i].name,
                 "take these changes from a backup or archive, then run `changeagent consumer set`; "
                 "add --for to retain the changes that the consumer has not read",
                 "is at change %llu, and the log begins at %llu",
                 (unsigned long long)consumers->at[i].position,
                 (unsigned long long)consumers->first_id);
-}
-
-static void judge_failed_consumers(const struct doctor_facts *facts,
-                                   struct doctor_findings *findings)
-{
-    const struct ca_consumer_info *first = NULL;
-    uint32_t count = 0, total = 0;
-    for (uint32_t i = 0; facts->consumers != NULL && i < facts->consumers->count; i++) {
-        const struct ca_consumer_info *consumer = &facts->consumers->at[i];
-        if (release_plan_is_watched(consumer->prefix))
-            continue;
-        total++;
-        if (consumer->failure != NULL && !consumer->is_rejected && count++ == 0)
-            first = consumer;
-    }
-    if (first != NULL)
-        doctor_findings_add(findings, DOCTOR_WARN, "consumers",
-                            "correct or roll back the change, or repair the consumer; `changeagent "
-                            "consumer list` shows all failures",
-                            "%u of %u %s a failure; %s failed at change %llu", count, total,
-                            count == 1 ? "reports" : "report", first->name,
-                            (unsigned long long)first->failed_at);
 }
 
 static void judge_rejected_consumers(const struct doctor_facts *facts,
@@ -189,7 +168,7 @@ static void judge_rejected_consumers(const struct doctor_facts *facts,
             first = consumer;
     }
     if (first != NULL)
-        doctor_findings_add(findings, DOCTOR_WARN, "consumers",
+        doctor_findings_add(findings, FINDING_CONSUMER_REJECTED, DOCTOR_WARN, "consumers",
                             "rollouts stay incomplete until this is corrected; `changeagent "
                             "consumer list` shows all causes",
                             "%u cannot report; %s: %s", count, first->name, first->failure);
@@ -202,7 +181,7 @@ static void judge_checkpoints(const struct doctor_facts *facts, struct doctor_fi
         const struct ca_checkpoint *at = facts->checkpoints->at;
         if (!at[i].usable && (i == 0 || strcmp(at[i].scope, at[i - 1].scope) != 0))
             doctor_findings_add(
-                findings, DOCTOR_WARN, "checkpoints",
+                findings, FINDING_CHECKPOINT_UNUSABLE, DOCTOR_WARN, "checkpoints",
                 "check that the checkpointer runs, and see its log",
                 "the newest checkpoint of %s is not usable, because changes after it were trimmed",
                 at[i].scope);
@@ -215,7 +194,7 @@ static void judge_retention(const struct doctor_facts *facts, struct doctor_find
                    doctor_setting(facts->settings, "retention.min_records") > 0 ||
                    doctor_setting(facts->settings, "retention.min_age_s") > 0;
     if (facts->settings != NULL && !limited)
-        doctor_findings_add(findings, DOCTOR_OK, "cluster", "",
+        doctor_findings_add(findings, FINDING_RETENTION_UNLIMITED, DOCTOR_OK, "cluster", "",
                             "keeps every change; set retention.max_bytes to limit disk usage");
 }
 
@@ -224,7 +203,7 @@ static void judge_feature_level(const struct doctor_facts *facts, struct doctor_
 {
     uint64_t level = doctor_setting(facts->settings, "cluster.feature_level");
     if (level > 0 && level < SETTINGS_FEATURE_LEVEL)
-        doctor_findings_add(findings, DOCTOR_WARN, "cluster",
+        doctor_findings_add(findings, FINDING_FEATURE_LEVEL_LOW, DOCTOR_WARN, "cluster",
                             "upgrade all members, or remove those that are gone",
                             "a member is older or down, so cluster.feature_level stays at %llu",
                             (unsigned long long)level);
@@ -238,13 +217,13 @@ static void doctor_judge_cluster(const struct doctor_facts *facts, struct doctor
     judge_validators(facts, findings);
     judge_holders(facts, findings);
     judge_consumers(facts, findings);
-    judge_failed_consumers(facts, findings);
     judge_rejected_consumers(facts, findings);
     doctor_judge_publishers(facts->unfinished, findings);
     doctor_judge_sessions(facts->sessions, findings);
     judge_checkpoints(facts, findings);
     judge_retention(facts, findings);
     judge_feature_level(facts, findings);
+    doctor_judge_machines(facts->machines, findings); /* last, because there may be many */
 }
 
 /* ---- the nodes ------------------------------------------------------------------------------- */
@@ -265,17 +244,16 @@ static const char *subject_of(const struct doctor_node *node, char subject[SUBJE
     return subject;
 }
 
-static __attribute__((format(printf, 5, 6))) void add(struct doctor_findings *findings,
-                                                      enum doctor_level level,
-                                                      const struct doctor_node *node,
-                                                      const char *remedy, const char *format, ...)
+static __attribute__((format(printf, 6, 7))) void
+add(struct doctor_findings *findings, enum finding_kind kind, enum doctor_level level,
+    const struct doctor_node *node, const char *remedy, const char *format, ...)
 {
     char subject[SUBJECT_MAX], text[sizeof findings->at->text];
     va_list list;
     va_start(list, format);
     vsnprintf(text, sizeof text, format, list);
     va_end(list);
-    doctor_findings_add(findings, level, subject_of(node, subject), remedy, "%s", text);
+    doctor_findings_add(findings, kind, level, subject_of(node, subject), remedy, "%s", text);
 }
 
 /* ---- one endpoint ---------------------------------------------------------------------------- */
@@ -308,7 +286,7 @@ static void judge_silent_node(const struct doctor_node *node, struct doctor_find
     };
     size_t i = 0;
     if (strcmp(node->error.name, "E_DENIED") == 0) {
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_ENDPOINT_DENIED, DOCTOR_BAD, node,
             "check the port and --credentials; or list the key with `changeagent client set`, and "
             "check --server-key",
             "%s", node->error.detail);
@@ -318,8 +296,8 @@ static void judge_silent_node(const struct doctor_node *node, struct doctor_find
         i++;
     uint32_t slot = findings->count;
     const char *cause = cause_of_silence(node);
-    add(findings, DOCTOR_BAD, node, causes[i].remedy, "the node does not reply%s%s",
-        cause[0] != '\0' ? ": " : "", cause);
+    add(findings, FINDING_NODE_UNREACHABLE, DOCTOR_BAD, node, causes[i].remedy,
+        "the node does not reply%s%s", cause[0] != '\0' ? ": " : "", cause);
     if (slot < findings->count)
         snprintf(findings->at[slot].headline, sizeof findings->at[slot].headline,
                  "%.140s does not reply",
@@ -387,26 +365,28 @@ static void judge_wait(const struct doctor_facts *facts, const struct doctor_nod
     if (*reason == '\0' || string_starts_with(reason, "its clock to reach")) /* see judge_clock */
         return;
     if (strcmp(node->status.role, "founding") == 0) {
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_NODE_WAITING, DOCTOR_BAD, node,
             "start the other initial members with the same list of members, or join a cluster with "
             "--join",
             "waits for %s", reason);
         return;
     }
     if (string_starts_with(reason, "a leader") && is_leader_known(facts)) {
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_NODE_WAITING, DOCTOR_BAD, node,
             "try again if the node has just started; otherwise look for peer_disconnected in its "
             "log, and check for a firewall between the nodes",
             "has no contact with the leader, although other nodes do");
         return;
     }
     if (string_starts_with(reason, "room on the disk")) {
-        add(findings, DOCTOR_BAD, node, disk_remedy(facts, node), "waits for %s", reason);
+        add(findings, FINDING_DISK_FULL, DOCTOR_BAD, node, disk_remedy(facts, node), "waits for %s",
+            reason);
         return;
     }
     while (!string_starts_with(reason, waits[i].begin))
         i++;
-    add(findings, waits[i].level, node, waits[i].remedy, "waits for %s", reason);
+    add(findings, FINDING_NODE_WAITING, waits[i].level, node, waits[i].remedy, "waits for %s",
+        reason);
 }
 
 static bool is_behind_log_time(const struct doctor_node *node)
@@ -425,13 +405,13 @@ static void judge_clock(const struct doctor_facts *facts, const struct doctor_no
         if (facts->nodes[i].code == CA_OK && facts->nodes[i].status.leader[0] != '\0')
             all = all && is_behind_log_time(&facts->nodes[i]);
     if (all)
-        add(findings, DOCTOR_WARN, node,
+        add(findings, FINDING_CLOCK_WRONG, DOCTOR_WARN, node,
             "check the clocks; if they are correct, this warning ends when they reach the time of "
             "the log",
             "the time of the log is more than 10 s ahead of its clock, which happens after clocks "
             "were set too far ahead");
     else
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_CLOCK_WRONG, DOCTOR_BAD, node,
             "set the clock of this machine, and keep it synchronized with NTP",
             "its clock is more than 10 s behind those of the others");
 }
@@ -444,16 +424,18 @@ static void judge_counters(const struct doctor_node *node, struct doctor_finding
     uint64_t commit = status_counter(status, "consensus", "leader_commit");
     bool is_late = !status->ready && status->leader[0] != '\0' && !status->drained;
     if (damage > 0)
-        add(findings, damage > mended ? DOCTOR_BAD : DOCTOR_WARN, node,
+        add(findings, FINDING_DISK_CORRUPT, damage > mended ? DOCTOR_BAD : DOCTOR_WARN, node,
             "check the disk; the event segment_damaged in the node's log names the file",
             "found corrupt data on its disk %llu times, and repaired %llu files",
             (unsigned long long)damage, (unsigned long long)mended);
     if (is_late && commit > status->applied_index) /* for seconds, or it would be ready */
-        add(findings, DOCTOR_BAD, node, "wait; if the lag grows, the disk or network is too slow",
+        add(findings, FINDING_NODE_LAGGING, DOCTOR_BAD, node,
+            "wait; if the lag grows, the disk or network is too slow",
             "is %llu entries behind the leader, so it returns stale data",
             (unsigned long long)(commit - status->applied_index));
     if (status_counter(status, "api", "storage_age_ms") > STUCK_MS)
-        add(findings, DOCTOR_BAD, node, "check its log; the disk may not be responding",
+        add(findings, FINDING_STORAGE_STUCK, DOCTOR_BAD, node,
+            "check its log; the disk may not be responding",
             "its storage process is not responding");
 }
 
@@ -465,7 +447,7 @@ static void judge_certificates(const struct doctor_node *node, struct doctor_fin
     uint64_t count = status_counter(&node->status, "api", "clients_expiring");
     uint64_t days = status_counter(&node->status, "api", "clients_expire_in_s") / 86400 + 1;
     if (count > 0)
-        add(findings, DOCTOR_WARN, node,
+        add(findings, FINDING_CERTIFICATES_EXPIRING, DOCTOR_WARN, node,
             "`changeagent authority list DIR` shows the names; renew them with `changeagent "
             "authority sign`, and distribute the files",
             "connected clients whose certificates expire soon: %llu; the first within %llu day%s",
@@ -479,7 +461,7 @@ static void judge_free_space(const struct doctor_facts *facts, const struct doct
     uint64_t low_bytes = status_counter(&node->status, "storage", "disk_low_bytes");
     if (free_bytes < low_bytes || free_bytes / DISK_WARNING_FACTOR >= low_bytes)
         return;
-    add(findings, DOCTOR_WARN, node, disk_remedy(facts, node),
+    add(findings, FINDING_DISK_NEARLY_FULL, DOCTOR_WARN, node, disk_remedy(facts, node),
         "its disk is nearly full: %llu MiB are free, and it rejects writes below %llu MiB",
         (unsigned long long)(free_bytes >> 20), (unsigned long long)(low_bytes >> 20));
 }
@@ -491,7 +473,7 @@ static void judge_cut_off(const struct doctor_facts *facts, const struct doctor_
     doctor_advise_force(
         facts, "check the network between the sites, and that a majority of the voters is up",
         remedy);
-    add(findings, DOCTOR_BAD, node, remedy,
+    add(findings, FINDING_REPLICA_CUT_OFF, DOCTOR_BAD, node, remedy,
         "this replica is cut off and its data is stale; its last contact with a leader was "
         "%llu s ago",
         (unsigned long long)node->status.contact_ms / 1000);
@@ -507,7 +489,8 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
         return;
     }
     if (strcmp(node->status.role, "removed") == 0) {
-        add(findings, DOCTOR_BAD, node, "stop it, or clear its directory and start it with --join",
+        add(findings, FINDING_NODE_REMOVED, DOCTOR_BAD, node,
+            "stop it, or clear its directory and start it with --join",
             "was removed from the cluster");
         return;
     }
@@ -518,7 +501,7 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
     if (doctor_is_cut_off(node))
         judge_cut_off(facts, node, findings);
     else if (doctor_is_stranded(facts, node))
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_NODE_WAITING, DOCTOR_BAD, node,
             "leave it running; it joins when the cluster has a leader again (without credentials, "
             "restart it with --join then)",
             "has no data, and cannot be admitted without a leader");
@@ -529,16 +512,18 @@ static void judge_node(const struct doctor_facts *facts, const struct doctor_nod
     judge_certificates(node, findings);
     judge_free_space(facts, node, findings);
     if (node->is_older)
-        add(findings, DOCTOR_WARN, node,
+        add(findings, FINDING_NODE_OLDER, DOCTOR_WARN, node,
             "upgrade it; until then, the cluster cannot use the features of the newer version",
             "runs an older version of changeagent");
     if (node->status.drained)
-        add(findings, DOCTOR_WARN, node, "run `changeagent node undrain` to return it to service",
+        add(findings, FINDING_NODE_DRAINED, DOCTOR_WARN, node,
+            "run `changeagent node undrain` to return it to service",
             "is drained: it becomes the leader only if no other node can");
     else if (!node->status.ready && findings->count == before)
-        add(findings, DOCTOR_WARN, node, "see its log", "is not ready to serve requests");
+        add(findings, FINDING_NODE_NOT_READY, DOCTOR_WARN, node, "see its log",
+            "is not ready to serve requests");
     if (findings->count == before)
-        add(findings, DOCTOR_OK, node, "", "%s", node->status.role);
+        add(findings, FINDING_NODE_OK, DOCTOR_OK, node, "", "%s", node->status.role);
 }
 
 /* ---- endpoints together ---------------------------------------------------------------------- */
@@ -578,17 +563,17 @@ static void judge_pair(const struct doctor_node *other, const struct doctor_node
 {
     const struct ca_status *a = &other->status, *b = &node->status;
     if (strcmp(a->node, b->node) == 0) {
-        add(findings, DOCTOR_WARN, node, "name another node in --endpoints",
-            "is the same node as %.120s", other->endpoint);
+        add(findings, FINDING_ENDPOINT_REPEATED, DOCTOR_WARN, node,
+            "name another node in --endpoints", "is the same node as %.120s", other->endpoint);
     } else if (b->cluster[0] == '\0') { /* it waits for one, and says so */
         return;
     } else if (strcmp(a->cluster, b->cluster) != 0) {
-        add(findings, DOCTOR_BAD, node, "correct --endpoints",
+        add(findings, FINDING_ENDPOINT_FOREIGN, DOCTOR_BAD, node, "correct --endpoints",
             "belongs to another cluster than %.120s", other->endpoint);
     } else if (strcmp(a->history, b->history) == 0 && /* otherwise see doctor_judge_histories */
                other->hash[0] != '\0' && node->hash[0] != '\0' &&
                strcmp(other->hash, node->hash) != 0) {
-        add(findings, DOCTOR_BAD, node,
+        add(findings, FINDING_DATA_DIFFERS, DOCTOR_BAD, node,
             "keep its directory for analysis, and start the node with an empty directory (without "
             "credentials, add --join)",
             "has data that differs from that of %.120s", other->endpoint);

@@ -5,6 +5,7 @@
 #define DOCTOR_DOCTOR_RULES_H
 
 #include "client/operate.h"
+#include "doctor/doctor_machines.h"
 #include "doctor/doctor_publishers.h"
 #include "doctor/doctor_sessions.h"
 
@@ -31,6 +32,7 @@ struct doctor_facts {
     const struct ca_members *members;
     const struct ca_holders *holders;
     const struct ca_consumer_page *consumers;
+    const struct machine_list *machines; /* without versions */
     const struct ca_settings *settings;
     const struct ca_validators *validators;
     const struct ca_checkpoints *checkpoints;

@@ -157,13 +157,13 @@ void doctor_judge_sessions(const struct doctor_sessions *sessions, struct doctor
                  session->id);
         if (session->not_named > 0)
             snprintf(more, sizeof more, " and %u more", session->not_named);
-        doctor_findings_add(findings, DOCTOR_WARN, subject, remedy,
+        doctor_findings_add(findings, FINDING_SESSION_WITHOUT_TTL, DOCTOR_WARN, subject, remedy,
                             "this Consul session of node %s has no TTL, so it keeps its locks even "
                             "if that machine is lost: %s%s",
                             session->node, session->keys, more);
     }
     if (sessions != NULL && sessions->has_more)
-        doctor_findings_add(findings, DOCTOR_WARN, "sessions",
+        doctor_findings_add(findings, FINDING_SESSION_WITHOUT_TTL, DOCTOR_WARN, "sessions",
                             "`GET /v1/session/list` at a gateway shows all sessions",
                             "more than %d Consul sessions without a TTL hold locks",
                             DOCTOR_SESSIONS_MAX);

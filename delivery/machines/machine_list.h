@@ -17,6 +17,7 @@
 
 #include "delivery/machines/machine_state.h"
 #include "delivery/rollout/consumer_states.h"
+#include "delivery/rollout/presence_survey.h"
 
 struct machine {
     struct machine_facts facts; /* facts.report has its name and prefix */
@@ -34,13 +35,14 @@ struct machine_group {
     uint64_t total, counts[MACHINE_STATES];
 };
 
-/* Set any of the first four members, and zero the rest. A list must not be moved once it is read.
+/* Set any of the first five members, and zero the rest. A list must not be moved once it is read.
  */
 struct machine_list {
     const char *pattern; /* for the names; NULL: all */
     const char *prefix;  /* only machines that can receive keys under it; NULL: all */
     bool (*includes)(const void *owner, const struct ca_consumer_info *info); /* NULL: all */
     const void *owner;
+    struct presence_handles handles;
 
     struct machine *at; /* in the order of their states, and then of their names */
     size_t count;
@@ -54,10 +56,18 @@ struct machine_list {
 };
 
 /* Reads the consumers, and asks every member whom it has heard. A member that does not reply costs
- * about a second, and is no error. Needs no leader unless the handle is linearizable. Returns the
- * errors of ca_head and ca_consumer_page. */
+ * up to two seconds, and is no error. Needs no leader unless the handle is linearizable. Returns
+ * the errors of ca_head and ca_consumer_page. */
 enum ca_code machine_list_read(struct machine_list *list, struct ca *ca);
 void machine_list_close(struct machine_list *list);
+
+/* For a caller that has read the consumers itself. The first calls presence_survey if any of them
+ * is a machine. The result of the second borrows from its arguments. */
+void machine_list_survey(struct presence *presence, const struct consumer_states *consumers,
+                         struct ca *ca, const struct presence_handles *others, const char *pattern);
+struct machine_facts machine_facts_of(const struct consumer_states *consumers,
+                                      const struct presence *presence,
+                                      const struct ca_consumer_info *info);
 
 /* Zeroed selects all machines. */
 struct machine_selection {

@@ -2,6 +2,9 @@
 
 #include "client/private.h"
 #include "common/clock.h"
+#include "delivery/rollout/presence_survey.h"
+
+#include <stdio.h>
 
 enum { PAUSE_MIN_MS = 10, PAUSE_MAX_MS = 1000, OUTAGE_MAX_MS = 120000, HISTORY_ROWS = 200 };
 
@@ -31,6 +34,25 @@ static void recall_end(struct release_driver *driver)
     ca_page_close(page);
 }
 
+/* One answer would stand for all machines that share a name, and hide the failures of the others.
+ */
+static void leave_out_clones(struct release_driver *driver)
+{
+    if (!driver->has_surveyed)
+        presence_survey(&driver->presence, driver->promotion.target->ca, NULL,
+                        "*" RELEASE_CONSUMER_SUFFIX);
+    driver->has_surveyed = true;
+    for (size_t i = 0; i < driver->seen.report_count; i++) {
+        struct release_report *report = &driver->seen.reports[i];
+        char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
+        snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, report->name);
+        if (presence_find(&driver->presence, name).processes < 2)
+            continue;
+        report->state = ROLLOUT_FAILED;
+        report->failure = "several processes run under this name; give each its own --consumer";
+    }
+}
+
 static enum ca_code read_facts(struct release_driver *driver, struct release_facts *facts)
 {
     const struct release_run *run = driver->run;
@@ -42,6 +64,8 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
         run->change != 0 ? release_read_reports(seen, ca, prefix, run->change) : CA_OK;
     if (reports_code != CA_OK && error_is_temporary(ca_last_error(ca)))
         return reports_code;
+    if (reports_code == CA_OK && run->change != 0 && run->plan.state == RELEASE_CALLING)
+        leave_out_clones(driver);
     enum ca_code code = release_read(seen, ca, prefix);
     if (code != CA_OK)
         return code;
@@ -257,6 +281,7 @@ enum release_drive_end release_drive(struct release_driver *driver)
 
 void release_driver_close(struct release_driver *driver)
 {
+    presence_close(&driver->presence);
     release_close(&driver->seen);
     release_plan_close(&driver->action.plan);
 }

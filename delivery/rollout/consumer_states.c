@@ -2,6 +2,7 @@
 
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
+#include "delivery/rollout/ended_trials.h"
 
 /* Returns true if the consumer can receive keys that begin with `prefix`. */
 static bool follows(const struct ca_consumer_info *info, const char *prefix)
@@ -11,8 +12,8 @@ static bool follows(const struct ca_consumer_info *info, const char *prefix)
 }
 
 /* Every consumer has the state before the first change. */
-enum rollout_state consumer_states_of(const struct consumer_states *states,
-                                      const struct ca_consumer_info *info)
+static enum rollout_state state_of_position(const struct consumer_states *states,
+                                            const struct ca_consumer_info *info)
 {
     if (info->is_starting || (info->is_rejected && info->state != CA_CONSUMER_HAS))
         return ROLLOUT_BEHIND;
@@ -23,6 +24,28 @@ enum rollout_state consumer_states_of(const struct consumer_states *states,
     if (info->state == CA_CONSUMER_HAS || states->change == 0)
         return ROLLOUT_HAS;
     return info->state == CA_CONSUMER_FAILED ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
+}
+
+/* An unhealthy machine that lacks the change is only behind, because the change may cure it. */
+enum rollout_state consumer_states_of(const struct consumer_states *states,
+                                      const struct ca_consumer_info *info)
+{
+    enum rollout_state state = state_of_position(states, info);
+    if (state != ROLLOUT_HAS)
+        return state;
+    if ((info->flags & CA_REPORT_REVERTING) != 0)
+        return ROLLOUT_BEHIND;
+    return (info->flags & CA_REPORT_REGRESSED) != 0 ? ROLLOUT_FAILED : ROLLOUT_HAS;
+}
+
+const char *consumer_states_cause(const struct consumer_states *states,
+                                  const struct ca_consumer_info *info)
+{
+    enum rollout_state state = consumer_states_of(states, info);
+    if (state == ROLLOUT_FAILED && state_of_position(states, info) == ROLLOUT_HAS)
+        return info->detail != NULL ? info->detail : "its health command fails";
+    return state == ROLLOUT_FAILED || (state == ROLLOUT_BEHIND && info->is_rejected) ? info->failure
+                                                                                     : NULL;
 }
 
 static const struct ca_consumer_info *consumer_at(const struct bytes *list, size_t slot)
@@ -68,6 +91,8 @@ enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
 {
     enum ca_code code = consumer_list_read(&states->list, ca, pattern, states->change);
     if (code == CA_OK)
+        code = ended_trials_mark(&states->list.all, ca, states->prefix);
+    if (code == CA_OK)
         count(states, ca);
     return code;
 }
@@ -86,6 +111,8 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
         consumer_list_close(&states->list);
         code = consumer_list_read(&states->list, ca, pattern, 0);
     }
+    if (code == CA_OK)
+        code = ended_trials_mark(&states->list.all, ca, states->prefix);
     if (code == CA_OK)
         count(states, ca);
     return code;

@@ -38,8 +38,15 @@ const struct ca_consumer_info *consumer_states_counted(const struct consumer_sta
                                                        size_t slot);
 const struct ca_consumer_info *consumer_states_other(const struct consumer_states *states,
                                                      size_t slot);
+
+/* A machine that has the change is behind while it reverts a release, and has failed while it is
+ * unhealthy since a change. */
 enum rollout_state consumer_states_of(const struct consumer_states *states,
                                       const struct ca_consumer_info *info);
+
+/* Returns why a consumer has failed or cannot report, or NULL. */
+const char *consumer_states_cause(const struct consumer_states *states,
+                                  const struct ca_consumer_info *info);
 
 /* Writes the result and the number of consumers in each state, into an object that is open. */
 void consumer_states_write_counts(const struct consumer_states *states, struct json_out *json);

@@ -9,8 +9,10 @@
 
 enum {
     PRESENCE_SILENT_MS = 30000,
-    /* The last request of a process that has died may still wait while its successor starts. */
-    PRESENCE_OVERLAP_MS = 25000,
+    PRESENCE_POLLING_MS = 15000, /* a process that has missed two polls has probably exited */
+    /* Members are asked at different times, and a process may start before its predecessor exits.
+     */
+    PRESENCE_OVERLAP_MS = 4000,
 };
 
 /* A member that may have heard more than is known. */

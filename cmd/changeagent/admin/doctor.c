@@ -67,6 +67,7 @@ static void ask_all(struct visit *visit)
     if (reference == facts->count || doctor_is_cut_off(&visit->nodes[reference]) ||
         doctor_is_retired(&visit->nodes[reference]))
         return;
+    visit->tables.machines.handles = (struct presence_handles){visit->handles, facts->count};
     if (doctor_ask_tables(visit->handles[reference], &visit->tables, facts) &&
         doctor_sessions_read(&visit->sessions, visit->handles[reference]) == CA_OK)
         facts->sessions = &visit->sessions;

@@ -4,6 +4,7 @@
 #include "client/program/print_text.h"
 #include "cmd/changeagent/grid.h"
 #include "cmd/changeagent/publish/rollout_causes.h"
+#include "cmd/changeagent/publish/rollout_conditions.h"
 #include "common/json_out.h"
 #include "common/time_text.h"
 
@@ -33,9 +34,11 @@ void print_consumer_summary(const struct consumer_states *states, FILE *file)
     fputc('\n', file);
 }
 
-static void add_consumer(struct grid *table, const struct ca_consumer_info *info,
-                         enum rollout_state state)
+static void add_consumer(struct grid *table, const struct consumer_states *states,
+                         const struct ca_consumer_info *info)
 {
+    enum rollout_state state = consumer_states_of(states, info);
+    const char *cause = consumer_states_cause(states, info);
     SCOPED(bytes) failure = {0};
     char acked[TIME_TEXT_SIZE];
     time_text(info->acked, acked);
@@ -48,9 +51,11 @@ static void add_consumer(struct grid *table, const struct ca_consumer_info *info
         grid_format(table, "at %" PRIu64, info->position);
     if (info->is_starting && !info->is_rejected) {
         grid_format(table, "starting; last report %.19sZ", acked);
-    } else if ((state == ROLLOUT_FAILED || info->is_rejected) && info->failure != NULL) {
-        print_escaped_append(&failure, SPAN_TEXT(info->failure));
+    } else if (cause != NULL) {
+        print_escaped_append(&failure, SPAN_TEXT(cause));
         grid_span(table, bytes_span(&failure));
+    } else if ((info->flags & CA_REPORT_REVERTING) != 0) {
+        grid_format(table, "still runs a release that has ended; last report %.19sZ", acked);
     } else {
         grid_format(table, "last report %.19sZ", acked);
     }
@@ -65,7 +70,7 @@ static void print_consumers(const struct consumer_states *states, enum rollout_s
     uint64_t rows = 0;
     for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
         if (consumer_states_of(states, info) == state && rows++ < ROWS_MAX)
-            add_consumer(&table, info, state);
+            add_consumer(&table, states, info);
     grid_flush(&table);
     if (rows > ROWS_MAX)
         fprintf(file, "and %" PRIu64 " more %s; -o json lists all\n", rows - ROWS_MAX,
@@ -90,17 +95,19 @@ static void print_others(const struct consumer_states *states, FILE *file)
                 count - ROWS_MAX);
 }
 
-static void print_table(const struct consumer_states *states, FILE *file)
+static void print_table(const struct consumer_states *states, const struct presence *presence,
+                        FILE *file)
 {
     print_consumer_summary(states, file);
     print_consumers(states, ROLLOUT_FAILED, file);
     print_consumers(states, ROLLOUT_BEHIND, file);
+    rollout_conditions_print(states, presence, file);
     print_others(states, file);
     rollout_causes_print(states, file);
 }
 
 static void write_consumer(struct json_out *json, const struct ca_consumer_info *info,
-                           enum rollout_state state)
+                           enum rollout_state state, enum machine_state condition)
 {
     json_out_begin(json, NULL, '{');
     json_out_string(json, "name", info->name);
@@ -113,11 +120,16 @@ static void write_consumer(struct json_out *json, const struct ca_consumer_info 
         json_out_string(json, "failure", info->failure);
         json_out_number(json, "failed_at", info->failed_at);
     }
+    if (condition != MACHINE_OK)
+        json_out_string(json, "condition", machine_state_name(condition));
+    if (info->detail != NULL)
+        json_out_string(json, "detail", info->detail);
     consumer_list_write_details(json, info);
     json_out_end(json, '}');
 }
 
-static void print_json(const struct consumer_states *states, FILE *file, bool indented)
+static void print_json(const struct consumer_states *states, const struct presence *presence,
+                       FILE *file, bool indented)
 {
     SCOPED(bytes) text = {0};
     struct json_out json = {.to = &text, .indented = indented};
@@ -136,16 +148,18 @@ static void print_json(const struct consumer_states *states, FILE *file, bool in
     json_out_end(&json, ']');
     json_out_begin(&json, "consumers", '[');
     for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
-        write_consumer(&json, info, consumer_states_of(states, info));
+        write_consumer(&json, info, consumer_states_of(states, info),
+                       rollout_conditions_of(states, presence, info));
     json_out_end(&json, ']');
     json_out_end_line(&json, '}');
     fwrite(text.data, 1, text.size, file);
 }
 
-void print_consumer_states(const struct consumer_states *states, FILE *file, enum output output)
+void print_consumer_states(const struct consumer_states *states, const struct presence *presence,
+                           FILE *file, enum output output)
 {
     if (output == OUTPUT_TABLE)
-        print_table(states, file);
+        print_table(states, presence, file);
     else
-        print_json(states, file, output == OUTPUT_JSON);
+        print_json(states, presence, file, output == OUTPUT_JSON);
 }

@@ -4,14 +4,16 @@
 
 #include "cmd/changeagent/args.h"
 #include "delivery/rollout/consumer_states.h"
+#include "delivery/rollout/presence.h"
 
 #include <stdio.h>
 
 /* Prints one line with the number of consumers in each state. */
 void print_consumer_summary(const struct consumer_states *states, FILE *file);
 
-/* A table has a summary, the first few consumers that have failed or are behind, and at its end
- * the most frequent causes. JSON has all consumers. */
-void print_consumer_states(const struct consumer_states *states, FILE *file, enum output output);
+/* A table has a summary, the first few consumers that have failed or are behind, the other
+ * conditions of machines, and at its end the most frequent causes. JSON has all consumers. */
+void print_consumer_states(const struct consumer_states *states, const struct presence *presence,
+                           FILE *file, enum output output);
 
 #endif

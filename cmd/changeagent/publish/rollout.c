@@ -1,10 +1,12 @@
 /* rollout.c - the command rollout: shows which consumers have a change. */
+#include "client/private.h"
 #include "cmd/changeagent/point.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/rollout_wait.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/err.h"
 #include "delivery/diff/put_history.h"
+#include "protocol/log/key_filter.h"
 
 static bool read_point(const struct args *args, struct ca_point *point)
 {
@@ -30,7 +32,12 @@ static int find_last_change(struct ca *ca, const char *prefix, uint64_t *change)
     struct put_summary put;
     if (put_history_next(&history, &put) != CA_OK)
         return args_fail(ca_last_error(ca));
-    if (put.count == 0) {
+    /* The keys still know the ids of changes that were trimmed. */
+    const struct key_filter keys = {SPAN_TEXT(prefix), true};
+    struct newest_change newest;
+    if (put.count == 0 && newest_change_find(ca, &keys, NULL, &newest) == CA_OK)
+        put.last_id = newest.id;
+    if (put.last_id == 0) {
         print_stderr("rollout: the log has no change under %s; check the prefix, or if its changes "
                      "were trimmed, run: changeagent rollout now %s",
                      prefix, prefix);

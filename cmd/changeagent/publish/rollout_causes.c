@@ -8,6 +8,7 @@ enum { CAUSES_MAX = 3 };
 
 struct cause {
     const struct ca_consumer_info *first;
+    const char *text;
     size_t count;
 };
 
@@ -24,7 +25,7 @@ static int compare_texts(const char *left, const char *right)
 static int by_text(const void *left, const void *right)
 {
     const struct cause *one = left, *other = right;
-    int order = compare_texts(one->first->failure, other->first->failure);
+    int order = compare_texts(one->text, other->text);
     return order != 0 ? order : strcmp(one->first->name, other->first->name);
 }
 
@@ -34,20 +35,13 @@ static int by_count(const void *left, const void *right)
     return one->count == other->count ? by_text(left, right) : one->count < other->count ? -1 : 1;
 }
 
-static bool has_cause(const struct consumer_states *states, const struct ca_consumer_info *info)
-{
-    enum rollout_state state = consumer_states_of(states, info);
-    return info->failure != NULL &&
-           (state == ROLLOUT_FAILED || (state == ROLLOUT_BEHIND && info->is_rejected));
-}
-
 /* Merges equal causes, sorts the rest by frequency, and returns their number. */
 static size_t group(struct cause *causes, size_t count)
 {
     size_t last = 0;
     qsort(causes, count, sizeof *causes, by_text);
     for (size_t i = 1; i < count; i++) {
-        if (compare_texts(causes[last].first->failure, causes[i].first->failure) == 0)
+        if (compare_texts(causes[last].text, causes[i].text) == 0)
             causes[last].count++;
         else
             causes[++last] = causes[i];
@@ -59,7 +53,7 @@ static size_t group(struct cause *causes, size_t count)
 static void print_cause(const struct cause *cause, FILE *file)
 {
     SCOPED(bytes) text = {0};
-    print_escaped_append(&text, SPAN_TEXT(cause->first->failure));
+    print_escaped_append(&text, SPAN_TEXT(cause->text));
     fprintf(file, "cause at %s", cause->first->name);
     if (cause->count > 1)
         fprintf(file, " and %zu more", cause->count - 1);
@@ -70,9 +64,11 @@ void rollout_causes_print(const struct consumer_states *states, FILE *file)
 {
     SCOPED(bytes) list = {0};
     const struct ca_consumer_info *info;
-    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++)
-        if (has_cause(states, info))
-            bytes_append(&list, &(struct cause){info, 1}, sizeof(struct cause));
+    for (size_t slot = 0; (info = consumer_states_counted(states, slot)) != NULL; slot++) {
+        const struct cause cause = {info, consumer_states_cause(states, info), 1};
+        if (cause.text != NULL)
+            bytes_append(&list, &cause, sizeof cause);
+    }
     if (list.size == 0)
         return;
     struct cause *causes = (void *)list.data;

@@ -7,6 +7,7 @@
 #include "common/err.h"
 #include "common/time_parse.h"
 #include "delivery/diff/put_history.h"
+#include "delivery/machines/machine_list.h"
 #include "protocol/tables/consumer_listing.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
@@ -125,7 +126,9 @@ static int report(const struct rollout_wait *wait, const struct consumer_states 
         warn_of_older_cluster(ca);
     if (result != ROLLOUT_COMPLETE)
         print_unconfirmed(wait);
-    print_consumer_states(states, file, output);
+    SCOPED(presence) presence = {0};
+    machine_list_survey(&presence, states, ca, NULL, wait->pattern);
+    print_consumer_states(states, &presence, file, output);
     fflush(file);
     if (result != ROLLOUT_COMPLETE)
         print_next_step(wait, states, ca);

@@ -1,0 +1,191 @@
+#include "delivery/machines/machine_list.h"
+
+#include "common/clock.h"
+
+#include <stdlib.h>
+
+/* ---- reading --------------------------------------------------------------------------------- */
+
+/* The consumers are in the order of their names, which each state keeps. */
+static void add_machines(struct machine_list *list)
+{
+    const struct ca_consumer_info *info;
+    size_t next[MACHINE_STATES];
+    SCOPED(bytes) unsorted = {0};
+    for (size_t slot = 0; (info = consumer_states_counted(&list->consumers, slot)) != NULL;
+         slot++) {
+        if (!machine_is_one(info))
+            continue;
+        struct machine machine = {.facts =
+                                      machine_facts_of(&list->consumers, &list->presence, info)};
+        machine.state = machine_state_of(&machine.facts);
+        list->counts[machine.state]++;
+        bytes_append(&unsorted, &machine, sizeof machine);
+    }
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++) {
+        next[state] = list->count;
+        list->count += list->counts[state];
+    }
+    const struct machine *machines = (const void *)unsorted.data;
+    list->at = bytes_zeroed(list->count + 1, sizeof *list->at);
+    for (size_t i = 0; i < list->count; i++)
+        list->at[next[machines[i].state]++] = machines[i];
+}
+
+static void add_groups(struct machine_list *list)
+{
+    SCOPED(string_table) prefixes = {0};
+    random_fill(prefixes.key, sizeof prefixes.key);
+    for (struct machine *machine = list->at; machine < list->at + list->count; machine++)
+        machine->group = string_table_add(&prefixes, SPAN_TEXT(machine->facts.report->prefix));
+    uint32_t count = list->group_count = prefixes.count;
+    uint32_t *sorted = bytes_zeroed(2 * (size_t)count + 1, sizeof *sorted), *ranks = sorted + count;
+    for (uint32_t i = 0; i < count; i++)
+        sorted[i] = i;
+    string_table_sort(&prefixes, sorted, count);
+    for (uint32_t i = 0; i < count; i++)
+        ranks[sorted[i]] = i;
+    list->groups = bytes_zeroed(count + 1, sizeof *list->groups);
+    for (struct machine *machine = list->at; machine < list->at + list->count; machine++) {
+        machine->group = ranks[machine->group];
+        struct machine_group *group = &list->groups[machine->group];
+        group->prefix = machine->facts.report->prefix;
+        group->total++;
+        group->counts[machine->state]++;
+    }
+    bytes_free(sorted);
+}
+
+struct machine_facts machine_facts_of(const struct consumer_states *consumers,
+                                      const struct presence *presence,
+                                      const struct ca_consumer_info *info)
+{
+    return (struct machine_facts){.report = info,
+                                  .rollout = consumer_states_of(consumers, info),
+                                  .contact = presence_find(presence, info->name),
+                                  .gap = presence->gap_count > 0 ? presence->gaps : NULL,
+                                  .now_ns = max_u64(consumers->now_ns, presence->now_ns)};
+}
+
+enum ca_code machine_list_read(struct machine_list *list, struct ca *ca)
+{
+    list->consumers = (struct consumer_states){
+        .prefix = list->prefix, .includes = list->includes, .owner = list->owner};
+    enum ca_code code = consumer_states_open_at_head(&list->consumers, ca, list->pattern);
+    if (code != CA_OK)
+        return code;
+    machine_list_survey(&list->presence, &list->consumers, ca, &list->handles, list->pattern);
+    list->now_ns = max_u64(list->consumers.now_ns, list->presence.now_ns);
+    add_machines(list);
+    add_groups(list);
+    return CA_OK;
+}
+
+void machine_list_survey(struct presence *presence, const struct consumer_states *consumers,
+                         struct ca *ca, const struct presence_handles *others, const char *pattern)
+{
+    const struct ca_consumer_info *info;
+    size_t slot = 0;
+    while ((info = consumer_states_counted(consumers, slot)) != NULL && !machine_is_one(info))
+        slot++;
+    if (info != NULL)
+        presence_survey(presence, ca, others, pattern);
+}
+
+void machine_list_close(struct machine_list *list)
+{
+    char **strings = (void *)list->strings.data;
+    for (size_t i = 0; i < list->strings.size / sizeof *strings; i++)
+        bytes_free(strings[i]);
+    bytes_close(&list->strings);
+    bytes_free(list->at);
+    bytes_free(list->groups);
+    presence_close(&list->presence);
+    consumer_states_close(&list->consumers);
+    *list = (struct machine_list){0};
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void write_machine(const struct machine *machine, struct json_out *json)
+{
+    const struct ca_consumer_info *report = machine->facts.report;
+    SCOPED(bytes) detail = {0};
+    machine_state_explain(&machine->facts, &detail);
+    json_out_begin(json, NULL, '{');
+    json_out_string(json, "name", report->name);
+    json_out_string(json, "state", machine_state_name(machine->state));
+    json_out_string(json, "prefix", report->prefix);
+    json_out_number(json, "position", report->position);
+    json_out_number(json, "seen_ms", machine_seen_ms(&machine->facts));
+    json_out_text(json, "detail", bytes_span(&detail));
+    if (machine->version > 0)
+        json_out_number(json, "version", machine->version);
+    if (machine->message != NULL)
+        json_out_string(json, "message", machine->message);
+    if (machine->release != NULL)
+        json_out_string(json, "release", machine->release);
+    json_out_end(json, '}');
+}
+
+static void write_groups(const struct machine_list *list, struct json_out *json)
+{
+    json_out_begin(json, "prefixes", '[');
+    for (uint32_t i = 0; i < list->group_count; i++) {
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "prefix", list->groups[i].prefix);
+        machine_list_write_counts(list->groups[i].counts, json);
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
+static void write_gaps(const struct presence *presence, struct json_out *json)
+{
+    json_out_begin(json, "unanswered", '[');
+    for (uint32_t i = 0; i < presence->gap_count; i++) {
+        json_out_begin(json, NULL, '{');
+        json_out_string(json, "member", presence->gaps[i].member);
+        json_out_string(json, "reason", presence->gaps[i].reason);
+        json_out_end(json, '}');
+    }
+    json_out_end(json, ']');
+}
+
+bool machine_is_selected(const struct machine *machine, uint32_t states)
+{
+    return states == 0 || (states >> machine->state & 1) != 0;
+}
+
+void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,
+                        struct json_out *json)
+{
+    uint64_t matched = 0;
+    json_out_number(json, "now", list->now_ns);
+    machine_list_write_counts(list->counts, json);
+    write_groups(list, json);
+    write_gaps(&list->presence, json);
+    json_out_begin(json, "machines", '[');
+    for (const struct machine *machine = list->at; machine < list->at + list->count; machine++) {
+        if (!machine_is_selected(machine, selection->states))
+            continue;
+        if (matched >= selection->offset &&
+            (selection->limit == 0 || matched - selection->offset < selection->limit))
+            write_machine(machine, json);
+        matched++;
+    }
+    json_out_end(json, ']');
+    json_out_number(json, "matched", matched);
+}
+
+void machine_list_write_counts(const uint64_t counts[MACHINE_STATES], struct json_out *json)
+{
+    uint64_t total = 0;
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+        total += counts[state];
+    json_out_number(json, "total", total);
+    json_out_begin(json, "counts", '{');
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+        json_out_number(json, machine_state_name(state), counts[state]);
+    json_out_end(json, '}');
+}

@@ -1,0 +1,154 @@
+#include "delivery/machines/machine_versions.h"
+
+#include "client/private.h"
+#include "common/clock.h"
+#include "common/text.h"
+#include "delivery/diff/put_history.h"
+#include "delivery/format/row_header.h"
+#include "delivery/release/release.h"
+#include "protocol/log/key_filter.h"
+
+#include <stdlib.h>
+
+enum { SEARCH_MS = 3000, SCAN_ROWS = 10000 };
+
+struct turn {
+    size_t rank; /* of its prefix */
+    uint64_t position;
+    struct machine *machine;
+};
+
+/* The machines of a prefix come with descending positions, so each put is read once. */
+struct search {
+    struct machine_list *list;
+    struct ca *ca;
+    uint64_t until_ms;
+    struct {
+        const char *text;
+        uint64_t newest; /* UINT64_MAX: not known */
+        uint64_t version;
+        const char *message, *release;
+        bool is_exhausted, has_read_plan;
+    } prefix;
+};
+
+static const char *keep(struct machine_list *list, struct span text)
+{
+    if (text.size == 0)
+        return NULL;
+    char *copy = bytes_zeroed(text.size + 1, 1);
+    memcpy(copy, text.data, text.size);
+    bytes_append(&list->strings, (const void *)&copy, sizeof copy);
+    return copy;
+}
+
+static void begin_prefix(struct search *search, const char *prefix)
+{
+    const struct key_filter keys = {SPAN_TEXT(prefix), true};
+    struct newest_change newest;
+    memset(&search->prefix, 0, sizeof search->prefix);
+    search->prefix.text = prefix;
+    search->prefix.newest =
+        newest_change_find(search->ca, &keys, NULL, &newest) == CA_OK ? newest.id : UINT64_MAX;
+}
+
+/* A key keeps the headers of its last change after that has been trimmed. */
+static const char *find_trimmed_message(struct search *search)
+{
+    const struct ca_scan scan = {.prefix = search->prefix.text, .limit = SCAN_ROWS};
+    struct ca_page *page = NULL;
+    struct span message = {0};
+    uint64_t ts = 0;
+    if (ca_scan(search->ca, &scan, &page) != CA_OK)
+        return NULL;
+    for (uint32_t i = 0; i < ca_page_count(page); i++)
+        if (ca_page_row(page, i)->id == search->prefix.newest)
+            ts = ca_page_row(page, i)->ts;
+    for (uint32_t i = 0; i < ca_page_count(page) && message.size == 0; i++)
+        if (ca_page_row(page, i)->ts == ts)
+            message = row_header(ca_page_row(page, i), MESSAGE_HEADER);
+    const char *kept = keep(search->list, message);
+    ca_page_close(page);
+    return kept;
+}
+
+static void find_version(struct search *search, uint64_t position)
+{
+    uint64_t newest = search->prefix.newest;
+    SCOPED(put_history)
+    history = {
+        .ca = search->ca, .prefix = search->prefix.text, .before = min_u64(position, newest) + 1};
+    struct put_summary put;
+    bool is_found = put_history_next(&history, &put) == CA_OK && put.count > 0;
+    search->prefix.is_exhausted = !is_found;
+    search->prefix.version = is_found ? put.last_id : position >= newest ? newest : 0;
+    search->prefix.message = is_found                     ? keep(search->list, put.message)
+                             : search->prefix.version > 0 ? find_trimmed_message(search)
+                                                          : NULL;
+}
+
+static const char *find_release(struct search *search)
+{
+    SCOPED(release) release = {0};
+    const char *prefix = search->prefix.text;
+    if (!search->prefix.has_read_plan && strlen(prefix) <= RELEASE_PREFIX_MAX &&
+        release_read(&release, search->ca, prefix) == CA_OK && release.has_plan)
+        search->prefix.release = keep(search->list, SPAN_TEXT(release.plan.id));
+    search->prefix.has_read_plan = true;
+    return search->prefix.release;
+}
+
+static void take_turn(struct search *search, const struct turn *turn)
+{
+    struct machine *machine = turn->machine;
+    if ((machine->facts.report->flags & (CA_REPORT_TRYING | CA_REPORT_REVERTING)) != 0)
+        machine->release = find_release(search);
+    bool is_older = search->prefix.version == 0 || turn->position < search->prefix.version;
+    if (turn->position == 0 || (is_older && search->prefix.is_exhausted))
+        return;
+    if (is_older)
+        find_version(search, turn->position);
+    machine->version = search->prefix.version;
+    machine->message = search->prefix.message;
+}
+
+static int compare_turns(const void *left, const void *right)
+{
+    const struct turn *one = left, *other = right;
+    if (one->rank != other->rank)
+        return one->rank < other->rank ? -1 : 1;
+    return (one->position < other->position) - (one->position > other->position);
+}
+
+/* Returns their number. The list begins with the machines that are not ok. */
+static size_t order_turns(const struct machine_list *list, uint32_t states, struct turn *turns)
+{
+    size_t *ranks = bytes_zeroed(list->group_count + 1, sizeof *ranks), count = 0;
+    for (struct machine *machine = list->at; machine < list->at + list->count; machine++) {
+        const struct ca_consumer_info *report = machine->facts.report;
+        if (!machine_is_selected(machine, states))
+            continue;
+        if (ranks[machine->group] == 0)
+            ranks[machine->group] = count + 1;
+        turns[count++] = (struct turn){ranks[machine->group],
+                                       report->live > 0 ? report->live : report->position, machine};
+    }
+    qsort(turns, count, sizeof *turns, compare_turns);
+    bytes_free(ranks);
+    return count;
+}
+
+void machine_versions_read(struct machine_list *list, struct ca *ca, uint32_t states)
+{
+    struct search search = {.list = list, .ca = ca, .until_ms = clock_now_ms() + SEARCH_MS};
+    struct turn *turns = bytes_zeroed(list->count + 1, sizeof *turns);
+    size_t count = order_turns(list, states, turns);
+    uint32_t timeout_ms = node_probe_swap_timeout(ca, SEARCH_MS);
+    for (size_t i = 0; i < count && clock_now_ms() < search.until_ms; i++) {
+        if (i == 0 || turns[i].rank != turns[i - 1].rank)
+            begin_prefix(&search, turns[i].machine->facts.report->prefix);
+        take_turn(&search, &turns[i]);
+    }
+    node_probe_swap_timeout(ca, timeout_ms);
+    bytes_free(turns);
+}

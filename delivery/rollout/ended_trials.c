@@ -1,0 +1,125 @@
+#include "delivery/rollout/ended_trials.h"
+
+#include "common/clock.h"
+#include "common/string_table.h"
+#include "delivery/format/release_plan.h"
+#include "delivery/rollout/consumer_list.h"
+
+#include <stdio.h>
+#include <stdlib.h>
+
+struct stored_plan {
+    struct release_plan plan; /* empty if there is none */
+    uint64_t change, written_ns;
+    bool is_known, is_open;
+};
+
+struct search {
+    struct ca *ca;
+    struct string_table prefixes;
+    struct bytes plans;           /* struct stored_plan, by the number of the prefix */
+    struct consumer_list answers; /* NAME.release */
+    bool has_answers;
+};
+
+static void search_close(struct search *search)
+{
+    for (uint32_t i = 0; i < search->prefixes.count; i++)
+        release_plan_close(&((struct stored_plan *)search->plans.data)[i].plan);
+    string_table_close(&search->prefixes);
+    bytes_close(&search->plans);
+    consumer_list_close(&search->answers);
+}
+
+static enum ca_code read_plan(struct ca *ca, const char *prefix, struct stored_plan *stored)
+{
+    char key[RELEASE_KEY_SIZE];
+    struct ca_page *page = NULL;
+    release_plan_key(prefix, key);
+    enum ca_code code = ca_get_key(ca, key, &page);
+    if (code != CA_OK) {
+        stored->is_known = code == CA_NOT_FOUND;
+        bool is_denied = strcmp(ca_last_error(ca)->name, err_name(ERR_DENIED)) == 0;
+        return stored->is_known || is_denied ? CA_OK : code;
+    }
+    const struct ca_row *row = ca_page_row(page, 0);
+    stored->is_known = release_plan_decode(&stored->plan, SPAN_OF(row->data));
+    stored->is_open = release_plan_is_open(&stored->plan, stored->plan.history);
+    stored->change = row->id;
+    stored->written_ns = row->ts;
+    ca_page_close(page);
+    return CA_OK;
+}
+
+static enum ca_code find_plan(struct search *search, const char *prefix,
+                              struct stored_plan **stored)
+{
+    uint32_t count = search->prefixes.count;
+    uint32_t number = string_table_add(&search->prefixes, SPAN_TEXT(prefix));
+    if (number == count)
+        bytes_append(&search->plans, &(struct stored_plan){0}, sizeof **stored);
+    *stored = (struct stored_plan *)search->plans.data + number;
+    return number == count ? read_plan(search->ca, prefix, *stored) : CA_OK;
+}
+
+static int compare_name(const void *name, const void *row)
+{
+    return strcmp(name, ((const struct ca_consumer_info *)row)->name);
+}
+
+/* This also finds a canary whose report of the trial has not arrived, or that sends none. */
+static enum ca_code mark_unanswered(struct search *search, const struct stored_plan *stored,
+                                    struct ca_consumer_info *info)
+{
+    const struct ca_consumer_page *all = &search->answers.all;
+    char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
+    enum ca_code code = search->has_answers ? CA_OK
+                                            : consumer_list_read(&search->answers, search->ca,
+                                                                 "*" RELEASE_CONSUMER_SUFFIX, 0);
+    search->has_answers = true;
+    if (code != CA_OK)
+        return code;
+    snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, info->name);
+    const struct ca_consumer_info *answer =
+        bsearch(name, all->at, all->count, sizeof *all->at, compare_name);
+    if (answer != NULL && max_u64(answer->position, answer->failed_at) < stored->change)
+        info->flags |= CA_REPORT_REVERTING;
+    return CA_OK;
+}
+
+static enum ca_code examine(struct search *search, struct ca_consumer_info *info)
+{
+    struct stored_plan *stored;
+    enum ca_code code = find_plan(search, info->prefix, &stored);
+    if (code != CA_OK || !stored->is_known || stored->is_open)
+        return code;
+    if ((info->flags & CA_REPORT_TRYING) != 0)
+        info->flags |= CA_REPORT_REVERTING;
+    else if (stored->plan.state == RELEASE_ABORTED && info->acked < stored->written_ns &&
+             release_plan_is_member(&stored->plan, info->name))
+        return mark_unanswered(search, stored, info);
+    return CA_OK;
+}
+
+/* `wanted` may lack its last slash. */
+static bool may_be_in_trial(const struct ca_consumer_info *info, const char *wanted)
+{
+    struct span prefix = SPAN_TEXT(info->prefix != NULL ? info->prefix : "");
+    if (!span_ends_with(prefix, SPAN_TEXT("/")) || prefix.size > RELEASE_PREFIX_MAX)
+        return false;
+    return (info->flags & CA_REPORT_TRYING) != 0 ||
+           (wanted != NULL &&
+            (span_is(prefix, wanted) || span_is(SPAN(prefix.data, prefix.size - 1), wanted)));
+}
+
+enum ca_code ended_trials_mark(struct ca_consumer_page *consumers, struct ca *ca,
+                               const char *prefix)
+{
+    SCOPED(search) search = {.ca = ca};
+    enum ca_code code = CA_OK;
+    random_fill(search.prefixes.key, sizeof search.prefixes.key);
+    for (uint32_t i = 0; code == CA_OK && i < consumers->count; i++)
+        if (may_be_in_trial(&consumers->at[i], prefix))
+            code = examine(&search, &consumers->at[i]);
+    return code;
+}

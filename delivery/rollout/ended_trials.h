@@ -1,0 +1,17 @@
+/* ended_trials.h - finds the machines that may still run a release that has ended.
+ *
+ * A machine reports that it is reverting only after it has seen the end of the release. Until then,
+ * only the plan shows it. */
+#ifndef DELIVERY_ROLLOUT_ENDED_TRIALS_H
+#define DELIVERY_ROLLOUT_ENDED_TRIALS_H
+
+#include "client/operate.h"
+
+/* Sets CA_REPORT_REVERTING in their rows, which were read before this call. It reads the plans of
+ * the machines that report a trial, and that of `prefix`, which may be NULL. A plan that this
+ * client may not read changes nothing. Returns the other errors of ca_get_key and ca_consumer_page.
+ */
+enum ca_code ended_trials_mark(struct ca_consumer_page *consumers, struct ca *ca,
+                               const char *prefix);
+
+#endif

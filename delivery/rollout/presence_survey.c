@@ -1,0 +1,180 @@
+#include "delivery/rollout/presence_survey.h"
+
+#include "client/private.h"
+#include "common/clock.h"
+#include "common/err.h"
+#include "common/text.h"
+
+enum { CONNECT_MS = 2000, REPLY_MS = 1500, POLL_MS = 2, NAME_SIZE = 129 };
+
+static const char no_reply[] = "does not reply";
+
+struct source {
+    struct ca *ca;
+    uint64_t asked; /* a bit for each slot */
+};
+
+struct survey {
+    struct presence *presence;
+    const char *pattern;
+    struct ca_members members; /* none if they could not be read */
+    bool is_done[CA_MEMBERS_MAX];
+    uint32_t open_count;
+    struct source sources[PRESENCE_HANDLES_MAX + 2];
+    uint32_t source_count;
+};
+
+/* ---- one node -------------------------------------------------------------------------------- */
+
+/* Returns why its answer may be incomplete, or NULL. */
+static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
+{
+    char after[NAME_SIZE];
+    struct ca_consumer_query query = {.pattern = survey->pattern};
+    uint64_t listening_ms = UINT64_MAX;
+    for (bool at_end = false; !at_end; query.after = after) {
+        struct ca_presence_page page;
+        if (ca_presence_page(ca, slot, &query, &page) != CA_OK)
+            return strcmp(ca_last_error(ca)->name, err_name(ERR_UNSUPPORTED)) == 0
+                       ? "runs an earlier release"
+                       : no_reply;
+        for (const struct ca_presence_info *row = page.at; row < page.at + page.count; row++)
+            presence_add(survey->presence, row->name, row->process, row->age_ms, row->known_ms);
+        at_end = page.at_end || page.count == 0;
+        if (!at_end)
+            span_to_string(after, sizeof after, SPAN_TEXT(page.at[page.count - 1].name));
+        listening_ms = min_u64(listening_ms, page.listening_ms);
+        survey->presence->now_ns = max_u64(survey->presence->now_ns, page.now);
+        ca_presence_page_close(&page);
+    }
+    return listening_ms < PRESENCE_SILENT_MS ? "has just started" : NULL;
+}
+
+/* Returns false if the node is no member, or has been asked at another endpoint. */
+static bool claim_member(struct survey *survey, const char *node)
+{
+    for (uint32_t i = 0; i < survey->members.count; i++)
+        if (!survey->is_done[i] && strcmp(survey->members.at[i].node, node) == 0) {
+            survey->is_done[i] = true;
+            survey->open_count--;
+            return true;
+        }
+    return survey->members.count == 0;
+}
+
+static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
+{
+    struct ca_status status;
+    uint32_t timeout_ms = node_probe_swap_timeout(ca, REPLY_MS);
+    if (ca_status(ca, (int)slot, &status) == CA_OK && claim_member(survey, status.node)) {
+        const char *reason = read_pages(survey, ca, (int)slot);
+        if (reason != NULL)
+            presence_add_gap(survey->presence, status.name[0] != '\0' ? status.name : status.node,
+                             reason);
+    }
+    ca_status_close(&status);
+    node_probe_swap_timeout(ca, timeout_ms);
+}
+
+/* ---- all of them ----------------------------------------------------------------------------- */
+
+/* A handle connects to all its endpoints at the same time, so only those that have replied are
+ * asked. Returns true if others may still do so. */
+static bool ask_ready_nodes(struct survey *survey)
+{
+    bool is_connecting = false;
+    for (uint32_t i = 0; i < survey->source_count; i++) {
+        struct source *source = &survey->sources[i];
+        enum node_reach reach;
+        for (uint32_t slot = 0;
+             survey->open_count > 0 && (reach = node_probe_reach(source->ca, slot)) != NODE_ABSENT;
+             slot++) {
+            if ((source->asked >> slot & 1) != 0)
+                continue;
+            is_connecting = is_connecting || reach == NODE_CONNECTING;
+            if (reach != NODE_READY)
+                continue;
+            source->asked |= UINT64_C(1) << slot;
+            ask_node(survey, source->ca, slot);
+        }
+    }
+    return is_connecting && survey->open_count > 0;
+}
+
+static bool is_endpoint(const struct survey *survey, const char *endpoint)
+{
+    for (uint32_t i = 0; i < survey->source_count; i++)
+        for (uint32_t slot = 0; node_probe_reach(survey->sources[i].ca, slot) != NODE_ABSENT;
+             slot++)
+            if (strcmp(node_list_endpoint(survey->sources[i].ca, slot), endpoint) == 0)
+                return true;
+    return false;
+}
+
+/* A handle with keys learns the endpoints of the members by itself. Returns NULL if no further
+ * handle is needed. */
+static struct ca *open_missing(struct survey *survey)
+{
+    const char *endpoints[CA_MEMBERS_MAX];
+    size_t count = 0;
+    struct ca *ca = NULL;
+    for (uint32_t i = 0; i < survey->members.count; i++) {
+        const char *api = survey->members.at[i].api;
+        if (!survey->is_done[i] && api[0] != '\0' && !is_endpoint(survey, api))
+            endpoints[count++] = api;
+    }
+    if (count == 0 || node_probe_has_keys(survey->sources[0].ca) ||
+        ca_open(endpoints, count, NULL, &ca) != CA_OK)
+        return NULL;
+    survey->sources[survey->source_count++].ca = ca;
+    return ca;
+}
+
+static void read_members(struct survey *survey, struct ca *ca)
+{
+    uint32_t timeout_ms = node_probe_swap_timeout(ca, REPLY_MS);
+    if (ca_members(ca, NULL, 0, 0, 0, &survey->members) != CA_OK)
+        survey->members.count = 0;
+    node_probe_swap_timeout(ca, timeout_ms);
+    survey->open_count = survey->members.count > 0 ? 0 : UINT32_MAX;
+    for (uint32_t i = 0; i < survey->members.count; i++) {
+        survey->is_done[i] = strcmp(survey->members.at[i].role, "none") == 0;
+        survey->open_count += !survey->is_done[i];
+    }
+}
+
+static void note_missing(const struct survey *survey)
+{
+    if (survey->members.count == 0)
+        presence_add_gap(survey->presence, "the cluster", "does not list its members");
+    for (uint32_t i = 0; i < survey->members.count; i++) {
+        const struct ca_member *member = &survey->members.at[i];
+        const char *address = member->api[0] != '\0' ? member->api : member->peer;
+        if (!survey->is_done[i])
+            presence_add_gap(survey->presence, member->name[0] != '\0' ? member->name : address,
+                             member->api[0] != '\0' ? no_reply : "is not among the endpoints");
+    }
+}
+
+void presence_survey(struct presence *presence, struct ca *ca,
+                     const struct presence_handles *others, const char *pattern)
+{
+    struct survey *survey = bytes_zeroed(1, sizeof *survey);
+    survey->presence = presence;
+    survey->pattern = pattern;
+    survey->sources[survey->source_count++].ca = ca;
+    for (uint32_t i = 0; others != NULL && i < min_u64(others->count, PRESENCE_HANDLES_MAX); i++)
+        if (others->at[i] != ca)
+            survey->sources[survey->source_count++].ca = others->at[i];
+    random_fill(presence->names.key, sizeof presence->names.key);
+    read_members(survey, ca);
+    ask_ready_nodes(survey);
+    struct ca *missing = open_missing(survey);
+    uint64_t until_ms = clock_now_ms() + CONNECT_MS;
+    while (ask_ready_nodes(survey) && clock_now_ms() < until_ms)
+        for (uint32_t i = 0; i < survey->source_count; i++)
+            ca_poll(survey->sources[i].ca, POLL_MS);
+    note_missing(survey);
+    ca_close(missing);
+    bytes_free(survey);
+}

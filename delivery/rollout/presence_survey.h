@@ -1,0 +1,21 @@
+/* presence_survey.h - asks every member of a cluster which named watchers it has heard. */
+#ifndef DELIVERY_ROLLOUT_PRESENCE_SURVEY_H
+#define DELIVERY_ROLLOUT_PRESENCE_SURVEY_H
+
+#include "delivery/rollout/presence.h"
+
+enum { PRESENCE_HANDLES_MAX = 64 };
+
+/* Further handles, whose endpoints may reach members that the first one cannot. */
+struct presence_handles {
+    struct ca *const *at;
+    uint32_t count;
+};
+
+/* Fills an empty `presence` for the names that match `pattern`. That and `others` may be NULL. It
+ * needs no leader, and cannot fail: a member that cannot be asked becomes a gap. Members that do
+ * not accept a connection cost two seconds in total. */
+void presence_survey(struct presence *presence, struct ca *ca,
+                     const struct presence_handles *others, const char *pattern);
+
+#endif
