@@ -294,7 +294,7 @@ TEST(more_findings_than_fit_still_count)
     CHECK(findings.worst == DOCTOR_BAD && findings.count == DOCTOR_FINDINGS_MAX);
 }
 
-TEST(failed_consumers_and_an_unusable_newest_checkpoint_are_found)
+TEST(an_unusable_newest_checkpoint_is_found)
 {
     struct ca_checkpoint listed[] = {
         {.scope = "a", .usable = true}, {.scope = "a"}, {.scope = "b"}};
@@ -303,10 +303,25 @@ TEST(failed_consumers_and_an_unusable_newest_checkpoint_are_found)
     facts.checkpoints = &checkpoints;
     CHECK(finds(DOCTOR_WARN, "the newest checkpoint of b is not usable"));
     CHECK(!finds(DOCTOR_WARN, "the newest checkpoint of a"));
-    make_sound();
-    consumer.failure = "no";
-    consumer.failed_at = 8;
-    CHECK(finds(DOCTOR_WARN, "1 of 1 reports a failure; billing failed at change 8"));
+}
+
+TEST(machines_have_one_warning_for_each_state_and_prefix)
+{
+    const struct ca_consumer_info report = {.name = "edge.a", .failure = "no", .failed_at = 8};
+    struct machine at[] = {{.facts.report = &report, .state = MACHINE_SILENT},
+                           {.facts.report = &report, .state = MACHINE_SILENT, .group = 1},
+                           {.facts.report = &report, .state = MACHINE_SILENT},
+                           {.facts.report = &report, .state = MACHINE_FAILED}};
+    struct machine_group groups[] = {{"web/", 3, {2, 1}}, {"$(x)/", 1, {1}}};
+    const struct machine_list list = {.at = at, .count = 4, .groups = groups, .group_count = 2};
+    struct doctor_findings findings = {0};
+    doctor_judge_machines(&list, &findings);
+    CHECK(findings.count == 3 && findings.worst == DOCTOR_WARN);
+    CHECK(strcmp(findings.at[0].text, "2 of 3 machines are silent: edge.a and 1 more") == 0);
+    CHECK(strstr(findings.at[0].remedy, "`changeagent machines --prefix web/ --state silent`"));
+    CHECK(strstr(findings.at[1].remedy, "`changeagent machines --state silent`"));
+    CHECK(findings.at[2].kind == FINDING_MACHINES_FAILED);
+    CHECK(strstr(findings.at[2].text, "reports a failure; edge.a failed at change 8"));
 }
 
 static bool has_verdict(const char *expected)

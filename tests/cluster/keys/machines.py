@@ -1,0 +1,200 @@
+"""What `machines`, `rollout` and `doctor` say about machines that are dead, cloned, edited, unhealthy or in a trial."""
+import json
+import os
+import signal
+
+from kit.backups import backup, restore_in_place
+from kit.commands import CHANGEAGENT, execute
+from kit.consumers import report
+from kit.credentials import Node, sign
+from kit.files import write_files
+from kit.harness import check, status, wait_for, wait_leader
+from kit.members import make_node
+from kit.nodes import cluster_and_leader, wait_level
+from kit.releases import LEVEL, LEVEL7, older_programs, start_with
+from kit.retention import trim_with_noise
+from kit.stages import Fleet, start_fleet, version
+
+
+def listing(fleet, *words, code=None):
+    return json.loads(fleet.run("machines", *words, "-o", "json", code=code).stdout)
+
+
+def machine(fleet, name):
+    return (listing(fleet, name)["machines"] or [{}])[0]
+
+
+def wait_state(fleet, name, state):
+    wait_for("%s to be %s" % (name, state), 90, lambda: machine(fleet, name).get("state") == state, every=0.5)
+    return machine(fleet, name)
+
+
+def states(fleet, code):
+    return {row["name"]: row["state"] for row in listing(fleet, code=code)["machines"]}
+
+
+def says(done, *texts):
+    check(all(text in done.stdout + done.stderr for text in texts), "not all of %r: %s%s" % (texts, done.stdout, done.stderr))
+
+
+def check_clones(fleet):
+    check(wait_state(fleet, "edge.clone", "failed")["detail"] == "2 processes run under this name", "another detail")
+    says(fleet.run("rollout", fleet.prefix), "failed: edge.clone (2 processes")
+    done = fleet.publish(version("v2"), "--stages", "100%", "--bake", "0s", "--no-promote", "--expect", "2")
+    says(done, "edge.clone is left out: several processes run under this name")
+    trying = wait_state(fleet, "edge.live", "trying")
+    check(trying["release"] == done.stdout.split()[-1], repr(trying))
+    check(not any(clone.noted("reload")[1:] for clone in fleet.machines if clone.name == "edge.clone"), "a clone took part")
+    fleet.release("abort")
+
+
+def check_dead_members(fleet, cluster, replica):
+    for pid in replica.processes().values():
+        os.kill(pid, signal.SIGSTOP)
+    check(machine(fleet, "edge.dead")["detail"] == "remote does not reply", repr(listing(fleet)))
+    says(fleet.run("machines", "edge.dead", code=4), "unknown", "remote does not reply")
+    replica.kill()
+    replica.start()
+    wait_for("the new replica", 60, lambda: machine(fleet, "edge.dead")["detail"] == "remote has just started")
+    for node in cluster.nodes:
+        if node is not fleet.node:
+            node.kill()
+    wait_for("the loss of the leader", 60, lambda: not status(fleet.node)["leader"])
+    found = states(fleet, None)
+    check((found["edge.live"], found["edge.dead"]) == ("ok", "unknown"), repr(found))
+
+
+def test_dead_and_cloned_machines_are_found(sandbox):
+    """Silence takes 30 s, so this is one scenario."""
+    cluster, leader = cluster_and_leader(sandbox, 3)
+    replica = make_node(cluster, "remote", wait_level(leader, LEVEL), {"node": {"role": "replica"}})
+    replica.start()
+    fleet = Fleet(sandbox, leader)
+    fleet.interval = "1s"
+    fleet.publish(version("v1"), "--message", "first \x1b[2J")
+    _, dead, far, clone = (fleet.add("edge." + name) for name in ("live", "dead", "far", "clone"))
+    fleet.add("edge.clone", fleet.home / "copy")
+    far.connection, dead.has_health = ["--endpoints", replica.places()["api"]], False
+    for each in fleet.machines:
+        each.start()
+    fleet.run("sync", fleet.prefix, str(fleet.home / "once"), "--once", "--consumer", "edge.once")
+    report(leader, "edge.earlier", prefix=fleet.prefix, position=1)
+    wait_state(fleet, "edge.dead", "ok")
+    dead.end(signal.SIGKILL)
+    check_clones(fleet)
+    clone.end(signal.SIGKILL)
+
+    silent = wait_state(fleet, "edge.dead", "silent")
+    check(silent["seen_ms"] >= 30000 and silent["version"] == 2, repr(silent))
+    wait_state(fleet, "edge.clone", "ok")
+    check(states(fleet, 1) == {"edge.dead": "silent", "edge.earlier": "behind", "edge.clone": "ok", "edge.far": "ok",
+                               "edge.live": "ok", "edge.once": "ok"}, repr(listing(fleet)))
+    table = fleet.run("machines", code=1).stdout.splitlines()
+    check(table[1].split()[:4] == ["edge.dead", "silent", "2", '"first'] and "\x1b" not in table[1] and
+          table[-1] == "6 machines: 4 ok, 1 behind, 1 silent", repr(table))
+    check(listing(fleet, "--state", "ok,behind", code=0)["matched"] == 5, "--state selects others")
+    says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.d*"), "1 of 1 has", "silent: edge.dead")
+    says(fleet.run("doctor"), "warn  app/: 1 of 6 machines is silent: edge.dead",
+         "changeagent machines --prefix app/ --state silent")
+    check_dead_members(fleet, cluster, replica)
+
+
+def test_a_change_that_breaks_the_service_fails_until_it_is_healthy(sandbox):
+    fleet = start_fleet(sandbox, ["edge.a"])
+    fleet.run("rollout", fleet.prefix, "--wait", "60s")
+    says(fleet.publish(version("v2", "fails-health"), "--wait-for", "edge.*", code=1), "the health of v2 has failed")
+    check(states(fleet, 1) == {"edge.a": "unhealthy"}, repr(listing(fleet)))
+    says(fleet.run("doctor"), "1 of 1 machine is unhealthy: edge.a")
+    fleet.publish(version("v3", "fails-health"), "--wait-for", "edge.*", code=1)
+    fleet.publish(version("v4"), "--wait-for", "edge.*")
+    fleet.publish(version("v5", "fails-check"), "--wait-for", "edge.*", code=1)
+    failed = machine(fleet, "edge.a")
+    check(failed["state"] == "failed" and "the check of v5" in failed["detail"], repr(failed))
+
+
+def test_an_edit_is_listed_and_leaves_the_exit_code_of_a_rollout(sandbox):
+    fleet = start_fleet(sandbox, [])
+    sandbox.run([CHANGEAGENT, "sync", fleet.prefix, "live", "--consumer", "edge.a", "--audit-interval", "1s",
+                 *fleet.machine_connection], cwd=fleet.home, stderr=fleet.home / "sync.log")
+    wait_state(fleet, "edge.a", "ok")
+    (fleet.home / "live" / "hotfix").write_text("x")
+    check("hotfix" in wait_state(fleet, "edge.a", "edited")["detail"], repr(listing(fleet)))
+    says(fleet.run("rollout", fleet.prefix), "1 of 1 has", "edited: edge.a")
+    says(fleet.run("machines", "--state", "broken", code=2), "--state takes")
+    check(listing(fleet, "--prefix", "other/", code=0)["total"] == 0, "--prefix selects others")
+
+
+def test_a_rollback_waits_until_the_canary_has_reverted(sandbox):
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    canary, = fleet.machines
+    fleet.publish(version("v2"), "--stages", "1", "--bake", "0s", "--no-promote")
+    (hold := canary.home / "holds-reload-v1").touch()
+    canary.process.send_signal(signal.SIGSTOP)
+    rollback = ["rollback", fleet.prefix, "--to", "2", "--yes", "--wait-for", "edge.*", "--wait"]
+    says(fleet.run(*rollback, "1s", code=4), "nothing to restore", "still runs a release that has ended")
+    canary.process.send_signal(signal.SIGCONT)
+    canary.wait_event("holds-reload", "v1")
+    fleet.run(*rollback, "2s", code=4)
+    check(states(fleet, 0) == {"edge.canary": "trying"}, repr(listing(fleet)))
+    hold.unlink()
+    fleet.run(*rollback, "60s")
+    check(canary.noted("reload") == ["v1", "v2", "v1"], repr(fleet.events()))
+
+
+def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
+    fleet = start_fleet(sandbox, ["edge.a"])
+    report(fleet.node, "edge.old", prefix=fleet.prefix, position=2)
+    fleet.publish(version("v2"), "--stages", "1", "--bake", "0s", "--message", "second", "--wait-for", "edge.a")
+    last = machine(fleet, "edge.a")["version"]
+    check(machine(fleet, "edge.old")["version"] == 2 < last, repr(listing(fleet)))
+    trim_with_noise(fleet.node, status(fleet.node)["last_id"])
+
+    def check_views():
+        found = wait_state(fleet, "edge.a", "ok")
+        check((found["version"], found["message"]) == (last, "second"), repr(found))
+        check(machine(fleet, "edge.old")["state"] == "behind", repr(listing(fleet)))
+        says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.a"), "1 of 1 has change %d" % last)
+        says(fleet.release("status"), "is promoted")
+        says(fleet.run("history", fleet.prefix, code=None), "trimmed")
+        says(fleet.run("doctor"), "1 of 2 machines is behind: edge.old")
+    check_views()
+    check(backup(fleet.node, sandbox.dir + "/backup")[0] == 0, "no backup")
+    fleet.publish(version("v3"), "--wait-for", "edge.a")
+    restore_in_place(sandbox, fleet.node, sandbox.dir + "/backup")
+    fleet.machines[0].wait_live(version("v2"))
+    check_views()
+
+
+def test_a_certificate_shows_the_machines_that_it_may_see(sandbox):
+    node = Node(sandbox)
+    for name in ("web", "db"):
+        sign(node, name, "--read-keys", name + "/")
+        node.run("operator", "publish", str(write_files(sandbox.dir + "/source", {"a": b"1"})), name + "/", "--message", name)
+        node.run(name, "sync", name + "/", sandbox.dir + "/" + name, "--once", "--consumer", name + ".1")
+    for name, seen in (("operator", ["db", "web"]), ("web", ["web"])):
+        done = execute(CHANGEAGENT, "machines", "-o", "json", "--credentials", node.authority.file(name), "-e", node.api, code=0)
+        found = json.loads(done.stdout)
+        check([(row["name"], row["message"]) for row in found["machines"]] == [(each + ".1", each) for each in seen] and
+              all(gap["reason"] == "has just started" for gap in found["unanswered"]), repr(found))
+
+
+def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
+    nodes = sandbox.cluster(3, start=False).nodes
+    start_with(older_programs(LEVEL7), nodes[:1])
+    start_with(os.path.dirname(CHANGEAGENT), nodes[1:])
+    wait_level(wait_leader(nodes, 60), 7)
+    fleet = Fleet(sandbox, nodes[0])
+    fleet.publish(version("v1"))
+    fleet.add("edge.new").start()
+    canary = fleet.add("edge.old")
+    canary.program = os.path.join(older_programs(LEVEL7), "changeagent")
+    canary.start()
+    for name in ("edge.new", "edge.old"):
+        wait_state(fleet, name, "ok")
+    check({"member": "n1", "reason": "runs an earlier release"} in listing(fleet)["unanswered"], repr(listing(fleet)))
+    fleet.publish(version("v2"), "--stages", "edge.old", "--bake", "0s", "--no-promote", "--expect", "2")
+    canary.process.send_signal(signal.SIGSTOP)
+    rollback = ["rollback", fleet.prefix, "--to", "2", "--yes", "--wait-for", "edge.*", "--wait"]
+    says(fleet.run(*rollback, "1s", code=4), "1 of 2 has")
+    canary.process.send_signal(signal.SIGCONT)
+    fleet.run(*rollback, "60s")
