@@ -57,12 +57,12 @@ static void add_groups(struct machine_list *list)
 }
 
 struct machine_facts machine_facts_of(const struct consumer_states *consumers,
-                                      const struct presence *presence,
+                                      const struct presence_map *presence,
                                       const struct ca_consumer_info *info)
 {
     return (struct machine_facts){.report = info,
                                   .rollout = consumer_states_of(consumers, info),
-                                  .contact = presence_find(presence, info->name),
+                                  .contact = presence_map_find(presence, info->name),
                                   .gap = presence->gap_count > 0 ? presence->gaps : NULL,
                                   .now_ns = max_u64(consumers->now_ns, presence->now_ns)};
 }
@@ -81,7 +81,7 @@ enum ca_code machine_list_read(struct machine_list *list, struct ca *ca)
     return CA_OK;
 }
 
-void machine_list_survey(struct presence *presence, const struct consumer_states *consumers,
+void machine_list_survey(struct presence_map *presence, const struct consumer_states *consumers,
                          struct ca *ca, const struct presence_handles *others, const char *pattern)
 {
     const struct ca_consumer_info *info;
@@ -100,7 +100,7 @@ void machine_list_close(struct machine_list *list)
     bytes_close(&list->strings);
     bytes_free(list->at);
     bytes_free(list->groups);
-    presence_close(&list->presence);
+    presence_map_close(&list->presence);
     consumer_states_close(&list->consumers);
     *list = (struct machine_list){0};
 }
@@ -140,7 +140,7 @@ static void write_groups(const struct machine_list *list, struct json_out *json)
     json_out_end(json, ']');
 }
 
-static void write_gaps(const struct presence *presence, struct json_out *json)
+static void write_gaps(const struct presence_map *presence, struct json_out *json)
 {
     json_out_begin(json, "unanswered", '[');
     for (uint32_t i = 0; i < presence->gap_count; i++) {

@@ -50,7 +50,7 @@ struct machine_list {
     struct machine_group *groups; /* in the order of their prefixes */
     uint32_t group_count;
     uint64_t now_ns;
-    struct presence presence;
+    struct presence_map presence;
     struct consumer_states consumers; /* consumers.list.all also has those that are no machines */
     struct bytes strings;             /* char *, to be freed */
 };
@@ -63,10 +63,10 @@ void machine_list_close(struct machine_list *list);
 
 /* For a caller that has read the consumers itself. The first calls presence_survey if any of them
  * is a machine. The result of the second borrows from its arguments. */
-void machine_list_survey(struct presence *presence, const struct consumer_states *consumers,
+void machine_list_survey(struct presence_map *presence, const struct consumer_states *consumers,
                          struct ca *ca, const struct presence_handles *others, const char *pattern);
 struct machine_facts machine_facts_of(const struct consumer_states *consumers,
-                                      const struct presence *presence,
+                                      const struct presence_map *presence,
                                       const struct ca_consumer_info *info);
 
 /* Zeroed selects all machines. */

@@ -3,7 +3,7 @@
 #ifndef DELIVERY_MACHINES_MACHINE_STATE_H
 #define DELIVERY_MACHINES_MACHINE_STATE_H
 
-#include "delivery/rollout/presence.h"
+#include "delivery/rollout/presence_map.h"
 #include "delivery/rollout/rollout.h"
 
 /* A machine has the first state that applies. */

@@ -46,7 +46,7 @@ static void leave_out_clones(struct release_driver *driver)
         struct release_report *report = &driver->seen.reports[i];
         char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
         snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, report->name);
-        if (presence_find(&driver->presence, name).processes < 2)
+        if (presence_map_find(&driver->presence, name).processes < 2)
             continue;
         report->state = ROLLOUT_FAILED;
         report->failure = "several processes run under this name; give each its own --consumer";
@@ -281,7 +281,7 @@ enum release_drive_end release_drive(struct release_driver *driver)
 
 void release_driver_close(struct release_driver *driver)
 {
-    presence_close(&driver->presence);
+    presence_map_close(&driver->presence);
     release_close(&driver->seen);
     release_plan_close(&driver->action.plan);
 }

@@ -5,7 +5,7 @@
 #define DELIVERY_RELEASE_RELEASE_DRIVE_H
 
 #include "delivery/release/release_promotion.h"
-#include "delivery/rollout/presence.h"
+#include "delivery/rollout/presence_map.h"
 
 enum release_drive_end {
     RELEASE_DRIVE_CONTINUES,   /* is never returned by release_drive */
@@ -25,10 +25,10 @@ struct release_driver {
     struct release_promotion promotion;
     struct release seen;
     struct release_action action;
-    struct ca_error error;    /* may be CA_OK if `promotion.is_body_lost` is set */
-    uint64_t reached_ms;      /* when the facts were last read */
-    uint32_t rounds;          /* how often */
-    struct presence presence; /* read once, during the call */
+    struct ca_error error;        /* may be CA_OK if `promotion.is_body_lost` is set */
+    uint64_t reached_ms;          /* when the facts were last read */
+    uint32_t rounds;              /* how often */
+    struct presence_map presence; /* read once, during the call */
     bool has_surveyed, has_promoted;
 };
 

@@ -15,7 +15,7 @@ struct source {
 };
 
 struct survey {
-    struct presence *presence;
+    struct presence_map *presence;
     const char *pattern;
     struct ca_members members; /* none if they could not be read */
     bool is_done[CA_MEMBERS_MAX];
@@ -39,7 +39,7 @@ static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
                        ? "runs an earlier release"
                        : no_reply;
         for (const struct ca_presence_info *row = page.at; row < page.at + page.count; row++)
-            presence_add(survey->presence, row->name, row->process, row->age_ms, row->known_ms);
+            presence_map_add(survey->presence, row->name, row->process, row->age_ms, row->known_ms);
         at_end = page.at_end || page.count == 0;
         if (!at_end)
             span_to_string(after, sizeof after, SPAN_TEXT(page.at[page.count - 1].name));
@@ -69,8 +69,8 @@ static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
     if (ca_status(ca, (int)slot, &status) == CA_OK && claim_member(survey, status.node)) {
         const char *reason = read_pages(survey, ca, (int)slot);
         if (reason != NULL)
-            presence_add_gap(survey->presence, status.name[0] != '\0' ? status.name : status.node,
-                             reason);
+            presence_map_add_gap(survey->presence,
+                                 status.name[0] != '\0' ? status.name : status.node, reason);
     }
     ca_status_close(&status);
     node_probe_swap_timeout(ca, timeout_ms);
@@ -146,17 +146,17 @@ static void read_members(struct survey *survey, struct ca *ca)
 static void note_missing(const struct survey *survey)
 {
     if (survey->members.count == 0)
-        presence_add_gap(survey->presence, "the cluster", "does not list its members");
+        presence_map_add_gap(survey->presence, "the cluster", "does not list its members");
     for (uint32_t i = 0; i < survey->members.count; i++) {
         const struct ca_member *member = &survey->members.at[i];
         const char *address = member->api[0] != '\0' ? member->api : member->peer;
         if (!survey->is_done[i])
-            presence_add_gap(survey->presence, member->name[0] != '\0' ? member->name : address,
-                             member->api[0] != '\0' ? no_reply : "is not among the endpoints");
+            presence_map_add_gap(survey->presence, member->name[0] != '\0' ? member->name : address,
+                                 member->api[0] != '\0' ? no_reply : "is not among the endpoints");
     }
 }
 
-void presence_survey(struct presence *presence, struct ca *ca,
+void presence_survey(struct presence_map *presence, struct ca *ca,
                      const struct presence_handles *others, const char *pattern)
 {
     struct survey *survey = bytes_zeroed(1, sizeof *survey);

@@ -2,7 +2,7 @@
 #ifndef DELIVERY_ROLLOUT_PRESENCE_SURVEY_H
 #define DELIVERY_ROLLOUT_PRESENCE_SURVEY_H
 
-#include "delivery/rollout/presence.h"
+#include "delivery/rollout/presence_map.h"
 
 enum { PRESENCE_HANDLES_MAX = 64 };
 
@@ -15,7 +15,7 @@ struct presence_handles {
 /* Fills an empty `presence` for the names that match `pattern`. That and `others` may be NULL. It
  * needs no leader, and cannot fail: a member that cannot be asked becomes a gap. Members that do
  * not accept a connection cost two seconds in total. */
-void presence_survey(struct presence *presence, struct ca *ca,
+void presence_survey(struct presence_map *presence, struct ca *ca,
                      const struct presence_handles *others, const char *pattern);
 
 #endif

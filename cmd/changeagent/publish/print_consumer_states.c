@@ -95,7 +95,7 @@ static void print_others(const struct consumer_states *states, FILE *file)
                 count - ROWS_MAX);
 }
 
-static void print_table(const struct consumer_states *states, const struct presence *presence,
+static void print_table(const struct consumer_states *states, const struct presence_map *presence,
                         FILE *file)
 {
     print_consumer_summary(states, file);
@@ -122,13 +122,11 @@ static void write_consumer(struct json_out *json, const struct ca_consumer_info 
     }
     if (condition != MACHINE_OK)
         json_out_string(json, "condition", machine_state_name(condition));
-    if (info->detail != NULL)
-        json_out_string(json, "detail", info->detail);
     consumer_list_write_details(json, info);
     json_out_end(json, '}');
 }
 
-static void print_json(const struct consumer_states *states, const struct presence *presence,
+static void print_json(const struct consumer_states *states, const struct presence_map *presence,
                        FILE *file, bool indented)
 {
     SCOPED(bytes) text = {0};
@@ -155,8 +153,8 @@ static void print_json(const struct consumer_states *states, const struct presen
     fwrite(text.data, 1, text.size, file);
 }
 
-void print_consumer_states(const struct consumer_states *states, const struct presence *presence,
-                           FILE *file, enum output output)
+void print_consumer_states(const struct consumer_states *states,
+                           const struct presence_map *presence, FILE *file, enum output output)
 {
     if (output == OUTPUT_TABLE)
         print_table(states, presence, file);

@@ -4,7 +4,7 @@
 
 #include "cmd/changeagent/args.h"
 #include "delivery/rollout/consumer_states.h"
-#include "delivery/rollout/presence.h"
+#include "delivery/rollout/presence_map.h"
 
 #include <stdio.h>
 
@@ -13,7 +13,7 @@ void print_consumer_summary(const struct consumer_states *states, FILE *file);
 
 /* A table has a summary, the first few consumers that have failed or are behind, the other
  * conditions of machines, and at its end the most frequent causes. JSON has all consumers. */
-void print_consumer_states(const struct consumer_states *states, const struct presence *presence,
-                           FILE *file, enum output output);
+void print_consumer_states(const struct consumer_states *states,
+                           const struct presence_map *presence, FILE *file, enum output output);
 
 #endif

@@ -20,7 +20,7 @@ static void print_condition(const struct machine_facts *first, uint64_t count, F
 }
 
 enum machine_state rollout_conditions_of(const struct consumer_states *states,
-                                         const struct presence *presence,
+                                         const struct presence_map *presence,
                                          const struct ca_consumer_info *info)
 {
     if (!machine_is_one(info))
@@ -34,8 +34,8 @@ enum machine_state rollout_conditions_of(const struct consumer_states *states,
     return is_told ? MACHINE_OK : state;
 }
 
-void rollout_conditions_print(const struct consumer_states *states, const struct presence *presence,
-                              FILE *file)
+void rollout_conditions_print(const struct consumer_states *states,
+                              const struct presence_map *presence, FILE *file)
 {
     const struct ca_consumer_info *info, *first[MACHINE_STATES] = {0};
     uint64_t counts[MACHINE_STATES] = {0};

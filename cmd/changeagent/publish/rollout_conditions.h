@@ -10,11 +10,11 @@
 /* Returns the state of a machine if its state in the rollout does not already tell it. Otherwise,
  * and for other consumers, it returns MACHINE_OK. */
 enum machine_state rollout_conditions_of(const struct consumer_states *states,
-                                         const struct presence *presence,
+                                         const struct presence_map *presence,
                                          const struct ca_consumer_info *info);
 
 /* Prints a line for each such state, with the first machine that has it. */
-void rollout_conditions_print(const struct consumer_states *states, const struct presence *presence,
-                              FILE *file);
+void rollout_conditions_print(const struct consumer_states *states,
+                              const struct presence_map *presence, FILE *file);
 
 #endif

@@ -126,7 +126,7 @@ static int report(const struct rollout_wait *wait, const struct consumer_states 
         warn_of_older_cluster(ca);
     if (result != ROLLOUT_COMPLETE)
         print_unconfirmed(wait);
-    SCOPED(presence) presence = {0};
+    SCOPED(presence_map) presence = {0};
     machine_list_survey(&presence, states, ca, NULL, wait->pattern);
     print_consumer_states(states, &presence, file, output);
     fflush(file);

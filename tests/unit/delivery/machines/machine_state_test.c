@@ -86,22 +86,22 @@ TEST(the_first_state_that_applies_counts)
 
 TEST(a_restart_or_a_move_to_another_member_is_no_clone)
 {
-    SCOPED(presence) presence = {0};
-    presence_add(&presence, "restarted", 1, 9000, HOUR_MS);
-    presence_add(&presence, "moved", 1, 12000, HOUR_MS);
-    presence_add(&presence, "cloned", 1, 4000, HOUR_MS);
-    presence_add(&presence, "stopped", 1, PRESENCE_POLLING_MS, HOUR_MS);
-    presence_add(&presence, "restarted", 2, 100, 8000);
-    presence_add(&presence, "moved", 1, 200, 20000);
-    presence_add(&presence, "cloned", 2, 300, 8000);
-    presence_add(&presence, "cloned", 3, 0, 10);
-    presence_add(&presence, "stopped", 2, 0, HOUR_MS);
-    CHECK(presence_find(&presence, "restarted").processes == 1);
-    CHECK(presence_find(&presence, "moved").processes == 1);
-    CHECK(presence_find(&presence, "moved").age_ms == 200);
-    CHECK(presence_find(&presence, "stopped").processes == 1);
-    CHECK(presence_find(&presence, "cloned").processes == 2);
-    CHECK(presence_find(&presence, "other").age_ms == NEVER);
+    SCOPED(presence_map) presence = {0};
+    presence_map_add(&presence, "restarted", 1, 9000, HOUR_MS);
+    presence_map_add(&presence, "moved", 1, 12000, HOUR_MS);
+    presence_map_add(&presence, "cloned", 1, 4000, HOUR_MS);
+    presence_map_add(&presence, "stopped", 1, PRESENCE_POLLING_MS, HOUR_MS);
+    presence_map_add(&presence, "restarted", 2, 100, 8000);
+    presence_map_add(&presence, "moved", 1, 200, 20000);
+    presence_map_add(&presence, "cloned", 2, 300, 8000);
+    presence_map_add(&presence, "cloned", 3, 0, 10);
+    presence_map_add(&presence, "stopped", 2, 0, HOUR_MS);
+    CHECK(presence_map_find(&presence, "restarted").processes == 1);
+    CHECK(presence_map_find(&presence, "moved").processes == 1);
+    CHECK(presence_map_find(&presence, "moved").age_ms == 200);
+    CHECK(presence_map_find(&presence, "stopped").processes == 1);
+    CHECK(presence_map_find(&presence, "cloned").processes == 2);
+    CHECK(presence_map_find(&presence, "other").age_ms == NEVER);
 }
 
 TEST(a_regression_fails_a_rollout_only_once_the_machine_has_the_change)

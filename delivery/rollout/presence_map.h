@@ -1,8 +1,8 @@
-/* presence.h - PURE: combines what the members of a cluster have heard from named watchers.
+/* presence_map.h - PURE: combines what the members of a cluster have heard from named watchers.
  *
  * The members are asked in presence_survey.h. All ages come from the nodes. */
-#ifndef DELIVERY_ROLLOUT_PRESENCE_H
-#define DELIVERY_ROLLOUT_PRESENCE_H
+#ifndef DELIVERY_ROLLOUT_PRESENCE_MAP_H
+#define DELIVERY_ROLLOUT_PRESENCE_MAP_H
 
 #include "client/operate.h"
 #include "common/string_table.h"
@@ -22,7 +22,7 @@ struct presence_gap {
 };
 
 /* Zeroed is empty. Set a random key in `names` before the first row. */
-struct presence {
+struct presence_map {
     struct presence_gap gaps[CA_MEMBERS_MAX];
     uint32_t gap_count;
     uint64_t now_ns; /* the latest log time of a member */
@@ -37,10 +37,10 @@ struct presence_contact {
 };
 
 /* Adds a row of a member. `known_ms` is the time since that member first heard the process. */
-void presence_add(struct presence *presence, const char *name, uint64_t process, uint64_t age_ms,
-                  uint64_t known_ms);
-void presence_add_gap(struct presence *presence, const char *member, const char *reason);
-struct presence_contact presence_find(const struct presence *presence, const char *name);
-void presence_close(struct presence *presence);
+void presence_map_add(struct presence_map *presence, const char *name, uint64_t process,
+                      uint64_t age_ms, uint64_t known_ms);
+void presence_map_add_gap(struct presence_map *presence, const char *member, const char *reason);
+struct presence_contact presence_map_find(const struct presence_map *presence, const char *name);
+void presence_map_close(struct presence_map *presence);
 
 #endif

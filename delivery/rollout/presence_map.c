@@ -1,4 +1,4 @@
-#include "delivery/rollout/presence.h"
+#include "delivery/rollout/presence_map.h"
 
 #include "common/text.h"
 
@@ -10,12 +10,12 @@ struct process {
     uint32_t next;
 };
 
-static struct process *process_at(const struct presence *presence, uint32_t number)
+static struct process *process_at(const struct presence_map *presence, uint32_t number)
 {
     return number != NO_PROCESS ? (struct process *)presence->processes.data + number : NULL;
 }
 
-static uint32_t *newest_of(const struct presence *presence, uint32_t name)
+static uint32_t *newest_of(const struct presence_map *presence, uint32_t name)
 {
     return (uint32_t *)presence->newest.data + name;
 }
@@ -27,7 +27,7 @@ static bool have_overlapped(const struct process *one, const struct process *oth
            sub_or_zero(min_u64(one->known_ms, other->known_ms), age_ms) >= PRESENCE_OVERLAP_MS;
 }
 
-static bool has_twin(const struct presence *presence, const struct process *first,
+static bool has_twin(const struct presence_map *presence, const struct process *first,
                      const struct process *process)
 {
     for (const struct process *at = first; at != NULL; at = process_at(presence, at->next))
@@ -36,8 +36,8 @@ static bool has_twin(const struct presence *presence, const struct process *firs
     return false;
 }
 
-void presence_add(struct presence *presence, const char *name, uint64_t process, uint64_t age_ms,
-                  uint64_t known_ms)
+void presence_map_add(struct presence_map *presence, const char *name, uint64_t process,
+                      uint64_t age_ms, uint64_t known_ms)
 {
     uint32_t number = string_table_add(&presence->names, SPAN_TEXT(name)), count = 0;
     if (number == presence->newest.size / sizeof(uint32_t))
@@ -58,7 +58,7 @@ void presence_add(struct presence *presence, const char *name, uint64_t process,
     bytes_append(&presence->processes, &added, sizeof added);
 }
 
-void presence_add_gap(struct presence *presence, const char *member, const char *reason)
+void presence_map_add_gap(struct presence_map *presence, const char *member, const char *reason)
 {
     if (presence->gap_count == COUNT_OF(presence->gaps))
         return;
@@ -67,7 +67,7 @@ void presence_add_gap(struct presence *presence, const char *member, const char 
     gap->reason = reason;
 }
 
-struct presence_contact presence_find(const struct presence *presence, const char *name)
+struct presence_contact presence_map_find(const struct presence_map *presence, const char *name)
 {
     struct presence_contact contact = {.age_ms = UINT64_MAX};
     uint32_t number = string_table_find(&presence->names, SPAN_TEXT(name));
@@ -83,10 +83,10 @@ struct presence_contact presence_find(const struct presence *presence, const cha
     return contact;
 }
 
-void presence_close(struct presence *presence)
+void presence_map_close(struct presence_map *presence)
 {
     string_table_close(&presence->names);
     bytes_close(&presence->newest);
     bytes_close(&presence->processes);
-    *presence = (struct presence){0};
+    *presence = (struct presence_map){0};
 }
