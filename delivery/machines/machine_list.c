@@ -88,8 +88,9 @@ void machine_list_survey(struct presence_map *presence, const struct consumer_st
     size_t slot = 0;
     while ((info = consumer_states_counted(consumers, slot)) != NULL && !machine_is_one(info))
         slot++;
+    bool has_several = pattern != NULL && strchr(pattern, ',') != NULL; /* a node takes only one */
     if (info != NULL)
-        presence_survey(presence, ca, others, pattern);
+        presence_survey(presence, ca, others, has_several ? NULL : pattern);
 }
 
 void machine_list_close(struct machine_list *list)
