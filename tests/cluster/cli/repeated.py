@@ -35,8 +35,8 @@ def test_stages_are_concatenated(sandbox):
     target = Target(sandbox, node, "live").start("--consumer", "edge.1", "--health", "true")
     target.wait_files({"a": b"1"})
     write_files(sandbox.dir + "/site", {"a": "2"})
-    said = run("publish", "site", "app/", "--stages", "edge.canary-*", "--stages", "100%", "--bake", "0", "--wait", "2s",
-               code=None)
+    said = run("publish", "site", "app/", "--stages", "edge.canary-*", "--stages", "100%", "--bake", "0",
+               "--wait", "2s", code=None)
     check("edge.canary-*" in said and run("get", "app/a", "--raw") == "1", said)
 
 
@@ -61,7 +61,8 @@ def test_other_flags_warn(sandbox):
     check("--key is given more than once" in run("put", "x", "-k", "a", "--key=b"), "no warning")
     check("warning" not in run("put", "x", "-k", "a", "-k", "a", "-t", "a", "-t", "b"), "nothing was lost")
     check("--timeout replaces --wait" in run("watch", "--once", "--wait", "9s", "--timeout", "8s"), "no warning")
-    check("--consumer is given" in Target(sandbox, node, "live").once("--consumer", "a", "--consumer", "b"), "no warning")
+    said = Target(sandbox, node, "live").once("--consumer", "a", "--consumer", "b")
+    check("--consumer is given more than once" in said, said)
     write_files(sandbox.dir + "/site", {"a": "1"})
     check("with a comma" in run("publish", "site", "app/", "--exclude", "*.key,*.pem"), "no warning")
     said = execute(tool.BIN + "/changeagent-gateway", "--new-token", "a", "--new-token", "b", "--read", "*").stderr
@@ -77,7 +78,8 @@ def test_replacing_what_is_stored_warns(sandbox):
     _, node, _ = node_and_model(sandbox)
     run, offline = runner(sandbox, wait_level(node)), runner(sandbox)
     validator = "validator", "set", "v", "--url", "http://127.0.0.1:1/"
-    check("warning" not in run(*validator, "--prefix", "a/") + run(*validator, "--prefix", "a/") + run(*validator), "kept")
+    said = run(*validator, "--prefix", "a/") + run(*validator, "--prefix", "a/") + run(*validator)
+    check("warning" not in said, said)
     check("no longer checks the prefix a/" in run(*validator, "--tag", "t"), "no warning")
     check("no longer checks the tag t" in run(*validator, "--tag", "u"), "no warning")
     old, new = (offline("key", "new", name).strip() for name in "ab")
@@ -89,7 +91,8 @@ def test_signing_says_what_it_takes_away_or_ignores(sandbox):
     run = runner(sandbox)
     run("authority", "new", "ca")
     sign = "authority", "sign", "ca", "client", "edge"
-    said = run(*sign, "--read-keys", "a/", "--read", "t") + run(*sign, "--read-keys", "a/", "--read-keys", "b/") + run(*sign)
+    said = run(*sign, "--read-keys", "a/", "--read", "t") + run(*sign, "--read-keys", "a/", "--read-keys", "b/")
+    said += run(*sign)
     check("warning" not in said, said)
     said = run(*sign, "--read-keys", "b/", "--read", "u")
     check("edge loses --read-keys 'a/'" in said and "edge loses --read 't'" in said and "'b/'" not in said, said)

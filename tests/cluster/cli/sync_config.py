@@ -55,7 +55,8 @@ def test_commands_arrive_byte_for_byte_however_the_file_is_saved(sandbox):
     put_files(model, node, {"a": b"1"})
     command = r"""printf '%s\n' 'a\.b#c' "$CHANGEAGENT_ID é" >> out # why"""
     text = HEAD + "    endpoints = '%s' # c\n    once = yes\n    allow_empty = no\n    mode = 0600 # c\n" \
-                  "    reload = %s\n    reload = \"echo 2 >> out\"\ngateway\n    x = y\n" % (node.places()["api"], command)
+                  "    reload = %s\n    reload = \"echo 2 >> out\"\ngateway\n    x = y\n" % (
+                      node.places()["api"], command)
     for saved in text, "\ufeff" + text.replace("\n", " \r\n"), text.replace("    ", "\t").rstrip():
         said = check_config(sandbox, saved)
         check(commands(said) == [("reload", command), ("reload", "echo 2 >> out")], said)
@@ -77,7 +78,8 @@ def test_errors_name_the_line_and_the_setting(sandbox):
                          ("  check = a", "check: is indented more"), ("check = " + "a" * 4097, "check: is longer")]:
         said = check_config(sandbox, HEAD + "    " + line, code=2)
         check("f:4: sync/" + wanted in said, said)
-    for text, wanted in [(HEAD.encode("utf-16"), "UTF-16"), ("", "sets nothing"), ("SYNC_ARGUMENTS=a/ b", "not a section"),
+    for text, wanted in [(HEAD.encode("utf-16"), "UTF-16"), ("", "sets nothing"),
+                         ("SYNC_ARGUMENTS=a/ b", "not a section"),
                          ("sync\n  directory = a\n  sqlite = b", "needs a prefix"),
                          (HEAD.replace("\n", "\r"), "with CR"), (HEAD.encode() + b"    check = \xe9", "not UTF-8")]:
         check(wanted in check_config(sandbox, text, code=2), wanted)
@@ -116,8 +118,10 @@ def test_what_systemd_drops_from_an_environment_file_is_reported(sandbox):
 
     name = "SYNC_ARGUMENTS="
     plain = name + "app/ live "
-    for text, command in [(plain + "\\\n  --check 'a \\\nb'\n", "a b"), ("# c\r\n\r\n" + plain + "--check 'a b' \r\n", "a b"),
-                          ("\ufeff# c\n; d\nA = b\n" + plain + "--check a", "a"), (plain + r"--check 'a\\\\.b'", r"a\.b"),
+    for text, command in [(plain + "\\\n  --check 'a \\\nb'\n", "a b"),
+                          ("# c\r\n\r\n" + plain + "--check 'a b' \r\n", "a b"),
+                          ("\ufeff# c\n; d\nA = b\n" + plain + "--check a", "a"),
+                          (plain + r"--check 'a\\\\.b'", r"a\.b"),
                           (name + r"""'app/ live --check "a\\.b \"c\""'""", r'a\.b "c"'),
                           (name + '"app/ live \\\n --check \\"a \\$b\\"\n"', "a $b"),
                           (plain + r"--check 'a \\'b\\''", "a 'b'"), ("#A=b \\\n  c\n" + plain + "--check a", "a")]:
