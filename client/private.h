@@ -34,6 +34,14 @@ struct credentials_facts {
 /* Loads credentials as ca_open_certificate does. Returns false if they cannot be used. */
 bool credentials_inspect(const char *path, const char *key_file, struct credentials_facts *facts);
 
+/* With a key file: reads the credentials file now, instead of within a few seconds. */
+void credentials_read_again(struct ca *ca);
+
+/* Returns true, with a sentence in `text`, if the handle has rejected what it last read in its
+ * credentials file, and uses an earlier certificate. A missing file is not rejected. */
+enum { CREDENTIALS_REJECTION_MAX = 256 };
+bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX]);
+
 /* Returns the name in a certificate with the role client, borrowed from the handle, or NULL. */
 const char *credentials_name(const struct ca *ca);
 

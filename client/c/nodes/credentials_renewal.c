@@ -3,10 +3,12 @@
 #include "client/c/handle/client.h"
 #include "client/c/nodes/credentials_load.h"
 #include "client/private.h"
+#include "common/clock.h"
 #include "protocol/log/certificate.h"
 
 #include <stdio.h>
 #include <stdlib.h>
+#include <unistd.h>
 
 enum { PAUSE_MS = 200, TICK_MS = 20, REREAD_MS = 2000, DAY_S = 86400 };
 
@@ -46,6 +48,31 @@ void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRON
     snprintf(line, sizeof line, "certificate warning: %s; using the last good one", warning);
     if (is_new && ca->options.log != NULL)
         ca->options.log(ca->options.log_owner, line);
+}
+
+void credentials_read_again(struct ca *ca)
+{
+    if (ca->renewal == NULL || ca->renewal->key_file[0] == '\0')
+        return;
+    ca->renewal->wanted = true;
+    ca->renewal->due_ms = 0;
+    credentials_renewal_tick(ca, clock_now_ms());
+}
+
+/* A warning begins with the path of its file, cut to 200 bytes. One about KEYFILE.cred is no
+ * rejection. */
+bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX])
+{
+    const struct credentials_renewal *renewal = ca->renewal;
+    if (renewal == NULL || renewal->warning[0] == '\0')
+        return false;
+    size_t size = strnlen(renewal->path, 200);
+    if (strncmp(renewal->warning, renewal->path, size) != 0 || access(renewal->path, F_OK) != 0)
+        return false;
+    const char *slash = memrchr(renewal->warning, '/', size);
+    snprintf(text, CREDENTIALS_REJECTION_MAX, "certificate rejected: %.200s",
+             slash != NULL ? slash + 1 : renewal->warning);
+    return true;
 }
 
 void credentials_renewal_request(struct ca *ca)
