@@ -4,6 +4,7 @@
 #define DELIVERY_SYNC_DIRECTORY_H
 
 #include "delivery/sync/hook.h"
+#include "delivery/sync/manifest.h"
 #include "delivery/sync/version_tree.h"
 #include "delivery/sync/version_set.h"
 
@@ -12,10 +13,14 @@ struct directory {
     struct file_modes modes;
     struct hook render, check, reload, health;
     bool allow_empty, check_at_dir;
-    uint64_t keep_s;         /* how long a replaced version stays */
-    struct ca_watch *watch;  /* for struct hook_call */
-    int ignored_stops;       /* for the reload of a revert before the process exits */
-    struct version live;     /* as of the last call */
+    uint64_t keep_s;             /* how long a replaced version stays */
+    struct source_list ignored;  /* changes to these files are not edits */
+    struct hook_poll poll;       /* for the commands */
+    struct keepalive *keepalive; /* is active during the work on the disk */
+    int ignored_stops;           /* for the reload of a revert before the process exits */
+    struct version live;         /* as of the last call */
+    uint64_t switches;           /* counts the changes of `live` */
+    struct edits edits;          /* of `live`, as of the last update or comparison */
     uint64_t verified_ns;    /* wall time at which all its files were known to equal their keys */
     struct version prepared; /* for a trial; no path if the live version has the same files */
 };
@@ -42,11 +47,15 @@ MUST_USE enum err directory_revert(struct directory *directory, struct failure *
 /* Returns false if another program has removed or replaced the link or the live version. */
 bool directory_is_intact(const struct directory *directory);
 
+/* Sets `edits`. */
+void directory_find_edits(struct directory *directory);
+
 /* Returns true if there is a reload command, and it has not succeeded for the live version. */
 bool directory_needs_reload(const struct directory *directory);
 
 /* Both return the errors of hook_run. */
 MUST_USE enum err directory_reload(struct directory *directory, struct failure *failure);
-MUST_USE enum err directory_check_health(struct directory *directory, struct failure *failure);
+MUST_USE enum err directory_check_health(struct directory *directory, struct hook_poll poll,
+                                         struct failure *failure);
 
 #endif

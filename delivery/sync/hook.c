@@ -22,7 +22,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
-enum { GRACE_MS = 2000, REPORT_MS = 500 };
+enum { GRACE_MS = 2000, CANCEL_GRACE_MS = 200 };
 
 /* Zeroed is closed. */
 struct process {
@@ -31,7 +31,8 @@ struct process {
     char id[U64_DIGITS_MAX + 1];
     pid_t parent, pid;
     int read_fd, write_fd;
-    bool is_in_line; /* its output so far does not end in a newline */
+    bool is_in_line;  /* its output so far does not end in a newline */
+    bool is_canceled; /* by its poll */
     struct output_summary output;
 };
 
@@ -116,20 +117,32 @@ static void copy_output(struct process *process)
 
 static bool is_interrupted(const struct process *process)
 {
-    return stop_signal_count() > process->call->ignored_stops;
+    return process->is_canceled || stop_signal_count() > process->call->ignored_stops;
 }
 
-/* Returns false if the process is still running at `end_ms`, or after a stop signal that counts. */
+/* The command may be waiting for an orphan to disappear. It stays a zombie itself, so that its id
+ * is not reused. */
+static void reap_others(const struct process *process)
+{
+    for (;;) {
+        siginfo_t info = {0};
+        if (waitid(P_ALL, 0, &info, WEXITED | WNOHANG | WNOWAIT) != 0 || info.si_pid == 0 ||
+            info.si_pid == process->pid)
+            return;
+        (void)waitpid(info.si_pid, NULL, 0);
+    }
+}
+
+/* Returns false if the process is still running at `end_ms`, or if it is interrupted. */
 static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_stop)
 {
-    uint64_t report_ms = clock_now_ms() + REPORT_MS;
+    const struct hook_poll *poll = &process->call->poll;
     while (
         !exec_wait(process->pid, process->read_fd > 0 ? process->read_fd : -1, process->hook->ca)) {
         copy_output(process);
-        if (process->call->watch != NULL && clock_now_ms() >= report_ms) {
-            (void)ca_watch_flush(process->call->watch, 0);
-            report_ms = clock_now_ms() + REPORT_MS;
-        }
+        reap_others(process);
+        if (!process->is_canceled && !poll->call(poll->owner))
+            process->is_canceled = true;
         if (clock_now_ms() >= end_ms || (can_stop && is_interrupted(process)))
             return false;
     }
@@ -138,8 +151,9 @@ static bool wait_for_exit(struct process *process, uint64_t end_ms, bool can_sto
 
 static void terminate(struct process *process)
 {
+    uint64_t grace_ms = process->is_canceled ? CANCEL_GRACE_MS : GRACE_MS;
     kill(-process->pid, SIGTERM);
-    (void)wait_for_exit(process, clock_now_ms() + GRACE_MS, false);
+    (void)wait_for_exit(process, clock_now_ms() + grace_ms, false);
     kill(-process->pid, SIGKILL);
 }
 
@@ -208,13 +222,11 @@ static enum err fail_to_start(const struct process *process, int error, struct f
         name, strerror(error));
 }
 
-enum err hook_run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
+static enum err run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
 {
     SCOPED(process) process = {.hook = hook, .call = call, .parent = getpid()};
     char directory[PATH_MAX], source[PATH_MAX], watched[PATH_MAX];
     int status = -1;
-    if (hook->command == NULL)
-        return ERR_NONE;
     hook_reap();
     process.output.hidden[0] =
         SPAN_TEXT(path_join(directory, sizeof directory, call->directory, ""));
@@ -233,7 +245,18 @@ enum err hook_run(const struct hook *hook, const struct hook_call *call, struct 
     finish_output(&process);
     if (is_in_time && status == 0)
         return ERR_NONE;
+    keepalive_set(call->keepalive, true);
     return is_interrupted(&process) ? ERR_ABORTED : describe(&process, is_in_time, status, failure);
+}
+
+enum err hook_run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
+{
+    if (hook->command == NULL)
+        return ERR_NONE;
+    bool was_active = keepalive_set(call->keepalive, false);
+    enum err err = run(hook, call, failure);
+    keepalive_set(call->keepalive, was_active);
+    return err;
 }
 
 void hook_reap(void)

@@ -6,6 +6,7 @@
 #define DELIVERY_SYNC_HOOK_H
 
 #include "client/changeagent.h"
+#include "delivery/sync/keepalive.h"
 #include "delivery/sync/private_view.h"
 
 #include <sys/types.h>
@@ -18,8 +19,16 @@ struct hook {
     struct ca *ca; /* its connections are kept alive while the command runs */
 };
 
+/* What the caller does while a command runs. `call` is called at least ten times a second, may use
+ * the handle, and returns false to end the command. */
+struct hook_poll {
+    bool (*call)(void *owner);
+    void *owner;
+};
+
 struct hook_call {
-    struct ca_watch *watch;          /* its reports continue while the command runs; may be NULL */
+    struct hook_poll poll;
+    struct keepalive *keepalive;     /* may be active */
     const char *directory;           /* CHANGEAGENT_DIR */
     const char *source;              /* CHANGEAGENT_SOURCE, or NULL */
     uint64_t id;                     /* CHANGEAGENT_ID */
@@ -30,7 +39,7 @@ struct hook_call {
 
 /* Returns ERR_REJECTED if the command fails or times out, with a summary of its output in
  * `failure`; ERR_SYSTEM if it cannot be started; or ERR_ABORTED if it was interrupted by a stop
- * signal. */
+ * signal or by its poll. */
 MUST_USE enum err hook_run(const struct hook *hook, const struct hook_call *call,
                            struct failure *failure);
 

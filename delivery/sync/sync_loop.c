@@ -4,6 +4,7 @@
 #include "client/program/exit_code.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "delivery/sync/audit.h"
 #include "delivery/sync/marker_hold.h"
 #include "delivery/sync/trial.h"
 #include "common/clock.h"
@@ -25,7 +26,9 @@ enum {
     REPORT_WAIT_MS = 5000,
     STOP_REPORT_WAIT_MS = 1500,
     WAIT_MAX_MS = 1000,
-    RUNNING = -1, /* instead of an exit code */
+    HOLD_POLL_MS = 100,
+    FLUSH_MS = 500, /* while a command runs */
+    RUNNING = -1,   /* instead of an exit code */
 };
 
 /* A step that is attempted until it succeeds. */
@@ -41,12 +44,14 @@ struct sync_loop {
     const struct sync_options *options;
     struct ca_watch *watch;
     struct local_copy copy;
+    struct keepalive keepalive;
+    struct audit audit;
     struct trial trial;
     struct trial_facts facts; /* its state is kept current; the rest is set for each step */
     struct failure failure;   /* written by the step that is running */
     /* After an error of the local copy, `restart` opens it and the watch again. */
     struct task restart, update, reload;
-    uint64_t prune_ms, save_ms, warn_ms, give_up_ms;
+    uint64_t prune_ms, save_ms, warn_ms, give_up_ms, flush_ms;
     uint64_t rest_end_ms; /* until then, the directory is neither updated nor reloaded */
     uint64_t id;          /* of the last synced event that was not held back */
     uint64_t held_id;     /* of the last one that was */
@@ -57,6 +62,7 @@ struct sync_loop {
     bool is_synced;     /* this watch has had a synced event */
     bool is_current;    /* and it was not stale */
     bool has_announced; /* since the watch was opened or reset */
+    bool has_reverted;  /* and the reload or the health run after that is not over */
     uint64_t busy_ms;   /* spent on updates and reloads since the watch last ran out of events */
     int exit;
 };
@@ -171,8 +177,6 @@ static void restart(struct sync_loop *loop)
     watch.cursor = loop->copy.cursor[0] != '\0' ? loop->copy.cursor : NULL;
     if (ca_watch_open(loop->options->ca, &watch, &loop->watch) != CA_OK)
         loop->exit = loop->options->report_error(ca_last_error(loop->options->ca));
-    if (loop->options->directory != NULL)
-        loop->options->directory->watch = loop->watch;
 }
 
 static bool has_timed_out(const struct sync_loop *loop)
@@ -184,7 +188,9 @@ static bool has_timed_out(const struct sync_loop *loop)
 static enum err commit(struct sync_loop *loop, const char *cursor)
 {
     for (bool is_first = true;; is_first = false) {
+        keepalive_set(&loop->keepalive, true);
         enum err err = local_copy_commit(&loop->copy, cursor);
+        keepalive_set(&loop->keepalive, false);
         if (err != ERR_BUSY || !has_copy(loop) || stop_signal_received() || has_timed_out(loop))
             return err;
         if (is_first)
@@ -239,6 +245,16 @@ static enum err store_state(struct sync_loop *loop, const struct ca_watch_event 
 
 /* ---- the directory --------------------------------------------------------------------------- */
 
+static void look_at_directory(struct sync_loop *loop)
+{
+    bool is_in_trial = trial_release(&loop->trial) != SYNC_RELEASE_NONE;
+    bool is_loaded = loop->reload.due_ms == 0 &&
+                     !(is_in_trial && directory_needs_reload(loop->options->directory));
+    audit_see(&loop->audit, is_loaded, is_in_trial);
+    if (is_loaded && !loop->audit.rules.is_verifying)
+        loop->has_reverted = false;
+}
+
 static void schedule_reload(struct sync_loop *loop)
 {
     loop->reload = (struct task){0};
@@ -252,6 +268,7 @@ static void update_directory(struct sync_loop *loop)
     const struct version before = directory->live;
     enum err err = directory_update(directory, &loop->copy, loop->id, &loop->failure);
     if (strcmp(directory->live.path, before.path) != 0) {
+        credentials_read_again(loop->options->ca); /* the version may contain them */
         schedule_reload(loop);
         if (directory->reload.command == NULL)
             loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
@@ -274,6 +291,7 @@ static void update_directory(struct sync_loop *loop)
 
 static void reload(struct sync_loop *loop)
 {
+    look_at_directory(loop); /* a crash during the reload must not hide the change */
     enum err err = directory_reload(loop->options->directory, &loop->failure);
     loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
     if (err == ERR_NONE)
@@ -285,7 +303,9 @@ static void reload(struct sync_loop *loop)
 static void prune(struct sync_loop *loop)
 {
     const struct directory *directory = loop->options->directory;
+    keepalive_set(&loop->keepalive, true);
     uint64_t wait_ms = version_set_prune(directory->state, directory->keep_s);
+    keepalive_set(&loop->keepalive, false);
     loop->prune_ms = clock_now_ms() + wait_ms;
 }
 
@@ -338,31 +358,69 @@ static void finish_once(struct sync_loop *loop, const struct task *failed)
     loop->exit = failed == NULL ? EXIT_OK : is_system_error ? EXIT_SYSTEM : EXIT_REFUSED;
 }
 
-/* The last synced event is not in use, so it is never acknowledged. */
-static void report_behind_marker(struct sync_loop *loop, const struct task *failed)
+/* Passes the flags to the library, and returns the status. It borrows from `certificate`. */
+static struct sync_status set_status(struct sync_loop *loop,
+                                     char certificate[CREDENTIALS_REJECTION_MAX])
 {
-    if (loop->marker.overdue.text[0] != '\0') {
-        ca_watch_fail_live(loop->watch, loop->marker.overdue.text, unloaded_id(loop));
-        loop->exit = loop->options->once ? EXIT_REFUSED : loop->exit;
-    } else if (loop->marker.began_empty && (failed != NULL || has_state_in_use(loop))) {
-        finish_once(loop, failed);
-    }
+    look_at_directory(loop);
+    const struct task *failed = failed_task(loop);
+    const struct audit_rules *audit = &loop->audit.rules;
+    enum sync_release release = trial_release(&loop->trial);
+    const struct sync_status status = sync_status_of(&(struct sync_observation){
+        .is_once = loop->options->once,
+        .is_pending = is_pending(loop),
+        .is_behind_marker = loop->marker.since_ms != 0,
+        .overdue = loop->marker.overdue.text[0] != '\0' ? loop->marker.overdue.text : NULL,
+        .failure = failed != NULL ? failed->failure.text : NULL,
+        .certificate = credentials_rejection(loop->options->ca, certificate) ? certificate : NULL,
+        .is_verifying = audit->is_verifying,
+        .health = &audit->shown_health,
+        .edits = &audit->shown_edits,
+        .release =
+            release == SYNC_RELEASE_NONE && loop->has_reverted ? SYNC_RELEASE_REVERTED : release,
+        .release_id = loop->trial.rules.joined.release});
+    if (loop->watch != NULL)
+        ca_watch_set_status(loop->watch, status.flags,
+                            status.detail[0] != '\0' ? status.detail : NULL);
+    return status;
+}
+
+/* Unlike an answer, the flags may be reported in the middle of a state or a step. */
+static void report_flags(struct sync_loop *loop)
+{
+    char certificate[CREDENTIALS_REJECTION_MAX];
+    (void)set_status(loop, certificate);
 }
 
 static void report(struct sync_loop *loop)
 {
+    char certificate[CREDENTIALS_REJECTION_MAX];
     const struct task *failed = failed_task(loop);
+    const struct sync_status status = set_status(loop, certificate);
+    if (status.answer == SYNC_FAIL)
+        ca_watch_fail_live(loop->watch, status.failure, unloaded_id(loop));
+    if (status.answer == SYNC_ACKNOWLEDGE)
+        ca_watch_ack(loop->watch);
     if (is_pending(loop))
         return;
-    if (loop->marker.since_ms != 0) {
-        report_behind_marker(loop, failed);
-        return;
+    if (loop->marker.overdue.text[0] != '\0')
+        loop->exit = loop->options->once ? EXIT_REFUSED : loop->exit;
+    else if (loop->marker.since_ms == 0 ||
+             (loop->marker.began_empty && (failed != NULL || has_state_in_use(loop))))
+        finish_once(loop, failed);
+}
+
+/* The hook_poll of every command. */
+static bool poll_command(void *owner)
+{
+    struct sync_loop *loop = owner;
+    trial_poll(&loop->trial);
+    report_flags(loop);
+    if (loop->watch != NULL && clock_now_ms() >= loop->flush_ms) {
+        (void)ca_watch_flush(loop->watch, 0);
+        loop->flush_ms = clock_now_ms() + FLUSH_MS;
     }
-    if (failed != NULL)
-        ca_watch_fail_live(loop->watch, failed->failure.text, unloaded_id(loop));
-    else
-        ca_watch_ack(loop->watch);
-    finish_once(loop, failed);
+    return true;
 }
 
 /* ---- staged releases ------------------------------------------------------------------------- */
@@ -377,6 +435,15 @@ static void reload_after_trial(struct sync_loop *loop)
     if (loop->reload.due_ms != 0)
         reload(loop);
     directory->ignored_stops = 0;
+}
+
+/* A candidate is built only on a machine that has passed its health command at the call. */
+static void note_trial_health(struct sync_loop *loop, enum trial_step step)
+{
+    const struct trial *trial = &loop->trial;
+    if ((step == TRIAL_HEALTH && trial->rules.phase == TRIAL_TRYING) ||
+        (step == TRIAL_BUILD && trial->has_succeeded))
+        audit_rules_note_trial(&loop->audit.rules, trial->has_succeeded, clock_now_ms());
 }
 
 /* Returns false if no step was due. */
@@ -394,12 +461,20 @@ static bool advance_trial(struct sync_loop *loop)
         return false;
     if (loop->copy.database.has_failed)
         drop_copy(loop, ERR_IO);
+    note_trial_health(loop, step);
+    if (step == TRIAL_SWITCH || step == TRIAL_FOLLOW || step == TRIAL_REVERT)
+        credentials_read_again(loop->options->ca);
+    if (step == TRIAL_BUILD)
+        report(loop);
     if (step == TRIAL_SWITCH)
         loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
     if (step == TRIAL_FOLLOW && loop->trial.rules.phase == TRIAL_FOLLOWED)
         loop->update = (struct task){0};
-    if ((step != TRIAL_KEEP && step != TRIAL_REVERT) || loop->trial.rules.phase == TRIAL_TRYING)
+    if ((step != TRIAL_KEEP && step != TRIAL_REVERT) || loop->trial.rules.phase == TRIAL_TRYING) {
+        report_flags(loop);
         return true;
+    }
+    loop->has_reverted = step == TRIAL_REVERT;
     reload_after_trial(loop);
     if (has_copy(loop) && loop->is_synced && !has_followed) {
         loop->copy.all_changed = true;
@@ -525,6 +600,59 @@ static int watch_failed(const struct sync_loop *loop)
     return exit;
 }
 
+static bool has_new_work(const struct sync_loop *loop, const struct task *task)
+{
+    return task->due_ms != 0 && !task->is_retry &&
+           start_ms(loop, task) <= clock_now_ms() + CATCH_UP_MAX_MS;
+}
+
+/* Only the last state that was read can be acknowledged. If states kept arriving before the health
+ * run, none would ever be. */
+static bool holds_states(const struct sync_loop *loop)
+{
+    const struct audit_rules *audit = &loop->audit.rules;
+    uint64_t now_ms = clock_now_ms();
+    return audit->is_verifying && !audit->facts.is_in_trial && !is_pending(loop) &&
+           !loop->copy.has_staged && failed_task(loop) == NULL &&
+           (now_ms < loop->rest_end_ms || audit_rules_holds_states(audit, now_ms));
+}
+
+/* Handles one event of the prefix. Returns NULL if there is none. */
+static const struct ca_watch_event *read_event(struct sync_loop *loop)
+{
+    const struct ca_watch_event *event;
+    enum ca_code code = holds_states(loop) ? CA_AGAIN : ca_watch_next(loop->watch, 0, &event);
+    if (code == CA_OK) {
+        on_event(loop, event);
+        return event;
+    }
+    if (code != CA_AGAIN)
+        loop->exit = watch_failed(loop);
+    return NULL;
+}
+
+/* The hook_poll of a health run outside a trial, which gives way to a new state or plan. */
+static bool poll_audit(void *owner)
+{
+    struct sync_loop *loop = owner;
+    for (const struct ca_watch_event *event; (event = read_event(loop)) != NULL;)
+        if (event->kind != CA_WATCH_SYNCED || has_new_work(loop, &loop->restart))
+            return false;
+    return poll_command(loop) && loop->exit == RUNNING && !has_new_work(loop, &loop->update) &&
+           !loop->trial.has_new_plan && clock_now_ms() < loop->trial.rules.due_ms;
+}
+
+/* Returns false if no step was due. */
+static bool advance_audit(struct sync_loop *loop)
+{
+    report_flags(loop);
+    if (has_new_work(loop, &loop->update) ||
+        !audit_advance(&loop->audit, (struct hook_poll){poll_audit, loop}))
+        return false;
+    report(loop);
+    return true;
+}
+
 static void wait_for_work(struct sync_loop *loop)
 {
     const struct task *tasks[] = {&loop->restart, &loop->update, &loop->reload};
@@ -533,8 +661,15 @@ static void wait_for_work(struct sync_loop *loop)
     for (size_t i = 0; i < COUNT_OF(tasks); i++)
         end_ms = min_u64(end_ms, max_u64(start_ms(loop, tasks[i]), now_ms));
     end_ms = min_u64(end_ms, max_u64(loop->trial.rules.due_ms, now_ms));
+    if (!has_new_work(loop, &loop->update))
+        end_ms = min_u64(end_ms, max_u64(audit_due_ms(&loop->audit), now_ms));
     loop->busy_ms = 0;
     hook_reap();
+    if (holds_states(loop)) {
+        ca_poll(loop->options->ca, 0);
+        stop_signal_wait(-1, (int)min_u64(end_ms - now_ms, HOLD_POLL_MS));
+        return;
+    }
     /* Reading one watch may have received an event of the other. */
     if (loop->trial.watch != NULL && ca_poll(loop->options->ca, 0) > 0)
         return;
@@ -543,21 +678,18 @@ static void wait_for_work(struct sync_loop *loop)
 
 static void read_watch(struct sync_loop *loop)
 {
-    const struct ca_watch_event *event;
-    enum ca_code code = ca_watch_next(loop->watch, 0, &event);
-    if (code == CA_OK) {
-        on_event(loop, event);
-        if (event->kind == CA_WATCH_SYNCED)
-            trial_read(&loop->trial);
-    } else if (code != CA_AGAIN) {
-        loop->exit = watch_failed(loop);
-    } else if (has_timed_out(loop)) {
+    const struct ca_watch_event *event = read_event(loop);
+    if (event != NULL && event->kind == CA_WATCH_SYNCED)
+        trial_read(&loop->trial);
+    if (event != NULL || loop->exit != RUNNING)
+        return;
+    if (has_timed_out(loop)) {
         print_stderr("sync: timed out before a current state was stored; check the cluster with "
                      "`changeagent status`, or raise --timeout");
         loop->exit = EXIT_TIMEOUT;
     } else {
         trial_read(&loop->trial);
-        if (!advance_trial(loop))
+        if (!advance_trial(loop) && !advance_audit(loop))
             wait_for_work(loop);
     }
 }
@@ -576,6 +708,7 @@ static void take_step(struct sync_loop *loop)
         warn_of_expiry(loop);
     } else if (is_due(loop, &loop->restart)) {
         restart(loop);
+        report_flags(loop);
     } else if (is_due(loop, &loop->update) || is_due(loop, &loop->reload)) {
         finish_announcement(loop);
         uint64_t begin_ms = clock_now_ms();
@@ -606,6 +739,22 @@ static void flush_report(struct sync_loop *loop)
                      ca_last_error(loop->options->ca)->detail);
 }
 
+/* The watch is opened before a revert, whose reload may take long. */
+static void begin_directory(struct sync_loop *loop)
+{
+    const struct sync_options *options = loop->options;
+    struct directory *directory = options->directory;
+    directory->ignored = options->audit_ignore;
+    directory->keepalive = &loop->keepalive;
+    directory->poll = (struct hook_poll){poll_command, loop};
+    audit_open(&loop->audit, directory, options->health_interval_ms, options->audit_interval_ms);
+    prune(loop); /* first, because everything else needs free space */
+    schedule_reload(loop);
+    restart(loop);
+    report_flags(loop);
+    finish_trial(loop);
+}
+
 int sync_loop_run(const struct sync_options *options)
 {
     uint64_t now_ms = clock_now_ms();
@@ -617,14 +766,17 @@ int sync_loop_run(const struct sync_options *options)
                                                     .copy = &loop.copy,
                                                     .directory = options->directory,
                                                     .interval_ms = options->health_interval_ms});
-    if (options->directory != NULL) {
-        prune(&loop); /* first, because everything else needs free space */
-        schedule_reload(&loop);
-        finish_trial(&loop);
-    }
+    int error = options->watch.consumer != NULL ? keepalive_open(&loop.keepalive, options->ca) : 0;
+    if (error != 0)
+        print_stderr("sync: warning: cannot start a thread, so this machine may appear silent "
+                     "while it builds a version: %s",
+                     strerror(error));
+    if (options->directory != NULL)
+        begin_directory(&loop);
     while (loop.exit == RUNNING && !stop_signal_received())
         take_step(&loop);
     finish_trial(&loop);
+    keepalive_close(&loop.keepalive);
     flush_report(&loop);
     trial_close(&loop.trial);
     ca_watch_close(loop.watch);

@@ -79,11 +79,26 @@ static void on_synced(struct trial *trial, const struct ca_watch_event *event)
     if (cursor_parse(SPAN_TEXT(event->cursor), &cursor) != ERR_NONE)
         cursor.history = 0;
     release_plan_copy(&trial->plan, &trial->staged);
-    const struct trial_plan plan =
-        summarize(trial, &trial->plan, trial->staged_change, trial->is_readable);
-    trial_rules_see(&trial->rules, &plan, cursor.history, event->stale, clock_now_ms());
+    const struct trial_event last = {
+        summarize(trial, &trial->plan, trial->staged_change, trial->is_readable), cursor.history,
+        event->stale};
+    trial->has_new_plan |=
+        last.plan.change != trial->last.plan.change || last.history != trial->last.history;
+    trial->last = last;
+    trial->is_last_new = true;
     trial->has_warned = false;
-    report(trial);
+}
+
+/* A report always answers the last event that was received, so this must come before it. Returns
+ * false if the rules have already seen that event. */
+static bool see_last(struct trial *trial)
+{
+    const struct trial_event *last = &trial->last;
+    if (!trial->is_last_new)
+        return false;
+    trial->is_last_new = trial->has_new_plan = false;
+    trial_rules_see(&trial->rules, &last->plan, last->history, last->is_stale, clock_now_ms());
+    return true;
 }
 
 /* A renewed certificate may have the permission, so the watch is opened again. */
@@ -110,6 +125,28 @@ static void open_watch(struct trial *trial)
         .prefix = key, .consumer = name, .expire_s = main->expire_s};
     if (ca_watch_open(trial->options.ca, &options, &trial->watch) != CA_OK)
         drop_watch(trial);
+}
+
+/* Returns true after a synced event, and false if no more events have arrived. */
+static bool receive(struct trial *trial)
+{
+    while (trial->watch != NULL) {
+        const struct ca_watch_event *event;
+        enum ca_code code = ca_watch_next(trial->watch, 0, &event);
+        if (code == CA_AGAIN)
+            break;
+        if (code != CA_OK) {
+            drop_watch(trial);
+        } else if (event->kind == CA_WATCH_RESET) {
+            trial->staged_change = 0;
+        } else if (event->kind == CA_WATCH_CHANGE) {
+            on_change(trial, event->row);
+        } else {
+            on_synced(trial, event);
+            return true;
+        }
+    }
+    return false;
 }
 
 /* ---- reading from the cluster ---------------------------------------------------------------- */
@@ -233,7 +270,8 @@ static enum err perform(const struct trial *trial, const struct trial_facts *fac
 {
     switch (outcome->step) {
     case TRIAL_HEALTH:
-        return directory_check_health(trial->options.directory, failure);
+        return directory_check_health(trial->options.directory, trial->options.directory->poll,
+                                      failure);
     case TRIAL_CONFIRM:
         return confirm(trial, &outcome->plan, failure);
     case TRIAL_BUILD:
@@ -247,7 +285,9 @@ static enum err perform(const struct trial *trial, const struct trial_facts *fac
     case TRIAL_REVERT:
         return revert(trial, failure);
     case TRIAL_DISCARD:
+        keepalive_set(trial->options.directory->keepalive, true);
         version_set_discard(trial->options.directory->state);
+        keepalive_set(trial->options.directory->keepalive, false);
         break;
     case TRIAL_WAIT:
         break;
@@ -288,35 +328,51 @@ void trial_read(struct trial *trial)
 {
     if (trial->watch == NULL && clock_now_ms() >= trial->open_ms)
         open_watch(trial);
-    while (trial->watch != NULL) {
-        const struct ca_watch_event *event;
-        enum ca_code code = ca_watch_next(trial->watch, 0, &event);
-        if (code == CA_AGAIN)
-            return;
-        if (code != CA_OK)
-            drop_watch(trial);
-        else if (event->kind == CA_WATCH_RESET)
-            trial->staged_change = 0;
-        else if (event->kind == CA_WATCH_CHANGE)
-            on_change(trial, event->row);
-        else
-            on_synced(trial, event);
-    }
+    do {
+        if (see_last(trial))
+            report(trial);
+    } while (receive(trial));
+}
+
+void trial_poll(struct trial *trial)
+{
+    while (receive(trial))
+        continue;
+}
+
+enum sync_release trial_release(const struct trial *trial)
+{
+    const struct trial_rules *rules = &trial->rules;
+    const struct trial_plan *plan = &trial->last.plan;
+    if (rules->phase != TRIAL_TRYING && rules->phase != TRIAL_FOLLOWED &&
+        trial->step != TRIAL_SWITCH)
+        return SYNC_RELEASE_NONE;
+    bool is_joined = plan->state != TRIAL_PLAN_NONE &&
+                     trial->last.history == rules->joined.history &&
+                     strcmp(plan->release, rules->joined.release) == 0;
+    if (rules->promoted_id != 0 || (is_joined && plan->state == TRIAL_PLAN_PROMOTED))
+        return SYNC_RELEASE_PROMOTED;
+    return is_joined && plan->state == TRIAL_PLAN_RUNNING ? SYNC_RELEASE_OPEN : SYNC_RELEASE_ENDED;
 }
 
 enum trial_step trial_advance(struct trial *trial, const struct trial_facts *facts)
 {
+    if (see_last(trial))
+        report(trial);
     enum trial_answer before = trial_rules_answer(&trial->rules);
     struct trial_outcome outcome = {.step = trial_rules_next(&trial->rules, facts),
                                     .begin_ms = facts->now_ms};
     struct failure failure = {0};
+    trial->step = outcome.step;
     enum err err = perform(trial, facts, &outcome, &failure);
+    trial->step = TRIAL_WAIT;
     if (err != ERR_NONE)
         note_failure(trial, err, &failure);
-    outcome.is_ok = err == ERR_NONE;
+    outcome.is_ok = trial->has_succeeded = err == ERR_NONE;
     outcome.end_ms = clock_now_ms();
     trial_rules_finish(&trial->rules, &outcome);
-    if (outcome.step != TRIAL_WAIT || trial_rules_answer(&trial->rules) != before)
+    if (see_last(trial) || outcome.step != TRIAL_WAIT ||
+        trial_rules_answer(&trial->rules) != before)
         report(trial);
     return outcome.step;
 }

@@ -4,6 +4,7 @@
 #define DELIVERY_SYNC_TRIAL_H
 
 #include "delivery/sync/directory.h"
+#include "delivery/sync/sync_status.h"
 #include "delivery/release/trial_rules.h"
 #include "delivery/format/release_plan.h"
 
@@ -20,6 +21,13 @@ struct trial_options {
     uint64_t interval_ms;
 };
 
+/* A synced event of the watch on the plan. */
+struct trial_event {
+    struct trial_plan plan;
+    uint64_t history;
+    bool is_stale;
+};
+
 struct trial {
     struct trial_options options;
     struct trial_rules rules;
@@ -30,6 +38,11 @@ struct trial {
     struct release_plan staged, plan;
     uint64_t staged_change; /* 0: there is no plan */
     bool is_readable;
+    struct trial_event last;
+    bool is_last_new;       /* the rules have not seen it yet */
+    bool has_new_plan;      /* nor its version of the plan */
+    enum trial_step step;   /* that is being performed, or TRIAL_WAIT */
+    bool has_succeeded;     /* the last step */
     struct failure failure; /* of the step that rules.failure refers to */
 };
 
@@ -38,6 +51,13 @@ void trial_close(struct trial *trial);
 
 /* Handles the events of the plan that have arrived. */
 void trial_read(struct trial *trial);
+
+/* While a command runs: receives those events. The rules see the last one after the command, and
+ * it is not answered until then. */
+void trial_poll(struct trial *trial);
+
+/* Says whether a candidate is live, by the newest plan. Never returns SYNC_RELEASE_REVERTED. */
+enum sync_release trial_release(const struct trial *trial);
 
 /* Performs one step, if any is due. Returns it, or TRIAL_WAIT. After TRIAL_KEEP and TRIAL_REVERT,
  * the caller must reload the directory if it needs that, and update it. */

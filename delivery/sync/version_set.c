@@ -2,6 +2,7 @@
 
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "delivery/sync/manifest.h"
 #include "delivery/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/file.h"
@@ -62,7 +63,7 @@ static bool read_own_link(const struct state_dir *state, const char *name, struc
     return read_link(state, path_join(link, sizeof link, state->path, name), version);
 }
 
-/* Returns true if `path` is the version or its marker. */
+/* Returns true if `path` is the version, its marker or its manifest. */
 static bool belongs_to(const char *path, const struct version *version)
 {
     return version->path[0] != '\0' && string_starts_with(path, version->path);
@@ -72,6 +73,8 @@ static void remove_version(const char *path)
 {
     char marker[MARKER_PATH_MAX];
     (void)unlink(marker_path(path, marker));
+    snprintf(marker, sizeof marker, "%s" MANIFEST_SUFFIX, path);
+    (void)unlink(marker);
     if (!tree_walk_remove(path))
         print_stderr("sync: cannot remove the old version %s: %s", path, strerror(errno));
 }

@@ -1,0 +1,139 @@
+#include "delivery/sync/audit.h"
+
+#include "client/program/print_text.h"
+#include "common/clock.h"
+#include "common/text.h"
+
+#include <fcntl.h>
+#include <time.h>
+#include <unistd.h>
+
+/* ---- the stored health ----------------------------------------------------------------------- */
+
+static int open_health(const struct audit *audit, int flags)
+{
+    char path[PATH_MAX];
+    path_join(path, sizeof path, audit->directory->state->path, "health");
+    return open(path, flags | O_CLOEXEC | O_NOFOLLOW, 0600);
+}
+
+static void load_health(struct audit *audit)
+{
+    struct health *stored = &audit->stored;
+    int fd = open_health(audit, O_RDONLY);
+    if (fd < 0)
+        return;
+    if (read(fd, stored, sizeof *stored) != sizeof *stored || stored->state > HEALTH_REGRESSED)
+        *stored = (struct health){0};
+    stored->reason[sizeof stored->reason - 1] = '\0';
+    close(fd);
+}
+
+/* The file is overwritten in place, which also works on a full disk. Only a failure is worth the
+ * delay of a sync. */
+static void store_health(struct audit *audit)
+{
+    const struct health *health = &audit->rules.health;
+    if (health->state == audit->stored.state && strcmp(health->reason, audit->stored.reason) == 0)
+        return;
+    audit->stored = *health;
+    bool was_active = keepalive_set(audit->directory->keepalive, true);
+    int fd = open_health(audit, O_WRONLY | O_CREAT);
+    if (fd < 0 || write(fd, health, sizeof *health) != sizeof *health ||
+        (health->state >= HEALTH_FAILED && fdatasync(fd) != 0))
+        print_stderr("sync: warning: cannot store the result of the health command in %s",
+                     audit->directory->state->path);
+    if (fd >= 0)
+        close(fd);
+    keepalive_set(audit->directory->keepalive, was_active);
+}
+
+/* ---- steps ----------------------------------------------------------------------------------- */
+
+static struct audit_facts facts_of(const struct audit *audit, bool is_loaded, bool is_in_trial)
+{
+    const struct directory *directory = audit->directory;
+    return (struct audit_facts){.now_ms = clock_now_ms(),
+                                .version =
+                                    directory->live.path[0] != '\0' ? directory->switches + 1 : 0,
+                                .is_loaded = is_loaded,
+                                .is_in_trial = is_in_trial,
+                                .edits = directory->edits};
+}
+
+static void run_health(struct audit *audit, struct hook_poll poll)
+{
+    struct audit_rules *rules = &audit->rules;
+    struct failure failure;
+    bool was_failing = rules->health.state >= HEALTH_FAILED, was_verifying = rules->is_verifying;
+    enum err err = directory_check_health(audit->directory, poll, &failure);
+    if (err == ERR_ABORTED) {
+        audit_rules_cancel_health(rules, clock_now_ms());
+        return;
+    }
+    audit_rules_finish_health(rules, err != ERR_NONE ? failure.text : NULL, clock_now_ms());
+    bool is_failing = rules->health.state >= HEALTH_FAILED;
+    if (is_failing && (!was_failing || was_verifying != rules->is_verifying))
+        print_stderr("sync: the service is unhealthy: %s", failure.text);
+    else if (was_failing && !is_failing)
+        print_stderr("sync: the service is healthy again");
+}
+
+static uint64_t cpu_us(void)
+{
+    struct timespec used = {0};
+    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
+    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
+}
+
+static void compare_files(struct audit *audit)
+{
+    struct directory *directory = audit->directory;
+    bool was_edited = directory->edits.count > 0;
+    uint64_t begin_us = cpu_us();
+    directory_find_edits(directory);
+    audit_rules_finish_files(&audit->rules, cpu_us() - begin_us, clock_now_ms());
+    if (directory->edits.count > 0 && !was_edited)
+        print_stderr("sync: warning: %s was edited, and the next version will undo that: %s%s",
+                     directory->state->target, directory->edits.first,
+                     directory->edits.count > 1 ? " and others" : "");
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+void audit_open(struct audit *audit, struct directory *directory, uint64_t health_interval_ms,
+                uint64_t interval_ms)
+{
+    const struct audit_options options = {.has_health = directory->health.command != NULL,
+                                          .health_interval_ms = health_interval_ms,
+                                          .interval_ms = interval_ms};
+    *audit = (struct audit){.directory = directory};
+    if (options.has_health)
+        load_health(audit);
+    const struct audit_facts facts = facts_of(audit, !directory_needs_reload(directory), false);
+    audit_rules_open(&audit->rules, &options, &audit->stored, &facts);
+}
+
+void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial)
+{
+    if (audit->directory == NULL)
+        return;
+    const struct audit_facts facts = facts_of(audit, is_loaded, is_in_trial);
+    audit_rules_see(&audit->rules, &facts);
+    store_health(audit);
+}
+
+uint64_t audit_due_ms(const struct audit *audit)
+{
+    return audit->directory != NULL ? audit_rules_due_ms(&audit->rules) : UINT64_MAX;
+}
+
+bool audit_advance(struct audit *audit, struct hook_poll poll)
+{
+    enum audit_step step = audit->directory != NULL ? audit_rules_next(&audit->rules) : AUDIT_WAIT;
+    if (step == AUDIT_HEALTH)
+        run_health(audit, poll);
+    if (step == AUDIT_FILES)
+        compare_files(audit);
+    return step != AUDIT_WAIT;
+}

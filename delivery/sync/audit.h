@@ -1,0 +1,29 @@
+/* audit.h - performs the steps that audit_rules.h decides on, and keeps the health of the service
+ * in the file STATE/health, so that a restart of `sync` does not hide a regression. */
+#ifndef DELIVERY_SYNC_AUDIT_H
+#define DELIVERY_SYNC_AUDIT_H
+
+#include "delivery/sync/audit_rules.h"
+#include "delivery/sync/directory.h"
+
+/* Zeroed has nothing to do, as with --sqlite. */
+struct audit {
+    struct directory *directory; /* borrowed */
+    struct audit_rules rules;
+    struct health stored;
+};
+
+void audit_open(struct audit *audit, struct directory *directory, uint64_t health_interval_ms,
+                uint64_t interval_ms);
+
+/* Looks at the directory. The arguments are those of struct audit_facts. */
+void audit_see(struct audit *audit, bool is_loaded, bool is_in_trial);
+
+/* Returns when audit_advance has work, or UINT64_MAX. */
+uint64_t audit_due_ms(const struct audit *audit);
+
+/* Performs one step, if any is due. `poll` may end a health run, which is then repeated later.
+ * Returns false if no step was due. */
+bool audit_advance(struct audit *audit, struct hook_poll poll);
+
+#endif

@@ -1,0 +1,91 @@
+/* audit_rules.h - PURE: decides when `sync` runs its health command and compares its files, and
+ * which results may be reported yet.
+ *
+ * The caller passes what it sees to audit_rules_see whenever that may have changed, performs the
+ * step of audit_rules_next, and passes the result back. The steps are performed in audit.h. */
+#ifndef DELIVERY_SYNC_AUDIT_RULES_H
+#define DELIVERY_SYNC_AUDIT_RULES_H
+
+#include "delivery/sync/edits.h"
+
+enum {
+    AUDIT_SETTLE_MAX_MS = 5000, /* from a reload to the first health run */
+    AUDIT_RETRY_MS = 1000,
+    AUDIT_RECOVERY_MS = 15000, /* between the health runs of an unhealthy machine without audits */
+    AUDIT_REPORT_MS = 60000,   /* between the reports of a result that keeps changing */
+    AUDIT_EDIT_BURST = 4,      /* this many reports of edits may come earlier */
+    AUDIT_COST_FACTOR = 200,   /* the comparison takes at most 0.5 % of the time */
+    /* If changes have put off the health run this often and this long, they wait for it. */
+    AUDIT_STARVED_COUNT = 3,
+    AUDIT_STARVED_MS = 30000,
+    AUDIT_HOLD_MS = 15000,
+};
+
+/* These values are stored on disk. */
+enum health_state {
+    HEALTH_UNKNOWN,
+    HEALTH_PASSED,
+    HEALTH_CHANGED, /* it has passed, but not since the last change */
+    HEALTH_FAILED,
+    HEALTH_REGRESSED, /* it has passed before a change, and failed ever since */
+};
+
+struct health {
+    enum health_state state;
+    char reason[204]; /* of the first failure since the last change or pass */
+};
+
+struct audit_options {
+    bool has_health;
+    uint64_t health_interval_ms;
+    uint64_t interval_ms; /* 0: no audits */
+};
+
+struct audit_facts {
+    uint64_t now_ms;
+    uint64_t version; /* identifies the live version; 0: there is none */
+    bool is_loaded;   /* it needs no reload */
+    bool is_in_trial; /* the trial runs the health command */
+    struct edits edits;
+};
+
+enum audit_step { AUDIT_WAIT, AUDIT_HEALTH, AUDIT_FILES };
+
+struct audit_rules {
+    struct audit_options options;
+    struct audit_facts facts;
+    struct health health;
+    /* What may be reported, and the times from which it may change again. */
+    struct health shown_health;
+    struct edits shown_edits;
+    uint64_t health_report_ms, edits_report_ms;
+    bool is_verifying; /* the health after the start or the last change is not known yet */
+    uint64_t loaded_ms, health_ms, files_ms;
+    uint64_t files_cost_us;
+    uint64_t waiting_since_ms, postponed, hold_end_ms;
+};
+
+/* `stored` is the health of an earlier process. */
+void audit_rules_open(struct audit_rules *rules, const struct audit_options *options,
+                      const struct health *stored, const struct audit_facts *facts);
+
+void audit_rules_see(struct audit_rules *rules, const struct audit_facts *facts);
+
+enum audit_step audit_rules_next(const struct audit_rules *rules);
+
+/* Returns when audit_rules_next has a step, or UINT64_MAX. */
+uint64_t audit_rules_due_ms(const struct audit_rules *rules);
+
+/* `failure` is NULL if the command has passed. */
+void audit_rules_finish_health(struct audit_rules *rules, const char *failure, uint64_t now_ms);
+void audit_rules_cancel_health(struct audit_rules *rules, uint64_t now_ms);
+void audit_rules_finish_files(struct audit_rules *rules, uint64_t cost_us, uint64_t now_ms);
+
+/* The result of a health run of a trial, or of the call that has led to one. A failure is not
+ * reported, because the machine reverts. */
+void audit_rules_note_trial(struct audit_rules *rules, bool has_passed, uint64_t now_ms);
+
+/* Returns true if new states should wait, so that a busy prefix is still acknowledged. */
+bool audit_rules_holds_states(const struct audit_rules *rules, uint64_t now_ms);
+
+#endif

@@ -1,0 +1,29 @@
+/* keepalive.h - polls the handle from a second thread while the main one works on the disk.
+ *
+ * A build, or a single fsync, can take so long that the cluster would count the machine as silent.
+ * Only one thread uses the handle at a time. */
+#ifndef DELIVERY_SYNC_KEEPALIVE_H
+#define DELIVERY_SYNC_KEEPALIVE_H
+
+#include "client/changeagent.h"
+
+#include <pthread.h>
+
+/* Zeroed is closed. */
+struct keepalive {
+    struct ca *ca;
+    pthread_t thread;
+    pthread_mutex_t mutex; /* held by the thread that may use the handle */
+    pthread_cond_t closing;
+    bool is_open, is_active;
+};
+
+/* Starts the thread, which is not active yet. Returns 0, or an errno. */
+int keepalive_open(struct keepalive *keepalive, struct ca *ca);
+void keepalive_close(struct keepalive *keepalive);
+
+/* While it is active, the caller must neither use the handle or its watches, nor fork. Returns the
+ * previous setting, for the caller to restore. */
+bool keepalive_set(struct keepalive *keepalive, bool is_active);
+
+#endif

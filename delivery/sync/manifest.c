@@ -1,0 +1,256 @@
+#include "delivery/sync/manifest.h"
+
+#include "client/program/print_text.h"
+#include "delivery/source/path_pattern.h"
+#include "delivery/sync/sorted_walk.h"
+#include "common/hash.h"
+#include "common/text.h"
+
+#include <fcntl.h>
+#include <inttypes.h>
+#include <stdio.h>
+#include <unistd.h>
+
+enum { FORMAT = 0x31666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
+
+/* In the byte order of this machine, and followed by the name. The last record has no name. */
+struct record {
+    uint32_t format, name_size;
+    uint64_t mode, size, inode;
+    /* The modification times at which the content was last equal, and last read. */
+    uint64_t equal_ns, read_ns;
+    uint8_t hash[HASH_SIZE];
+};
+
+/* Zeroed is closed. */
+struct reader {
+    FILE *file;
+    struct record record;
+    char name[PATH_MAX];
+    uint64_t offset, next_offset;
+    bool has_record, is_complete;
+};
+
+struct comparison {
+    struct reader *reader;
+    struct sorted_walk *walk;
+    const struct source_list *ignored;
+    struct edits *edits;
+    bool logs;
+};
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+static const char *manifest_path(const char *version, char path[MANIFEST_PATH_MAX])
+{
+    snprintf(path, MANIFEST_PATH_MAX, "%s" MANIFEST_SUFFIX, version);
+    return path;
+}
+
+static void read_record(struct reader *reader)
+{
+    struct record *record = &reader->record;
+    bool is_valid = reader->file != NULL && fread(record, sizeof *record, 1, reader->file) == 1 &&
+                    record->format == FORMAT && record->name_size < sizeof reader->name &&
+                    fread(reader->name, 1, record->name_size, reader->file) == record->name_size;
+    reader->has_record = is_valid && record->name_size > 0;
+    reader->is_complete = is_valid && record->name_size == 0;
+    reader->name[is_valid ? record->name_size : 0] = '\0';
+    reader->offset = reader->next_offset;
+    reader->next_offset += sizeof *record + record->name_size;
+}
+
+static void reader_open(struct reader *reader, const char *version)
+{
+    char path[MANIFEST_PATH_MAX];
+    reader->file = version[0] != '\0' ? fopen(manifest_path(version, path), "r+e") : NULL;
+    read_record(reader);
+}
+
+static void reader_close(struct reader *reader)
+{
+    if (reader->file != NULL)
+        fclose(reader->file);
+}
+
+static uint64_t modified_ns(const struct stat *info)
+{
+    return (uint64_t)info->st_mtim.tv_sec * 1000000000 + (uint64_t)info->st_mtim.tv_nsec;
+}
+
+/* The content of a symbolic link is its target. */
+static void hash_content(const struct sorted_walk *walk, uint8_t hash[HASH_SIZE])
+{
+    char buffer[KiB(64)];
+    struct hash_state state;
+    ssize_t size = 0;
+    hash_begin(&state);
+    if (S_ISLNK(walk->info.st_mode))
+        size = readlinkat(walk->root_fd, walk->name, buffer, sizeof buffer);
+    hash_add(&state, SPAN(buffer, size > 0 ? (size_t)size : 0));
+    int fd = S_ISREG(walk->info.st_mode)
+                 ? openat(walk->root_fd, walk->name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW | O_NONBLOCK)
+                 : -1;
+    while (fd >= 0 && (size = read(fd, buffer, sizeof buffer)) > 0)
+        hash_add(&state, SPAN(buffer, (size_t)size));
+    if (fd >= 0)
+        close(fd);
+    hash_end(&state, hash);
+}
+
+/* ---- writing --------------------------------------------------------------------------------- */
+
+static void write_record(FILE *file, const struct sorted_walk *walk, struct reader *earlier)
+{
+    const struct record *known = &earlier->record;
+    struct record record = {.format = FORMAT,
+                            .name_size = (uint32_t)strlen(walk->name),
+                            .mode = walk->info.st_mode,
+                            .size = (uint64_t)walk->info.st_size,
+                            .inode = walk->info.st_ino,
+                            .equal_ns = modified_ns(&walk->info)};
+    record.read_ns = record.equal_ns;
+    while (earlier->has_record && sorted_walk_compare(earlier->name, walk->name) < 0)
+        read_record(earlier);
+    if (earlier->has_record && known->inode == record.inode && known->size == record.size &&
+        known->equal_ns == record.equal_ns)
+        memcpy(record.hash, known->hash, sizeof record.hash);
+    else
+        hash_content(walk, record.hash);
+    (void)fwrite(&record, sizeof record, 1, file);
+    (void)fputs(walk->name, file);
+}
+
+/* Only the owner may read it, because it has the hashes of private files. */
+static FILE *create_file(const char *path)
+{
+    (void)unlink(path);
+    int fd = open(path, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
+    FILE *file = fd >= 0 ? fdopen(fd, "w") : NULL;
+    if (fd >= 0 && file == NULL)
+        close(fd);
+    return file;
+}
+
+/* ---- comparing ------------------------------------------------------------------------------- */
+
+static const char *shown_name(const char *name)
+{
+    return name[1] == '/' ? name + 2 : name;
+}
+
+static bool is_ignored(const struct comparison *comparison, const char *name)
+{
+    return name[1] == '/' && path_pattern_any_matches(comparison->ignored, shown_name(name));
+}
+
+static void note_edit(const struct comparison *comparison, const char *name, const char *what)
+{
+    struct edits *edits = comparison->edits;
+    char shown[PATH_MAX];
+    span_to_string(shown, sizeof shown, SPAN_TEXT(shown_name(name)));
+    print_text_clean(shown);
+    if (edits->count++ == 0) {
+        span_to_string(edits->first, sizeof edits->first, SPAN_TEXT(shown));
+        print_text_clean(edits->first); /* its last character may be cut */
+    }
+    if (comparison->logs && edits->count <= LOGGED_MAX)
+        print_stderr("sync: discarding an edit: %s %s", shown, what);
+}
+
+/* The result is stored with the time of the file, so that each edit is read once. */
+static bool has_recorded_content(struct reader *reader, const struct sorted_walk *walk)
+{
+    struct record *record = &reader->record;
+    uint64_t time_ns = modified_ns(&walk->info);
+    uint8_t hash[HASH_SIZE];
+    if (record->size != (uint64_t)walk->info.st_size)
+        return false;
+    if (time_ns == record->equal_ns || time_ns == record->read_ns)
+        return time_ns == record->equal_ns;
+    hash_content(walk, hash);
+    bool is_equal = memcmp(hash, record->hash, sizeof hash) == 0;
+    record->read_ns = time_ns;
+    if (is_equal)
+        record->equal_ns = time_ns;
+    (void)!pwrite(fileno(reader->file), record, sizeof *record, (off_t)reader->offset);
+    return is_equal;
+}
+
+static void compare_entry(const struct comparison *comparison)
+{
+    const struct sorted_walk *walk = comparison->walk;
+    mode_t mode = walk->info.st_mode, recorded = (mode_t)comparison->reader->record.mode;
+    if (is_ignored(comparison, walk->name))
+        return;
+    if ((mode & S_IFMT) != (recorded & S_IFMT) ||
+        (!S_ISDIR(mode) && !has_recorded_content(comparison->reader, walk))) {
+        note_edit(comparison, walk->name, "was changed");
+    } else if (mode != recorded) {
+        note_edit(comparison, walk->name, "has another mode");
+        comparison->edits->has_directory |= S_ISDIR(mode);
+    }
+}
+
+/* A directory that was added or deleted is represented by its files. */
+static void compare_all(const struct comparison *comparison)
+{
+    struct reader *reader = comparison->reader;
+    struct sorted_walk *walk = comparison->walk;
+    bool has_entry = sorted_walk_next(walk);
+    while (reader->has_record || (has_entry && reader->is_complete)) {
+        int order = !has_entry            ? -1
+                    : !reader->has_record ? 1
+                                          : sorted_walk_compare(reader->name, walk->name);
+        if (order == 0)
+            compare_entry(comparison);
+        else if (order < 0 && !S_ISDIR(reader->record.mode) &&
+                 !is_ignored(comparison, reader->name))
+            note_edit(comparison, reader->name, "was deleted");
+        else if (order > 0 && is_ignored(comparison, walk->name))
+            walk->enters = false;
+        else if (order > 0 && !walk->enters)
+            note_edit(comparison, walk->name, "was added");
+        if (order <= 0)
+            read_record(reader);
+        if (order >= 0)
+            has_entry = sorted_walk_next(walk);
+    }
+}
+
+/* ---- the public functions -------------------------------------------------------------------- */
+
+bool manifest_write(const char *version, const char *earlier)
+{
+    SCOPED(reader) reader = {0};
+    SCOPED(sorted_walk) walk = {0};
+    char path[MANIFEST_PATH_MAX];
+    reader_open(&reader, earlier);
+    FILE *file =
+        sorted_walk_open(&walk, version) ? create_file(manifest_path(version, path)) : NULL;
+    if (file == NULL)
+        return false;
+    while (sorted_walk_next(&walk))
+        write_record(file, &walk, &reader);
+    if (ferror(file) == 0)
+        (void)fwrite(&(struct record){.format = FORMAT}, sizeof(struct record), 1, file);
+    bool has_failed = ferror(file) != 0;
+    return fclose(file) == 0 && !has_failed;
+}
+
+bool manifest_compare(const char *version, const struct source_list *ignored, bool logs,
+                      struct edits *edits)
+{
+    SCOPED(reader) reader = {0};
+    SCOPED(sorted_walk) walk = {0};
+    *edits = (struct edits){0};
+    reader_open(&reader, version);
+    if (!sorted_walk_open(&walk, version))
+        return false;
+    compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs});
+    if (logs && edits->count > LOGGED_MAX)
+        print_stderr("sync: discarding %" PRIu64 " more edits", edits->count - LOGGED_MAX);
+    if (!reader.is_complete)
+        *edits = (struct edits){0};
+    return reader.is_complete;
+}

@@ -1,0 +1,60 @@
+#include "delivery/sync/shared_files.h"
+
+#include "delivery/sync/sorted_walk.h"
+#include "delivery/sync/tree_walk.h"
+
+#include <fcntl.h>
+#include <sys/sendfile.h>
+#include <sys/statvfs.h>
+#include <unistd.h>
+
+#define SPARE_BYTES MiB(64)
+
+static bool has_room(const struct sorted_walk *walk)
+{
+    struct statvfs disk;
+    return fstatvfs(walk->root_fd, &disk) == 0 &&
+           (uint64_t)disk.f_bavail * disk.f_frsize >= (uint64_t)walk->info.st_size + SPARE_BYTES;
+}
+
+static bool copy_from(const struct sorted_walk *walk, int from_fd)
+{
+    const struct timespec times[] = {walk->info.st_atim, walk->info.st_mtim};
+    ssize_t size;
+    if (unlinkat(walk->root_fd, walk->name, 0) != 0)
+        return false;
+    int fd = openat(walk->root_fd, walk->name, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC,
+                    walk->info.st_mode & ACCESSPERMS);
+    if (fd < 0)
+        return false;
+    while ((size = sendfile(fd, from_fd, NULL, MiB(64))) > 0)
+        continue;
+    bool is_copied = size == 0 && futimens(fd, times) == 0;
+    return close(fd) == 0 && is_copied;
+}
+
+static bool separate(const struct sorted_walk *walk)
+{
+    int fd = openat(walk->root_fd, walk->name, O_RDONLY | O_CLOEXEC | O_NOFOLLOW);
+    if (fd < 0)
+        return false;
+    bool is_copied = copy_from(walk, fd);
+    close(fd);
+    return is_copied;
+}
+
+bool shared_files_separate(const char *version)
+{
+    SCOPED(sorted_walk) walk = {0};
+    bool has_copied = false;
+    if (!sorted_walk_open(&walk, version))
+        return false;
+    while (sorted_walk_next(&walk)) {
+        if (!S_ISREG(walk.info.st_mode) || walk.info.st_nlink == 1 || !has_room(&walk))
+            continue;
+        if (!separate(&walk))
+            return false;
+        has_copied = true;
+    }
+    return !has_copied || tree_walk_sync(version);
+}

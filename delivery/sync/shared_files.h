@@ -1,0 +1,12 @@
+/* shared_files.h - replaces the hard links of a version with copies, so that an edit during a trial
+ * cannot change the version to go back to. */
+#ifndef DELIVERY_SYNC_SHARED_FILES_H
+#define DELIVERY_SYNC_SHARED_FILES_H
+
+#include <stdbool.h>
+
+/* The copies keep their modes and times, and are synced to disk. Files stay shared if the disk is
+ * nearly full. The umask must be 0. Returns false with errno set. */
+bool shared_files_separate(const char *version);
+
+#endif

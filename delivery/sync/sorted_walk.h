@@ -1,0 +1,32 @@
+/* sorted_walk.h - lists a tree in a fixed order, so that it can be compared with an earlier listing
+ * without holding either in memory. Symbolic links are never followed. */
+#ifndef DELIVERY_SYNC_SORTED_WALK_H
+#define DELIVERY_SYNC_SORTED_WALK_H
+
+#include "common/bytes.h"
+#include "common/err.h"
+
+#include <limits.h>
+#include <sys/stat.h>
+
+/* Zeroed is closed. */
+struct sorted_walk {
+    int root_fd;
+    struct bytes stack; /* the names that are still to come, each after a NUL; the next is last */
+    /* The current entry. The root is ".", and the other names begin with "./". */
+    char name[PATH_MAX];
+    struct stat info;
+    bool enters; /* it is a directory; the caller may clear this to skip its entries */
+};
+
+/* Returns false with errno set. */
+bool sorted_walk_open(struct sorted_walk *walk, const char *root);
+void sorted_walk_close(struct sorted_walk *walk);
+
+/* Returns false at the end. Entries that cannot be read are left out. */
+bool sorted_walk_next(struct sorted_walk *walk);
+
+/* Compares two names by the order of the walk, like strcmp. */
+int sorted_walk_compare(const char *one, const char *other);
+
+#endif

@@ -1,0 +1,66 @@
+#include "delivery/sync/sync_status.h"
+
+#include "client/changeagent.h"
+
+#include <inttypes.h>
+#include <stdio.h>
+
+static uint64_t flags_of(const struct sync_observation *seen)
+{
+    uint64_t flags = seen->is_once ? CA_REPORT_ONCE : 0;
+    if (seen->health->state >= HEALTH_FAILED)
+        flags |= CA_REPORT_UNHEALTHY;
+    if (seen->health->state == HEALTH_REGRESSED)
+        flags |= CA_REPORT_REGRESSED;
+    if (seen->edits->count > 0)
+        flags |= CA_REPORT_EDITED;
+    if (seen->release == SYNC_RELEASE_OPEN)
+        flags |= CA_REPORT_TRYING;
+    if (seen->release == SYNC_RELEASE_ENDED || seen->release == SYNC_RELEASE_REVERTED)
+        flags |= CA_REPORT_REVERTING;
+    return flags;
+}
+
+static void describe(const struct sync_observation *seen, struct sync_status *status)
+{
+    const struct edits *edits = seen->edits;
+    char *text = status->detail;
+    size_t size = sizeof status->detail;
+    if (status->flags & CA_REPORT_UNHEALTHY)
+        snprintf(text, size, "%s", seen->health->reason);
+    else if (edits->count > 1)
+        snprintf(text, size, "%s and %" PRIu64 " more", edits->first, edits->count - 1);
+    else if (edits->count == 1)
+        snprintf(text, size, "%s", edits->first);
+    else if (status->flags & CA_REPORT_TRYING)
+        snprintf(text, size, "release %s", seen->release_id);
+    else if (status->flags & CA_REPORT_REVERTING)
+        snprintf(text, size, "reverting a release");
+}
+
+static const char *failure_of(const struct sync_observation *seen)
+{
+    if (seen->is_pending)
+        return NULL;
+    if (seen->is_behind_marker)
+        return seen->overdue;
+    return seen->failure != NULL ? seen->failure : seen->certificate;
+}
+
+/* During a trial, the health run that is awaited is that of the candidate, not of the state. */
+static bool can_acknowledge(const struct sync_observation *seen)
+{
+    return !seen->is_pending && !seen->is_behind_marker &&
+           (!seen->is_verifying || seen->release == SYNC_RELEASE_OPEN);
+}
+
+struct sync_status sync_status_of(const struct sync_observation *seen)
+{
+    struct sync_status status = {.failure = failure_of(seen), .flags = flags_of(seen)};
+    if (status.failure != NULL)
+        status.answer = SYNC_FAIL;
+    else if (can_acknowledge(seen))
+        status.answer = SYNC_ACKNOWLEDGE;
+    describe(seen, &status);
+    return status;
+}

@@ -1,0 +1,41 @@
+/* sync_status.h - PURE: the one status of `sync`, computed from what it observes. */
+#ifndef DELIVERY_SYNC_SYNC_STATUS_H
+#define DELIVERY_SYNC_SYNC_STATUS_H
+
+#include "delivery/sync/audit_rules.h"
+
+enum sync_release {
+    SYNC_RELEASE_NONE,
+    SYNC_RELEASE_OPEN,     /* the candidate of an open release is live, or about to be */
+    SYNC_RELEASE_PROMOTED, /* the live candidate will stay */
+    SYNC_RELEASE_ENDED,    /* the live candidate must go */
+    SYNC_RELEASE_REVERTED, /* it is gone, but the reload or the health run after that is not over */
+};
+
+/* Everything is borrowed. A text is NULL if there is no such problem. */
+struct sync_observation {
+    bool is_once;
+    bool is_pending;         /* the last state has not been applied or rejected yet */
+    bool is_behind_marker;   /* it is part of a large publish */
+    const char *overdue;     /* that publish has been incomplete for too long */
+    const char *failure;     /* of the copy, the render, the check or the reload */
+    const char *certificate; /* why the handle has rejected its credentials file */
+    bool is_verifying;       /* see audit_rules.h */
+    const struct health *health;
+    const struct edits *edits;
+    enum sync_release release;
+    const char *release_id;
+};
+
+enum sync_answer { SYNC_NO_ANSWER, SYNC_ACKNOWLEDGE, SYNC_FAIL };
+
+struct sync_status {
+    enum sync_answer answer; /* for the last state */
+    const char *failure;     /* with SYNC_FAIL; one of the observed texts */
+    uint64_t flags;          /* of enum ca_report_flag */
+    char detail[256];        /* about the most serious flag; the library shortens it */
+};
+
+struct sync_status sync_status_of(const struct sync_observation *seen);
+
+#endif
