@@ -29,7 +29,7 @@ static void reply(struct api *api, const struct frontend_route *route, uint64_t 
     message.hello_is.now = log_time_now(api);
     requesters_fill_hello(api, route, &message.hello_is);
     if (api->state.is_retired) /* its members would replace those that the client knows */
-        message.hello_is.endpoints.count = 0;
+        message.hello_is.endpoints.count = message.hello_is.long_endpoints.count = 0;
     reply_send(api, route, request, &message);
 }
 

@@ -51,6 +51,11 @@ static struct refusal check_table_body(const struct node_state *state, const str
         return check_consumer_body(settings.feature_level, body);
     enum err err = def == &settings_table ? settings_merge(&settings, body, &detail)
                                           : table_parse(def, body, &request, &detail);
+    if (err == ERR_NONE && settings.feature_level < request.feature_level &&
+        request.feature_level == SETTINGS_LEVEL_LONG_NAMES)
+        return REFUSED(ERR_UNSUPPORTED,
+                       "url: more than 255 bytes for a validator, or 96 for a "
+                       "checkpoint, need cluster.feature_level 9; upgrade all servers");
     if (err == ERR_NONE && settings.feature_level < request.feature_level)
         return REFUSED(ERR_UNSUPPORTED, "prefix: needs cluster.feature_level 4, which is reached "
                                         "when all servers are upgraded");
