@@ -3,6 +3,7 @@
 #include "client/c/checkpoint/s3_profile.h"
 #include "common/bytes.h"
 #include "protocol/log/tag.h"
+#include "protocol/tables/checkpoint_list.h"
 
 #include <stdarg.h>
 #include <stdio.h>
@@ -164,9 +165,12 @@ static enum err check_url(struct checkpointer_options *options)
     fault = find_fault(url);
     if (fault != NULL)
         return refuse("url", "%s", fault);
-    if (strlen(url) > CHECKPOINT_URL_MAX)
-        return refuse("url", "'%.100s…' is longer than %d bytes; use a shorter path or host name",
-                      url, CHECKPOINT_URL_MAX);
+    size_t room = checkpoint_url_room(SPAN_TEXT("*"));
+    for (uint32_t i = 0; i < options->scopes.count; i++)
+        room = min_u64(room, checkpoint_url_room(SPAN_TEXT(options->scopes.at[i])));
+    if (strlen(url) > room)
+        return refuse("url", "'%.100s…' is longer than %zu bytes; use a shorter path or scope", url,
+                      room);
     memcpy(options->store_url, url, strlen(url) + 1);
     return ERR_NONE;
 }

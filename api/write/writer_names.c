@@ -80,6 +80,10 @@ void writer_names_request(struct api *api, const struct frontend_route *route,
         reply_error(api, route, message->request, refusal.err, refusal.detail);
         return;
     }
-    reply.writer_name_is.name = find_name(&api->state, requesters_limits(api, route), writer.data);
+    struct span name = find_name(&api->state, requesters_limits(api, route), writer.data);
+    if (name.size <= CERTIFICATE_SHORT_NAME_MAX)
+        reply.writer_name_is.name = name;
+    else
+        reply.writer_name_is.long_name = name;
     reply_send(api, route, message->request, &reply);
 }

@@ -49,6 +49,14 @@ size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope
                                    "/%020" PRIu64 "-%s.sqlite", newest, digest);
 }
 
+size_t checkpoint_url_room(struct span scope)
+{
+    static const uint8_t zeros[32];
+    char path[CHECKPOINT_PATH_MAX];
+    size_t room = CHECKPOINT_FILE_URL_MAX - 1 - checkpoint_path(zeros, scope, 0, zeros, path);
+    return min_u64(room, CHECKPOINT_URL_MAX);
+}
+
 static struct span print_url(const struct checkpoint *checkpoint, struct span scope,
                              const uint8_t cluster[CLUSTER_ID_SIZE], char *out)
 {

@@ -19,6 +19,9 @@ enum {
 size_t checkpoint_path(const uint8_t cluster[CLUSTER_ID_SIZE], struct span scope, uint64_t newest,
                        const uint8_t sha256[32], char path[CHECKPOINT_PATH_MAX]);
 
+/* Returns how long the URL of a store may be, so that those of the files of this scope fit. */
+size_t checkpoint_url_room(struct span scope);
+
 /* The log that the table belongs to. */
 struct checkpoint_log {
     uint8_t cluster[CLUSTER_ID_SIZE];

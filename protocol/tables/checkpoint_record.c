@@ -98,7 +98,7 @@ static const struct field fields[] = {
     {AT(newest), OF_END, 0, NUMBER_MAX, NULL,
      "newest: must be the newest change of the scope up to `end`, or 0 if there is none"},
     {AT(url), OF_END, 1, CHECKPOINT_URL_MAX, is_url,
-     "url: must begin with file:///, http:// or https://, at most 96 bytes, without password, "
+     "url: must begin with file:///, http:// or https://, at most 304 bytes, without password, "
      "query and fragment"},
     {AT(bytes), OF_END, 1, NUMBER_MAX, NULL, "bytes: must be the size of the file"},
     {AT(rows), OF_END, 0, NUMBER_MAX, NULL, "rows: must be the number of keys in the file"},

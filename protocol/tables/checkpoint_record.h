@@ -16,8 +16,10 @@
 enum {
     CHECKPOINT_SCOPE_MAX = 64,
     CHECKPOINT_NAME_MAX = 32,
-    CHECKPOINT_URL_MAX = 96,
-    CHECKPOINT_BODY_MAX = 512,
+    CHECKPOINT_URL_MAX = 304,
+    CHECKPOINT_SHORT_URL_MAX = 96, /* below feature level 9 */
+    CHECKPOINT_FILE_URL_MAX = 383, /* with the path of a file, as struct ca_checkpoint has it */
+    CHECKPOINT_BODY_MAX = 720,
     CHECKPOINT_TAKEOVER_S_MAX = 86400,
     CHECKPOINT_HOLD_S_MAX =
         60 * 86400, /* `every_s` and `hold_s` of the checkpointer, each 30 days */

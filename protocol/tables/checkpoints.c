@@ -1,8 +1,9 @@
 #include "protocol/tables/checkpoints.h"
 
 #include "protocol/log/cursor.h"
+#include "protocol/tables/checkpoint_list.h"
 
-_Static_assert(sizeof(struct checkpoint_scope) == 592, "rows have no padding");
+_Static_assert(sizeof(struct checkpoint_scope) == 1008, "rows have no padding");
 
 static void copy_text(char *to, size_t size, struct span text)
 {
@@ -103,7 +104,20 @@ static enum err drop(struct checkpoint_scope *scope, uint64_t id)
 static enum err check(const struct table_request *request, const char **detail)
 {
     struct checkpoint_record record;
-    return checkpoint_record_decode(request->body, &record, detail);
+    TRY(checkpoint_record_decode(request->body, &record, detail));
+    if (record.url.size > checkpoint_url_room(record.scope))
+        return table_reject(ERR_LIMIT, "url: with the path of a file, at most 383 bytes", detail);
+    return ERR_NONE;
+}
+
+static bool is_long(const struct table_request *request)
+{
+    struct checkpoint_record record;
+    const char *detail;
+    return request->body.size >
+               CHECKPOINT_BODY_MAX - (CHECKPOINT_URL_MAX - CHECKPOINT_SHORT_URL_MAX) ||
+           (checkpoint_record_decode(request->body, &record, &detail) == ERR_NONE &&
+            record.url.size > CHECKPOINT_SHORT_URL_MAX);
 }
 
 static enum err apply(void *table, const struct table_request *request,
@@ -172,11 +186,19 @@ static const struct table_error errors[] = {
     {0},
 };
 
+static const struct table_growth growth = {
+    {TABLE_EXTENSION(struct checkpoint_scope, newest.url, CHECKPOINT_SHORT_URL_MAX),
+     TABLE_EXTENSION(struct checkpoint_scope, older.url, CHECKPOINT_SHORT_URL_MAX)},
+    offsetof(struct checkpoints, short_rows),
+    is_long,
+};
+
 const struct table_def checkpoints_table = {
     .kind = ENTRY_CHECKPOINT,
     .feature_level = 2,
     .unsupported = table_needs_level_2,
     TABLE_ROWS(struct checkpoints, name),
+    .growth = &growth,
     .check = check,
     .apply = apply,
     .errors = errors,

@@ -38,6 +38,7 @@ struct checkpoint_scope {
 struct checkpoints {
     struct checkpoint_scope at[CHECKPOINTS_MAX];
     uint64_t count;
+    uint8_t short_rows[CHECKPOINTS_MAX * 592]; /* for table_save() */
 };
 
 extern const struct table_def checkpoints_table;

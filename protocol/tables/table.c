@@ -1,5 +1,7 @@
 #include "protocol/tables/table.h"
 
+#include "protocol/tables/settings.h"
+
 #include <assert.h>
 
 const char table_name_rule[] =
@@ -118,7 +120,13 @@ static enum err parse(const struct table_def *def, uint64_t feature_level, struc
     *request = (struct table_request){.body = body};
     if (def->columns != NULL)
         TRY(parse_columns(def, feature_level, request, detail));
-    return def->check != NULL ? def->check(request, detail) : ERR_NONE;
+    if (def->check != NULL)
+        TRY(def->check(request, detail));
+    if (def->growth == NULL || !def->growth->is_long(request))
+        return ERR_NONE;
+    request->feature_level = max_u64(request->feature_level, SETTINGS_LEVEL_LONG_NAMES);
+    return feature_level >= SETTINGS_LEVEL_LONG_NAMES ? ERR_NONE
+                                                      : table_reject(ERR_LIMIT, def->rule, detail);
 }
 
 enum err table_parse(const struct table_def *def, struct span body, struct table_request *request,
@@ -131,15 +139,6 @@ enum err table_check(const struct table_def *def, struct span body, const char *
 {
     struct table_request request;
     return table_parse(def, body, &request, detail);
-}
-
-enum err table_apply(const struct table_def *def, void *table, struct span body,
-                     const struct table_context *context)
-{
-    struct table_request request;
-    const char *detail;
-    TRY(parse(def, context->feature_level, body, &request, &detail));
-    return def->apply(table, &request, context);
 }
 
 const char *table_explain(const struct table_def *def, enum err err)
@@ -252,20 +251,100 @@ void table_merge(const struct table_def *def, const struct table_request *reques
 
 /* ---- encoding -------------------------------------------------------------------------------- */
 
+static size_t short_row_size(const struct table_def *def)
+{
+    const struct table_extension *at = def->growth->extensions;
+    return def->row_size - at[0].size - at[1].size;
+}
+
+static bool has_long_text(const struct table_def *def, const void *table)
+{
+    const struct table_extension *at = def->growth->extensions;
+    for (uint64_t slot = 0; slot < *count_of(def, table); slot++)
+        for (size_t i = 0; i < COUNT_OF(def->growth->extensions); i++)
+            if (at[i].size > 0 && row_at(def, table, slot)[at[i].offset] != 0)
+                return true;
+    return false;
+}
+
+/* Returns the part of a row that lies before extension `i`, or for the last `i` after all. */
+static struct table_extension short_part(const struct table_def *def, size_t i)
+{
+    const struct table_extension *at = def->growth->extensions;
+    if (i > 0 && at[i - 1].size == 0)
+        return (struct table_extension){0};
+    size_t begin = i > 0 ? at[i - 1].offset + at[i - 1].size : 0;
+    bool is_last = i == COUNT_OF(def->growth->extensions) || at[i].size == 0;
+    return (struct table_extension){begin, (is_last ? def->row_size : at[i].offset) - begin};
+}
+
+static struct span join_short_rows(const struct table_def *def, const void *table)
+{
+    uint8_t *start = byte_at(table, def->growth->short_rows_offset), *to = start;
+    for (uint64_t slot = 0; slot < *count_of(def, table); slot++) {
+        for (size_t i = 0; i <= COUNT_OF(def->growth->extensions); i++) {
+            const struct table_extension part = short_part(def, i);
+            memcpy(to, row_at(def, table, slot) + part.offset, part.size);
+            to += part.size;
+        }
+    }
+    return SPAN(start, (size_t)(to - start));
+}
+
+static void split_short_rows(const struct table_def *def, void *table, const uint8_t *from)
+{
+    for (uint64_t slot = 0; slot < *count_of(def, table); slot++) {
+        for (size_t i = 0; i <= COUNT_OF(def->growth->extensions); i++) {
+            const struct table_extension part = short_part(def, i);
+            memcpy(row_at(def, table, slot) + part.offset, from, part.size);
+            from += part.size;
+        }
+    }
+}
+
+/* Makes them depend on the rows alone, so that equal tables have equal bytes. */
+static void refresh_short_rows(const struct table_def *def, void *table)
+{
+    if (def->growth == NULL)
+        return;
+    memset(byte_at(table, def->growth->short_rows_offset), 0, def->rows_max * short_row_size(def));
+    if (!has_long_text(def, table))
+        join_short_rows(def, table);
+}
+
+enum err table_apply(const struct table_def *def, void *table, struct span body,
+                     const struct table_context *context)
+{
+    struct table_request request;
+    const char *detail;
+    TRY(parse(def, context->feature_level, body, &request, &detail));
+    enum err err = def->apply(table, &request, context);
+    refresh_short_rows(def, table);
+    return err;
+}
+
 struct span table_save(const struct table_def *def, const void *table)
 {
-    return SPAN(table, *count_of(def, table) * def->row_size);
+    if (def->growth != NULL && !has_long_text(def, table))
+        return join_short_rows(def, table);
+    return SPAN(table, *count_of(def, table) * def->row_size + (def->growth != NULL));
 }
 
 enum err table_load(const struct table_def *def, void *table, struct span saved)
 {
+    bool is_long = def->growth != NULL && saved.size > 1 && saved.size % 2 == 1;
+    bool is_short = def->growth != NULL && !is_long;
+    size_t size = saved.size - is_long, row_size = is_short ? short_row_size(def) : def->row_size;
     *count_of(def, table) = 0;
     memset(table, 0, def->rows_max * def->row_size);
-    if (saved.size % def->row_size != 0 || saved.size > def->rows_max * def->row_size)
+    if (size % row_size != 0 || size > def->rows_max * row_size)
         return ERR_BAD_MESSAGE;
-    if (saved.size > 0)
-        memcpy(table, saved.data, saved.size);
-    *count_of(def, table) = saved.size / def->row_size;
+    *count_of(def, table) = size / row_size;
+    if (is_short)
+        split_short_rows(def, table, saved.data);
+    else if (size > 0)
+        memcpy(table, saved.data, size);
+    refresh_short_rows(def, table);
     return ERR_NONE;
 }
 

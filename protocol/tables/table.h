@@ -16,7 +16,7 @@
 #include "protocol/message.h"
 #include "protocol/wire.h"
 
-enum { TABLE_COLUMNS_MAX = 32, TABLE_REQUEST_MAX = 512 };
+enum { TABLE_COLUMNS_MAX = 32, TABLE_REQUEST_MAX = 1024 };
 
 #define TABLE_NS_PER_S  UINT64_C(1000000000) /* log time is in nanoseconds */
 #define TABLE_UNCHANGED UINT64_MAX           /* a number that a client leaves as it is */
@@ -84,6 +84,24 @@ struct table_listing {
     size_t first_id; /* 0: the reply has no such field */
 };
 
+/* The bytes that feature level 9 has added to the end of a text in a row. */
+struct table_extension {
+    size_t offset, size;
+};
+
+/* Those of `member`, which had `short_size` bytes. */
+#define TABLE_EXTENSION(row, member, short_size) \
+    {offsetof(row, member) + (short_size), sizeof(((row *)0)->member) - (short_size)}
+
+/* A table with such texts is saved without their extensions while all of those are zero, so that
+ * earlier releases can read it. Otherwise it is saved with them, and with one more byte, by which
+ * the size tells the two formats apart. */
+struct table_growth {
+    struct table_extension extensions[2]; /* in the order of the row; unused ones are zero */
+    size_t short_rows_offset;             /* of the member in which table_save() joins the rows */
+    bool (*is_long)(const struct table_request *request); /* true if it needs feature level 9 */
+};
+
 struct table_def {
     enum entry_kind kind;
     uint64_t feature_level;  /* the level from which its entries are allowed */
@@ -92,6 +110,7 @@ struct table_def {
 
     size_t row_size, rows_max, key_size, count_offset; /* see TABLE_ROWS */
     struct table_listing listing;                      /* see TABLE_LISTING */
+    const struct table_growth *growth;                 /* optional */
 
     /* The key comes first, and a column without a name ends the array. Bodies and listings have
      * the columns in this order. Columns that share a member are alternatives. NULL: check and
@@ -194,7 +213,8 @@ void table_merge(const struct table_def *def, const struct table_request *reques
 /* ---- encoding -------------------------------------------------------------------------------- */
 
 /* The rows as they are stored on disk and sent between processes, which is as they are in memory
- * (little-endian, see bytes.h). They are borrowed until the table changes. */
+ * (little-endian, see bytes.h). They are borrowed until the table changes. A table with `growth`
+ * must be in writable memory, because its short rows are joined there. */
 struct span table_save(const struct table_def *def, const void *table);
 
 /* Replaces all rows by saved ones. Returns ERR_BAD_MESSAGE, and leaves the table empty, if the size

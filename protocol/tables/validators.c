@@ -4,9 +4,9 @@
 
 #include <strings.h>
 
-_Static_assert(sizeof(struct validator) == 32 + 256 + 64 + 32 + 16, "rows have no padding");
+_Static_assert(sizeof(struct validator) == 32 + 512 + 64 + 32 + 16, "rows have no padding");
 
-static const char url_rule[] = "url: must be http:// or https://, a host and a path, at most 255 "
+static const char url_rule[] = "url: must be http:// or https://, a host and a path, at most 511 "
                                "characters without whitespace, user, password and fragment";
 static const char tag_rule[] = "tag: must be at most 64 bytes, a tag or PATH/* for all tags below "
                                "a path; empty for every change";
@@ -115,12 +115,26 @@ static const struct table_error errors[] = {
     {0},
 };
 
+static bool is_long(const struct table_request *request)
+{
+    const struct validator *values = (const void *)request->values;
+    return strlen(values->url) > VALIDATOR_SHORT_URL_MAX ||
+           request->body.size > VALIDATORS_BODY_MAX - (VALIDATOR_URL_MAX - VALIDATOR_SHORT_URL_MAX);
+}
+
+static const struct table_growth growth = {
+    {TABLE_EXTENSION(struct validator, url, VALIDATOR_SHORT_URL_MAX + 1)},
+    offsetof(struct validators, short_rows),
+    is_long,
+};
+
 const struct table_def validators_table = {
     .kind = ENTRY_VALIDATOR,
     .feature_level = 2,
     .unsupported = table_needs_level_2,
     TABLE_ROWS(struct validators, name),
     TABLE_LISTING(VALIDATORS, validators, validators),
+    .growth = &growth,
     .columns = columns,
     .body_max = VALIDATORS_BODY_MAX,
     .rule = "body: must be a msgpack map {name, url, tag, secret, timeout_ms, on_failure} of a "

@@ -13,12 +13,13 @@
 enum {
     VALIDATORS_MAX = 64,
     VALIDATOR_NAME_MAX = 32,
-    VALIDATOR_URL_MAX = 255,
+    VALIDATOR_URL_MAX = 511,
+    VALIDATOR_SHORT_URL_MAX = 255, /* below feature level 9 */
     VALIDATOR_TAG_MAX = SELECTOR_SIZE,
     VALIDATOR_TIMEOUT_MS_MIN = 50,
     VALIDATOR_TIMEOUT_MS_MAX = 3000,
     VALIDATOR_TIMEOUT_MS_DEFAULT = 1000,
-    VALIDATORS_BODY_MAX = 640,
+    VALIDATORS_BODY_MAX = 896,
 };
 
 enum { VALIDATOR_FAILURE_REFUSES, VALIDATOR_FAILURE_ACCEPTS }; /* on_failure */
@@ -36,6 +37,7 @@ struct validator {
 struct validators {
     struct validator at[VALIDATORS_MAX];
     uint64_t count;
+    uint8_t short_rows[VALIDATORS_MAX * 400]; /* for table_save() */
 };
 
 extern const struct table_def validators_table;

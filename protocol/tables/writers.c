@@ -82,11 +82,23 @@ static const struct table_error errors[] = {
     {0},
 };
 
+static bool is_long(const struct table_request *request)
+{
+    return writers_name((const void *)request->values).size > CLIENT_NAME_MAX;
+}
+
+static const struct table_growth growth = {
+    {TABLE_EXTENSION(struct writer, name, CLIENT_NAME_MAX)},
+    offsetof(struct writers, short_rows),
+    is_long,
+};
+
 const struct table_def writers_table = {
     .kind = ENTRY_WRITER,
     .feature_level = SETTINGS_LEVEL_WRITER_NAMES,
     .unsupported = "the names of writers need cluster.feature_level 7",
     TABLE_ROWS(struct writers, writer),
+    .growth = &growth,
     .columns = columns,
     .body_max = BODY_BYTES_MAX,
     .rule = form_rule,

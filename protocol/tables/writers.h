@@ -11,11 +11,11 @@
 
 #include "protocol/tables/clients.h"
 
-enum { WRITERS_MAX = 4096, WRITERS_FRESH_S = 86400 };
+enum { WRITERS_MAX = 4096, WRITERS_FRESH_S = 86400, WRITER_NAME_MAX = 104 };
 
 struct writer {
     uint8_t writer[CLIENT_WRITER_SIZE]; /* the first bytes of the public key */
-    char name[CLIENT_NAME_MAX];         /* padded with zeros */
+    char name[WRITER_NAME_MAX];         /* padded with zeros; 32 bytes below feature level 9 */
     uint64_t is_operator;
     uint64_t renewed; /* log time */
 };
@@ -24,6 +24,7 @@ struct writer {
 struct writers {
     struct writer at[WRITERS_MAX];
     uint64_t count;
+    uint8_t short_rows[WRITERS_MAX * 64]; /* for table_save() */
 };
 
 extern const struct table_def writers_table;

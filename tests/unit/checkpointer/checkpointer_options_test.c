@@ -76,10 +76,9 @@ TEST(each_wrong_setting_is_named)
     WRONG(url, "files.example.com", "url");
     WRONG(url, "https:///cp", "url");
     WRONG(url, "https://files.example.com/c p", "url");
-    WRONG(url,
-          "https://files.example.com/a/path/that/is/longer/than/the/96/bytes"
-          "/that/the/table/of/checkpoints/has/for/it",
-          "url");
+    char long_url[CHECKPOINT_URL_MAX + 2];
+    snprintf(long_url, sizeof long_url, "https://h/%0*d", CHECKPOINT_URL_MAX - 9, 0);
+    WRONG(url, long_url, "url");
     WRONG(work, "work", "work");
     WRONG(work, NULL, "work");
     WRONG(name, "a name", "name");

@@ -93,13 +93,13 @@ TEST(consumers_keep_their_bytes)
 
 TEST(validators_keep_their_bytes)
 {
-    static const struct validators table = {.at = {{.name = "prices",
-                                                    .url = "https://host/check",
-                                                    .tag = "coke/*",
-                                                    .secret = "token",
-                                                    .timeout_ms = 1000,
-                                                    .on_failure = VALIDATOR_FAILURE_ACCEPTS}},
-                                            .count = 1};
+    static struct validators table = {.at = {{.name = "prices",
+                                              .url = "https://host/check",
+                                              .tag = "coke/*",
+                                              .secret = "token",
+                                              .timeout_ms = 1000,
+                                              .on_failure = VALIDATOR_FAILURE_ACCEPTS}},
+                                      .count = 1};
     static const struct piece pieces[] = {{0, "prices"},     {32, "https://host/check"},
                                           {288, "coke/*"},   {352, "token"},
                                           {384, "\xe8\x03"}, {392, "\x01"}};
@@ -116,23 +116,23 @@ TEST(revocations_keep_their_bytes)
 
 TEST(checkpoints_keep_their_bytes)
 {
-    static const struct checkpoints table = {.at = {{.name = "coke",
-                                                     .by = "builder",
-                                                     .build_id = NUMBER(1),
-                                                     .build_until = NUMBER(2),
-                                                     .hold_from = NUMBER(3),
-                                                     .hold_until = NUMBER(4),
-                                                     .newest = {.by = "one",
-                                                                .url = "file:///new",
-                                                                .sha256 = {1},
-                                                                .hash = {2},
-                                                                .id = NUMBER(5),
-                                                                .newest = NUMBER(6),
-                                                                .time = NUMBER(7),
-                                                                .bytes = NUMBER(8),
-                                                                .rows = NUMBER(9)},
-                                                     .older = {.by = "two", .rows = 1}}},
-                                             .count = 1};
+    static struct checkpoints table = {.at = {{.name = "coke",
+                                               .by = "builder",
+                                               .build_id = NUMBER(1),
+                                               .build_until = NUMBER(2),
+                                               .hold_from = NUMBER(3),
+                                               .hold_until = NUMBER(4),
+                                               .newest = {.by = "one",
+                                                          .url = "file:///new",
+                                                          .sha256 = {1},
+                                                          .hash = {2},
+                                                          .id = NUMBER(5),
+                                                          .newest = NUMBER(6),
+                                                          .time = NUMBER(7),
+                                                          .bytes = NUMBER(8),
+                                                          .rows = NUMBER(9)},
+                                               .older = {.by = "two", .rows = 1}}},
+                                       .count = 1};
     static const struct piece pieces[] = {
         {0, "coke"},
         {64, "builder"},

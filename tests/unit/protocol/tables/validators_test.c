@@ -2,6 +2,8 @@
 
 #include "tests/kit/test.h"
 
+#include <stdio.h>
+
 static struct validators table;
 static struct bytes body;
 
@@ -88,6 +90,30 @@ TEST(a_saved_table_is_the_same)
           ERR_NONE);
     CHECK(memcmp(&loaded, &table, sizeof table) == 0 && loaded.at[0].name[0] == 'a');
     CHECK(table_load(&validators_table, &loaded, SPAN(&table, 17)) == ERR_BAD_MESSAGE);
+}
+
+TEST(a_long_url_needs_level_9_and_only_then_changes_the_saved_form)
+{
+    static struct validators rows, back;
+    char url[VALIDATOR_URL_MAX + 1];
+    SCOPED(bytes) set = {0};
+    snprintf(url, sizeof url, "http://%0*d", VALIDATOR_URL_MAX - 7, 0);
+    struct validator_change values = nothing;
+    struct table_context context = {.feature_level = 8};
+    values.name = SPAN_TEXT("a");
+    values.url = SPAN(url, VALIDATOR_SHORT_URL_MAX);
+    validators_encode_body(&values, &set);
+    CHECK(table_apply(&validators_table, &rows, bytes_span(&set), &context) == ERR_NONE);
+    CHECK(table_save(&validators_table, &rows).size == 400);
+    bytes_clear(&set);
+    values.name = SPAN_TEXT("b");
+    values.url = SPAN_TEXT(url);
+    validators_encode_body(&values, &set);
+    CHECK(table_apply(&validators_table, &rows, bytes_span(&set), &context) == ERR_LIMIT);
+    context.feature_level = 9;
+    CHECK(table_apply(&validators_table, &rows, bytes_span(&set), &context) == ERR_NONE);
+    CHECK(table_load(&validators_table, &back, table_save(&validators_table, &rows)) == ERR_NONE);
+    CHECK(back.count == 2 && memcmp(&back, &rows, sizeof back) == 0);
 }
 
 TEST_MAIN_FIXTURE(NULL, tear_down)

@@ -53,8 +53,12 @@ TEST(a_full_table_drops_the_key_that_wrote_longest_ago)
 
 TEST(the_stored_layout_of_a_row_is_fixed)
 {
-    CHECK(sizeof(struct writer) == 64 && offsetof(struct writer, name) == 16);
-    CHECK(offsetof(struct writer, is_operator) == 48 && offsetof(struct writer, renewed) == 56);
+    static struct writers one = {.at = {{.name = "n", .is_operator = 1, .renewed = 2}}, .count = 1};
+    struct span row = table_save(&writers_table, &one);
+    CHECK(row.size == 64 && row.data[16] == 'n' && row.data[48] == 1 && row.data[56] == 2);
+    memset(one.at[0].name, 'n', 33);
+    row = table_save(&writers_table, &one);
+    CHECK(row.size == 136 + 1 && row.data[48] == 'n' && row.data[120] == 1 && row.data[128] == 2);
 }
 
 TEST_MAIN()
