@@ -134,10 +134,15 @@ static void name_sender(const struct certificate *certificate, struct entry *ent
                         struct bytes *body)
 {
     struct consumer_report report;
-    if (consumer_reports_parse(entry->body, &report) != ERR_NONE || report.prefix.data == NULL)
+    if (consumer_reports_parse(entry->body, &report) != ERR_NONE)
         return;
-    report.sender = certificate->name;
-    report.until_s = certificate->until;
+    bool is_watcher = report.prefix.data != NULL;
+    bool is_named =
+        is_watcher || certificate_name_is_extended(certificate->name, certificate->role);
+    if (!is_named && report.sender.size == 0)
+        return;
+    report.sender = is_named ? certificate->name : (struct span){0};
+    report.until_s = is_watcher ? certificate->until : 0;
     consumer_reports_encode(&report, body);
     entry->body = bytes_span(body);
 }

@@ -5,7 +5,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { NAME_SIZE = CONSUMER_LONG_NAME_MAX + CONSUMER_NAME_MAX + 2 };
+enum { NAME_SIZE = 2 * CONSUMER_LONG_NAME_MAX + 2 };
 
 struct census {
     uint32_t all, named, shared; /* the last two are those of one client */

@@ -1,6 +1,7 @@
 #include "protocol/tables/consumer_reports.h"
 
 #include "common/utf8.h"
+#include "protocol/log/certificate.h"
 #include "protocol/log/cursor.h"
 #include "protocol/tables/consumer_rejections.h"
 #include "protocol/tables/settings.h"
@@ -67,7 +68,7 @@ static enum err parse_name(const struct wire_value *value, void *to)
 
 static enum err parse_sender(const struct wire_value *value, void *to)
 {
-    return borrow_text(value, CONSUMER_NAME_MAX, to);
+    return borrow_text(value, CERTIFICATE_NAME_MAX, to);
 }
 
 static enum err parse_history(const struct wire_value *value, void *to)
@@ -87,6 +88,14 @@ static enum err parse_failure(const struct wire_value *value, void *to)
     return value->bytes.size > 0 ? borrow_text(value, CONSUMER_FAILURE_MAX, to) : ERR_BAD_REQUEST;
 }
 
+/* Other consumers count toward the limit of their name up to its first dot, so their reports name
+ * the sender only if that is not the same. */
+static bool names_follower(const struct consumer_report *report)
+{
+    return report->prefix.data == NULL &&
+           certificate_name_is_extended(report->sender, CERTIFICATE_CLIENT);
+}
+
 static enum err check_level_7(const struct table_request *parsed, const char **detail)
 {
     const struct consumer_report *report = (const void *)parsed->values;
@@ -97,7 +106,9 @@ static enum err check_level_7(const struct table_request *parsed, const char **d
         return table_reject(ERR_BAD_REQUEST, failure_rule, detail);
     if (table_given(parsed, EXPIRE_S) && (!is_watcher || report->expire_s < CONSUMER_EXPIRE_S_MIN))
         return table_reject(ERR_BAD_REQUEST, consumer_reports_expiry_rule, detail);
-    if ((table_given(parsed, SENDER) || table_given(parsed, UNTIL_S)) && !is_watcher)
+    if (((table_given(parsed, SENDER) && !names_follower(report)) ||
+         table_given(parsed, UNTIL_S)) &&
+        !is_watcher)
         return table_reject(ERR_BAD_REQUEST, sender_rule, detail);
     bool has_state = table_given(parsed, POSITION) || table_given(parsed, HISTORY) ||
                      table_given(parsed, FAILURE);
@@ -149,7 +160,7 @@ static struct span limited_name(const struct step *step)
 {
     struct span name = step->report.name;
     const uint8_t *dot = memchr(name.data, '.', name.size);
-    if (step->is_extended && step->owner.size > 0)
+    if ((step->is_extended || names_follower(&step->report)) && step->owner.size > 0)
         return step->owner;
     return dot != NULL && dot > name.data ? SPAN(name.data, (size_t)(dot - name.data)) : name;
 }
@@ -179,7 +190,8 @@ static enum err reject(const struct step *step, enum err err, const char *cause)
     const struct consumer_rejection rejection = {
         .name = step->report.name,
         .prefix = step->report.prefix,
-        .client = SPAN(client.data, min_u64(client.size, CONSUMER_NAME_MAX)),
+        .client = step->owner.size > 0 ? client
+                                       : SPAN(client.data, min_u64(client.size, CONSUMER_NAME_MAX)),
         .cause = SPAN_TEXT(cause),
         .ts = step->log->ts};
     if (step->is_extended)
@@ -332,6 +344,8 @@ enum err consumer_reports_parse(struct span body, struct consumer_report *report
         report->hold_s = CONSUMER_UNCHANGED;
     report->feature_level =
         is_rejection(report->name) ? SETTINGS_LEVEL_FLEETS : parsed.feature_level;
+    if (names_follower(report) || report->sender.size > CERTIFICATE_SHORT_NAME_MAX)
+        report->feature_level = SETTINGS_LEVEL_LONG_NAMES;
     return ERR_NONE;
 }
 
