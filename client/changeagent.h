@@ -457,10 +457,14 @@ struct ca_history {
  * log. */
 enum ca_code ca_history(struct ca *ca, const struct ca_history *query, struct ca_page **page);
 
-enum { CA_WRITER_NAME_SIZE = 33 };
+enum { CA_WRITER_NAME_SIZE = 33, CA_WRITER_FULL_NAME_SIZE = 101 };
 
 /* Finds the name of the client that wrote a row. `name` is empty if the row has no writer, if the
  * name is unknown, or if this client may not see it. */
+enum ca_code ca_writer_full_name(struct ca *ca, struct ca_bytes writer,
+                                 char name[CA_WRITER_FULL_NAME_SIZE]);
+
+/* The same, but `name` is also empty if it has more than 32 characters. */
 enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_WRITER_NAME_SIZE]);
 
 /* A point in the past. Set `id` or `time`, and zero the rest. A successful read replaces `time` by

@@ -122,10 +122,14 @@ enum ca_code ca_prefix_rule_remove(struct ca *ca, const char *prefix, struct ca_
 
 enum { CA_VALIDATORS_MAX = 64 };
 
+/* Programs that were built with a shorter `url` call the function without the suffix. */
+#define ca_validator  ca_validator_2
+#define ca_validators ca_validators_2
+
 /* A program that the leader asks before it logs a put; docs/validators.md. */
 struct ca_validator {
     char name[40];
-    char url[264];
+    char url[512];
     char tag[72];    /* of the changes it is asked about; PATH/ and a star: all tags below */
     char secret[40]; /* name of its bearer token in the files of the nodes */
     uint64_t timeout_ms;
@@ -420,8 +424,12 @@ enum ca_code ca_drain(struct ca *ca, int slot, bool on, struct ca_node *node);
 
 enum { CA_MEMBERS_MAX = 24, CA_WISHES_MAX = 16 };
 
+/* Programs that were built with shorter addresses call the function without the suffix. */
+#define ca_member  ca_member_2
+#define ca_members ca_members_2
+
 struct ca_member {
-    char node[40], name[72], peer[136], api[136], key[48];
+    char node[40], name[72], peer[272], api[272], key[48];
     char role[16];  /* voter; learner: gets the log, and will vote; replica; none: removed */
     char wish[16];  /* the role it will have when the pending change is done */
     char state[16]; /* how far that is: voter, syncing, ready, joining, leaving … */

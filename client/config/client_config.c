@@ -32,7 +32,7 @@ static const char *find_fault(const char *endpoint)
 {
     struct address address;
     if (strlen(endpoint) >= ADDRESS_TEXT_MAX)
-        return "an endpoint must have at most 255 bytes";
+        return "a host name can have at most 253 characters";
     if (string_starts_with(endpoint, "srv://"))
         return strcmp(endpoint, "srv://") == 0 ? "the name is missing, as in srv://example.com"
                                                : NULL;

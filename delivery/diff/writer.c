@@ -22,10 +22,10 @@ static const char *find_client_name(const struct ca_clients *clients, struct spa
 }
 
 static void ask(struct writer_cache *cache, struct ca_bytes writer, const char *key_id,
-                char name[CA_WRITER_NAME_SIZE])
+                char name[CA_WRITER_FULL_NAME_SIZE])
 {
     if (!cache->has_failed) {
-        enum ca_code code = ca_writer_name(cache->ca, writer, name);
+        enum ca_code code = ca_writer_full_name(cache->ca, writer, name);
         if (code == CA_OK)
             return;
         cache->has_failed = true;
@@ -33,7 +33,7 @@ static void ask(struct writer_cache *cache, struct ca_bytes writer, const char *
             cache->clients.count = 0;
     }
     const char *listed = find_client_name(&cache->clients, SPAN_TEXT(key_id));
-    span_to_string(name, CA_WRITER_NAME_SIZE, SPAN_TEXT(listed != NULL ? listed : ""));
+    span_to_string(name, CA_WRITER_FULL_NAME_SIZE, SPAN_TEXT(listed != NULL ? listed : ""));
 }
 
 struct span writer_name(struct writer_cache *cache, struct ca_bytes writer)

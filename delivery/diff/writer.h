@@ -17,7 +17,7 @@ enum { WRITER_CACHE_MAX = 64 };
 struct writer_cache {
     struct ca *ca;
     struct {
-        char key_id[WRITER_KEY_ID_SIZE], name[CA_WRITER_NAME_SIZE];
+        char key_id[WRITER_KEY_ID_SIZE], name[CA_WRITER_FULL_NAME_SIZE];
     } at[WRITER_CACHE_MAX];
     uint32_t next;   /* the slot to replace */
     bool has_failed; /* the cluster is not asked again; only `clients` is used */

@@ -45,11 +45,13 @@ enum ca_code ca_history(struct ca *ca, const struct ca_history *query, struct ca
 
 static enum err copy_writer_name(void *into, const struct message *reply)
 {
-    span_to_string(into, CA_WRITER_NAME_SIZE, reply->writer_name_is.name);
+    const struct message_writer_name_is *is = &reply->writer_name_is;
+    span_to_string(into, CA_WRITER_FULL_NAME_SIZE, is->name.size > 0 ? is->name : is->long_name);
     return ERR_NONE;
 }
 
-enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_WRITER_NAME_SIZE])
+enum ca_code ca_writer_full_name(struct ca *ca, struct ca_bytes writer,
+                                 char name[CA_WRITER_FULL_NAME_SIZE])
 {
     name[0] = '\0';
     if (writer.size == 0)
@@ -61,6 +63,15 @@ enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_
         return client_no_memory(ca);
     request->message.writer_name.writer = SPAN(writer.data, writer.size);
     return client_call(ca, request, copy_writer_name, name);
+}
+
+enum ca_code ca_writer_name(struct ca *ca, struct ca_bytes writer, char name[CA_WRITER_NAME_SIZE])
+{
+    char full[CA_WRITER_FULL_NAME_SIZE];
+    enum ca_code code = ca_writer_full_name(ca, writer, full);
+    if (!span_to_string(name, CA_WRITER_NAME_SIZE, SPAN_TEXT(full)))
+        name[0] = '\0';
+    return code;
 }
 
 struct point_read {

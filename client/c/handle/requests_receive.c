@@ -137,7 +137,10 @@ static void on_hello(struct ca *ca, uint32_t slot, const struct message_hello_is
     resolve_stream(node, hello->stream);
     node->denials = 0;
     ca->reads_some = span_is(hello->role, "client") && hello->stream.size == 0;
-    node_list_update(ca, ENDPOINT_FROM_HELLO, hello->endpoints.at, hello->endpoints.count);
+    struct texts members = hello->endpoints;
+    for (uint32_t i = 0; i < hello->long_endpoints.count && members.count < TEXTS_MAX; i++)
+        members.at[members.count++] = hello->long_endpoints.at[i];
+    node_list_update(ca, ENDPOINT_FROM_HELLO, members.at, members.count);
     note_born(ca, hello->born);
     note_log_now(ca, hello->now);
     endpoints_ready(&ca->endpoints, slot);

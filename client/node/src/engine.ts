@@ -374,7 +374,7 @@ export class Engine {
     node.stream = hello.stream ?? "";
     node.denials = 0;
     node.knowsBatch = hello.verbs?.includes("batch") ?? false;
-    updateMembers(this.nodes, hello.endpoints ?? []);
+    updateMembers(this.nodes, [...hello.endpoints ?? [], ...hello.long_endpoints ?? []]);
     const now = BigInt(hello.now ?? 0);
     // An older server has none: that counts only if no other has replied lately.
     if (now > 0n || nowMs - this.#logNowMs >= TOO_OLD_MS) {

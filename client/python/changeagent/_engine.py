@@ -331,7 +331,7 @@ class Engine:
         self._compare_histories(node, hello.get("history") or hello.get("retired") or "")
         node.stream = resolve_stream(hello.get("stream") or "", node.endpoint)
         node.denials, node.knows_batch = 0, "batch" in (hello.get("verbs") or ())
-        update_members(self.nodes, hello.get("endpoints") or ())
+        update_members(self.nodes, [*(hello.get("endpoints") or ()), *(hello.get("long_endpoints") or ())])
         now = hello.get("now") or 0
         if now or now_ms - self.log_now_ms >= TOO_OLD_MS:  # an older server has none: only if no other replied lately
             self.log_now, self.log_now_ms, self._needs_log_now = now, now_ms, False

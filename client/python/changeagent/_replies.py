@@ -23,7 +23,8 @@ REPLY_TYPES: Dict[str, Any] = {
     "cursor": str, "cluster": str, "stream": str, "ack": str, "changes": list, "change": dict, "next": str,
     "prev": (str, int), "at_start": bool, "at_end": bool, "scanned_to": int, "count": int, "bytes": int, "exact": bool,
     "stale": bool, "head": int, "contact_ms": int, "parent": str, "fork_id": int, "unmet": int, "current": int,
-    "verbs": list, "consumers": list, "endpoints": list, "reset": bool, "synced": bool, "resume": bytes,
+    "verbs": list, "consumers": list, "endpoints": list, "long_endpoints": list,
+    "reset": bool, "synced": bool, "resume": bytes,
     "earliest_id": int, "checkpoints": list, "wait_ms": int, "size": int, "offset": int, "data": bytes,
     "encoding": str, "encoded": bytes, "decoded_size": int}
 ROW_TYPES: Dict[str, Any] = {
