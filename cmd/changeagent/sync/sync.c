@@ -4,6 +4,7 @@
 #include "client/program/stop_signal.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
+#include "cmd/changeagent/sync/consumer_name.h"
 #include "cmd/changeagent/verbs.h"
 #include "common/quantity.h"
 #include "common/text.h"
@@ -122,16 +123,10 @@ static enum err open_target(const struct args *args, struct state_dir *state,
     return version_set_read_live(state, &directory->live, failure);
 }
 
-/* A certificate owns only the names that begin with its own. If it is named after the host in
- * SERVICE.HOST or SERVICE.HOST.DOMAIN, the two parts change places. */
 static const char *consumer_name(const char *given, const char *certificate, char name[NAME_MAX])
 {
-    if (given == NULL || certificate == NULL)
+    if (given == NULL || certificate == NULL || !consumer_name_adapt(given, certificate, name))
         return given;
-    struct span rest = SPAN_TEXT(given), service = span_take_until(&rest, '.');
-    if (span_is(service, certificate) || !span_is(span_take_until(&rest, '.'), certificate))
-        return given;
-    snprintf(name, NAME_MAX, "%s.%.*s", certificate, (int)service.size, given);
     print_stderr("sync: reporting as %s, because the certificate %s does not permit the name %s",
                  name, certificate, given);
     return name;
