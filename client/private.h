@@ -38,9 +38,19 @@ bool credentials_inspect(const char *path, const char *key_file, struct credenti
 const char *credentials_name(const struct ca *ca);
 
 /* Returns true, with a sentence in `text`, if the handle's certificate expires within 30 days. */
-enum { CREDENTIALS_WARNING_MAX = 160 };
+enum { CREDENTIALS_WARNING_MAX = 240 };
 bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
                                 char text[CREDENTIALS_WARNING_MAX]);
+
+struct credentials;
+
+/* Returns why a client that uses `last` rejects `next` as a renewal, or NULL. */
+const char *credentials_objection(const struct credentials *last, const struct credentials *next);
+
+/* Returns why the nodes of this handle may not serve a client that replaces `last` by `next`, or
+ * NULL. */
+const char *credentials_lockout(const struct ca *ca, const struct credentials *last,
+                                const struct credentials *next);
 
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);

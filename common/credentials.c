@@ -228,6 +228,40 @@ enum err credentials_read(struct credentials *credentials, const char *path,
     return err;
 }
 
+bool credentials_parse(struct credentials *credentials, struct span text)
+{
+    char wrong[CREDENTIALS_WRONG_MAX];
+    struct place place = {.path = "", .wrong = wrong};
+    *credentials = (struct credentials){0};
+    return text.size > 0 && text.size <= FILE_BYTES_MAX &&
+           parse(&place, text, credentials) == ERR_NONE;
+}
+
+static bool is_subset(const uint8_t (*keys)[KEY_SIZE], uint32_t count,
+                      const uint8_t (*known)[KEY_SIZE], uint32_t known_count)
+{
+    for (uint32_t i = 0; i < count; i++) {
+        uint32_t at = 0;
+        while (at < known_count && memcmp(keys[i], known[at], KEY_SIZE) != 0)
+            at++;
+        if (at == known_count)
+            return false;
+    }
+    return true;
+}
+
+bool credentials_add_authority(const struct credentials *last, const struct credentials *next)
+{
+    return !is_subset(next->authorities, next->authority_count, last->authorities,
+                      last->authority_count);
+}
+
+bool credentials_add_server_key(const struct credentials *last, const struct credentials *next)
+{
+    return !is_subset(next->server_keys, next->server_key_count, last->server_keys,
+                      last->server_key_count);
+}
+
 static enum err parse_key(struct place *place, struct span text, uint8_t secret_key[KEY_SIZE])
 {
     SCOPED(credentials) credentials = {0};

@@ -23,7 +23,7 @@
 enum {
     CREDENTIALS_KEYS_MAX = 2,
     CREDENTIALS_CERTIFICATE_MAX = 4096,
-    CREDENTIALS_NAME_MAX = 32,
+    CREDENTIALS_NAME_MAX = 100,
     CREDENTIALS_PATH_MAX = 4096,
     CREDENTIALS_WRONG_MAX = 512,
 };
@@ -47,6 +47,13 @@ struct credentials {
  * is corrupt, or not a credentials file.  ERR_NOMEM. */
 MUST_USE enum err credentials_read(struct credentials *credentials, const char *path,
                                    char wrong[CREDENTIALS_WRONG_MAX]);
+
+/* Reads the content of such a file. Returns false if it is none. */
+bool credentials_parse(struct credentials *credentials, struct span text);
+
+/* Returns true if `next` names an authority or a cluster key that `last` does not. */
+bool credentials_add_authority(const struct credentials *last, const struct credentials *next);
+bool credentials_add_server_key(const struct credentials *last, const struct credentials *next);
 
 /* Reads the secret key of a key file (keys.h) or of a credentials file. Errors as credentials_read.
  */

@@ -1,8 +1,13 @@
 #include "delivery/source/renewal_check.h"
 
+#include "client/private.h"
+#include "client/program/print_text.h"
+#include "common/credentials.h"
 #include "common/text.h"
 #include "delivery/diff/differences.h"
 #include "protocol/log/certificate.h"
+
+#include <inttypes.h>
 
 /* The certificate borrows from `body`. */
 static bool read_certificate(struct span file, struct bytes *body, struct certificate *certificate)
@@ -36,4 +41,46 @@ bool renewal_check_locks_out(const struct ca_row *from, const struct ca_row *to,
         return false;
     return (may_watch(&last, SPAN_TEXT(prefix)) && !may_watch(&next, SPAN_TEXT(prefix))) ||
            (may_watch(&last, SPAN_OF(from->key)) && !may_watch(&next, SPAN_OF(from->key)));
+}
+
+static bool read_public(const struct ca_row *row, struct credentials *credentials)
+{
+    struct span file = difference_data(row);
+    return file.size > 0 &&
+           memmem(file.data, file.size, "server-key", strlen("server-key")) != NULL &&
+           credentials_parse(credentials, file) && credentials_are_public(credentials);
+}
+
+static void note(struct renewal_harm *harm, const char *path, const char *reason)
+{
+    if (reason != NULL && harm->count++ == 0) {
+        harm->path = path;
+        harm->reason = reason;
+    }
+}
+
+void renewal_check_add(struct renewal_check *check, const struct ca *ca, const char *path,
+                       const struct ca_row *from, const struct ca_row *to)
+{
+    if (from == NULL)
+        return;
+    SCOPED(credentials) last = {0}, next = {0};
+    if (!read_public(from, &last) || !read_public(to, &next))
+        return;
+    note(&check->rejected, path, credentials_objection(&last, &next));
+    note(&check->locked_out, path, credentials_lockout(ca, &last, &next));
+}
+
+void renewal_check_warn(const struct renewal_check *check)
+{
+    const struct renewal_harm *harm = &check->rejected;
+    if (harm->count > 0)
+        print_stderr("publish: warning: machines will reject %" PRIu64 " of these certificates, "
+                     "unless you have installed them there as KEYFILE.cred (%s: %s)",
+                     harm->count, harm->path, harm->reason);
+    harm = &check->locked_out;
+    if (harm->count > 0)
+        print_stderr("publish: warning: %" PRIu64 " of these certificates can lock their machines "
+                     "out (%s: %s); restart all servers with their new files first",
+                     harm->count, harm->path, harm->reason);
 }

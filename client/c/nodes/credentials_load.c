@@ -17,19 +17,6 @@ static bool reject(char wrong[CREDENTIALS_WRONG_MAX], const char *path, const ch
 
 /* ---- renewals -------------------------------------------------------------------------------- */
 
-static bool is_subset(const uint8_t (*keys)[KEY_SIZE], uint32_t count,
-                      const uint8_t (*known)[KEY_SIZE], uint32_t known_count)
-{
-    for (uint32_t i = 0; i < count; i++) {
-        uint32_t at = 0;
-        while (at < known_count && memcmp(keys[i], known[at], KEY_SIZE) != 0)
-            at++;
-        if (at == known_count)
-            return false;
-    }
-    return true;
-}
-
 /* Returns why the credentials do not work with this key, or NULL. */
 static const char *find_fault(const struct credentials *credentials, const uint8_t key[KEY_SIZE],
                               uint64_t *until)
@@ -52,19 +39,17 @@ static const char *find_fault(const struct credentials *credentials, const uint8
     return NULL;
 }
 
-/* Returns why `next` may not replace `last`, or NULL. An older certificate is rejected, because a
- * rollback or a restore would otherwise lock the client out. */
-static const char *find_objection(const struct credentials *last, const struct credentials *next)
+/* An older certificate is rejected, because a rollback or a restore would otherwise lock the client
+ * out. */
+const char *credentials_objection(const struct credentials *last, const struct credentials *next)
 {
     uint64_t until = 0, last_until = 0;
     const char *fault = find_fault(next, last->public_key, &until);
     if (fault != NULL)
         return fault;
-    if (!is_subset(next->authorities, next->authority_count, last->authorities,
-                   last->authority_count))
+    if (credentials_add_authority(last, next))
         return "it names another authority";
-    if (!is_subset(next->server_keys, next->server_key_count, last->server_keys,
-                   last->server_key_count))
+    if (credentials_add_server_key(last, next))
         return "it names another cluster key";
     if (strcmp(next->certificate, last->certificate) != 0 &&
         find_fault(last, last->public_key, &last_until) == NULL && until < last_until)
@@ -78,7 +63,7 @@ static void renew(const char *path, struct credentials *last, char wrong[CREDENT
     if (credentials_read(&next, path, wrong) != ERR_NONE)
         return;
     const char *objection =
-        credentials_are_public(&next) ? find_objection(last, &next) : "it contains a secret";
+        credentials_are_public(&next) ? credentials_objection(last, &next) : "it contains a secret";
     if (objection != NULL)
         reject(wrong, path, objection);
     else
@@ -131,7 +116,7 @@ static bool choose(const char *path, const char *key_file, const uint8_t key[KEY
     if (err != ERR_NONE && !has_current)
         return err == ERR_NOT_FOUND && read_trusted(path, key, found, wrong) == ERR_NONE;
     bool prefers_current =
-        has_current && (err != ERR_NONE || find_objection(&saved, current) == NULL);
+        has_current && (err != ERR_NONE || credentials_objection(&saved, current) == NULL);
     *found = prefers_current ? *current : saved;
     forget_secret(found);
     wrong[0] = '\0';

@@ -38,6 +38,35 @@ bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
     return true;
 }
 
+static bool has_server_key(const struct credentials *credentials, const uint8_t key[KEY_SIZE])
+{
+    for (uint32_t i = 0; i < credentials->server_key_count; i++)
+        if (memcmp(credentials->server_keys[i], key, KEY_SIZE) == 0)
+            return true;
+    return false;
+}
+
+/* The first authority of a file is the one that has signed its certificate. */
+static bool has_same_signer(const struct credentials *a, const struct credentials *b)
+{
+    return memcmp(a->authorities[0], b->authorities[0], SIGNING_KEY_SIZE) == 0;
+}
+
+const char *credentials_lockout(const struct ca *ca, const struct credentials *last,
+                                const struct credentials *next)
+{
+    for (uint32_t slot = 0; slot < ca->endpoints.count; slot++) {
+        const struct conn *conn = &ca->nodes[slot].conn;
+        if (conn->up && has_server_key(last, conn->server_key) &&
+            !has_server_key(next, conn->server_key))
+            return "it lacks the cluster key that a server still presents";
+    }
+    bool is_proven = ca->renewal != NULL && has_same_signer(&ca->renewal->credentials, next);
+    if (!is_proven && !has_same_signer(last, next))
+        return "another authority has signed it, which the servers may not trust yet";
+    return NULL;
+}
+
 void credentials_renewal_warn(struct ca *ca, const char warning[CREDENTIALS_WRONG_MAX])
 {
     char line[CREDENTIALS_WRONG_MAX + 64];

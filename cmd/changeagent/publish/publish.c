@@ -50,6 +50,7 @@ struct publish {
     uint64_t key_count;    /* that have a file, or exist without one */
     uint64_t kept_count;   /* keys without a file that are not deleted */
     uint64_t bad_count, unmarked_count;
+    struct renewal_check renewals;
     bool writes_private;
     struct progress progress;
 };
@@ -267,6 +268,7 @@ static enum ca_code plan_file(struct publish *publish, const struct source_file 
         const struct difference difference = {
             .key = SPAN_TEXT(file->key), .from = current, .to = &row.row, .parts = row.parts};
         publish->writes_private = publish->writes_private || is_private;
+        renewal_check_add(&publish->renewals, publish->target.ca, file->path, current, &row.row);
         add_difference(publish, &difference, check_unmarked(publish, file, &row.row));
     }
     return CA_OK;
@@ -406,6 +408,7 @@ static void report_counts(const struct publish *publish)
     if (publish->kept_count > KEYS_SHOWN)
         print_stderr("publish: keeping %" PRIu64 " more keys that have no file",
                      publish->kept_count - KEYS_SHOWN);
+    renewal_check_warn(&publish->renewals);
     if (publish->unmarked_count > KEYS_SHOWN)
         print_stderr("publish: warning: %" PRIu64 " more files look secret, but are not private",
                      publish->unmarked_count - KEYS_SHOWN);
