@@ -220,7 +220,7 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
                  "keep its data, because no node of the new site replies with a leader; run doctor "
                  "with the endpoints of both sites. If the new site is lost or was forced by "
                  "mistake, keep it stopped, and run `changeagent node reinstate --endpoints "
-                 "%.130s`",
+                 "%.271s`",
                  node->endpoint);
         doctor_findings_add(
             findings, DOCTOR_BAD, subject, remedy,
@@ -231,7 +231,7 @@ void doctor_judge_retired(const struct doctor_facts *facts, const struct doctor_
         snprintf(missing, sizeof missing, ", which lacks any changes that it has after %" PRIu64,
                  status_counter(&successor->status, "api", "fork_id"));
     snprintf(remedy, sizeof remedy,
-             "stop it, move its data directory aside, and start it with `--join %.130s`; "
+             "stop it, move its data directory aside, and start it with `--join %.271s`; "
              "`changeagent salvage DIR` prints the changes in the old directory. To return to this "
              "history instead, stop the new site and run `changeagent node reinstate`",
              successor->endpoint);
@@ -296,7 +296,7 @@ static void report_left_behind(const struct doctor_node *reference,
     size_t used = strlen(remedy);
     snprintf(remedy + used, sizeof remedy - used,
              ". Then stop the empty nodes, move their data directories aside, and start them with "
-             "`--join %.130s`",
+             "`--join %.271s`",
              survivor->endpoint);
     doctor_findings_add(findings, DOCTOR_BAD, "cluster", remedy,
                         "is new and empty: no change has ever been written to cluster %s, but "

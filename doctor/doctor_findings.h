@@ -6,7 +6,7 @@
 
 enum doctor_level { DOCTOR_OK, DOCTOR_WARN, DOCTOR_BAD };
 
-enum { DOCTOR_REMEDY_MAX = 512 };
+enum { DOCTOR_REMEDY_MAX = 768 };
 
 struct doctor_finding {
     enum doctor_level level;

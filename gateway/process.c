@@ -220,7 +220,7 @@ static enum err open_server(struct process *process)
         .key = (const char *)process->key.data,
         .client_ca = (const char *)process->client_ca.data,
     };
-    char url[300];
+    char url[480];
     TRY(http_server_open(&process->server, &process->gateway, &server));
     int host = (int)(strrchr(process->listen, ':') - process->listen);
     snprintf(url, sizeof url, "%s://%.*s:%u%s/", process->gateway.scheme, host, process->listen,

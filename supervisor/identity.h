@@ -13,7 +13,7 @@ struct identity {
     char data[PATH_MAX], run_dir[PATH_MAX]; /* absolute */
     pid_t lock_holder; /* after ERR_LOCKED: the process that holds the lock; 0: not known */
     struct keys keys;
-    char name[33]; /* in the credentials; empty: there are none */
+    char name[CREDENTIALS_NAME_MAX + 1]; /* in the credentials; empty: there are none */
 };
 
 /* Creates the data directory if it is missing, and locks it. Waits at most wait_ms for the lock,

@@ -11,7 +11,7 @@
 #include <stdint.h>
 #include <sys/types.h>
 
-enum { PIDFILE_PROCESSES_MAX = 8, PIDFILE_VALUES_MAX = 8, PIDFILE_TEXT_MAX = 256 };
+enum { PIDFILE_PROCESSES_MAX = 8, PIDFILE_VALUES_MAX = 8, PIDFILE_TEXT_MAX = 480 };
 
 struct pidfile_process {
     const char *name; /* constant; NULL after pidfile_read */

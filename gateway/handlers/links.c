@@ -14,7 +14,7 @@ static enum http_next write_links(struct http_request *request, const struct lin
 {
     const char *host = http_request_header(request, "Host");
     struct json_out json = {.to = &request->reply.body};
-    char base[512] = "", url[600];
+    char base[1024] = "", url[1112];
     if (are_absolute && host != NULL)
         snprintf(base, sizeof base, "%s://%s%s/", request->gateway->scheme, host,
                  request->gateway->prefix);
