@@ -11,7 +11,11 @@
 
 #include <sys/socket.h>
 
-enum { ADDRESS_TEXT_MAX = 256, ADDRESSES_MAX = 64 };
+enum {
+    ADDRESS_HOST_MAX = 255, /* a DNS name has 253 characters; with its final dot and a NUL */
+    ADDRESS_TEXT_MAX = 272, /* the same with scheme and port */
+    ADDRESSES_MAX = 64,
+};
 
 struct address {
     struct sockaddr_storage at;

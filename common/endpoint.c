@@ -75,7 +75,7 @@ void endpoint_text_set_default_port(char *endpoint, bool has_keys)
 
 /* ---- probes ---------------------------------------------------------------------------------- */
 
-bool probe_split(const char *endpoint, char host[128], char port[8])
+bool probe_split(const char *endpoint, char host[ADDRESS_HOST_MAX], char port[8])
 {
     const char *colon = strrchr(endpoint, ':');
     if (strncmp(endpoint, "tcp://", 6) != 0 || colon == NULL || colon <= endpoint + 6)
@@ -86,7 +86,7 @@ bool probe_split(const char *endpoint, char host[128], char port[8])
         end--;
     }
     size_t size = (size_t)(end - begin), digits = strlen(colon + 1);
-    if (size == 0 || size >= 128 || digits == 0 || digits >= 8)
+    if (size == 0 || size >= ADDRESS_HOST_MAX || digits == 0 || digits >= 8)
         return false;
     memcpy(host, begin, size);
     host[size] = '\0';
@@ -96,7 +96,7 @@ bool probe_split(const char *endpoint, char host[128], char port[8])
 
 bool probe_is_loopback(const char *endpoint)
 {
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     if (strncmp(endpoint, "ipc://", 6) == 0)
         return true;
     return probe_split(endpoint, host, port) &&
@@ -106,14 +106,14 @@ bool probe_is_loopback(const char *endpoint)
 
 bool probe_is_wildcard(const char *endpoint)
 {
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     return probe_split(endpoint, host, port) &&
            (strcmp(host, "*") == 0 || strcmp(host, "0.0.0.0") == 0 || strcmp(host, "::") == 0);
 }
 
 static struct addrinfo *look_up(const char *endpoint, int kind)
 {
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     struct addrinfo hints = {.ai_socktype = kind}, *infos = NULL;
     if (!probe_split(endpoint, host, port) || getaddrinfo(host, port, &hints, &infos) != 0)
         return NULL;
@@ -193,7 +193,7 @@ static bool is_port_text(const char *text)
 
 bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], const char **reason)
 {
-    char host[128], port[8] = "7603";
+    char host[ADDRESS_HOST_MAX], port[8] = "7603";
     const char *from = strncmp(text, "tcp://", 6) == 0 ? text + 6 : text;
     const char *colon = strrchr(from, ':');
     size_t size = strlen(from);
@@ -210,6 +210,8 @@ bool server_address_parse(const char *text, char endpoint[SERVER_ADDRESS_MAX], c
         from++;
         size -= 2;
     }
+    if (size >= sizeof host)
+        *reason = "a host name can have at most 253 characters";
     if (size == 0 || size >= sizeof host)
         return false;
     memcpy(host, from, size);
@@ -239,7 +241,7 @@ static bool same_address(const struct sockaddr *a, const struct sockaddr *b)
 
 bool server_address_is_own(const char *endpoint)
 {
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     struct addrinfo hints = {.ai_socktype = SOCK_STREAM}, *found = NULL;
     struct ifaddrs *own = NULL;
     bool is_own = false;
@@ -299,8 +301,8 @@ bool endpoint_has_name(const char *endpoint)
 
 bool endpoint_replace_host(const char *endpoint, const char *host, char out[SERVER_ADDRESS_MAX])
 {
-    char former[128], port[8];
-    if (!probe_split(endpoint, former, port))
+    char former[ADDRESS_HOST_MAX], port[8];
+    if (strlen(host) >= ADDRESS_HOST_MAX || !probe_split(endpoint, former, port))
         return false;
     server_address_print(host, port, out);
     return true;

@@ -2,6 +2,7 @@
 #ifndef COMMON_ENDPOINT_H
 #define COMMON_ENDPOINT_H
 
+#include "common/address.h"
 #include "common/bytes.h"
 #include "common/err.h"
 
@@ -42,14 +43,14 @@ bool probe_is_wildcard(const char *endpoint);
 MUST_USE enum err probe_local_address(const char *endpoint, char *text, size_t size);
 
 /* Copies host and port, without the brackets of an IPv6 address. False: not tcp://HOST:PORT. */
-bool probe_split(const char *endpoint, char host[128], char port[8]);
+bool probe_split(const char *endpoint, char host[ADDRESS_HOST_MAX], char port[8]);
 
 /* ---- addresses of servers -------------------------------------------------------------------- */
 
 /* Where a server is found, as people write it: HOST or HOST:PORT; and which of
  * the addresses are those of this machine. */
 
-enum { SERVER_ADDRESS_MAX = 256, SERVER_ADDRESS_LIST_MAX = 512 };
+enum { SERVER_ADDRESS_MAX = ADDRESS_TEXT_MAX, SERVER_ADDRESS_LIST_MAX = 512 };
 
 /* Makes tcp://HOST:PORT of HOST, HOST:PORT, an IPv6 address, or an endpoint. Without a port it is
  * 7603, where clients with keys connect. False: `*reason` gets a constant sentence. */
@@ -69,7 +70,8 @@ void server_address_print(const char *host, const char *port, char endpoint[SERV
 /* True if the endpoint is tcp://HOST:PORT and HOST is a name, not an IP address. */
 bool endpoint_has_name(const char *endpoint);
 
-/* Prints the endpoint with another host. Returns false if it is not tcp://HOST:PORT. */
+/* Prints the endpoint with another host. Returns false if it is not tcp://HOST:PORT, or if the
+ * host is too long. */
 bool endpoint_replace_host(const char *endpoint, const char *host, char out[SERVER_ADDRESS_MAX]);
 
 /* ---- entries of a list of servers ------------------------------------------------------------ */

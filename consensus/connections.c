@@ -175,9 +175,9 @@ void connections_on_call(struct connections *connections, const struct raft *raf
 {
     struct connection *connection = &connections->at[slot];
     char endpoint[SERVER_ADDRESS_MAX];
+    _Static_assert(sizeof endpoint <= sizeof connection->caller, "every endpoint fits");
     if (!connections->follows_moves ||
-        !endpoint_replace_host(raft_peer(raft, slot).endpoint, host, endpoint) ||
-        strlen(endpoint) >= sizeof connection->caller)
+        !endpoint_replace_host(raft_peer(raft, slot).endpoint, host, endpoint))
         return;
     memcpy(connection->caller, endpoint, strlen(endpoint) + 1);
     connection->called_ms = now_ms;

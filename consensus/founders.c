@@ -124,7 +124,7 @@ static enum err list_servers(const struct service_base *base, struct server_list
 
 static bool has_host(const struct server_list *list, const char *host)
 {
-    char at[128], port[8];
+    char at[ADDRESS_HOST_MAX], port[8];
     for (uint32_t i = 0; i < list->count; i++)
         if (probe_split(list->at[i], at, port) && strcmp(at, host) == 0)
             return true;
@@ -153,7 +153,7 @@ enum err founders_count(const struct service_base *base, const char *host, uint6
 
 static bool has_host_of(const struct server_list *list, const char *endpoint)
 {
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     return endpoint != NULL && probe_split(endpoint, host, port) && has_host(list, host);
 }
 

@@ -63,7 +63,8 @@ static enum err count_initial_members(struct setup_head *head)
 static enum err apply_credentials(struct setup_head *head)
 {
     struct setup *setup = &head->setup;
-    char host[SERVER_ADDRESS_MAX], endpoint[SERVER_ADDRESS_MAX], listen_host[128], port[8];
+    char host[SERVER_ADDRESS_MAX], endpoint[SERVER_ADDRESS_MAX], listen_host[ADDRESS_HOST_MAX],
+        port[8];
     bool has_credentials = head->base.credentials != NULL;
     if (setup->listen == NULL)
         setup->listen = has_credentials ? "tcp://*:7602" : "tcp://127.0.0.1:7602";
@@ -74,8 +75,8 @@ static enum err apply_credentials(struct setup_head *head)
         return count_initial_members(head);
     TRY(founders_find_host(&head->base, host));
     server_address_print(host, port, endpoint);
-    if (strlen(endpoint) >= sizeof setup->own) {
-        fprintf(stderr, "node/address: '%s' is longer than 100 bytes\n", host);
+    if (strlen(host) >= ADDRESS_HOST_MAX) {
+        fprintf(stderr, "node/address: '%s' is longer than 253 characters\n", host);
         return ERR_CONFIG;
     }
     memcpy(setup->own, endpoint, strlen(endpoint) + 1);
@@ -89,6 +90,10 @@ enum err setup_resolve_advertise(struct setup_head *head, const uint8_t key[KEY_
     TRY(apply_credentials(head));
     if (setup->advertise == NULL)
         setup->advertise = setup->listen;
+    if (strlen(setup->advertise) >= RAFT_ENDPOINT_MAX) {
+        fprintf(stderr, "consensus/advertise: a host name can have at most 253 characters\n");
+        return ERR_CONFIG;
+    }
     for (uint32_t i = 0; i < setup->members.count && setup->advertise == setup->listen; i++)
         if (hint_has_key(SPAN_TEXT(setup->members.at[i]), key, setup->own))
             setup->advertise = setup->own;

@@ -42,7 +42,8 @@ enum err join_set_self(struct join *join, struct span self, uint64_t incarnation
 {
     struct found_server parsed;
     const char *reason;
-    char endpoint[SERVER_ADDRESS_MAX], host[128], port[8], text[FOUND_SERVER_MAX + 128];
+    char endpoint[SERVER_ADDRESS_MAX], host[ADDRESS_HOST_MAX], port[8],
+        text[FOUND_SERVER_MAX + 128];
     if (!found_server_parse(self, &parsed, &reason) || parsed.endpoint_size == self.size)
         return refuse(join, "consensus/advertise: set it to the address tcp://HOST:PORT where "
                             "other servers reach this one");
@@ -147,7 +148,7 @@ static void add_member(struct join *join, const struct row *row)
     char text[FOUND_SERVER_MAX + 128];
     const char *reason;
     struct found_server *server = &join->members[join->member_count];
-    snprintf(text, sizeof text, "%.*s %.*s", (int)(row->peer.size < 200 ? row->peer.size : 200),
+    snprintf(text, sizeof text, "%.*s %.*s", (int)min_u64(row->peer.size, ADDRESS_TEXT_MAX),
              (const char *)row->peer.data, (int)(row->key.size < 48 ? row->key.size : 48),
              (const char *)row->key.data);
     if (join->member_count < JOIN_MEMBERS_MAX &&

@@ -14,7 +14,7 @@
 #include "common/err.h"
 #include "discovery/source.h"
 
-enum { JOIN_MEMBERS_MAX = 32, JOIN_REQUEST_MAX = 512, JOIN_NAME_MAX = 63 };
+enum { JOIN_MEMBERS_MAX = 32, JOIN_REQUEST_MAX = 896, JOIN_NAME_MAX = 63 };
 
 enum join_state {
     JOIN_UNKNOWN,    /* endpoint and key of this server are not known yet */

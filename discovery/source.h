@@ -7,7 +7,7 @@
 /* In order of priority: if two sources have the same endpoint, the first one is used. */
 enum source { SOURCE_STATIC, SOURCE_FILE, SOURCE_SERVERS, SOURCE_JOIN, SOURCE_COUNT };
 
-enum { FOUND_SERVER_MAX = 255 };
+enum { FOUND_SERVER_MAX = 319 };
 
 /* "ENDPOINT" or "ENDPOINT KEY", checked by found_server_parse. */
 struct found_server {

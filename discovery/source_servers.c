@@ -124,7 +124,7 @@ static void send_hellos(struct source_servers *source, bool to_all)
     }
 }
 
-static bool find_own_host(const struct source_servers *source, char host[128])
+static bool find_own_host(const struct source_servers *source, char host[ADDRESS_HOST_MAX])
 {
     const struct found_server *self = &source->introduction.self.peer;
     char port[8], endpoint[FOUND_SERVER_MAX + 1];
@@ -149,7 +149,7 @@ static void print_api(const struct source_servers *source, uint32_t contact,
 static bool update_api(struct source_servers *source)
 {
     const struct introduction *introduction = &source->introduction;
-    char host[128], api[FOUND_SERVER_MAX + 1] = "";
+    char host[ADDRESS_HOST_MAX], api[FOUND_SERVER_MAX + 1] = "";
     for (uint32_t i = introduction->count; i-- > 0;) {
         if (strcmp(introduction->at[i].peer.text, introduction->self.peer.text) != 0)
             continue;
@@ -322,7 +322,7 @@ void source_servers_set_self(struct source_servers *source, const struct message
 static bool find_by_address(const struct contact *contact, struct found_server *hint)
 {
     const struct found_server *peer = &contact->peer;
-    char named[FOUND_SERVER_MAX + 1], host[128], port[8], endpoint[SERVER_ADDRESS_MAX];
+    char named[FOUND_SERVER_MAX + 1], host[ADDRESS_HOST_MAX], port[8], endpoint[SERVER_ADDRESS_MAX];
     char line[SERVER_ADDRESS_MAX + FOUND_SERVER_MAX];
     const char *reason;
     snprintf(named, sizeof named, "%.*s", (int)peer->endpoint_size, peer->text);

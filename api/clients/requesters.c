@@ -6,6 +6,7 @@
 #include <stdio.h>
 
 enum { MEMBERS_MS = 5000, FIRST_MEMBERS_MS = 1000, AFTER_HELLO_MS = 100 };
+enum { SHORT_ENDPOINT_MAX = 255 }; /* earlier libraries cannot decode a longer one */
 
 static const struct refusal allowed = {ERR_NONE, NULL};
 
@@ -137,12 +138,15 @@ static void copy_terms(const struct terms *terms, struct texts *to)
 }
 
 /* A client that has lost a node sends another hello soon, which should get a current list. */
-static void fill_endpoints(struct member_list *list, uint64_t now_ms, struct texts *endpoints)
+static void fill_endpoints(struct member_list *list, uint64_t now_ms, struct message_hello_is *is)
 {
     list->due_ms = min_u64(list->due_ms, now_ms + AFTER_HELLO_MS);
-    for (uint32_t i = 0; i < list->count; i++)
-        if (list->at[i].api[0] != '\0')
-            endpoints->at[endpoints->count++] = SPAN_TEXT(list->at[i].api);
+    for (uint32_t i = 0; i < list->count; i++) {
+        struct span api = SPAN_TEXT(list->at[i].api);
+        struct texts *to = api.size <= SHORT_ENDPOINT_MAX ? &is->endpoints : &is->long_endpoints;
+        if (api.size > 0)
+            to->at[to->count++] = api;
+    }
 }
 
 void requesters_fill_hello(struct api *api, const struct frontend_route *route,
@@ -159,7 +163,7 @@ void requesters_fill_hello(struct api *api, const struct frontend_route *route,
         is->no_stream = SPAN_TEXT(no_stream);
     }
     if (route->keyed)
-        fill_endpoints(&api->member_list, api->base.loop.now_ms, &is->endpoints);
+        fill_endpoints(&api->member_list, api->base.loop.now_ms, is);
     if (!route->keyed || certificate == NULL ||
         clients_of_key(&api->state.clients, requester.key) != NULL)
         return;

@@ -11,6 +11,10 @@
 static const char operators_only[] =
     "only operators may do this; `client set NAME --operator 1` makes the client an operator";
 
+static const char name_too_new[] =
+    "a certificate whose name has a dot or more than 32 characters needs cluster.feature_level 9; "
+    "upgrade all servers, or sign another name";
+
 static __attribute__((format(printf, 2, 3))) struct refusal deny(char detail[AUTH_DETAIL_MAX],
                                                                  const char *format, ...)
 {
@@ -312,6 +316,14 @@ static bool is_judged_by_apply(const struct node_state *state, const struct requ
            check_all_keys(certificate, prefix, detail).err == ERR_NONE;
 }
 
+/* Such a name reaches the log in reports and as the name of a writer. That of a server does not. */
+static bool is_name_too_new(const struct node_state *state, const struct certificate *certificate)
+{
+    return certificate != NULL && certificate->role != CERTIFICATE_SERVER &&
+           state->settings.feature_level < SETTINGS_LEVEL_LONG_NAMES &&
+           certificate_name_is_extended(certificate->name, certificate->role);
+}
+
 /* ---- who may do what ------------------------------------------------------------------------- */
 
 struct refusal auth_check(const struct node_state *state, const struct requester *requester,
@@ -327,6 +339,9 @@ struct refusal auth_check(const struct node_state *state, const struct requester
             return REFUSED(ERR_DENIED, operators_only);
         return ALLOWED;
     }
+    if (is_name_too_new(state, requester->certificate))
+        return state->synced ? REFUSED(ERR_DENIED, name_too_new)
+                             : REFUSED(ERR_NOT_READY, "this node is catching up");
     if (is_judged_by_apply(state, requester, message, detail))
         return ALLOWED;
     if (requester->certificate != NULL &&
@@ -383,6 +398,8 @@ const char *auth_explain_no_stream(const struct node_state *state,
         return NULL;
     if (certificate == NULL)
         return "this key is not listed and showed no certificate; send it with hello";
+    if (is_name_too_new(state, certificate))
+        return name_too_new;
     if (certificate->until <= requester->now_ns / 1000000000)
         return "the certificate has expired; sign a new one";
     if (certificate->role == CERTIFICATE_OPERATOR || certificate->read.all)

@@ -24,7 +24,7 @@ struct node_state {
     uint64_t epoch;     /* grows when the leader or the link to it changes */
     uint64_t term, leader, node;
     char role[17], waits_for[513];
-    char self[257]; /* endpoint for other servers, a space, its public key; empty: not known */
+    char self[321]; /* endpoint for other servers, a space, its public key; empty: not known */
     uint64_t commit_index, leader_commit, applied_index, last_index;
     bool founded; /* the cluster is bootstrapped, as far as is applied here */
     uint8_t cluster[CLUSTER_ID_SIZE];

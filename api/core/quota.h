@@ -45,7 +45,7 @@ struct quota {
     const struct quota_guest
         *guest; /* who sent the put that is counted or refunded; NULL: nobody */
     uint64_t accepted[QUOTA_REMEMBERED]; /* fingerprints of puts, for quota_is_resend */
-    char detail[160];                    /* why the last put was refused */
+    char detail[256];                    /* why the last put was refused */
 };
 
 /* Takes over the current rules and clients. If any has changed, all buckets are full again. */

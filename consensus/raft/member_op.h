@@ -14,7 +14,7 @@
 
 enum member_op_kind { MEMBER_OP_ADD, MEMBER_OP_REMOVE, MEMBER_OP_SET, MEMBER_OP_CANCEL };
 
-enum { MEMBER_OP_MAX = 16, MEMBER_OP_WHY_MAX = 256 };
+enum { MEMBER_OP_MAX = 16, MEMBER_OP_WHY_MAX = 480 };
 
 struct member_op {
     enum member_op_kind kind;

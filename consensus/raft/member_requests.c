@@ -3,6 +3,7 @@
 #include "consensus/raft/confchange.h"
 #include "consensus/raft/member_status.h"
 #include "consensus/raft/membership.h"
+#include "protocol/tables/settings.h"
 
 enum { MET_LASTS_MS = 3000 }; /* how long a reply to MEET proves who is at an address */
 
@@ -155,6 +156,12 @@ static bool read_ops(struct raft *raft, const struct member_request *request, st
         enum err err = member_op_parse(request->ops->at[i], &ops[i], why);
         if (err != ERR_NONE) {
             *result = refuse(raft, err, why);
+            return false;
+        }
+        if (raft->feature_level < SETTINGS_LEVEL_LONG_NAMES &&
+            members_has_long_endpoint(request->ops->at[i])) {
+            *result = refuse(raft, raft->feature_level > 0 ? ERR_UNSUPPORTED : ERR_NOT_READY,
+                             members_long_endpoint_rule);
             return false;
         }
         ops[i].is_at_endpoint = is_at_endpoint(raft, &ops[i]);

@@ -44,15 +44,33 @@ bool certificate_may_write(const struct certificate *certificate)
     return terms_allow_any(&certificate->write) || certificate->write_keys.list.count > 0;
 }
 
+const char certificate_name_rule[] =
+    "a name must have 1 to 100 characters from a-z A-Z 0-9 . _ -, and that of a server at most 63; "
+    "in the name of a client, a dot must stand between two other characters";
+
+static bool has_empty_part(struct span name)
+{
+    return name.data[0] == '.' || name.data[name.size - 1] == '.' ||
+           memmem(name.data, name.size, "..", 2) != NULL;
+}
+
 bool certificate_name_is_valid(struct span name, enum certificate_role role)
 {
     static const char letters[] =
         ".abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789_-";
-    const char *allowed = role == CERTIFICATE_CLIENT ? letters + 1 : letters;
+    size_t size_max =
+        role == CERTIFICATE_SERVER ? CERTIFICATE_SERVER_NAME_MAX : CERTIFICATE_NAME_MAX;
     for (size_t i = 0; i < name.size; i++)
-        if (name.data[i] == 0 || strchr(allowed, name.data[i]) == NULL)
+        if (name.data[i] == 0 || strchr(letters, name.data[i]) == NULL)
             return false;
-    return name.size > 0 && name.size <= CERTIFICATE_NAME_MAX;
+    return name.size > 0 && name.size <= size_max &&
+           (role != CERTIFICATE_CLIENT || !has_empty_part(name));
+}
+
+bool certificate_name_is_extended(struct span name, enum certificate_role role)
+{
+    return name.size > CERTIFICATE_SHORT_NAME_MAX || (role == CERTIFICATE_CLIENT && name.size > 0 &&
+                                                      memchr(name.data, '.', name.size) != NULL);
 }
 
 /* ---- reading --------------------------------------------------------------------------------- */
@@ -297,10 +315,11 @@ enum err certificate_sign(const struct certificate *certificate,
     bytes_append(&message, purpose, strlen(purpose));
     pack(certificate, &message);
     struct span body = SPAN(message.data + strlen(purpose), message.size - strlen(purpose));
+    if (!certificate_name_is_valid(certificate->name, certificate->role))
+        return fail(ERR_BAD_REQUEST, certificate_name_rule, reason);
     if (certificate_read(body, &same, reason) != ERR_NONE)
         return fail(ERR_BAD_REQUEST,
-                    "a name must have 1 to 32 characters from a-z A-Z 0-9 _ -, for servers and "
-                    "operators also dots; rates are at most 2^40, and only for clients",
+                    "permissions and rates are only for clients, and rates are at most 2^40",
                     reason);
     signature_make(authority, bytes_span(&message), signature);
     bytes_append(&all, signature, sizeof signature);

@@ -16,7 +16,9 @@
 
 enum {
     CERTIFICATE_TEXT_MAX = 4096,
-    CERTIFICATE_NAME_MAX = 32,
+    CERTIFICATE_NAME_MAX = 100,
+    CERTIFICATE_SERVER_NAME_MAX = 63,   /* it becomes the name of a member */
+    CERTIFICATE_SHORT_NAME_MAX = 32,    /* below feature level 9 */
     CERTIFICATE_AUTHORITIES_MAX = 2,    /* two while the authority is replaced */
     CERTIFICATE_WARNING_S = 30 * 86400, /* before it expires */
 };
@@ -50,8 +52,12 @@ bool certificate_role_parse(struct span text, enum certificate_role *role);
 bool certificate_may_read(const struct certificate *certificate);
 bool certificate_may_write(const struct certificate *certificate);
 
-/* 1 to 32 of a-z A-Z 0-9 . _ -, and for clients without a dot. */
+extern const char certificate_name_rule[];
 bool certificate_name_is_valid(struct span name, enum certificate_role role);
+
+/* Returns true for a name that releases below feature level 9 reject: one of more than 32
+ * characters, or that of a client with a dot. */
+bool certificate_name_is_extended(struct span name, enum certificate_role role);
 
 /* Appends the text. ERR_LIMIT: it would be longer than CERTIFICATE_TEXT_MAX. ERR_BAD_REQUEST: it
  * has a name, a term or a rate that certificate_read would refuse; `*reason` gets a constant

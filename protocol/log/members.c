@@ -1,5 +1,7 @@
 #include "protocol/log/members.h"
 
+#include "common/text.h"
+
 #include <assert.h>
 
 enum { LAYOUT_VOTERS = 1, LAYOUT_ROLES = 2, LAYOUT_PARENT = 3, VOTER_SIZE = 50, MEMBER_SIZE = 60 };
@@ -9,6 +11,20 @@ static const char *const role_names[MEMBER_ROLES] = {"voter", "learner", "replic
 const char *member_role_name(enum member_role role)
 {
     return role < MEMBER_ROLES ? role_names[role] : "?";
+}
+
+const char members_long_endpoint_rule[] =
+    "an address of more than 127 characters needs cluster.feature_level 9; upgrade all servers";
+
+bool members_has_long_endpoint(struct span operation)
+{
+    while (operation.size > 0) {
+        struct span value = span_take_until(&operation, ' '), name = span_take_until(&value, '=');
+        if ((span_is(name, "peer") || span_is(name, "api")) &&
+            value.size >= MEMBERS_SHORT_ENDPOINT_MAX)
+            return true;
+    }
+    return false;
 }
 
 void members_copy_endpoint(char to[MEMBERS_ENDPOINT_MAX], const char *from, size_t size)

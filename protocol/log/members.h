@@ -30,7 +30,8 @@ enum { MEMBERS_SINCE_UNKNOWN = 1 };
 enum {
     MEMBERS_KEY_SIZE = 32,
     MEMBERS_CLUSTER_SIZE = 16,
-    MEMBERS_ENDPOINT_MAX = 128, /* with the NUL, as the next one */
+    MEMBERS_ENDPOINT_MAX = 272,       /* with the NUL, as the next two */
+    MEMBERS_SHORT_ENDPOINT_MAX = 128, /* below feature level 9 */
     MEMBERS_NAME_MAX = 64,
     MEMBERS_VOTERS_MAX = 9,  /* of each of the two configurations of a joint one */
     MEMBERS_ACTIVE_MAX = 16, /* voters, learners and replicas */
@@ -100,6 +101,10 @@ bool members_same(const struct members *a, const struct members *b);
 
 /* Constant text: voter, learner, replica, none. */
 const char *member_role_name(enum member_role role);
+
+/* Returns true if a membership change has an address that needs feature level 9. */
+bool members_has_long_endpoint(struct span operation);
+extern const char members_long_endpoint_rule[];
 
 /* Copies an endpoint, truncated at the limit. */
 void members_copy_endpoint(char to[MEMBERS_ENDPOINT_MAX], const char *from, size_t size);

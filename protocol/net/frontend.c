@@ -657,12 +657,12 @@ static enum err log_listen_error(enum err err, const char *endpoint)
 }
 
 static enum err bind_stream(struct frontend *frontend, const char *endpoint,
-                            const struct keys *keys, char bound[256])
+                            const struct keys *keys, char bound[ADDRESS_TEXT_MAX])
 {
     if (endpoint == NULL)
         return ERR_NONE;
     TRY(log_listen_error(pub_socket_bind(&frontend->stream, endpoint, keys), endpoint));
-    snprintf(bound, 256, "%s",
+    snprintf(bound, ADDRESS_TEXT_MAX, "%s",
              keys != NULL ? frontend->stream.keyed.bound.text : frontend->stream.plain.bound.text);
     return ERR_NONE;
 }
@@ -676,7 +676,7 @@ static void on_timer(void *owner)
 
 static enum err open_socket(struct frontend *frontend, struct zmtp_socket *socket,
                             const struct zmtp_socket_handlers *handlers, const struct keys *keys,
-                            const char *listen, char bound[256])
+                            const char *listen, char bound[ADDRESS_TEXT_MAX])
 {
     if (listen == NULL)
         return ERR_NONE;

@@ -63,7 +63,8 @@ struct frontend_options {
 
 /* Where it listens, with the ports that the kernel chose. Empty: not open. */
 struct frontend_endpoints {
-    char listen[256], stream[256], keyed_listen[256], keyed_stream[256];
+    char listen[ADDRESS_TEXT_MAX], stream[ADDRESS_TEXT_MAX], keyed_listen[ADDRESS_TEXT_MAX],
+        keyed_stream[ADDRESS_TEXT_MAX];
 };
 
 struct frontend {

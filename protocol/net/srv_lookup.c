@@ -215,7 +215,7 @@ static enum err resolve_targets(struct srv_lookup *lookup, struct queries *queri
                                 struct span reply)
 {
     struct srv_answer *answer = &lookup->answer;
-    char host[128], port[8];
+    char host[ADDRESS_HOST_MAX], port[8];
     queries->named = *answer;
     answer->count = 0;
     for (uint32_t i = 0; i < queries->named.count; i++) {

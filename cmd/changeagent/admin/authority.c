@@ -24,6 +24,9 @@ struct batch {
     struct credentials **at;
     size_t count, moved_count; /* moved: the file with the secret key has left the folder */
     size_t shortened_count;    /* without a secret, and expiring before the former certificate */
+    size_t extended_count;     /* with a name that earlier releases reject */
+    size_t widened_count;      /* without a secret, and trusting more than the former file */
+    size_t narrowed_count;     /* no longer trusting an authority or a cluster key */
 };
 
 /* What is signed, and with what. */
@@ -206,6 +209,34 @@ static void complete(const struct signing *signing, const struct certificate *ce
     memcpy(to->cluster_secret, signing->authority->cluster_secret, is_server ? KEY_SIZE : 0);
 }
 
+static bool trusts_more(const struct credentials *last, const struct credentials *next)
+{
+    return credentials_add_authority(last, next) || credentials_add_server_key(last, next);
+}
+
+/* Reads the file that this authority wrote last for the same name and key. */
+static bool read_former(const struct authority *authority, const struct credentials *next,
+                        struct credentials *former)
+{
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    authority_path(authority, SPAN_TEXT(next->name), path);
+    return credentials_read(former, path, wrong) == ERR_NONE &&
+           memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
+}
+
+/* While an authority is replaced, the client has the file of either directory. */
+static void compare_trust(const struct signing *signing, const struct credentials *next)
+{
+    SCOPED(credentials) own = {0}, other = {0};
+    if (!credentials_are_public(next) || strcmp(next->role, "server") == 0 ||
+        !read_former(signing->authority, next, &own))
+        return;
+    bool is_known = signing->also != NULL && read_former(signing->also, next, &other) &&
+                    !trusts_more(&other, next);
+    signing->batch->widened_count += !is_known && trusts_more(&own, next);
+    signing->batch->narrowed_count += trusts_more(next, &own);
+}
+
 static struct credentials *batch_add(struct batch *batch)
 {
     batch->at = bytes_resize(batch->at, batch->count + 1, sizeof(struct credentials *));
@@ -227,6 +258,24 @@ static void batch_close(struct batch *batch)
         bytes_free(batch->at[i]);
     }
     bytes_free(batch->at);
+}
+
+static void warn_about_batch(const struct batch *batch)
+{
+    if (batch->extended_count > 0)
+        print_stderr("note: %zu of these names have a dot or more than 32 characters. Nodes and "
+                     "programs of earlier releases reject such a name, and so does a cluster below "
+                     "cluster.feature_level 9",
+                     batch->extended_count);
+    if (batch->widened_count > 0)
+        print_stderr("warning: %zu of these files name another authority or cluster key, so "
+                     "machines will reject them if they are only published. Install each on its "
+                     "machine as KEYFILE.cred first",
+                     batch->widened_count);
+    if (batch->narrowed_count > 0)
+        print_stderr("warning: %zu of these files drop an authority or a cluster key. Publish them "
+                     "only when no server uses that any more, or they lock their machines out",
+                     batch->narrowed_count);
 }
 
 /* `issued` comes first: no certificate may exist that cannot be revoked. */
@@ -252,6 +301,7 @@ static int write_batch(const struct signing *signing)
                      "so clients will not accept them as renewals. Give a longer --for, or install "
                      "each file as KEYFILE.cred and restart its client",
                      batch->shortened_count);
+    warn_about_batch(batch);
     return EXIT_OK;
 }
 
@@ -297,8 +347,7 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
                            "this name is already in use with another role; choose another name",
                            name);
     if (!certificate_name_is_valid(name, role))
-        return refuse_name(signing->args,
-                           "a name must have 1 to 32 characters from a-z A-Z 0-9 _ -", name);
+        return refuse_name(signing->args, certificate_name_rule, name);
     if (former != NULL &&
         certificate_read_text(former->certificate, &old_body, &certificate, &reason) != ERR_NONE)
         certificate = (struct certificate){0};
@@ -321,6 +370,8 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
         return refuse_name(signing->args, reason, name);
     complete(signing, &certificate, bytes_span(&text), credentials);
+    compare_trust(signing, credentials);
+    signing->batch->extended_count += former == NULL && certificate_name_is_extended(name, role);
     authority_add(signing->authority, &certificate, bytes_span(&text), lifetime_s);
     return EXIT_OK;
 }
@@ -413,6 +464,23 @@ static int sign_line(const struct signing *signing, enum certificate_role role, 
     return check_line(signing, role, name, key) ? sign_name(signing, role, name, &key) : EXIT_USAGE;
 }
 
+/* A machine that calls itself `edge` could report for every `edge.HOST`. */
+static void warn_about_owners(const struct signing *signing)
+{
+    const struct batch *batch = signing->batch;
+    for (size_t i = 0; i < batch->count; i++) {
+        struct span name = SPAN_TEXT(batch->at[i]->name), owner = name;
+        for (owner.size = 1; owner.size < name.size; owner.size++) {
+            if (name.data[owner.size] != '.' || !batch_has(batch, owner))
+                continue;
+            print_stderr(
+                "warning: %.*s may report in the name of %s, because that begins with its own",
+                (int)owner.size, batch->at[i]->name, batch->at[i]->name);
+            return;
+        }
+    }
+}
+
 static int sign_lines(const struct signing *signing, enum certificate_role role, struct span lines)
 {
     int code = EXIT_OK;
@@ -420,6 +488,8 @@ static int sign_lines(const struct signing *signing, enum certificate_role role,
         code = sign_line(signing, role, span_take_line(&lines));
     if (code == EXIT_OK && signing->batch->count == 0)
         return args_usage(signing->args, "%s contains no names", signing->args->file);
+    if (code == EXIT_OK && role == CERTIFICATE_CLIENT)
+        warn_about_owners(signing);
     return code;
 }
 

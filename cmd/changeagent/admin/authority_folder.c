@@ -23,7 +23,7 @@ static bool complain(const char *path, const char *cause, const char *remedy)
 
 static void join(const struct authority *authority, const char *name, char path[AUTHORITY_PATH_MAX])
 {
-    snprintf(path, AUTHORITY_PATH_MAX, "%.2900s/%.100s", authority->dir, name);
+    snprintf(path, AUTHORITY_PATH_MAX, "%.2900s/%.150s", authority->dir, name);
 }
 
 void authority_path(const struct authority *authority, struct span name,
@@ -147,7 +147,7 @@ bool authority_write(const struct authority *authority, const struct credentials
     char path[AUTHORITY_PATH_MAX], folder[AUTHORITY_PATH_MAX], copy[AUTHORITY_PATH_MAX];
     authority_path(authority, SPAN_TEXT(credentials->name), path);
     join(authority, "public", folder);
-    snprintf(copy, sizeof copy, "%.3000s/%s.cred", folder, credentials->name);
+    snprintf(copy, sizeof copy, "%.2950s/%s.cred", folder, credentials->name);
     if (credentials_write(credentials, path) != ERR_NONE)
         return complain(path, strerror(errno), "sign the name again");
     bool is_done = credentials_are_public(credentials)
@@ -268,7 +268,7 @@ void authority_add_lost(struct authority *authority, struct span name, const uin
     struct certificate certificate = {.role = CERTIFICATE_CLIENT, .name = name, .until = until};
     const char *reason;
     if (!certificate_name_is_valid(name, CERTIFICATE_CLIENT))
-        certificate.role = CERTIFICATE_SERVER;
+        certificate.role = CERTIFICATE_OPERATOR;
     memcpy(certificate.key, key, KEY_SIZE);
     signing_keys_new(&untrusted);
     if (certificate_sign(&certificate, &untrusted, &text, &reason) != ERR_NONE)

@@ -53,23 +53,23 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
         os.mkdir(host)
     write_file("hosts", "".join(run(on(host, make_key)) for host in hosts))
     run(sign)
-    check(not any("secret-key" in read_text(path) for path in glob.glob("ca/**/web*", recursive=True)), "a secret")
+    check(not any("secret-key" in read_text(path) for path in glob.glob("ca/**/edge.web*", recursive=True)), "a secret")
     running = []
     for host in hosts:
-        shutil.copy("ca/public/%s.cred" % host, host)
+        shutil.copy("ca/public/edge.%s.cred" % host, host)
         running.append(start(sandbox, host, follow))
     run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % len(hosts))
 
     set_day(70)
     run(renew)
-    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")
+    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/edge.{0}.cred")
 
     # The first certificates have expired. One machine gets a bad file and restarts, and one loses its copy.
     set_day(100)
-    old = "--credentials", "web0/web0.cred", "--key-file", shutil.copy("web0/host.key", "lone.key")
+    old = "--credentials", "web0/edge.web0.cred", "--key-file", shutil.copy("web0/host.key", "lone.key")
     wait_for("the node to notice the date", 60, lambda: re.search(
-        "expired|ended", execute("changeagent", "get", "--key", "certs/web0.cred", *old).stderr), every=0.1)
-    run("changeagent put corrupt --key certs/web0.cred")
+        "expired|ended", execute("changeagent", "get", "--key", "certs/edge.web0.cred", *old).stderr), every=0.1)
+    run("changeagent put corrupt --key certs/edge.web0.cred")
     wait_for("the warning", 60, lambda: "web0.cred:1" in read_text("web0/log"), every=0.1)
     for process in running[:2]:
         process.kill()
@@ -78,7 +78,7 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
     for host in hosts[:2]:
         start(sandbox, host, follow.split("\n", 1)[1])
     run(renew.replace("'*.certs'", "'*.certs' --expect %d" % len(hosts)))
-    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/{0}.cred")
+    wait_for_files(hosts, "{0}/host.key.cred", "ca/public/edge.{0}.cred")
 
 
 def test_both_ways_to_sign_serve_a_fleet(sandbox: Any) -> None:

@@ -275,10 +275,9 @@ TEST(more_ids_than_there_may_be_push_out_the_oldest)
 TEST(an_address_is_kept_within_its_bound)
 {
     struct stage stage;
-    char longest[256 + 1];
+    char longest[320 + 1] = "";
     open_stage(&stage);
-    memset(longest, 'a', 256);
-    longest[256] = 0;
+    memset(longest, 'a', sizeof longest - 1);
     claim(&stage, 7, longest, 1, 0);
     CHECK(strlen(stage.check.at[0].holder.endpoint) == RAFT_ENDPOINT_MAX - 1);
     close_stage(&stage);

@@ -103,7 +103,7 @@ TEST(texts_have_their_bounds)
     CHECK(parse(text, &op, why) == ERR_NONE && strlen(op.name) == MEMBERS_NAME_MAX - 1);
     snprintf(text, sizeof text, "set node=5 name=%.*s", MEMBERS_NAME_MAX, long_name);
     CHECK(parse(text, &op, why) == ERR_BAD_REQUEST && strstr(why, "1 to 63 bytes"));
-    snprintf(text, sizeof text, "set node=5 peer=tcp://%0200d:1", 0);
+    snprintf(text, sizeof text, "set node=5 peer=tcp://%0264d:1", 0);
     CHECK(parse(text, &op, why) == ERR_BAD_REQUEST);
     CHECK(strlen(why) < MEMBER_OP_WHY_MAX && strstr(why, "tcp://HOST:PORT")); /* word cut at 100 */
 }

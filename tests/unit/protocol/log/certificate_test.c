@@ -103,12 +103,18 @@ TEST(a_certificate_has_at_most_4096_characters)
 TEST(names_are_short_and_plain)
 {
     CHECK(certificate_name_is_valid(SPAN_TEXT("n1.example.net"), CERTIFICATE_SERVER));
-    CHECK(!certificate_name_is_valid(SPAN_TEXT("a.b"), CERTIFICATE_CLIENT));
+    CHECK(certificate_name_is_valid(SPAN_TEXT("a.b"), CERTIFICATE_CLIENT));
+    CHECK(!certificate_name_is_valid(SPAN_TEXT("a..b"), CERTIFICATE_CLIENT));
+    CHECK(!certificate_name_is_valid(SPAN_TEXT(".a"), CERTIFICATE_CLIENT));
     CHECK(!certificate_name_is_valid(SPAN_TEXT(""), CERTIFICATE_CLIENT));
     CHECK(!certificate_name_is_valid(SPAN_TEXT("../x"), CERTIFICATE_SERVER));
     CHECK(!certificate_name_is_valid(SPAN_TEXT("a b"), CERTIFICATE_SERVER));
-    CHECK(!certificate_name_is_valid(SPAN_TEXT("123456789012345678901234567890123"),
-                                     CERTIFICATE_SERVER));
+    char name[CERTIFICATE_NAME_MAX + 1];
+    memset(name, 'a', sizeof name);
+    CHECK(certificate_name_is_valid(SPAN(name, 63), CERTIFICATE_SERVER));
+    CHECK(!certificate_name_is_valid(SPAN(name, 64), CERTIFICATE_SERVER));
+    CHECK(certificate_name_is_valid(SPAN(name, 100), CERTIFICATE_CLIENT));
+    CHECK(!certificate_name_is_valid(SPAN(name, 101), CERTIFICATE_CLIENT));
 }
 
 /* ---- bodies that no authority should sign ---------------------------------------------------- */

@@ -1,0 +1,160 @@
+"""Certificate names with dots and of up to 100 characters, also next to the last release that rejects them."""
+import json
+import os
+import shutil
+import sys
+
+from kit.commands import CHANGEAGENT, execute
+from kit.credentials import Node, Patient, expect_denied, expect_done, sign, start_keyed_nodes
+from kit.files import write_file
+from kit.harness import ROOT, check, tool, wait_for, wait_leader
+from kit.node_library import NODE_LIBRARY, need_library
+from kit.nodes import feature_level, restart_node
+from kit.releases import LEVEL7, older_programs, run_older
+
+LONGEST = "edge." + "h" * 95
+
+
+def run(*words, code=0, program=CHANGEAGENT):
+    done = execute(program, *words, code=code)
+    return done.stdout + done.stderr
+
+
+def use(sandbox, node):
+    os.chdir(sandbox.dir)
+    os.environ.update(CHANGEAGENT_ENDPOINTS=node.api, CHANGEAGENT_CREDENTIALS=node.authority.file("operator"))
+
+
+def sync(name, consumer, code=0, program=CHANGEAGENT):
+    return run("sync", "--once", "web/", "live", "--consumer", consumer, "--credentials", "ca/%s.cred" % name,
+               code=code, program=program)
+
+
+def consumers(*flags):
+    return [json.loads(line)["name"] for line in run("consumer", "list", "-o", "ndjson", *flags).splitlines()]
+
+
+def test_a_name_of_100_characters_works_everywhere(sandbox):
+    node = Node(sandbox)
+    use(sandbox, node)
+    for wrong in LONGEST + "h", ".edge", "edge.", "edge..a", "a/b":
+        check("1 to 100" in run("authority", "sign", "ca", "client", wrong, "--read", "*", code=2), wrong)
+    run("authority", "sign", "ca", "server", "s" * 64, code=2)
+    said = run("authority", "sign", "ca", "client", LONGEST, "--read-keys", "web/", "--write-keys", "web/")
+    check("earlier releases reject" in said, said)
+    own = "--credentials", node.authority.file(LONGEST)
+    run("put", "1", "--key", "web/a", *own)
+    check(LONGEST in run("history", "web/a"), "the writer has no name")
+    check(LONGEST in run("authority", "list", "ca") and LONGEST in run("key", "show", own[1]), "it is not listed")
+
+    sync(LONGEST, LONGEST)
+    sync(LONGEST, "certs." + "h" * 95)
+    sync(LONGEST, "s" * 24 + "." + "h" * 95)
+    names = consumers(*own)
+    check(names[:2] == [LONGEST, LONGEST + ".certs"] and len(names) == 3 and len(names[2]) == 120, "%r" % names)
+    check("3 of 3" in run("rollout", "web/", "--consumers", "edge.*"), "edge.* does not match")
+    execute(CHANGEAGENT, "sync", "--once", "web/", "live", "--consumer", "edge.other", *own)
+    check("edge.other@" + LONGEST in consumers(*own), "the rejection does not name its client")
+
+    need_library()
+    execute(sys.executable, "-c", "import changeagent; changeagent.Client().put('2', key='web/b')", code=0,
+            env=dict(os.environ, CHANGEAGENT_CREDENTIALS=own[1], PYTHONPATH=os.path.join(ROOT, "client", "python")))
+    execute("node", "--input-type=module", "-e", "const c = new (await import('%s')).Client();"
+            "await c.put('3', {key: 'web/c'}); await c.close()" % NODE_LIBRARY, code=0,
+            env=dict(os.environ, CHANGEAGENT_CREDENTIALS=own[1]))
+    shutil.copy(own[1], "kept.cred")
+    write_file("ca/issued", "")  # its line is recovered from its file
+    run("authority", "revoke", "ca", LONGEST)
+    check("revoked" in run("get", "--key", "web/a", "--credentials", "kept.cred", code=1), "it is not revoked")
+
+
+def test_each_machine_has_its_own_limit_of_consumers(sandbox):
+    node = Node(sandbox)
+    node.operator = Patient(node, "operator")
+    history = node.operator.ask("hello")["history"]
+    one, two, shared = (sign(node, name, "--read", "*", "--limit", "consumers=2")
+                        for name in ("edge.a", "edge.b", "edge"))
+
+    def report(client, name, **more):
+        return client.write(dict(name=name, position=0, history=history, **more), consumer=True)
+    for client, name in (one, "edge.a"), (two, "edge.b"):
+        expect_done(report(client, name))
+        expect_done(report(client, name + ".x", prefix="web/"))
+        check(report(client, name + ".y").get("error") == "E_LIMIT", "a third consumer was accepted")
+    for name in "edge", "edge.b", "edge.ab":
+        expect_denied(report(one, name))
+    expect_done(report(shared, "edge.a"))
+    check(report(shared, "edge.c", sender="edge.c").get("error") == "E_LIMIT", "the client has chosen its sender")
+
+    keys = [run("key", "new", os.path.join(sandbox.dir, name)) for name in "12"]
+    hosts = write_file(os.path.join(sandbox.dir, "hosts"), "web.a %sweb.a.b %s" % tuple(keys))
+    said = run("authority", "sign", node.authority.dir, "client", "--file", hosts, "--read", "*")
+    check("web.a may report in the name of web.a.b" in said, said)
+
+
+def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
+    older = older_programs(LEVEL7)
+    authority, nodes = start_keyed_nodes(sandbox, 3, older)
+    use(sandbox, nodes[0].keyed)
+    run("authority", "sign", "ca", "client", "short", LONGEST, "edge.a", "--read-keys", "web/", "--write-keys", "web/")
+    run("put", "1", "--key", "web/short", "--credentials", "ca/short.cred", program=older + "/changeagent")
+
+    def upgrade(node):
+        node.stop()
+        node.start()
+        wait_leader(nodes, 60)
+        wait_for("the node", 60, lambda: execute(CHANGEAGENT, "get", "--key", "web/short", "--endpoints",
+                                                 node.keyed.api).returncode == 0)
+
+    def put(name, node, code=0):
+        return run("put", "2", "--key", "web/long", "--credentials", authority.file(name), "--endpoints",
+                   node.keyed.api, code=code)
+    upgrade(nodes[0])
+    for name in LONGEST, "edge.a":
+        check("cluster.feature_level 9" in put(name, nodes[0], 1), "the new node does not say why")
+        check("newer version" in put(name, nodes[1], 1), "the old node does not say why")
+    at_new = "--endpoints", nodes[0].places()["api"]
+    os.environ.pop("CHANGEAGENT_CREDENTIALS")
+    for words in (("validator", "set", "long", "--url", "http://localhost/" + "p" * 250),
+                  ("member", "set", nodes[0].places()["key"], "api=tcp://%s:1" % ("h" * 130))):
+        check("feature_level 9" in run(*words, *at_new, code=1), "%s is not rejected" % words[0])
+    use(sandbox, nodes[0].keyed)
+    for node in nodes[1:]:
+        upgrade(node)
+    wait_for("level 9", 60, lambda: all(feature_level(node) >= 9 for node in nodes))
+    put(LONGEST, nodes[1])
+    for node in nodes:
+        upgrade(node)
+        at = "--endpoints", node.keyed.api
+        for key, name in ("web/long", LONGEST), ("web/short", "short"):
+            said = run("history", key, *at)
+            check(name in said.split(), said)
+    run("history", "web/long", program=older + "/changeagent")
+
+
+def test_authorities_and_short_names_pass_between_releases(sandbox):
+    older = older_programs(LEVEL7)
+    os.chdir(sandbox.dir)
+    today, tool.BIN = tool.BIN, older
+    cluster = sandbox.cluster(1, start=False)
+    node, api = cluster.nodes[0], "tcp://127.0.0.1:%d" % tool.free_ports(1)[0]
+    tool.BIN = today
+    run_older(LEVEL7, "authority", "new", "ca")
+    run_older(LEVEL7, "authority", "sign", "ca", "server", node.name, "--public-key", node.places()["key"])
+    run_older(LEVEL7, "authority", "sign", "ca", "client", "old", "--read-keys", "web/")
+    cluster.write_config(node, cluster.members(), {
+        "node": {"credentials": os.path.abspath("ca/%s.cred" % node.name)},
+        "api": {"keyed_listen": api, "keyed_stream": "tcp://127.0.0.1:%d" % tool.free_ports(1)[0]}})
+    node.start()
+    wait_leader([node])
+    os.environ.update(CHANGEAGENT_ENDPOINTS=api, CHANGEAGENT_CREDENTIALS="ca/operator.cred")
+    run("put", "1", "--key", "web/a")
+    check("reporting as old.edge" in sync("old", "edge.old"), "HOST.edge does not work")
+    run("authority", "sign", "ca", "client", "new", LONGEST, "--read-keys", "web/")
+    run("authority", "sign", "ca", "--all")
+    restart_node(node)
+    for name in "old", "new":
+        sync(name, name, program=older + "/changeagent")
+    run_older(LEVEL7, "authority", "sign", "ca", "client", "new")
+    run_older(LEVEL7, "authority", "revoke", "ca", "old")
+    sync("new", "new")
