@@ -31,6 +31,10 @@ struct rollout_args {
     uint64_t expect;
 };
 
+struct machines_args {
+    const char *prefix, *states;
+};
+
 /* What publish and rollback have in common; see publish/prefix_command.h. */
 struct plan_args {
     const char *message;
@@ -66,10 +70,13 @@ struct publish_args {
 };
 
 struct sync_args {
+    const char *instance;
+    bool check_config;
     const char *sqlite, *mode;
     const char *render, *check, *reload, *command_timeout;
     const char *min_interval, *keep_old;
-    const char *health, *health_interval;
+    const char *health, *health_interval, *audit_interval;
+    struct args_list audit_ignore;
     const char *consumer, *for_time, *expire;
     bool check_at_dir, allow_empty, once;
 };

@@ -2,6 +2,8 @@
 
 #include "common/text.h"
 #include "delivery/format/release_plan.h"
+#include "protocol/tables/consumer_listing.h"
+#include "delivery/rollout/ended_trials.h"
 
 /* Returns true if the consumer can receive keys that begin with `prefix`. */
 static bool follows(const struct ca_consumer_info *info, const char *prefix)
@@ -11,8 +13,8 @@ static bool follows(const struct ca_consumer_info *info, const char *prefix)
 }
 
 /* Every consumer has the state before the first change. */
-enum rollout_state consumer_states_of(const struct consumer_states *states,
-                                      const struct ca_consumer_info *info)
+static enum rollout_state state_of_position(const struct consumer_states *states,
+                                            const struct ca_consumer_info *info)
 {
     if (info->is_starting || (info->is_rejected && info->state != CA_CONSUMER_HAS))
         return ROLLOUT_BEHIND;
@@ -23,6 +25,28 @@ enum rollout_state consumer_states_of(const struct consumer_states *states,
     if (info->state == CA_CONSUMER_HAS || states->change == 0)
         return ROLLOUT_HAS;
     return info->state == CA_CONSUMER_FAILED ? ROLLOUT_FAILED : ROLLOUT_BEHIND;
+}
+
+/* An unhealthy machine that lacks the change is only behind, because the change may cure it. */
+enum rollout_state consumer_states_of(const struct consumer_states *states,
+                                      const struct ca_consumer_info *info)
+{
+    enum rollout_state state = state_of_position(states, info);
+    if (state != ROLLOUT_HAS)
+        return state;
+    if ((info->flags & CA_REPORT_REVERTING) != 0)
+        return ROLLOUT_BEHIND;
+    return (info->flags & CA_REPORT_REGRESSED) != 0 ? ROLLOUT_FAILED : ROLLOUT_HAS;
+}
+
+const char *consumer_states_cause(const struct consumer_states *states,
+                                  const struct ca_consumer_info *info)
+{
+    enum rollout_state state = consumer_states_of(states, info);
+    if (state == ROLLOUT_FAILED && state_of_position(states, info) == ROLLOUT_HAS)
+        return info->detail != NULL ? info->detail : "its health command fails";
+    return state == ROLLOUT_FAILED || (state == ROLLOUT_BEHIND && info->is_rejected) ? info->failure
+                                                                                     : NULL;
 }
 
 static const struct ca_consumer_info *consumer_at(const struct bytes *list, size_t slot)
@@ -63,12 +87,32 @@ static void count(struct consumer_states *states, struct ca *ca)
     }
 }
 
+/* A rejection stands for names that it does not show, so it may be the match of any pattern. */
+static struct span find_unmatched(const struct consumer_states *states, struct span patterns)
+{
+    while (patterns.size > 0 && states->rejected == 0) {
+        struct span pattern = span_take_until(&patterns, ',');
+        const struct ca_consumer_info *info;
+        size_t slot = 0;
+        while ((info = consumer_states_counted(states, slot)) != NULL &&
+               !consumer_listing_matches(pattern, SPAN_TEXT(info->name)))
+            slot++;
+        if (info == NULL)
+            return pattern;
+    }
+    return SPAN("", 0);
+}
+
 enum ca_code consumer_states_open(struct consumer_states *states, struct ca *ca,
                                   const char *pattern)
 {
-    enum ca_code code = consumer_list_read(&states->list, ca, pattern, states->change);
+    enum ca_code code = consumer_list_read_any(&states->list, ca, pattern, states->change);
+    if (code == CA_OK)
+        code = ended_trials_mark(&states->list.all, ca, states->prefix);
     if (code == CA_OK)
         count(states, ca);
+    if (code == CA_OK && pattern != NULL && strchr(pattern, ',') != NULL)
+        states->rollout.unmatched = find_unmatched(states, SPAN_TEXT(pattern));
     return code;
 }
 
@@ -86,6 +130,8 @@ enum ca_code consumer_states_open_at_head(struct consumer_states *states, struct
         consumer_list_close(&states->list);
         code = consumer_list_read(&states->list, ca, pattern, 0);
     }
+    if (code == CA_OK)
+        code = ended_trials_mark(&states->list.all, ca, states->prefix);
     if (code == CA_OK)
         count(states, ca);
     return code;

@@ -9,6 +9,7 @@
 #include "common/quantity.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "protocol/tables/consumer_reports.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -19,6 +20,7 @@ enum {
     TIMEOUT_DEFAULT_S = 60,
     KEEP_DEFAULT_S = 60,
     HEALTH_INTERVAL_DEFAULT_MS = 5000,
+    AUDIT_INTERVAL_DEFAULT_MS = 15000,
     EXPIRE_MIN_S = 3,
     HOLD_MAX_S = 2592000
 };
@@ -26,6 +28,7 @@ enum {
 struct settings {
     struct file_modes modes;
     uint64_t command_timeout_s, hold_s, interval_s, keep_s, expire_s, health_interval_ms;
+    uint64_t audit_interval_ms;
 };
 
 /* Executables and directories get the execute bit wherever files have the read bit. */
@@ -43,6 +46,22 @@ static bool parse_modes(const char *text, struct file_modes *modes)
 static bool parse_time(const char *text, uint64_t *seconds)
 {
     return text == NULL || (duration_parse(text, seconds) && *seconds <= HOLD_MAX_S);
+}
+
+static int read_audit_settings(const struct args *args, struct settings *settings)
+{
+    const struct sync_args *flags = &args->sync;
+    uint64_t *interval_ms = &settings->audit_interval_ms;
+    if (flags->sqlite != NULL && (flags->audit_interval != NULL || flags->audit_ignore.count > 0))
+        return args_usage(args, "--audit-interval and --audit-ignore need a directory");
+    if (flags->audit_interval == NULL)
+        *interval_ms = AUDIT_INTERVAL_DEFAULT_MS;
+    else if (strcmp(flags->audit_interval, "0") == 0)
+        *interval_ms = 0;
+    else if (!quantity_parse_suffixed(SPAN_TEXT(flags->audit_interval), UNIT_MS, interval_ms) ||
+             *interval_ms / 1000 > HOLD_MAX_S)
+        return args_usage(args, "--audit-interval needs 0 or a duration up to 30d, such as 1m");
+    return EXIT_OK;
 }
 
 static int read_health_settings(const struct args *args, struct settings *settings)
@@ -65,7 +84,7 @@ static int read_health_settings(const struct args *args, struct settings *settin
         (!quantity_parse_suffixed(SPAN_TEXT(flags->health_interval), UNIT_MS, interval_ms) ||
          *interval_ms == 0 || *interval_ms / 1000 > HOLD_MAX_S))
         return args_usage(args, "--health-interval needs a duration from 1ms to 30d, such as 10s");
-    return EXIT_OK;
+    return read_audit_settings(args, settings);
 }
 
 static int read_settings(const struct args *args, struct settings *settings)
@@ -92,6 +111,9 @@ static int read_settings(const struct args *args, struct settings *settings)
     if (flags->command_timeout != NULL &&
         !duration_parse(flags->command_timeout, &settings->command_timeout_s))
         return args_usage(args, "--command-timeout needs a duration such as 90s or 5m");
+    if (flags->consumer != NULL && !consumer_reports_is_name(SPAN_TEXT(flags->consumer)))
+        return args_usage(args, "--consumer: the name of a consumer must have 1 to 128 characters "
+                                "from a-z, A-Z, 0-9, '.', '_' and '-'");
     if (flags->for_time != NULL && flags->consumer == NULL)
         return args_usage(args, "--for needs --consumer");
     if (!parse_time(flags->for_time, &settings->hold_s))
@@ -130,6 +152,19 @@ static const char *consumer_name(const char *given, const char *certificate, cha
     print_stderr("sync: reporting as %s, because the certificate %s does not permit the name %s",
                  name, certificate, given);
     return name;
+}
+
+/* Shows what has arrived through the quoting of shells and of systemd. */
+static void log_commands(const struct args *args)
+{
+    for (size_t i = 0; i < args->given.count; i++) {
+        const struct given_flag *given = &args->given.at[i];
+        if (!args_given_is_command(given->flag))
+            continue;
+        fprintf(stderr, "changeagent: sync: %s ", given->flag->name);
+        print_escaped(stderr, SPAN_TEXT(given->value));
+        fputc('\n', stderr);
+    }
 }
 
 static int run(const struct args *args, const struct settings *settings, struct ca *ca)
@@ -172,6 +207,8 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .directory = is_directory ? &directory : NULL,
         .interval_ms = 1000 * settings->interval_s,
         .health_interval_ms = settings->health_interval_ms,
+        .audit_interval_ms = settings->audit_interval_ms,
+        .audit_ignore = {flags->audit_ignore.at, flags->audit_ignore.count},
         .once = flags->once,
         .timeout_ms = args->timeout_ms,
         .report_error = args_fail};
@@ -195,7 +232,8 @@ int verb_sync(const struct args *args)
                      flags->consumer);
     if (args_open(args, &(struct ca_options){.log = args_log_waits}, &ca) != CA_OK)
         return EXIT_USAGE;
-    exit = run(args, &settings, ca);
+    log_commands(args);
+    exit = flags->check_config ? EXIT_OK : run(args, &settings, ca);
     ca_close(ca);
     return exit;
 }
