@@ -15,7 +15,7 @@ enum finding_kind {
     FINDING_KINDS
 };
 
-enum { DOCTOR_REMEDY_MAX = 512 };
+enum { DOCTOR_REMEDY_MAX = 768 };
 
 struct doctor_finding {
     enum finding_kind kind;
