@@ -25,7 +25,7 @@ def machine(fleet, name):
 
 
 def wait_state(fleet, name, state):
-    wait_for("%s to be %s" % (name, state), 90, lambda: machine(fleet, name).get("state") == state, every=0.5)
+    wait_for("%s to be %s" % (name, state), 60, lambda: machine(fleet, name).get("state") == state, every=0.5)
     return machine(fleet, name)
 
 
@@ -39,7 +39,7 @@ def says(done, *texts):
 
 def check_clones(fleet):
     check(wait_state(fleet, "edge.clone", "failed")["detail"] == "2 processes run under this name", "another detail")
-    says(fleet.run("rollout", fleet.prefix), "failed: edge.clone (2 processes")
+    says(fleet.run("rollout", fleet.prefix, "--consumers", "*.clone"), "failed: edge.clone (2 processes")
     done = fleet.publish(version("v2"), "--stages", "100%", "--bake", "0s", "--no-promote", "--expect", "2")
     says(done, "edge.clone is left out: several processes run under this name")
     trying = wait_state(fleet, "edge.live", "trying")
@@ -155,7 +155,7 @@ def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
         check(machine(fleet, "edge.old")["state"] == "behind", repr(listing(fleet)))
         says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.a"), "1 of 1 has change %d" % last)
         says(fleet.release("status"), "is promoted")
-        says(fleet.run("history", fleet.prefix, code=None), "trimmed")
+        says(fleet.run("history", fleet.prefix, code=None), "the log begins at change")
         says(fleet.run("doctor"), "1 of 2 machines is behind: edge.old")
     check_views()
     check(backup(fleet.node, sandbox.dir + "/backup")[0] == 0, "no backup")
