@@ -4,7 +4,7 @@ import os
 import signal
 
 from kit.backups import backup, restore_in_place
-from kit.commands import CHANGEAGENT, execute
+from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report
 from kit.credentials import Node, sign
 from kit.files import write_files
@@ -44,7 +44,7 @@ def check_clones(fleet):
     says(done, "edge.clone is left out: several processes run under this name")
     trying = wait_state(fleet, "edge.live", "trying")
     check(trying["release"] == done.stdout.split()[-1], repr(trying))
-    check(not any(clone.noted("reload")[1:] for clone in fleet.machines if clone.name == "edge.clone"), "a clone took part")
+    check(["edge.clone", "reload", "v2"] not in fleet.events(), "a clone took part")
     fleet.release("abort")
 
 
@@ -70,7 +70,7 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     replica = make_node(cluster, "remote", wait_level(leader, LEVEL), {"node": {"role": "replica"}})
     replica.start()
     fleet = Fleet(sandbox, leader)
-    fleet.interval = "1s"
+    fleet.interval, fleet.endpoint = "1s", endpoints_of(cluster.nodes[:3])  # the replica is found as a member
     fleet.publish(version("v1"), "--message", "first \x1b[2J")
     _, dead, far, clone = (fleet.add("edge." + name) for name in ("live", "dead", "far", "clone"))
     fleet.add("edge.clone", fleet.home / "copy")

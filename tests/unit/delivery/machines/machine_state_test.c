@@ -126,3 +126,5 @@ TEST(states_are_read_in_any_letter_case)
     CHECK(!machine_state_parse_set(SPAN_TEXT("silent,"), &states));
     CHECK(!machine_state_parse_set(SPAN_TEXT("okay"), &states));
 }
+
+TEST_MAIN()
