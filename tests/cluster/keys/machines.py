@@ -4,7 +4,7 @@ import os
 import signal
 
 from kit.backups import backup, restore_in_place
-from kit.commands import CHANGEAGENT, execute
+from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report
 from kit.credentials import Node, sign
 from kit.files import write_files
@@ -25,7 +25,7 @@ def machine(fleet, name):
 
 
 def wait_state(fleet, name, state):
-    wait_for("%s to be %s" % (name, state), 90, lambda: machine(fleet, name).get("state") == state, every=0.5)
+    wait_for("%s to be %s" % (name, state), 60, lambda: machine(fleet, name).get("state") == state, every=0.5)
     return machine(fleet, name)
 
 
@@ -39,12 +39,12 @@ def says(done, *texts):
 
 def check_clones(fleet):
     check(wait_state(fleet, "edge.clone", "failed")["detail"] == "2 processes run under this name", "another detail")
-    says(fleet.run("rollout", fleet.prefix), "failed: edge.clone (2 processes")
+    says(fleet.run("rollout", fleet.prefix, "--consumers", "*.clone"), "failed: edge.clone (2 processes")
     done = fleet.publish(version("v2"), "--stages", "100%", "--bake", "0s", "--no-promote", "--expect", "2")
     says(done, "edge.clone is left out: several processes run under this name")
     trying = wait_state(fleet, "edge.live", "trying")
     check(trying["release"] == done.stdout.split()[-1], repr(trying))
-    check(not any(clone.noted("reload")[1:] for clone in fleet.machines if clone.name == "edge.clone"), "a clone took part")
+    check(["edge.clone", "reload", "v2"] not in fleet.events(), "a clone took part")
     fleet.release("abort")
 
 
@@ -70,7 +70,7 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     replica = make_node(cluster, "remote", wait_level(leader, LEVEL), {"node": {"role": "replica"}})
     replica.start()
     fleet = Fleet(sandbox, leader)
-    fleet.interval = "1s"
+    fleet.interval, fleet.endpoint = "1s", endpoints_of(cluster.nodes[:3])  # the replica is found as a member
     fleet.publish(version("v1"), "--message", "first \x1b[2J")
     _, dead, far, clone = (fleet.add("edge." + name) for name in ("live", "dead", "far", "clone"))
     fleet.add("edge.clone", fleet.home / "copy")
@@ -155,7 +155,7 @@ def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
         check(machine(fleet, "edge.old")["state"] == "behind", repr(listing(fleet)))
         says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.a"), "1 of 1 has change %d" % last)
         says(fleet.release("status"), "is promoted")
-        says(fleet.run("history", fleet.prefix, code=None), "trimmed")
+        says(fleet.run("history", fleet.prefix, code=None), "the log begins at change")
         says(fleet.run("doctor"), "1 of 2 machines is behind: edge.old")
     check_views()
     check(backup(fleet.node, sandbox.dir + "/backup")[0] == 0, "no backup")
