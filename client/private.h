@@ -34,13 +34,31 @@ struct credentials_facts {
 /* Loads credentials as ca_open_certificate does. Returns false if they cannot be used. */
 bool credentials_inspect(const char *path, const char *key_file, struct credentials_facts *facts);
 
+/* With a key file: reads the credentials file now, instead of within a few seconds. */
+void credentials_read_again(struct ca *ca);
+
+/* Returns true, with a sentence in `text`, if the handle has rejected what it last read in its
+ * credentials file, and uses an earlier certificate. A missing file is not rejected. */
+enum { CREDENTIALS_REJECTION_MAX = 256 };
+bool credentials_rejection(const struct ca *ca, char text[CREDENTIALS_REJECTION_MAX]);
+
 /* Returns the name in a certificate with the role client, borrowed from the handle, or NULL. */
 const char *credentials_name(const struct ca *ca);
 
 /* Returns true, with a sentence in `text`, if the handle's certificate expires within 30 days. */
-enum { CREDENTIALS_WARNING_MAX = 160 };
+enum { CREDENTIALS_WARNING_MAX = 240 };
 bool credentials_expiry_warning(const struct ca *ca, uint64_t now_s,
                                 char text[CREDENTIALS_WARNING_MAX]);
+
+struct credentials;
+
+/* Returns why a client that uses `last` rejects `next` as a renewal, or NULL. */
+const char *credentials_objection(const struct credentials *last, const struct credentials *next);
+
+/* Returns why the nodes of this handle may not serve a client that replaces `last` by `next`, or
+ * NULL. */
+const char *credentials_lockout(const struct ca *ca, const struct credentials *last,
+                                const struct credentials *next);
 
 /* Clears what ca_last_error returns. */
 void error_forget(struct ca *ca);
@@ -108,6 +126,16 @@ const char *node_list_endpoint(const struct ca *ca, uint32_t slot);
 
 /* Returns the slot of the node that gets the requests that are not for a particular one. */
 uint32_t node_list_current(const struct ca *ca);
+
+/* Tells whether a request to the node of a slot can be sent without waiting for a connection. */
+enum node_reach { NODE_ABSENT, NODE_CONNECTING, NODE_FAILED, NODE_READY };
+enum node_reach node_probe_reach(const struct ca *ca, uint32_t slot);
+
+/* Sets the timeout of later calls, and returns the previous one. */
+uint32_t node_probe_swap_timeout(struct ca *ca, uint32_t timeout_ms);
+
+/* Returns true if the handle uses encrypted endpoints. */
+bool node_probe_has_keys(const struct ca *ca);
 
 /* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782.
  * Without records, these are the addresses of the name at the default port for `has_keys`.

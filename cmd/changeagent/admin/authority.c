@@ -9,6 +9,7 @@
 #include "common/file.h"
 #include "common/text.h"
 #include "common/time_parse.h"
+#include "common/utf8.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -24,6 +25,9 @@ struct batch {
     struct credentials **at;
     size_t count, moved_count; /* moved: the file with the secret key has left the folder */
     size_t shortened_count;    /* without a secret, and expiring before the former certificate */
+    size_t extended_count;     /* with a name that earlier releases reject */
+    size_t widened_count;      /* without a secret, and trusting more than the former file */
+    size_t narrowed_count;     /* no longer trusting an authority or a cluster key */
 };
 
 /* What is signed, and with what. */
@@ -85,7 +89,10 @@ static bool has_key_flags(const struct args *args)
 static void warn_about_prefixes(const struct args_list *list)
 {
     for (uint32_t i = 0; i < list->count; i++)
-        if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
+        if (strchr(list->at[i], ',') != NULL)
+            print_stderr("warning: '%s' is one prefix with a comma; repeat the flag for several",
+                         list->at[i]);
+        else if (key_prefix_is_open_ended(SPAN_TEXT(list->at[i])))
             print_stderr("warning: the prefix '%s' does not end in /, so it also covers keys such "
                          "as '%s-other'",
                          list->at[i], list->at[i]);
@@ -102,6 +109,41 @@ static bool set_limits(const struct args *args, struct client_limits *limits)
     return true;
 }
 
+static void warn_of_loss(struct span name, const char *flag, struct span lost)
+{
+    print_stderr("warning: %.*s loses %s '%.*s'; to keep it, sign again with all values of %s",
+                 (int)name.size, (const char *)name.data, flag, (int)lost.size,
+                 (const char *)lost.data, flag);
+}
+
+static void warn_of_lost_terms(struct span name, const char *flag, const struct terms *former,
+                               const struct terms *terms)
+{
+    if (former->all && !terms->all)
+        warn_of_loss(name, flag, SPAN_TEXT("*"));
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!terms_cover(terms, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+static void warn_of_lost_prefixes(struct span name, const char *flag,
+                                  const struct key_prefixes *former,
+                                  const struct key_prefixes *prefixes)
+{
+    for (uint32_t i = 0; i < former->list.count; i++)
+        if (!key_prefixes_cover(prefixes, former->list.at[i]))
+            warn_of_loss(name, flag, former->list.at[i]);
+}
+
+/* A flag is easily taken for an addition. */
+static void warn_of_lost_rights(const struct certificate *former, const struct certificate *next)
+{
+    warn_of_lost_terms(next->name, "--read", &former->read, &next->read);
+    warn_of_lost_terms(next->name, "--write", &former->write, &next->write);
+    warn_of_lost_prefixes(next->name, "--read-keys", &former->read_keys, &next->read_keys);
+    warn_of_lost_prefixes(next->name, "--write-keys", &former->write_keys, &next->write_keys);
+}
+
 /* What no flag names stays as it was. A revoked name is signed again to take permissions away, so
  * it keeps its terms only if none are given. */
 static bool set_rights(const struct args *args, bool revoked, struct certificate *certificate)
@@ -110,6 +152,7 @@ static bool set_rights(const struct args *args, bool revoked, struct certificate
         certificate->read = certificate->write = (struct terms){0};
         certificate->read_keys = certificate->write_keys = (struct key_prefixes){0};
     }
+    const struct certificate former = *certificate;
     if (!set_terms(args, &args->read_terms, &certificate->read) ||
         !set_terms(args, &args->write_terms, &certificate->write) ||
         !set_prefixes(args, &args->read_keys, &certificate->read_keys) ||
@@ -122,6 +165,8 @@ static bool set_rights(const struct args *args, bool revoked, struct certificate
     if (!has_any)
         args_usage(args, "a client needs permissions; give --read TAG and --write TAG, or "
                          "--read-keys PREFIX and --write-keys PREFIX");
+    else
+        warn_of_lost_rights(&former, certificate);
     return has_any;
 }
 
@@ -206,6 +251,34 @@ static void complete(const struct signing *signing, const struct certificate *ce
     memcpy(to->cluster_secret, signing->authority->cluster_secret, is_server ? KEY_SIZE : 0);
 }
 
+static bool trusts_more(const struct credentials *last, const struct credentials *next)
+{
+    return credentials_add_authority(last, next) || credentials_add_server_key(last, next);
+}
+
+/* Reads the file that this authority wrote last for the same name and key. */
+static bool read_former(const struct authority *authority, const struct credentials *next,
+                        struct credentials *former)
+{
+    char path[AUTHORITY_PATH_MAX], wrong[CREDENTIALS_WRONG_MAX];
+    authority_path(authority, SPAN_TEXT(next->name), path);
+    return credentials_read(former, path, wrong) == ERR_NONE &&
+           memcmp(former->public_key, next->public_key, KEY_SIZE) == 0;
+}
+
+/* While an authority is replaced, the client has the file of either directory. */
+static void compare_trust(const struct signing *signing, const struct credentials *next)
+{
+    SCOPED(credentials) own = {0}, other = {0};
+    if (!credentials_are_public(next) || strcmp(next->role, "server") == 0 ||
+        !read_former(signing->authority, next, &own))
+        return;
+    bool is_known = signing->also != NULL && read_former(signing->also, next, &other) &&
+                    !trusts_more(&other, next);
+    signing->batch->widened_count += !is_known && trusts_more(&own, next);
+    signing->batch->narrowed_count += trusts_more(next, &own);
+}
+
 static struct credentials *batch_add(struct batch *batch)
 {
     batch->at = bytes_resize(batch->at, batch->count + 1, sizeof(struct credentials *));
@@ -227,6 +300,24 @@ static void batch_close(struct batch *batch)
         bytes_free(batch->at[i]);
     }
     bytes_free(batch->at);
+}
+
+static void warn_about_batch(const struct batch *batch)
+{
+    if (batch->extended_count > 0)
+        print_stderr("note: %zu of these names have a dot or more than 32 characters. Nodes and "
+                     "programs of earlier releases reject such a name, and so does a cluster below "
+                     "cluster.feature_level 9",
+                     batch->extended_count);
+    if (batch->widened_count > 0)
+        print_stderr("warning: %zu of these files name another authority or cluster key, so "
+                     "machines will reject them if they are only published. Install each on its "
+                     "machine as KEYFILE.cred first",
+                     batch->widened_count);
+    if (batch->narrowed_count > 0)
+        print_stderr("warning: %zu of these files drop an authority or a cluster key. Publish them "
+                     "only when no server uses that any more, or they lock their machines out",
+                     batch->narrowed_count);
 }
 
 /* `issued` comes first: no certificate may exist that cannot be revoked. */
@@ -252,6 +343,7 @@ static int write_batch(const struct signing *signing)
                      "so clients will not accept them as renewals. Give a longer --for, or install "
                      "each file as KEYFILE.cred and restart its client",
                      batch->shortened_count);
+    warn_about_batch(batch);
     return EXIT_OK;
 }
 
@@ -297,8 +389,7 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
                            "this name is already in use with another role; choose another name",
                            name);
     if (!certificate_name_is_valid(name, role))
-        return refuse_name(signing->args,
-                           "a name must have 1 to 32 characters from a-z A-Z 0-9 _ -", name);
+        return refuse_name(signing->args, certificate_name_rule, name);
     if (former != NULL &&
         certificate_read_text(former->certificate, &old_body, &certificate, &reason) != ERR_NONE)
         certificate = (struct certificate){0};
@@ -321,6 +412,8 @@ static int sign(const struct signing *signing, enum certificate_role role, struc
     if (certificate_sign(&certificate, &signing->authority->keys, &text, &reason) != ERR_NONE)
         return refuse_name(signing->args, reason, name);
     complete(signing, &certificate, bytes_span(&text), credentials);
+    compare_trust(signing, credentials);
+    signing->batch->extended_count += former == NULL && certificate_name_is_extended(name, role);
     authority_add(signing->authority, &certificate, bytes_span(&text), lifetime_s);
     return EXIT_OK;
 }
@@ -413,6 +506,23 @@ static int sign_line(const struct signing *signing, enum certificate_role role, 
     return check_line(signing, role, name, key) ? sign_name(signing, role, name, &key) : EXIT_USAGE;
 }
 
+/* A machine that calls itself `edge` could report for every `edge.HOST`. */
+static void warn_about_owners(const struct signing *signing)
+{
+    const struct batch *batch = signing->batch;
+    for (size_t i = 0; i < batch->count; i++) {
+        struct span name = SPAN_TEXT(batch->at[i]->name), owner = name;
+        for (owner.size = 1; owner.size < name.size; owner.size++) {
+            if (name.data[owner.size] != '.' || !batch_has(batch, owner))
+                continue;
+            print_stderr(
+                "warning: %.*s may report in the name of %s, because that begins with its own",
+                (int)owner.size, batch->at[i]->name, batch->at[i]->name);
+            return;
+        }
+    }
+}
+
 static int sign_lines(const struct signing *signing, enum certificate_role role, struct span lines)
 {
     int code = EXIT_OK;
@@ -420,14 +530,18 @@ static int sign_lines(const struct signing *signing, enum certificate_role role,
         code = sign_line(signing, role, span_take_line(&lines));
     if (code == EXIT_OK && signing->batch->count == 0)
         return args_usage(signing->args, "%s contains no names", signing->args->file);
+    if (code == EXIT_OK && role == CERTIFICATE_CLIENT)
+        warn_about_owners(signing);
     return code;
 }
 
 static bool read_names(const struct args *args, struct bytes *lines)
 {
     const char *reason, *path = strcmp(args->file, "-") == 0 ? "/dev/stdin" : args->file;
-    return file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) == ERR_NONE ||
-           ARGS_REJECT(args, "%s: %s", args->file, reason);
+    if (file_read(path, NAMES_BYTES_MAX, 0, lines, &reason) != ERR_NONE)
+        return ARGS_REJECT(args, "%s: %s", args->file, reason);
+    return memchr(lines->data, 0, lines->size) == NULL ||
+           ARGS_REJECT(args, "%s: it is UTF-16 or has a zero byte; save it as UTF-8", args->file);
 }
 
 /* ---- verbs ----------------------------------------------------------------------------------- */
@@ -469,6 +583,10 @@ static int sign_names(const struct signing *signing, struct span lines)
         return args_usage(args, "--limit is for clients; servers and operators have no limits");
     if (has_key_flags(args) && role != CERTIFICATE_CLIENT)
         return args_usage(args, "--read-keys and --write-keys can only be used for clients");
+    if (role != CERTIFICATE_CLIENT && (args->read_terms.count + args->write_terms.count > 0 ||
+                                       args->has_changes_s || args->has_bytes_s))
+        print_stderr("warning: --read, --write and rates apply only to clients; they do not "
+                     "restrict this role");
     struct span key = SPAN_TEXT(args->public_key != NULL ? args->public_key : "");
     for (uint32_t i = 3; i < args->word_count && code == EXIT_OK; i++)
         code = sign_name(signing, role, SPAN_TEXT(args->words[i]),
@@ -498,7 +616,8 @@ static int run_sign(const struct args *args)
     if (authority_open(&authority, args->words[1], true) &&
         (args->also == NULL || authority_open(&also, args->also, false))) {
         signing.also = args->also != NULL ? &also : NULL;
-        code = args->all ? sign_all(&signing) : sign_names(&signing, bytes_span(&lines));
+        code = args->all ? sign_all(&signing)
+                         : sign_names(&signing, utf8_without_bom(bytes_span(&lines)));
     }
     if (code == EXIT_OK)
         code = write_batch(&signing);
