@@ -81,7 +81,7 @@ def test_a_file_of_names_is_signed_completely_or_not_at_all(sandbox: Any) -> Non
     authority, path, key = Authority(sandbox, "n1"), os.path.join(sandbox.dir, "hosts"), new_key(sandbox, "k")[1]
     good = "# hosts\n\n" + "".join("h%d\t%05d%s\r\n" % (number, number, key[5:]) for number in range(70))
     for line, reason in (("x", "NAME PUBLICKEY"), ("x short", "40 characters"), ("h3 " + key, "twice"),
-                         ("x.y " + key, "a name must"), ("n1 " + key, "another role")):
+                         ("x..y " + key, "a name must"), ("n1 " + key, "another role")):
         write_file(path, good + line)
         check(reason in sign(authority, "--file", path, code=2), "%s is not explained" % line)
     check(set(listed(authority)) == {"n1", "operator"}, "a part was signed")
