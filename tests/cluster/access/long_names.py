@@ -4,7 +4,7 @@ import os
 import shutil
 import sys
 
-from kit.commands import CHANGEAGENT, execute
+from kit.commands import CHANGEAGENT, cli, execute
 from kit.credentials import Node, Patient, expect_denied, expect_done, sign, start_keyed_nodes
 from kit.files import write_file
 from kit.harness import ROOT, check, tool, wait_for, wait_leader
@@ -115,8 +115,9 @@ def test_a_long_name_waits_for_the_upgrade_of_all_nodes(sandbox):
         check("newer version" in put(name, nodes[1], 1), "the old node does not say why")
     at_new = "--endpoints", nodes[0].places()["api"]
     os.environ.pop("CHANGEAGENT_CREDENTIALS")
+    node_id = json.loads(cli("member", "list", "-o", "json", *at_new))["members"][0]["node"]
     for words in (("validator", "set", "long", "--url", "http://localhost/" + "p" * 250),
-                  ("member", "set", nodes[0].places()["key"], "api=tcp://%s:1" % ("h" * 130))):
+                  ("member", "set", node_id, "api=tcp://%s:1" % ("h" * 130))):
         check("feature_level 9" in run(*words, *at_new, code=1), "%s is not rejected" % words[0])
     use(sandbox, nodes[0].keyed)
     for node in nodes[1:]:
