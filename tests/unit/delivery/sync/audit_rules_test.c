@@ -1,6 +1,7 @@
 /* audit_rules_test.c - when `sync` audits itself, and which results it shows. */
 #include "delivery/sync/audit_rules.h"
 
+#include "common/bytes.h"
 #include "tests/kit/test.h"
 
 static struct audit_rules rules;
