@@ -270,6 +270,6 @@ def test_a_reload_can_wait_for_an_orphan(sandbox):
     machine.publish(FILES | {"a": "2"})
     reload = "pid=$(sleep 600 >/dev/null 2>&1 & echo $!); kill $pid; while kill -0 $pid; do sleep 0.05; done"
     reaper = "import ctypes, os, sys; ctypes.CDLL(None).prctl(36, 1); os.execv(sys.argv[1], sys.argv[1:])"
-    done = subprocess.run([sys.executable, "-c", reaper, *machine.argv("--once", "--reload", reload, "--command-timeout", "10s")],
-                          capture_output=True, text=True, check=False)
+    argv = machine.argv("--once", "--reload", reload, "--command-timeout", "10s")
+    done = subprocess.run([sys.executable, "-c", reaper, *argv], capture_output=True, text=True, check=False)
     check(done.returncode == 0, done.stderr)

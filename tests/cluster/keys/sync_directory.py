@@ -85,7 +85,8 @@ def test_sync_removes_a_version_60_seconds_after_it_was_replaced(sandbox):
     check(len(target.versions()) == 2, "a version that was just replaced is gone")
     target.age_versions(3600)
     target.once()
-    check(os.listdir(os.path.join(target.state, "versions")) == [os.path.basename(os.readlink(target.path))], "left")
+    live = os.path.basename(os.readlink(target.path))
+    check(sorted(os.listdir(os.path.join(target.state, "versions"))) == [live, live + ".files"], "left")
 
     put_files(model, node, {"a": b"3"})
     target.start("--check", "touch checking; exec sleep 100")

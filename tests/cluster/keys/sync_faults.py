@@ -53,7 +53,8 @@ def check_cleanup(target):
     target.age_versions(3600)
     target.once()
     left = os.listdir(os.path.join(target.state, "versions")) + os.listdir(os.path.join(target.state, "tmp"))
-    check(len(left) == 1, "left over: %r" % left[:5])
+    live = os.path.basename(os.readlink(target.path))
+    check(sorted(left) == [live, live + ".files"], "left over: %r" % left[:5])
 
 
 def test_sync_is_killed_at_random_moments(sandbox):
