@@ -119,13 +119,10 @@ uint32_t node_list_current(const struct ca *ca);
 
 /* Tells whether a request to the node of a slot can be sent without waiting for a connection. */
 enum node_reach { NODE_ABSENT, NODE_CONNECTING, NODE_FAILED, NODE_READY };
-enum node_reach node_probe_reach(const struct ca *ca, uint32_t slot);
+enum node_reach node_reach_of(const struct ca *ca, uint32_t slot);
 
 /* Sets the timeout of later calls, and returns the previous one. */
-uint32_t node_probe_swap_timeout(struct ca *ca, uint32_t timeout_ms);
-
-/* Returns true if the handle uses encrypted endpoints. */
-bool node_probe_has_keys(const struct ca *ca);
+uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms);
 
 /* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782.
  * Without records, these are the addresses of the name at the default port for `has_keys`.

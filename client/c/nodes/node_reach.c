@@ -1,9 +1,9 @@
-/* node_probe.c - the calls of client/private.h with which a program asks every node in turn. */
+/* node_reach.c - the calls of client/private.h with which a program asks every node in turn. */
 #include "client/private.h"
 
 #include "client/c/handle/client.h"
 
-enum node_reach node_probe_reach(const struct ca *ca, uint32_t slot)
+enum node_reach node_reach_of(const struct ca *ca, uint32_t slot)
 {
     if (slot >= ca->endpoints.count)
         return NODE_ABSENT;
@@ -14,14 +14,9 @@ enum node_reach node_probe_reach(const struct ca *ca, uint32_t slot)
     return has_failed ? NODE_FAILED : NODE_CONNECTING;
 }
 
-uint32_t node_probe_swap_timeout(struct ca *ca, uint32_t timeout_ms)
+uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms)
 {
     uint32_t previous_ms = ca->options.timeout_ms;
     ca->options.timeout_ms = timeout_ms;
     return previous_ms;
-}
-
-bool node_probe_has_keys(const struct ca *ca)
-{
-    return ca->keys.server != NULL;
 }
