@@ -10,7 +10,7 @@ static const char *const remedies[] = {
     [MACHINE_FAILED] = "correct or roll back the change, or repair the machines",
     [MACHINE_UNHEALTHY] = "repair the service, or roll back the change that has broken it",
     [MACHINE_EDITED] = "publish the edits, because the next version removes them",
-    [MACHINE_UNKNOWN] = "try again when all members reply",
+    [MACHINE_UNKNOWN] = "try again when all members reply, with credentials or all their endpoints",
 };
 
 /* The prefix becomes part of a command, and a machine has chosen it. */

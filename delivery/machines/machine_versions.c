@@ -143,12 +143,12 @@ void machine_versions_read(struct machine_list *list, struct ca *ca, uint32_t st
     struct search search = {.list = list, .ca = ca, .until_ms = clock_now_ms() + SEARCH_MS};
     struct turn *turns = bytes_zeroed(list->count + 1, sizeof *turns);
     size_t count = order_turns(list, states, turns);
-    uint32_t timeout_ms = node_probe_swap_timeout(ca, SEARCH_MS);
+    uint32_t timeout_ms = node_reach_swap_timeout(ca, SEARCH_MS);
     for (size_t i = 0; i < count && clock_now_ms() < search.until_ms; i++) {
         if (i == 0 || turns[i].rank != turns[i - 1].rank)
             begin_prefix(&search, turns[i].machine->facts.report->prefix);
         take_turn(&search, &turns[i]);
     }
-    node_probe_swap_timeout(ca, timeout_ms);
+    node_reach_swap_timeout(ca, timeout_ms);
     bytes_free(turns);
 }

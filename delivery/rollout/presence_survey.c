@@ -19,8 +19,8 @@ struct survey {
     const char *pattern;
     struct ca_members members; /* none if they could not be read */
     bool is_done[CA_MEMBERS_MAX];
-    uint32_t open_count;
-    struct source sources[PRESENCE_HANDLES_MAX + 2];
+    uint32_t open_count, reply_count; /* of members to ask, and of endpoints that have replied */
+    struct source sources[PRESENCE_HANDLES_MAX + 1];
     uint32_t source_count;
 };
 
@@ -65,15 +65,17 @@ static bool claim_member(struct survey *survey, const char *node)
 static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
 {
     struct ca_status status;
-    uint32_t timeout_ms = node_probe_swap_timeout(ca, REPLY_MS);
-    if (ca_status(ca, (int)slot, &status) == CA_OK && claim_member(survey, status.node)) {
+    uint32_t timeout_ms = node_reach_swap_timeout(ca, REPLY_MS);
+    bool has_replied = ca_status(ca, (int)slot, &status) == CA_OK;
+    survey->reply_count += has_replied;
+    if (has_replied && claim_member(survey, status.node)) {
         const char *reason = read_pages(survey, ca, (int)slot);
         if (reason != NULL)
             presence_map_add_gap(survey->presence,
                                  status.name[0] != '\0' ? status.name : status.node, reason);
     }
     ca_status_close(&status);
-    node_probe_swap_timeout(ca, timeout_ms);
+    node_reach_swap_timeout(ca, timeout_ms);
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -87,7 +89,7 @@ static bool ask_ready_nodes(struct survey *survey)
         struct source *source = &survey->sources[i];
         enum node_reach reach;
         for (uint32_t slot = 0;
-             survey->open_count > 0 && (reach = node_probe_reach(source->ca, slot)) != NODE_ABSENT;
+             survey->open_count > 0 && (reach = node_reach_of(source->ca, slot)) != NODE_ABSENT;
              slot++) {
             if ((source->asked >> slot & 1) != 0)
                 continue;
@@ -101,46 +103,31 @@ static bool ask_ready_nodes(struct survey *survey)
     return is_connecting && survey->open_count > 0;
 }
 
-static bool is_endpoint(const struct survey *survey, const char *endpoint)
-{
-    for (uint32_t i = 0; i < survey->source_count; i++)
-        for (uint32_t slot = 0; node_probe_reach(survey->sources[i].ca, slot) != NODE_ABSENT;
-             slot++)
-            if (strcmp(node_list_endpoint(survey->sources[i].ca, slot), endpoint) == 0)
-                return true;
-    return false;
-}
-
-/* A handle with keys learns the endpoints of the members by itself. Returns NULL if no further
- * handle is needed. */
-static struct ca *open_missing(struct survey *survey)
-{
-    const char *endpoints[CA_MEMBERS_MAX];
-    size_t count = 0;
-    struct ca *ca = NULL;
-    for (uint32_t i = 0; i < survey->members.count; i++) {
-        const char *api = survey->members.at[i].api;
-        if (!survey->is_done[i] && api[0] != '\0' && !is_endpoint(survey, api))
-            endpoints[count++] = api;
-    }
-    if (count == 0 || node_probe_has_keys(survey->sources[0].ca) ||
-        ca_open(endpoints, count, NULL, &ca) != CA_OK)
-        return NULL;
-    survey->sources[survey->source_count++].ca = ca;
-    return ca;
-}
-
 static void read_members(struct survey *survey, struct ca *ca)
 {
-    uint32_t timeout_ms = node_probe_swap_timeout(ca, REPLY_MS);
+    uint32_t timeout_ms = node_reach_swap_timeout(ca, REPLY_MS);
     if (ca_members(ca, NULL, 0, 0, 0, &survey->members) != CA_OK)
         survey->members.count = 0;
-    node_probe_swap_timeout(ca, timeout_ms);
+    node_reach_swap_timeout(ca, timeout_ms);
     survey->open_count = survey->members.count > 0 ? 0 : UINT32_MAX;
     for (uint32_t i = 0; i < survey->members.count; i++) {
         survey->is_done[i] = strcmp(survey->members.at[i].role, "none") == 0;
         survey->open_count += !survey->is_done[i];
     }
+}
+
+/* Only a handle with keys learns the endpoints of the members, so others may lack some. */
+static const char *explain_missing(const struct survey *survey)
+{
+    uint32_t unanswered = 0;
+    for (uint32_t i = 0; i < survey->source_count; i++)
+        for (uint32_t slot = 0; node_reach_of(survey->sources[i].ca, slot) != NODE_ABSENT; slot++)
+            unanswered++;
+    unanswered -= survey->reply_count;
+    if (unanswered >= survey->open_count)
+        return no_reply;
+    return unanswered == 0 ? "is not among the endpoints"
+                           : "does not reply, or is not among the endpoints";
 }
 
 static void note_missing(const struct survey *survey)
@@ -149,10 +136,10 @@ static void note_missing(const struct survey *survey)
         presence_map_add_gap(survey->presence, "the cluster", "does not list its members");
     for (uint32_t i = 0; i < survey->members.count; i++) {
         const struct ca_member *member = &survey->members.at[i];
-        const char *address = member->api[0] != '\0' ? member->api : member->peer;
         if (!survey->is_done[i])
-            presence_map_add_gap(survey->presence, member->name[0] != '\0' ? member->name : address,
-                                 member->api[0] != '\0' ? no_reply : "is not among the endpoints");
+            presence_map_add_gap(survey->presence,
+                                 member->name[0] != '\0' ? member->name : member->peer,
+                                 explain_missing(survey));
     }
 }
 
@@ -168,13 +155,10 @@ void presence_survey(struct presence_map *presence, struct ca *ca,
             survey->sources[survey->source_count++].ca = others->at[i];
     random_fill(presence->names.key, sizeof presence->names.key);
     read_members(survey, ca);
-    ask_ready_nodes(survey);
-    struct ca *missing = open_missing(survey);
     uint64_t until_ms = clock_now_ms() + CONNECT_MS;
     while (ask_ready_nodes(survey) && clock_now_ms() < until_ms)
         for (uint32_t i = 0; i < survey->source_count; i++)
             ca_poll(survey->sources[i].ca, POLL_MS);
     note_missing(survey);
-    ca_close(missing);
     bytes_free(survey);
 }

@@ -27,11 +27,11 @@ enum machine_state rollout_conditions_of(const struct consumer_states *states,
         return MACHINE_OK;
     const struct machine_facts facts = machine_facts_of(states, presence, info);
     enum machine_state state = machine_state_of(&facts);
-    bool is_told =
+    bool is_redundant =
         state == MACHINE_BEHIND ||
         (state == MACHINE_TRYING && (info->flags & CA_REPORT_REVERTING) != 0) ||
         (facts.rollout == ROLLOUT_FAILED && state != MACHINE_SILENT && facts.contact.processes < 2);
-    return is_told ? MACHINE_OK : state;
+    return is_redundant ? MACHINE_OK : state;
 }
 
 void rollout_conditions_print(const struct consumer_states *states,

@@ -6,7 +6,7 @@ import signal
 from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report
-from kit.credentials import Node, sign
+from kit.credentials import start_keyed_nodes
 from kit.files import write_files
 from kit.harness import check, status, wait_for, wait_leader
 from kit.members import make_node
@@ -70,7 +70,7 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     replica = make_node(cluster, "remote", wait_level(leader, LEVEL), {"node": {"role": "replica"}})
     replica.start()
     fleet = Fleet(sandbox, leader)
-    fleet.interval, fleet.endpoint = "1s", endpoints_of(cluster.nodes[:3])  # the replica is found as a member
+    fleet.interval, fleet.endpoint = "1s", endpoints_of(cluster.nodes)
     fleet.publish(version("v1"), "--message", "first \x1b[2J")
     _, dead, far, clone = (fleet.add("edge." + name) for name in ("live", "dead", "far", "clone"))
     fleet.add("edge.clone", fleet.home / "copy")
@@ -96,6 +96,8 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.d*"), "1 of 1 has", "silent: edge.dead")
     says(fleet.run("doctor"), "warn  app/: 1 of 6 machines is silent: edge.dead",
          "changeagent machines --prefix app/ --state silent")
+    says(execute(CHANGEAGENT, "machines", "edge.far", "-e", endpoints_of(cluster.nodes[:3]), code=4),
+         "remote is not among the endpoints")
     check_dead_members(fleet, cluster, replica)
 
 
@@ -165,17 +167,23 @@ def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
     check_views()
 
 
-def test_a_certificate_shows_the_machines_that_it_may_see(sandbox):
-    node = Node(sandbox)
+def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
+    authority, nodes = start_keyed_nodes(sandbox, 3)
+    wait_level(nodes[0], LEVEL)
+
+    def run(name, *words):
+        return execute(CHANGEAGENT, *words, "--credentials", authority.file(name), "-e", nodes[0].keyed.api, code=0).stdout
     for name in ("web", "db"):
-        sign(node, name, "--read-keys", name + "/")
-        node.run("operator", "publish", str(write_files(sandbox.dir + "/source", {"a": b"1"})), name + "/", "--message", name)
-        node.run(name, "sync", name + "/", sandbox.dir + "/" + name, "--once", "--consumer", name + ".1")
+        execute(CHANGEAGENT, "authority", "sign", authority.dir, "client", name, "--read-keys", name + "/", code=0)
+        run("operator", "publish", str(write_files(sandbox.dir + "/source", {"a": b"1"})), name + "/", "--message", name)
+        run(name, "sync", name + "/", sandbox.dir + "/" + name, "--once", "--consumer", name + ".1")
+
+    def shows(name, seen):
+        found = json.loads(run(name, "machines", "-o", "json"))
+        return ([(row["name"], row["message"]) for row in found["machines"]] == [(each + ".1", each) for each in seen] and
+                all(gap["reason"] == "has just started" for gap in found["unanswered"]))
     for name, seen in (("operator", ["db", "web"]), ("web", ["web"])):
-        done = execute(CHANGEAGENT, "machines", "-o", "json", "--credentials", node.authority.file(name), "-e", node.api, code=0)
-        found = json.loads(done.stdout)
-        check([(row["name"], row["message"]) for row in found["machines"]] == [(each + ".1", each) for each in seen] and
-              all(gap["reason"] == "has just started" for gap in found["unanswered"]), repr(found))
+        wait_for("%s to reach all members and to see %s" % (name, seen), 30, lambda: shows(name, seen), every=0.5)
 
 
 def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
