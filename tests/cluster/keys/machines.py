@@ -6,13 +6,13 @@ import signal
 from kit.backups import backup, restore_in_place
 from kit.commands import CHANGEAGENT, endpoints_of, execute
 from kit.consumers import report
-from kit.credentials import start_keyed_nodes
 from kit.files import write_files
 from kit.harness import check, status, wait_for, wait_leader
 from kit.members import make_node
 from kit.nodes import cluster_and_leader, wait_level
 from kit.releases import LEVEL, LEVEL7, older_programs, start_with
 from kit.retention import trim_with_noise
+from kit.sites import Sites
 from kit.stages import Fleet, start_fleet, version
 
 
@@ -96,7 +96,7 @@ def test_dead_and_cloned_machines_are_found(sandbox):
     says(fleet.run("rollout", fleet.prefix, "--consumers", "edge.d*"), "1 of 1 has", "silent: edge.dead")
     says(fleet.run("doctor"), "warn  app/: 1 of 6 machines is silent: edge.dead",
          "changeagent machines --prefix app/ --state silent")
-    says(execute(CHANGEAGENT, "machines", "edge.far", "-e", endpoints_of(cluster.nodes[:3]), code=4),
+    says(execute(CHANGEAGENT, "machines", "edge.dead", "-e", endpoints_of(cluster.nodes[:3]), code=4),
          "remote is not among the endpoints")
     check_dead_members(fleet, cluster, replica)
 
@@ -168,11 +168,11 @@ def test_versions_are_known_after_a_trim_and_a_restore(sandbox):
 
 
 def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
-    authority, nodes = start_keyed_nodes(sandbox, 3)
-    wait_level(nodes[0], LEVEL)
+    sites = Sites(sandbox, 4)
+    authority = sites.authority
 
     def run(name, *words):
-        return execute(CHANGEAGENT, *words, "--credentials", authority.file(name), "-e", nodes[0].keyed.api, code=0).stdout
+        return execute(CHANGEAGENT, *words, "--credentials", authority.file(name), "-e", sites.endpoint("n1"), code=0).stdout
     for name in ("web", "db"):
         execute(CHANGEAGENT, "authority", "sign", authority.dir, "client", name, "--read-keys", name + "/", code=0)
         run("operator", "publish", str(write_files(sandbox.dir + "/source", {"a": b"1"})), name + "/", "--message", name)
@@ -184,6 +184,9 @@ def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
                 all(gap["reason"] == "has just started" for gap in found["unanswered"]))
     for name, seen in (("operator", ["db", "web"]), ("web", ["web"])):
         wait_for("%s to reach all members and to see %s" % (name, seen), 30, lambda: shows(name, seen), every=0.5)
+    sites.kill("n4")
+    gaps = json.loads(run("web", "machines", "-o", "json"))["unanswered"]
+    check({"member": "n4", "reason": "does not reply"} in gaps, repr(gaps))
 
 
 def test_members_of_an_earlier_release_make_no_machine_silent(sandbox):
