@@ -34,7 +34,8 @@ def states(fleet, code):
 
 
 def says(done, *texts):
-    check(all(text in done.stdout + done.stderr for text in texts), "not all of %r: %s%s" % (texts, done.stdout, done.stderr))
+    output = done.stdout + done.stderr
+    check(all(text in output for text in texts), "not all of %r: %s" % (texts, output))
 
 
 def check_clones(fleet):
@@ -49,8 +50,8 @@ def check_clones(fleet):
 
 
 def check_dead_members(fleet, cluster, replica):
-    for pid in replica.processes().values():
-        os.kill(pid, signal.SIGSTOP)
+    for process in replica.processes().values():
+        os.kill(process["pid"], signal.SIGSTOP)
     check(machine(fleet, "edge.dead")["detail"] == "remote does not reply", repr(listing(fleet)))
     says(fleet.run("machines", "edge.dead", code=4), "unknown", "remote does not reply")
     replica.kill()
@@ -172,15 +173,18 @@ def test_a_certificate_finds_all_members_and_shows_only_its_machines(sandbox):
     authority = sites.authority
 
     def run(name, *words):
-        return execute(CHANGEAGENT, *words, "--credentials", authority.file(name), "-e", sites.endpoint("n1"), code=0).stdout
+        connection = ["--credentials", authority.file(name), "-e", sites.endpoint("n1")]
+        return execute(CHANGEAGENT, *words, *connection, code=0).stdout
+    source = str(write_files(sandbox.dir + "/source", {"a": b"1"}))
     for name in ("web", "db"):
         execute(CHANGEAGENT, "authority", "sign", authority.dir, "client", name, "--read-keys", name + "/", code=0)
-        run("operator", "publish", str(write_files(sandbox.dir + "/source", {"a": b"1"})), name + "/", "--message", name)
+        run("operator", "publish", source, name + "/", "--message", name)
         run(name, "sync", name + "/", sandbox.dir + "/" + name, "--once", "--consumer", name + ".1")
 
     def shows(name, seen):
         found = json.loads(run(name, "machines", "-o", "json"))
-        return ([(row["name"], row["message"]) for row in found["machines"]] == [(each + ".1", each) for each in seen] and
+        rows = [(row["name"], row["message"]) for row in found["machines"]]
+        return (rows == [(each + ".1", each) for each in seen] and
                 all(gap["reason"] == "has just started" for gap in found["unanswered"]))
     for name, seen in (("operator", ["db", "web"]), ("web", ["web"])):
         wait_for("%s to reach all members and to see %s" % (name, seen), 30, lambda: shows(name, seen), every=0.5)
