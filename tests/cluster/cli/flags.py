@@ -59,7 +59,7 @@ ELSEWHERE = ("member --block", "member --wait", "node backup --wait", "delete --
              "follow --retries", "follow --checkpoint", "follow --for", "follow --oldest",
              "delete --prefix", "delete --dry-run", "delete --yes", "delete --in-parts", "checkpoint", "authority",
              "node backup --keep", "validator", "watch", "history", "diff", "rollback", "lock", "sync",
-             "publish", "rollout", "release")
+             "publish", "rollout", "release", "machines")
 
 
 class Recorder:
