@@ -4,11 +4,33 @@
 
 bool private_mark_is_in(struct span headers)
 {
+    return span_is(private_mark_value(headers), PRIVATE_VALUE);
+}
+
+struct span private_mark_value(struct span headers)
+{
     struct wire_value map, name, value;
-    if (headers.size == 0 || !wire_next(&headers, &map))
-        return false;
-    while (wire_next(&headers, &name) && wire_next(&headers, &value))
+    bool has_map = headers.size > 0 && wire_next(&headers, &map);
+    while (has_map && wire_next(&headers, &name) && wire_next(&headers, &value))
         if (span_is(name.bytes, PRIVATE_HEADER))
-            return span_is(value.bytes, PRIVATE_VALUE);
-    return false;
+            return value.bytes;
+    return SPAN("", 0);
+}
+
+void private_mark_set(struct span headers, const char *value, struct bytes *out)
+{
+    SCOPED(bytes) others = {0};
+    struct wire_value map, name, text;
+    uint32_t count = 1;
+    bool has_map = headers.size > 0 && wire_next(&headers, &map);
+    while (has_map && wire_next(&headers, &name) && wire_next(&headers, &text))
+        if (!span_is(name.bytes, PRIVATE_HEADER)) {
+            wire_pack_text(&others, name.bytes);
+            wire_pack_text(&others, text.bytes);
+            count++;
+        }
+    wire_pack_map(out, count);
+    bytes_append_span(out, bytes_span(&others));
+    wire_pack_text(out, SPAN_TEXT(PRIVATE_HEADER));
+    wire_pack_text(out, SPAN_TEXT(value));
 }
