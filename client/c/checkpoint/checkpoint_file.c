@@ -276,8 +276,10 @@ enum err checkpoint_file_open(struct checkpoint_file **gives, const char *path,
 /* The name of a header has the same bytes in JSON and in msgpack. */
 bool checkpoint_file_may_be_private(const char *path)
 {
-    static const char sql[] = "SELECT EXISTS (SELECT 1 FROM changes WHERE instr("
-                              "CAST(headers AS BLOB), CAST('" PRIVATE_HEADER "' AS BLOB)))";
+    static const char sql[] =
+        "SELECT EXISTS (SELECT 1 FROM changes WHERE instr("
+        "CAST(headers AS BLOB), CAST('" PRIVATE_HEADER "' AS BLOB)) "
+        "AND NOT instr(headers, '\"" PRIVATE_HEADER "\":\"" PUBLIC_VALUE "\"'))";
     struct checkpoint_file *file;
     int64_t has_mark = 0;
     enum err err = checkpoint_file_open(&file, path, NULL);
