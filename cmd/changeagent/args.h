@@ -39,7 +39,7 @@ struct args {
     bool lines, now, follow, all, help, verbose, linearizable, assume_yes;
     bool reverse, headers_only, latest, removes, if_absent, raw, shows_version, new_key,
         from_checkpoint, oldest;
-    bool dry_run, has_retries;
+    bool dry_run, has_retries, is_private, is_public;
     bool awaits_hosts;         /* an endpoint has its scheme: an unknown host may become known */
     bool has_keys;             /* or credentials; set by args_choose_ports */
     bool has_default_endpoint; /* neither the flag nor the variable was given */
