@@ -9,6 +9,7 @@
 #include "common/err.h"
 #include "common/time_text.h"
 #include "delivery/diff/writer.h"
+#include "delivery/format/row_header.h"
 
 #include <inttypes.h>
 #include <math.h>
@@ -94,7 +95,7 @@ const char *print_log_time(uint64_t ts, char text[TIME_TEXT_SIZE])
 static void append_size(struct bytes *cell, const char *before, uint64_t size)
 {
     char text[48];
-    snprintf(text, sizeof text, "%s(%" PRIu64 " bytes)", before, size);
+    snprintf(text, sizeof text, "%s%" PRIu64 " bytes)", before, size);
     bytes_append_span(cell, SPAN_TEXT(text));
 }
 
@@ -102,7 +103,7 @@ static void append_beginning(struct bytes *cell, struct span text)
 {
     print_text_append(cell, text, TEXT_SHOWN_MAX);
     if (text.size > TEXT_SHOWN_MAX)
-        append_size(cell, "... ", text.size);
+        append_size(cell, "... (", text.size);
 }
 
 static void append_name(struct bytes *cell, struct span name)
@@ -111,7 +112,7 @@ static void append_name(struct bytes *cell, struct span name)
     print_name_append(&shown, name);
     print_text_append(cell, bytes_span(&shown), TEXT_SHOWN_MAX);
     if (shown.size > TEXT_SHOWN_MAX)
-        append_size(cell, "... ", name.size);
+        append_size(cell, "... (", name.size);
 }
 
 /* Commas separate tags. One that contains a comma or a quote is written as in CSV, unless it needs
@@ -138,8 +139,12 @@ static void append_data(struct bytes *cell, const struct ca_row *row)
     struct span data = SPAN_OF(row->data);
     if (row->removes)
         bytes_append_span(cell, SPAN_TEXT(data.size > 0 ? "(deleted) " : "(deleted)"));
+    if (data.size > 0 && row_is_secret(row)) {
+        append_size(cell, "(private, ", data.size);
+        return;
+    }
     if (data.size == 0 && row->data_size > 0)
-        append_size(cell, "", row->data_size);
+        append_size(cell, "(", row->data_size);
     if (data.size > 0 && data.size <= TEXT_SHOWN_MAX)
         data.size -= data.data[data.size - 1] == '\n';
     append_beginning(cell, data);

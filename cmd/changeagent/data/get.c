@@ -3,7 +3,9 @@
 #include "cmd/changeagent/parts_hint.h"
 #include "cmd/changeagent/print.h"
 #include "cmd/changeagent/verbs.h"
+#include "client/program/print_text.h"
 #include "common/text.h"
+#include "delivery/format/row_header.h"
 
 #include <stdio.h>
 #include <stdlib.h>
@@ -27,6 +29,8 @@ static void print_one(const struct args *args, const struct ca_page *page)
         return;
     }
     print_followed(row, args->output == OUTPUT_JSON ? ca_page_cursor(page) : NULL, args->output);
+    if (args->output == OUTPUT_TABLE && row_is_secret(row) && print_flush())
+        print_stderr("get: the value is private; --raw prints it");
 }
 
 static int get_one(const struct args *args, const char *key, uint64_t id)

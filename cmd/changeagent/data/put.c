@@ -182,7 +182,8 @@ static int check_flags(const struct args *args)
 {
     bool has_word = args->word_count > 0 && strcmp(args->words[0], "-") != 0;
     bool has_part = args->key != NULL || args->tags.count > 0 || args->type != 0 ||
-                    args->ctype != NULL || args->headers.count > 0 || args->removes;
+                    args->ctype != NULL || args->headers.count > 0 || args->removes ||
+                    args->is_private || args->is_public;
     if (args->changes != NULL && (args->word_count > 0 || args->lines || args->file != NULL))
         return args_usage(
             args, "--changes provides the data, so it cannot be used with DATA, --lines or --file");

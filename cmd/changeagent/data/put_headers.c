@@ -27,6 +27,9 @@ bool put_headers_check_message(const struct args *args, const char *message)
 
 int put_headers_read(const struct args *args, struct put_headers *headers, struct ca_change *change)
 {
+    bool states_mark = args->is_private || args->is_public;
+    if (args->is_private && args->is_public)
+        return args_usage(args, "give either --mark-private or --mark-public, not both");
     for (uint32_t i = 0; i < args->headers.count; i++) {
         char *text = string_copy(args->headers.at[i]);
         char *equals = strchr(text, '=');
@@ -34,13 +37,16 @@ int put_headers_read(const struct args *args, struct put_headers *headers, struc
         if (equals == NULL)
             return args_usage(args, "--header %s: write NAME=VALUE", text);
         *equals = 0;
-        if (is_given_twice(headers, i) ||
+        if (is_given_twice(headers, i) || (states_mark && strcmp(text, PRIVATE_HEADER) == 0) ||
             (args->message != NULL && strcmp(text, MESSAGE_HEADER) == 0))
             return args_usage(args, "the header %s is given twice", text);
         headers->pairs[2 * i] = text;
         headers->pairs[2 * i + 1] = equals + 1;
     }
     uint32_t count = args->headers.count;
+    headers->pairs[2 * count] = PRIVATE_HEADER;
+    headers->pairs[2 * count + 1] = args->is_private ? PRIVATE_VALUE : PUBLIC_VALUE;
+    count += states_mark;
     headers->pairs[2 * count] = MESSAGE_HEADER;
     headers->pairs[2 * count + 1] = args->message;
     change->headers = (struct ca_headers){headers->pairs, count + (args->message != NULL)};

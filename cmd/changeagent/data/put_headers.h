@@ -1,4 +1,5 @@
-/* put_headers.h - the headers of --header, NAME=VALUE each, and that of --message. */
+/* put_headers.h - the headers of --header, NAME=VALUE each, and those of --message,
+ * --mark-private and --mark-public. */
 #ifndef CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
 #define CMD_CHANGEAGENT_DATA_PUT_HEADERS_H
 
@@ -6,7 +7,7 @@
 
 struct put_headers {
     char *texts[ARGS_LIST_MAX]; /* copies, split at '=' */
-    const char *pairs[2 * (ARGS_LIST_MAX + 1)];
+    const char *pairs[2 * (ARGS_LIST_MAX + 2)];
 };
 
 /* Checks the value of --message, which may be NULL. Returns false after reporting an error. */

@@ -39,9 +39,9 @@ enum ca_code put_terms_begin(const struct put_terms *terms, struct ca *ca,
 /* After CA_CONFLICT: reports on stderr which condition does not hold, and what is so instead. */
 void put_terms_explain(const struct put_terms *terms, const struct ca_error *error);
 
-/* Writes one put on these terms; `name` may be NULL. If a condition fails although its prefix can
- * be shown to be unchanged, a put without a name is repeated with a newer id. Returns EXIT_OK, or
- * the exit code of an error that it has reported. */
+/* Writes one put on these terms, and keeps the private marks of its keys; `name` may be NULL. If a
+ * condition fails although its prefix can be shown to be unchanged, a put without a name is
+ * repeated with a newer id. Returns EXIT_OK, or the exit code of an error that it has reported. */
 int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_write *name,
                     const struct ca_change *changes, size_t count, struct ca_result *result);
 
