@@ -4,6 +4,7 @@
 #include "gateway/cluster/cluster_access.h"
 #include "gateway/handlers/change_encode_json.h"
 #include "protocol/log/conditions.h"
+#include "protocol/log/private_mark.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
@@ -266,7 +267,8 @@ static bool encode_change(const struct plan *plan, const struct plan_key *key, s
     const struct encode_options options = {.rights = plan->rights,
                                            .ttl_s = key->ttl_s,
                                            .message = &no_message,
-                                           .marks_private = key->exists && key->was_private};
+                                           .mark = key->exists && key->was_private ? PRIVATE_VALUE
+                                                                                   : NULL};
     SCOPED(bytes) merged = {0};
     SCOPED(bytes) headers = {0};
     struct change change = {.has_key = true, .removes = true, .key = key->name};

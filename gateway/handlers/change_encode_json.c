@@ -44,6 +44,7 @@ void change_encode_headers(const struct change *change, const struct encode_opti
     bool has_map = headers.size > 0 && wire_next(&headers, &map);
     while (has_map && wire_next(&headers, &name) && wire_next(&headers, &value)) {
         if (span_is(name.bytes, TOKEN_HEADER) || (ttl_s > 0 && span_is(name.bytes, TTL_HEADER)) ||
+            (options->mark != NULL && span_is(name.bytes, PRIVATE_HEADER)) ||
             (options->message != NULL &&
              (span_is(name.bytes, MESSAGE_HEADER) || span_is(name.bytes, ROLLBACK_HEADER))))
             continue;
@@ -53,8 +54,8 @@ void change_encode_headers(const struct change *change, const struct encode_opti
     }
     if (options->message != NULL)
         count += add_header(&pairs, MESSAGE_HEADER, *options->message);
-    if (options->marks_private)
-        count += add_header(&pairs, PRIVATE_HEADER, SPAN_TEXT(PRIVATE_VALUE));
+    if (options->mark != NULL)
+        count += add_header(&pairs, PRIVATE_HEADER, SPAN_TEXT(options->mark));
     if (options->rights != NULL)
         count += add_header(&pairs, TOKEN_HEADER, SPAN_TEXT(options->rights->name));
     if (ttl_s > 0)

@@ -14,7 +14,7 @@ struct encode_options {
     /* Of an edit, else NULL. It replaces the message in the headers, or removes it if it is empty.
      * The mark of a rollback is removed. */
     const struct span *message;
-    bool marks_private; /* for a change without that header */
+    const char *mark; /* replaces the value of the header of private_mark.h, unless it is NULL */
 };
 
 /* Appends the body for one change, or for those of {"changes":[…]}. The header http-client of each

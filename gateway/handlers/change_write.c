@@ -8,6 +8,7 @@
 #include "gateway/cluster/read_job.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/inheritance.h"
+#include "protocol/log/private_mark.h"
 #include "protocol/log/ttl.h"
 
 #include <stdio.h>
@@ -189,15 +190,23 @@ static enum err read_if_prefix(const struct http_request *request, struct condit
     return ERR_DENIED;
 }
 
-/* Reads `ttl` and `if-prefix`. `of_key` may be NULL; otherwise it becomes the first condition. The
- * options borrow `expect`. */
+const char *change_write_mark(const struct params *params, bool was_private)
+{
+    if (params_has(params, PARAM_PRIVATE))
+        return params->number[PARAM_PRIVATE] != 0 ? PRIVATE_VALUE : PUBLIC_VALUE;
+    return was_private ? PRIVATE_VALUE : NULL;
+}
+
+/* Reads `ttl`, `private` and `if-prefix`. `of_key` may be NULL; otherwise it becomes the first
+ * condition. The options borrow `expect`. */
 static enum err read_options(const struct http_request *request, const struct condition *of_key,
                              struct bytes *expect, struct encode_options *options,
                              char wrong[ENCODE_WRONG_MAX])
 {
     struct condition conditions[2] = {0};
     uint32_t count = 0;
-    *options = (struct encode_options){.rights = request->rights};
+    *options = (struct encode_options){.rights = request->rights,
+                                       .mark = change_write_mark(&request->params, false)};
     if (params_has(&request->params, PARAM_TTL))
         TRY(read_ttl(request->params.text[PARAM_TTL], &options->ttl_s, wrong));
     if (of_key != NULL)
@@ -219,6 +228,7 @@ static struct put *encode_body(struct http_request *request)
     struct put *put = open_put(request);
     SCOPED(bytes) expect = {0};
     struct encode_options options;
+    put->keeps_marks = true;
     enum err err = read_options(request, NULL, &expect, &options, wrong);
     if (err == ERR_NONE)
         err = change_encode_json(bytes_span(&request->body), &options, &put->body, wrong);
@@ -375,6 +385,7 @@ enum http_next key_write_start(struct http_request *request)
         return HTTP_REPLY;
     struct put *put = open_put(request);
     put->done = on_key_done;
+    put->keeps_marks = true;
     put->expected = expected;
     enum err err = encode_key(request, put, wrong);
     return submit(request, check_put(request, put, err, wrong) ? put : NULL);

@@ -13,6 +13,9 @@ http_step key_write_start;     /* PUT and DELETE /keys/KEY */
 bool change_write_from_job(struct http_request *request, struct bytes *body, enum err err,
                            const char *wrong);
 
+/* Returns `mark` of encode_options, from the parameter `private` or else from `was_private`. */
+const char *change_write_mark(const struct params *params, bool was_private);
+
 /* Replies to a request whose put has `missed_turn`. */
 void change_write_missed_turn(struct http_request *request);
 

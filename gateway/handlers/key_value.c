@@ -122,7 +122,7 @@ static enum err encode_edit(const struct http_request *request, const struct ca_
     const struct encode_options options = {.rights = request->rights,
                                            .expect = bytes_span(&expect),
                                            .message = &params->text[PARAM_MESSAGE],
-                                           .marks_private = marks_private};
+                                           .mark = change_write_mark(params, marks_private)};
     return change_encode_one(&change, &options, body, wrong);
 }
 
