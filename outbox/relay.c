@@ -3,6 +3,7 @@
 #include "client/private.h"
 #include "common/log.h"
 #include "common/service.h"
+#include "delivery/diff/kept_marks.h"
 #include "outbox/outbox_options.h"
 #include "outbox/outbox_schema.h"
 #include "outbox/put_outcome.h"
@@ -114,6 +115,20 @@ static void new_write(struct relay *relay, struct ca_write *write)
     }
 }
 
+/* The changes then borrow from `marks`. */
+static void keep_marks(struct relay *relay, struct kept_marks *marks)
+{
+    struct outbox_changes *changes = &relay->changes;
+    for (;; kept_marks_close(marks)) {
+        marks->probes.is_linearizable = true;
+        if (kept_marks_read(marks, relay->ca, changes->at, changes->count))
+            break;
+        note_wait(relay, "log_waits", marks->probes.error.detail);
+        pause_ms(RETRY_MS);
+    }
+    memcpy(changes->at, marks->changes, changes->count * sizeof *changes->at);
+}
+
 /* Otherwise it lets rows gather: many small puts would take processor and disk from the writers. */
 static bool is_behind(const struct relay *relay)
 {
@@ -143,6 +158,8 @@ static enum err step(struct relay *relay)
     if (put->batch.count == 0)
         return ERR_NONE;
     outbox_changes_read(&relay->database, &relay->changes);
+    SCOPED(kept_marks) marks = {0};
+    keep_marks(relay, &marks);
     put->arrived = send_noted(relay, &outcome);
     if (put->arrived && !is_behind(relay))
         pause_ms(relay->options.poll_ms);
