@@ -1,6 +1,7 @@
 #include "delivery/sync/directory.h"
 
 #include "client/program/print_text.h"
+#include "delivery/sync/private_text.h"
 #include "delivery/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -112,6 +113,7 @@ static enum err render_and_compare(struct update *update)
     TRY(hook_run(&directory->render, &call, update->failure));
     if (!tree_walk_unlock(update->output) || !tree_walk_count(update->output, &size))
         return failure_set_errno(update->failure, "read", "the output of --render");
+    private_text_warn(update->source, update->output, update->modes.plain);
     TRY(detach_output(update));
     update->candidate.files = size.files;
     update->differs = !tree_walk_equal(update->output, directory->live.path);

@@ -21,6 +21,8 @@ struct walk {
     struct flush_list flush;
     struct secret_mask *mask;
     struct bytes *links;
+    tree_walk_reader *reader;
+    void *owner;
 };
 
 static void walk_close(struct walk *walk)
@@ -185,6 +187,16 @@ static bool add_to_mask(struct walk *walk, const char *name, const struct stat *
     return true;
 }
 
+static bool read_file(struct walk *walk, const char *name, const struct stat *info)
+{
+    int fd = S_ISREG(info->st_mode) ? open_at(walk->root_fd, name) : -1;
+    if (fd >= 0) {
+        walk->reader(walk->owner, name + strlen("./"), info->st_mode, fd);
+        close(fd);
+    }
+    return true;
+}
+
 /* ---- the public functions -------------------------------------------------------------------- */
 
 bool tree_walk_count(const char *root, struct tree_size *size)
@@ -230,6 +242,12 @@ void tree_walk_mask(const char *root, struct secret_mask *mask)
     char inside[PATH_MAX];
     snprintf(inside, sizeof inside, "%s/.", root);
     (void)walk_run(&walk, inside);
+}
+
+void tree_walk_read(const char *root, tree_walk_reader *reader, void *owner)
+{
+    SCOPED(walk) walk = {.visit = read_file, .reader = reader, .owner = owner};
+    (void)walk_run(&walk, root);
 }
 
 bool tree_walk_remove(const char *root)

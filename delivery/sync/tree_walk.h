@@ -3,10 +3,11 @@
 #ifndef DELIVERY_SYNC_TREE_WALK_H
 #define DELIVERY_SYNC_TREE_WALK_H
 
-#include "delivery/sync/secret_mask.h"
+#include "common/secret_mask.h"
 
 #include <stdbool.h>
 #include <stdint.h>
+#include <sys/types.h>
 
 struct tree_size {
     uint64_t files;       /* everything that is not a directory */
@@ -30,6 +31,10 @@ bool tree_walk_sync(const char *root);
 
 /* Adds the files that only their owner can read to the mask. `root` may be a symbolic link. */
 void tree_walk_mask(const char *root, struct secret_mask *mask);
+
+/* Calls `reader` for each regular file that can be opened. */
+typedef void tree_walk_reader(void *owner, const char *name, mode_t mode, int fd);
+void tree_walk_read(const char *root, tree_walk_reader *reader, void *owner);
 
 /* Also removes read-only directories. A path that does not exist is no error. */
 bool tree_walk_remove(const char *root);

@@ -1,4 +1,4 @@
-#include "delivery/sync/secret_mask.h"
+#include "common/secret_mask.h"
 
 enum { RUN_BYTES = 6 };
 

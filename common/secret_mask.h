@@ -1,7 +1,8 @@
-/* secret_mask.h - PURE: hides the parts of a text that also occur in secret data, because a command
- * that fails often quotes its input. Every run of six or more equal bytes becomes asterisks. */
-#ifndef DELIVERY_SYNC_SECRET_MASK_H
-#define DELIVERY_SYNC_SECRET_MASK_H
+/* secret_mask.h - PURE: hides the parts of a text that also occur in secret data, because a program
+ * that rejects its input often quotes it. Every run of six or more equal bytes becomes asterisks.
+ */
+#ifndef COMMON_SECRET_MASK_H
+#define COMMON_SECRET_MASK_H
 
 #include "common/bytes.h"
 

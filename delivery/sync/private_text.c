@@ -1,0 +1,121 @@
+#include "delivery/sync/private_text.h"
+
+#include "client/program/print_text.h"
+#include "common/bytes.h"
+#include "common/err.h"
+#include "delivery/sync/tree_walk.h"
+
+#include <stdlib.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+enum { RUN_BYTES = 6, FILE_RUNS_MAX = KiB(64), RUNS_MAX = MiB(1), FILTER_SIZE = 1048573 };
+
+struct search {
+    mode_t readers;
+    uint64_t *runs; /* of the private files, sorted */
+    bool *is_public;
+    size_t count;
+    bool *filter; /* by hash, for `runs` */
+};
+
+/* Reads the runs of a file. Set `fd`, and zero the rest. */
+struct run_reader {
+    int fd;
+    uint8_t buffer[KiB(16)];
+    ssize_t at, size;
+    uint64_t total, run;
+};
+
+static bool next_run(struct run_reader *reader)
+{
+    do {
+        if (reader->at == reader->size) {
+            reader->at = 0;
+            reader->size = read(reader->fd, reader->buffer, sizeof reader->buffer);
+            if (reader->size <= 0)
+                return false;
+        }
+        reader->run = reader->run << 8 | reader->buffer[reader->at++];
+        reader->run &= (UINT64_C(1) << 8 * RUN_BYTES) - 1;
+    } while (++reader->total < RUN_BYTES);
+    return true;
+}
+
+static int compare_runs(const void *a, const void *b)
+{
+    uint64_t one = *(const uint64_t *)a, other = *(const uint64_t *)b;
+    return (one > other) - (one < other);
+}
+
+/* Returns NULL unless a private file has the run. */
+static bool *find_is_public(const struct search *search, uint64_t run)
+{
+    if (!search->filter[run % FILTER_SIZE])
+        return NULL;
+    const uint64_t *found = bsearch(&run, search->runs, search->count, sizeof run, compare_runs);
+    return found != NULL ? &search->is_public[found - search->runs] : NULL;
+}
+
+static void add_private(void *owner, const char *name, mode_t mode, int fd)
+{
+    struct search *search = owner;
+    if ((mode & search->readers) != 0)
+        return;
+    struct run_reader reader = {.fd = fd};
+    size_t end = min_u64(search->count + FILE_RUNS_MAX, RUNS_MAX);
+    while (search->count < end && next_run(&reader)) {
+        search->runs[search->count++] = reader.run;
+        search->filter[reader.run % FILTER_SIZE] = true;
+    }
+}
+
+static void note_public(void *owner, const char *name, mode_t mode, int fd)
+{
+    struct run_reader reader = {.fd = fd};
+    const struct search *search = owner;
+    while ((mode & search->readers) != 0 && next_run(&reader)) {
+        bool *is_public = find_is_public(search, reader.run);
+        if (is_public != NULL)
+            *is_public = true;
+    }
+}
+
+static void check_output(void *owner, const char *name, mode_t mode, int fd)
+{
+    struct run_reader reader = {.fd = fd};
+    const struct search *search = owner;
+    while ((mode & search->readers) == search->readers && next_run(&reader)) {
+        const bool *is_public = find_is_public(search, reader.run);
+        if (is_public != NULL && !*is_public) {
+            print_stderr("sync: warning: the rendered file %s contains text of a private file, but "
+                         "other users can read it; set its mode in the render command, for example "
+                         "with umask 077",
+                         name);
+            return;
+        }
+    }
+}
+
+static void search_close(struct search *search)
+{
+    bytes_free(search->runs);
+    bytes_free(search->is_public);
+    bytes_free(search->filter);
+}
+
+void private_text_warn(const char *source, const char *output, mode_t plain_mode)
+{
+    SCOPED(search) search = {.readers = plain_mode & (S_IRGRP | S_IROTH)};
+    if (search.readers == 0)
+        return;
+    search.runs = bytes_zeroed(RUNS_MAX, sizeof *search.runs);
+    search.is_public = bytes_zeroed(RUNS_MAX, sizeof *search.is_public);
+    search.filter = bytes_zeroed(FILTER_SIZE, sizeof *search.filter);
+    tree_walk_read(source, add_private, &search);
+    if (search.count == 0)
+        return;
+    qsort(search.runs, search.count, sizeof *search.runs, compare_runs);
+    tree_walk_read(source, note_public, &search);
+    tree_walk_read(output, check_output, &search);
+}
