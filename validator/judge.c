@@ -1,8 +1,10 @@
 #include "validator/judge.h"
 
+#include "common/secret_mask.h"
 #include "common/utf8.h"
 #include "protocol/log/change.h"
 #include "protocol/log/entry.h"
+#include "protocol/log/private_mark.h"
 
 #include <stdio.h>
 
@@ -244,6 +246,21 @@ bool judge_next_call(struct judge *judge, uint64_t now_ms, struct judge_call *ca
     return false;
 }
 
+/* The reason ends up in the output and the logs of writers. */
+static struct span mask_reason(const struct judge_check *check, const char *reason,
+                               struct secret_mask *mask)
+{
+    struct entry entry;
+    struct change_walk walk;
+    struct change change;
+    secret_mask_begin(mask, reason);
+    if (entry_decode(bytes_span(&check->record), &entry) == ERR_NONE)
+        for (change_walk_begin(&walk, entry.body); change_walk_next(&walk, &change);)
+            if (private_mark_is_in(change.headers))
+                secret_mask_add(mask, change.data);
+    return SPAN_TEXT(mask->text);
+}
+
 /* Text from outside: control characters and what is not UTF-8 become blanks. */
 static void refuse(const struct judge *judge, struct judge_check *check, uint32_t validator,
                    struct span text)
@@ -253,6 +270,11 @@ static void refuse(const struct judge *judge, struct judge_check *check, uint32_
     int at = snprintf(check->detail, sizeof check->detail, "validator %.*s", (int)name.size,
                       (const char *)name.data);
     size_t size = (size_t)at, end = size + 2 + TEXT_MAX;
+    char reason[SECRET_MASK_TEXT_MAX] = "";
+    struct secret_mask mask;
+    for (size_t i = 0; i < text.size && i + 1 < sizeof reason; i++)
+        reason[i] = (char)(text.data[i] != 0 ? text.data[i] : ' ');
+    text = mask_reason(check, reason, &mask);
     check->err = ERR_REJECTED;
     for (const char *mark = ": "; text.size > 0 && *mark != '\0'; mark++)
         check->detail[size++] = *mark;
