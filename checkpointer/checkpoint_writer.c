@@ -97,7 +97,7 @@ enum err checkpoint_writer_open(struct checkpoint_writer *file, const char *draf
     *file = (struct checkpoint_writer){0};
     local_file_remove(draft);
     if (base != NULL)
-        TRY(local_file_copy(base, draft));
+        TRY(local_file_copy(base, draft, 0600));
     TRY(check(file, sqlite3_open_v2(draft, &file->db,
                                     SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE |
                                         SQLITE_OPEN_NOMUTEX | SQLITE_OPEN_EXRESCODE,

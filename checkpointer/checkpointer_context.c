@@ -79,6 +79,7 @@ enum err checkpointer_context_open(struct checkpointer_context *context,
     context->store.url = options->store_url;
     context->store.maker = options->maker;
     context->store.stale_s = (uint32_t)options->takeover_s;
+    context->store.umask = umask(077);
     TRY(take_work(context));
     remove_unfinished(context);
     TRY(load_sent(context));

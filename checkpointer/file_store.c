@@ -1,14 +1,18 @@
 #include "checkpointer/file_store.h"
 
 #include "checkpointer/local_file.h"
+#include "client/c/checkpoint/checkpoint_file.h"
 #include "common/clock.h"
 #include "common/hash.h"
+#include "common/log.h"
 #include "common/text.h"
 
 #include <dirent.h>
 #include <errno.h>
 #include <fcntl.h>
+#include <limits.h>
 #include <stdio.h>
+#include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -44,6 +48,35 @@ static void remove_stale(const struct file_store *store, const char *directory)
         closedir(open);
 }
 
+/* Returns true if every user can enter the directory and all those above it. */
+static bool is_open_to_all(const char *directory)
+{
+    char path[PATH_MAX];
+    struct stat info;
+    if (realpath(directory, path) == NULL)
+        return true;
+    for (char *slash = path + strlen(path); slash != NULL && slash != path;
+         slash = strrchr(path, '/')) {
+        *slash = '\0';
+        if (stat(path, &info) == 0 && (info.st_mode & S_IXOTH) == 0)
+            return false;
+    }
+    return true;
+}
+
+/* Where a directory keeps other users out, a web server reads the files through their permissions
+ * for others. */
+static mode_t choose_mode(const char *directory, const char *from)
+{
+    if (!is_open_to_all(directory) || !checkpoint_file_may_be_private(from))
+        return 0666;
+    log_warn("checkpoint_private", kv_text("directory", directory),
+             kv_text("advice", "the checkpoint has private values and every user can enter the "
+                               "store, so other users cannot read the file; give the store mode "
+                               "0750 and the group of its readers"));
+    return 0640;
+}
+
 /* The file appears under its name when it is complete and durable. */
 static enum err put_into_directory(struct file_store *store, const char *full, const char *from)
 {
@@ -52,7 +85,8 @@ static enum err put_into_directory(struct file_store *store, const char *full, c
     snprintf(unfinished, sizeof unfinished, "%s/" UNFINISHED "%s", directory, store->maker);
     TRY(local_file_make_parents(full));
     remove_stale(store, directory);
-    enum err err = local_file_copy(from, unfinished);
+    (void)unlink(unfinished); /* it would keep its mode */
+    enum err err = local_file_copy(from, unfinished, choose_mode(directory, from));
     if (err == ERR_NONE)
         err = local_file_sync(unfinished);
     if (err == ERR_NONE && rename(unfinished, full) != 0)
@@ -70,7 +104,9 @@ enum err file_store_put(struct file_store *store, const char *path, const char *
     path_join(full, sizeof full, store->place, path);
     if (!is_directory(store))
         return url_transfer_put(&store->transfer, full, from);
+    mode_t own_umask = umask(store->umask);
     enum err err = put_into_directory(store, full, from);
+    umask(own_umask);
     return err == ERR_NONE ? ERR_NONE : fail(store, err, strerror(errno));
 }
 

@@ -8,6 +8,8 @@
 
 #include "checkpointer/url_transfer.h"
 
+#include <sys/types.h>
+
 enum { FILE_URL_MAX = 512 };
 
 struct file_store {
@@ -15,6 +17,7 @@ struct file_store {
     const char *url;   /* of the same place, as consumers see it */
     const char *maker; /* name of this program: in the names of unfinished files */
     uint32_t stale_s;  /* unfinished files of others are removed when they are so old */
+    mode_t umask;      /* of the user; that of the process protects the work directory */
     struct url_transfer transfer;
 };
 

@@ -46,12 +46,12 @@ static bool copy_all(int from, int to)
     }
 }
 
-enum err local_file_copy(const char *from, const char *to)
+enum err local_file_copy(const char *from, const char *to, mode_t mode)
 {
     int in = open(from, O_RDONLY | O_CLOEXEC);
     if (in < 0)
         return local_file_failed(from);
-    int out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0666);
+    int out = open(to, O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, mode);
     enum err err = out >= 0 && copy_all(in, out) ? ERR_NONE : local_file_failed(to);
     close(in);
     if (out >= 0 && close(out) != 0 && err == ERR_NONE)

@@ -7,13 +7,15 @@
 #include "common/bytes.h"
 #include "common/err.h"
 
+#include <sys/types.h>
+
 enum { LOCAL_PATH_MAX = 4096 };
 
 /* Logs errno and converts it. ERR_NOT_FOUND, ERR_NOSPACE, ERR_IO. */
 enum err local_file_failed(const char *path);
 
 /* Copies a file, which replaces the one at `to`. */
-MUST_USE enum err local_file_copy(const char *from, const char *to);
+MUST_USE enum err local_file_copy(const char *from, const char *to, mode_t mode);
 
 /* Makes the content of a file durable, or the names in a directory. */
 MUST_USE enum err local_file_sync(const char *path);
