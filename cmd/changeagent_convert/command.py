@@ -3,6 +3,7 @@ import getopt
 import os
 import re
 import signal
+import stat
 import sys
 
 from .export import decode, read_file, read_url
@@ -43,6 +44,17 @@ def convert(name: str, path: str, options: dict[str, str]) -> list[bytes] | None
     return None if job.failed else job.lines
 
 
+def restrict_output(lines: list[bytes]) -> None:
+    """Makes a file that gets private values readable only by its owner."""
+    mode = os.fstat(1).st_mode
+    if stat.S_ISREG(mode) and any(b'"changeagent-private": "true"' in line for line in lines):
+        try:
+            os.fchmod(1, mode & stat.S_IRWXU)
+        except OSError as error:
+            print("changeagent-convert: warning: the output contains private values, but cannot be made readable only "
+                  "by its owner: %s" % error.strerror, file=sys.stderr)
+
+
 def main(usage: str) -> int:
     signal.signal(signal.SIGPIPE, signal.SIG_DFL)
     signal.signal(signal.SIGINT, signal.SIG_DFL)
@@ -60,6 +72,7 @@ def main(usage: str) -> int:
     if lines is None:
         return 1
     try:
+        restrict_output(lines)
         with open(1, "wb") as out:
             out.writelines(lines)
     except OSError as error:
