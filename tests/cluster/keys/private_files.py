@@ -1,19 +1,37 @@
 """Private values: no diff prints them, their mark stays, and dumps with them belong to their owner."""
+import http.server
+import json
 import os
+import re
+import stat
 import subprocess
+import sys
+import threading
 from pathlib import Path
 from typing import Any
 
 from kit.checkpoints import Maker, wait_listed
-from kit.commands import cli
+from kit.commands import cli, execute
 from kit.credentials import Node
 from kit.files import write_files
-from kit.harness import check
+from kit.harness import ROOT, check, tool
 from kit.keys import trim
+from kit.node_library import NODE_LIBRARY, need_library
+from kit.python_library import LIBRARY
 from kit.shell import Shell, publish, same
 
 PEM = "-----BEGIN EC PRIVATE KEY-----\nhunter%d\n-----END EC PRIVATE KEY-----\n"
 MARK = "changeagent-private"
+PYTHON_MIRROR = """import changeagent, sys
+with changeagent.Client(sys.argv[1]) as client:
+    mirror = client.mirror("t/", file="python.cache")
+    mirror.wait_ready(30)
+    mirror.close()"""
+NODE_MIRROR = """const client = new (await import(process.argv[1])).Client(process.argv[2]);
+const mirror = client.mirror("t/", { file: "node.cache" });
+await mirror.waitReady();
+await mirror.close();
+await client.close();"""
 
 
 def private_keys(shell: Shell) -> list[str]:
@@ -158,7 +176,7 @@ def test_a_downloaded_checkpoint_with_a_private_value_is_readable_only_by_its_ow
     same(mode_after(shell.put("t/plain", "text")), 0o640)
     Path(str(file) + ".part").touch()
     same(mode_after(shell.put("t/secret", "hunter", "--header", MARK + "=true")), 0o600)
-    same(mode_after(shell.put("t/secret", "public")), 0o640)
+    same(mode_after(shell.put("t/secret", "public", "--mark-public")), 0o640)
     check(b"hunter" not in file.read_bytes(), "the replaced value is still in the file")
 
 
@@ -184,3 +202,122 @@ def test_a_renewal_that_would_lock_its_machine_out_is_not_published(sandbox: Any
     renew("--read", "*", code=0)
     renew("--read", "", code=1)
     renew("--read-keys", "app/", "--read-keys", "certs/", code=0)
+
+
+def test_two_asterisks_match_any_depth(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    names = [".env", "app/.env", "app/prod/.env", "app/conf"]
+    source = write_files(sandbox.dir + "/source", dict.fromkeys(names, "text"))
+    publish(shell, source, "u/", "--exclude", "**/.env")
+    same(list(shell.state()), ["u/app/conf"])
+    publish(shell, source, "t/", "--private", "**/.env")
+    same(private_keys(shell), ["t/" + name for name in names[:3]])
+
+
+def test_tables_hide_private_values(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    shell.put("t/a", "hunter1", "--header", MARK + "=true")
+    shell.put("t/b", PEM % 2)
+    for words in ["scan"], ["list"], ["watch", "t/", "--once"], ["follow", "--since", 0, "--count", 2]:
+        shown = shell.run(*words, "-o", "table")
+        check("hunter" not in shown and shown.count("(private, ") == 2, "%r: %s" % (words, shown))
+        same(shell.run(*words, "-o", "ndjson").count("hunter"), 2)
+    check("hunter" not in shell.run("get", "t/a", "-o", "table") and "--raw" in shell.err, shell.err)
+    same(shell.run("get", "t/a", "--raw"), "hunter1")
+
+
+def test_sync_warns_of_rendered_private_text(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    os.umask(0o022)
+    source = write_files(sandbox.dir + "/source", {"env": "listen = all\nPW=hunter1\n", "conf": "listen = all\n"})
+    publish(shell, source, "t/", "--private", "env")
+    shell.run("sync", "t/", sandbox.dir + "/live", "--once", "--render",
+              'cd "$CHANGEAGENT_DIR"; cp "$CHANGEAGENT_SOURCE"/* .; sed -n s/PW=//p env > leak')
+    same(re.findall(r"the rendered file (\S+) contains", shell.err), ["leak"])
+    check("hunter" not in shell.err, shell.err)
+
+
+def test_a_validator_does_not_quote_private_values(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+
+    class Quote(http.server.BaseHTTPRequestHandler):
+        def do_POST(self) -> None:
+            self.rfile.read(int(self.headers["Content-Length"]))
+            self.send_response(422)
+            self.end_headers()
+            self.wfile.write(b"hunter1 is too short")
+
+        def log_message(self, *_unused: Any) -> None:
+            pass
+    server = http.server.HTTPServer(("127.0.0.1", 0), Quote)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    shell.run("validator", "set", "rules", "--url", "http://127.0.0.1:%d/" % server.server_port, "--prefix", "t/")
+    shell.fails(1, "******* is too short", "put", "t/a", "PW=hunter1", "--header", MARK + "=true")
+    shell.fails(1, "hunter1 is too short", "put", "t/b", "PW=hunter1")
+
+
+def mirror_to_files(shell: Shell, top: Path) -> None:
+    need_library()
+    api = shell.node.places()["api"]
+    execute(sys.executable, "-c", PYTHON_MIRROR, api, cwd=top, env=dict(os.environ, PYTHONPATH=LIBRARY), code=0)
+    execute("node", "--input-type=module", "-e", NODE_MIRROR, NODE_LIBRARY, api, cwd=top, code=0)
+
+
+def readable_by_others(top: Path) -> list[Path]:
+    found = []
+    for path in top.iterdir():
+        mode = path.lstat().st_mode
+        if stat.S_ISDIR(mode) and mode & stat.S_IXOTH:
+            found += readable_by_others(path)
+        elif stat.S_ISREG(mode) and mode & stat.S_IROTH:
+            found.append(path)
+    return found
+
+
+def test_no_file_that_others_can_read_has_a_private_value(sandbox: Any) -> None:
+    os.umask(0o022)
+    top, secret = Path(sandbox.dir), b"hunter2-planted"
+    top.chmod(0o755)
+    for name in "tmp", "store", "restored", "maker", "maker/work":
+        (top / name).mkdir()
+    os.environ["TMPDIR"] = str(top / "tmp")
+    shell = Shell(sandbox)
+    source = write_files(top / "source", {"app.conf.in": secret.decode(), "big": secret.decode() * 100000})
+    source.chmod(0o700)
+    shell.put("t/plain", "text")
+    publish(shell, source, "t/", "--private", "*", "--large")
+
+    def redirect(name: str, *argv: Any) -> None:
+        with open(top / name, "wb") as file:
+            subprocess.run([str(word) for word in argv], stdout=file, stderr=subprocess.PIPE, check=True)
+
+    shell.run("dump", "--file", top / "dump")
+    shell.run("archive", top / "archive")
+    shell.run("node", "backup", top / "backup")
+    redirect("salvaged", *shell.argv, "salvage", top / "backup")
+    (source / "export").write_text(json.dumps({"_id": 1, "data": secret.decode(), "headers": {MARK: "true"}}))
+    redirect("converted", Path(ROOT, "cmd/changeagent-convert"), "changeagent-go", source / "export")
+    execute(tool.BIN + "/changeagentd", "--data", top / "restored", "--restore-only", top / "backup", code=0)
+    shell.run("import", top / "dump")
+    shell.run("sync", "t/", top / "live", "--once")
+    shell.run("sync", "t/", "--sqlite", top / "live.sqlite", "--once")
+    recipe = Path(ROOT, "docs/sync.md").read_text().split(". /etc/app/host.env\n")[1].split("'")[0]
+    shell.run("sync", "t/", top / "rendered", "--once", "--render", recipe)
+    Maker(sandbox, [shell.node], "maker", str(top / "store")).must()
+    shell.run("checkpoint", "get", "--file", top / "checkpoint")
+    mirror_to_files(shell, top)
+
+    files = [path for path in top.rglob("*") if path.is_file()]
+    holders = {path.relative_to(top).parts[0] for path in files if secret in path.read_bytes()}
+    same({"dump", "archive", "backup", "salvaged", "converted", "restored", ".live.sync", "live.sqlite", "store",
+          ".rendered.sync", "maker", "checkpoint", "python.cache", "node.cache"} - holders, set())
+    same([str(path.relative_to(top)) for path in readable_by_others(top) if secret in path.read_bytes()], [])
+
+
+def test_a_checkpoint_in_a_restricted_store_can_be_read_by_a_web_server(sandbox: Any) -> None:
+    os.umask(0o022)
+    shell, store = Shell(sandbox), Path(sandbox.dir, "store")
+    store.mkdir(0o750)
+    shell.put("t/secret", "hunter", "--header", MARK + "=true")
+    Maker(sandbox, [shell.node], "maker", str(store)).must()
+    same({path.stat().st_mode & 0o777 for path in store.rglob("*")}, {0o755, 0o644})

@@ -1,0 +1,161 @@
+"""Only an explicit request removes the private mark, whichever program writes the key."""
+import base64
+import json
+from concurrent.futures import ThreadPoolExecutor
+
+from kit.commands import cli
+from kit.consul import Consul
+from kit.credentials import Node
+from kit.files import write_files
+from kit.gateway import Gateway, call, new_token, token_flags
+from kit.harness import wait_for
+from kit.outbox import Postgres, Relay
+from kit.releases import LEVEL7, older_programs
+from kit.shell import Shell, same
+
+MARK = "changeagent-private"
+
+
+def is_marked(row):
+    return row.get("headers", {}).get(MARK) == "true"
+
+
+def marks(shell, key):
+    """Whether each value of the key is private, oldest first."""
+    return [is_marked(row) for row in shell.rows("list", "--key", key, "--all") if not row.get("delete")]
+
+
+def check_writers(shell, writers):
+    """Each writer gets a private key, a deleted private key, a plain key and a new key."""
+    wrong = []
+    for name, write in writers.items():
+        live, deleted, plain, new = (name + suffix for suffix in ("/live", "/deleted", "/plain", "/new"))
+        shell.write(*({"key": key, "data": "old", "headers": {MARK: "true"}} for key in (live, deleted)),
+                    {"key": plain, "data": "old"}, *[{"key": deleted, "delete": True}] * 3)
+        for key, wanted in (live, True), (deleted, True), (plain, False), (new, False):
+            write(key)
+            seen = marks(shell, key)
+            if set(seen) != {wanted} or len(seen) < (1 if key == new else 2):
+                wrong.append(key)
+    same(wrong, [])
+
+
+def test_commands_keep_the_private_mark(sandbox):
+    shell = Shell(sandbox)
+
+    def lock(key):
+        if not key.endswith("/new"):
+            shell.run("delete", key)
+        shell.run("lock", key, "--", "true")
+    check_writers(shell, {
+        "put": lambda key: shell.put(key, "new", "--message", "rotate"),
+        "typo": lambda key: shell.put(key, "new", "--header", MARK + "=True"),
+        "named": lambda key: shell.put(key, "new", "--write", shell.run("write", "new").strip()),
+        "lines": lambda key: shell.run("put", "--key", key, "--lines", stdin="a\nb\n"),
+        "changes": lambda key: shell.write({"key": key, "delete": True}, {"key": key, "data": "new"}),
+        "import": lambda key: shell.run("import", "-", stdin=json.dumps({"key": key, "data": "new"})),
+        "lock": lock})
+    for flags in ["--mark-private"], [], ["--mark-public"], []:
+        shell.put("flags", "value", *flags)
+    same(marks(shell, "flags"), [True, True, False, False])
+    shell.fails(2, "not both", "put", "flags", "value", "--mark-private", "--mark-public")
+    shell.fails(10, "newest change of the key", "put", "flags", "value", "--if-key", "flags=1")
+    shell.write(*({"key": "one-put", "data": "", "headers": headers}
+                  for headers in ({}, {MARK: "true"}, {}, {MARK: "false"}, {})))
+    same(marks(shell, "one-put"), [False, True, True, False, False])
+
+
+def test_gateway_routes_keep_the_private_mark(sandbox):
+    shell = Shell(sandbox)
+    gateway = Gateway(sandbox, [shell.node])
+    consul = Consul(gateway)
+    call(gateway, "GET", "/keys")
+
+    def transaction(*verbs):
+        return lambda key: consul.json("PUT", "txn", [
+            {"KV": {"Verb": verb, "Key": key, "Value": base64.b64encode(b"new").decode()}} for verb in verbs])
+
+    def edit(key, more=""):
+        rows = [row for row in shell.rows("scan", "--prefix", key) if row["key"] == key]
+        gateway.json("PUT", "/value?key=%s&base=%d%s" % (key, rows[0]["id"] if rows else 0, more), "new")
+
+    def repeat(key):
+        same(*(gateway.json("PUT", "/keys/" + key, "new", {"Idempotency-Key": key})["_id"] for _ in range(2)))
+    check_writers(shell, {
+        "put": lambda key: gateway.json("PUT", "/keys/%s?ttl=1h" % key, "new"),
+        "matching": lambda key: gateway.json("PUT", "/keys/" + key, "new", {"If-None-Match": '"1"'}),
+        "repeated": repeat,
+        "post": lambda key: gateway.write({"changes": [{"data": 1}, {"key": key, "data": "x" * 70000}]}),
+        "editor": edit,
+        "consul": lambda key: consul.put(key, "new"),
+        "txn": transaction("set"),
+        "txn-delete": transaction("delete", "set"),
+        "txn-tree": transaction("delete-tree", "set")})
+    for name, write in (("a", lambda more: gateway.json("PUT", "/keys/a?ttl=1h" + more, "new")),
+                        ("b", lambda more: gateway.json("POST", "/changes?ttl=1h" + more, '{"key":"b","data":1}')),
+                        ("c", lambda more: edit("c", more))):
+        for more in "&private=true", "", "&private=false", "":
+            write(more)
+        same(marks(shell, name), [True, True, False, False])
+
+    first = gateway.json("PUT", "/keys/late", "new", {"Idempotency-Key": "late"})
+    shell.put("late", "newer", "--mark-private")
+    same(gateway.json("PUT", "/keys/late", "new", {"Idempotency-Key": "late"})["_id"], first["_id"])
+
+
+def test_a_private_mark_survives_concurrent_writers(sandbox):
+    shell = Shell(sandbox)
+    gateway = Gateway(sandbox, [shell.node])
+    call(gateway, "GET", "/keys")
+    with ThreadPoolExecutor(3) as pool:
+        for key in ("key%d" % number for number in range(20)):
+            writes = [pool.submit(lambda key: [gateway.json("PUT", "/keys/" + key, "") for _ in range(12)], key),
+                      pool.submit(shell.put, key, ""), pool.submit(shell.put, key, "", "--header", MARK + "=true")]
+            for write in writes:
+                write.result()
+            seen = marks(shell, key)
+            same((len(seen), seen), (14, sorted(seen)))
+        list(pool.map(lambda _: gateway.json("PUT", "/keys/hot", ""), range(150)))
+    same(marks(shell, "hot"), [False] * 150)
+
+
+def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):
+    shell = Shell(sandbox)
+    token, line = new_token("rotator", "--write-keys", "t/")
+    gateway = Gateway(sandbox, [shell.node], *token_flags(sandbox, line))
+    shell.put("t/a", "old", "--header", MARK + "=true")
+    call(gateway, "PUT", "/keys/t/a", "new", token)
+    same(marks(shell, "t/a"), [True, True])
+
+
+def test_a_certificate_without_read_permission_keeps_the_private_mark(sandbox):
+    node = Node(sandbox)
+    cli("authority", "sign", node.authority.dir, "client", "reader", "--read-keys", "t/", "--write-keys", "t/")
+    cli("authority", "sign", node.authority.dir, "client", "rotator", "--write-keys", "t/")
+    node.run("reader", "put", "t/a", "old", "--header", MARK + "=true")
+    for key, wanted in ("t/a", True), ("t/b", False):
+        node.run("rotator", "put", key, "new")
+        same(is_marked(json.loads(node.run("reader", "get", key, "-o", "json"))), wanted)
+    node.run("rotator", "history", "t/a", code=1)
+
+
+def test_the_outbox_keeps_the_private_mark(sandbox):
+    shell = Shell(sandbox)
+    with Postgres() as postgres:
+        Relay(sandbox, postgres, [shell.node])
+
+        def insert(key):
+            count = len(marks(shell, key))
+            postgres.sql("INSERT INTO changeagent.outbox (key, data) VALUES ('%s', 'new')" % key)
+            wait_for("the row", 30, lambda: len(marks(shell, key)) > count)
+        check_writers(shell, {"outbox": insert})
+
+
+def test_the_private_mark_with_an_earlier_release(sandbox):
+    earlier = older_programs(LEVEL7)
+    shell = Shell(sandbox, earlier)
+    check_writers(shell, {"put": lambda key: shell.put(key, "new")})
+    source = write_files(sandbox.dir + "/source", {"live": "public"})
+    shell.argv[0] = earlier + "/changeagent"
+    shell.run("publish", source, "put/", "--public", "live")
+    same(marks(shell, "put/live"), [True, True, False])
