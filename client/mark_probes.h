@@ -8,9 +8,10 @@
 /* What the probes of one put share. Set the first two members, and zero the rest. */
 struct mark_probes {
     bool is_linearizable;
-    uint64_t end_ms;       /* of clock_now_ms; 0: the timeout of the handle applies */
-    uint32_t pending;      /* polling the handle brings it to 0 */
-    struct ca_error error; /* if the cluster could not be reached */
+    uint64_t end_ms;            /* of clock_now_ms; 0: the timeout of the handle applies */
+    uint32_t pending;           /* polling the handle brings it to 0 */
+    struct ca_error error;      /* if the cluster could not be reached */
+    struct mark_probe *waiting; /* for one of the pending requests to end */
 };
 
 /* Set the first two members, and zero the rest. */
@@ -21,6 +22,7 @@ struct mark_probe {
     bool is_private; /* the last value is, even if the key was deleted afterwards */
     bool has_change;
     uint64_t id; /* as a condition expects it: 0 if the key does not exist */
+    struct mark_probe *next_waiting;
 };
 
 /* The probe and its key must stay valid until its group has no pending requests. */

@@ -2,7 +2,10 @@
 #include "client/c/handle/client.h"
 
 #include "client/mark_probes.h"
+#include "protocol/log/change.h"
 #include "protocol/log/private_mark.h"
+
+enum { PENDING_MAX = 64 };
 
 static void ask(struct ca *ca, struct mark_probe *probe, uint64_t before);
 
@@ -21,21 +24,26 @@ static void read_page(struct mark_probe *probe, const struct ca_page *page)
 static void on_history(struct ca *ca, struct client_request *request, const struct message *reply)
 {
     struct mark_probe *probe = request->owner;
+    struct mark_probes *group = probe->group;
     const struct ca_error *error = &request->result.error;
     struct ca_page *page = NULL;
-    probe->group->pending--;
-    if (reply == NULL) {
-        if (error->code == CA_TIMEOUT || error->code == CA_NO_LEADER)
-            probe->group->error = *error;
-        return;
+    group->pending--;
+    if (reply == NULL && (error->code == CA_TIMEOUT || error->code == CA_NO_LEADER))
+        group->error = *error;
+    if (reply != NULL && page_open(reply->key_history_is.changes, false, &page) == ERR_NONE) {
+        read_page(probe, page);
+        ca_page_close(page);
+        probe->is_known = probe->is_known || reply->key_history_is.at_end;
+        if (!probe->is_known) {
+            ask(ca, probe, reply->key_history_is.next);
+            return;
+        }
     }
-    if (page_open(reply->key_history_is.changes, false, &page) != ERR_NONE)
-        return;
-    read_page(probe, page);
-    ca_page_close(page);
-    probe->is_known = probe->is_known || reply->key_history_is.at_end;
-    if (!probe->is_known)
-        ask(ca, probe, reply->key_history_is.next);
+    probe = group->waiting;
+    if (probe != NULL && group->error.code == CA_OK) {
+        group->waiting = probe->next_waiting;
+        ask(ca, probe, 0);
+    }
 }
 
 /* It does not wait for the changes that the handle has seen, since a restore may have lost them. */
@@ -66,5 +74,13 @@ static void ask(struct ca *ca, struct mark_probe *probe, uint64_t before)
 
 void mark_probe_start(struct ca *ca, struct mark_probe *probe)
 {
-    ask(ca, probe, 0);
+    struct mark_probes *group = probe->group;
+    if (probe->key.size > CHANGE_KEY_MAX)
+        return; /* the put will say so */
+    if (group->pending < PENDING_MAX) {
+        ask(ca, probe, 0);
+        return;
+    }
+    probe->next_waiting = group->waiting;
+    group->waiting = probe;
 }

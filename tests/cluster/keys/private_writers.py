@@ -55,6 +55,9 @@ def test_commands_keep_the_private_mark(sandbox):
         "changes": lambda key: shell.write({"key": key, "delete": True}, {"key": key, "data": "new"}),
         "import": lambda key: shell.run("import", "-", stdin=json.dumps({"key": key, "data": "new"})),
         "lock": lock})
+    for headers in {MARK: "true"}, {}:
+        shell.write(*({"key": "many/%d" % number, "data": "", "headers": headers} for number in range(1024)))
+    same([is_marked(row) for row in shell.state("--prefix", "many/").values()], [True] * 1024)
     for flags in ["--mark-private"], [], ["--mark-public"], []:
         shell.put("flags", "value", *flags)
     same(marks(shell, "flags"), [True, True, False, False])
