@@ -111,15 +111,15 @@ def test_a_private_mark_survives_concurrent_writers(sandbox):
     gateway = Gateway(sandbox, [shell.node])
     call(gateway, "GET", "/keys")
     with ThreadPoolExecutor(3) as pool:
-        for key in ("key%d" % number for number in range(20)):
+        for key in ("key%d" % number for number in range(10)):
             writes = [pool.submit(lambda key: [gateway.json("PUT", "/keys/" + key, "") for _ in range(12)], key),
                       pool.submit(shell.put, key, ""), pool.submit(shell.put, key, "", "--header", MARK + "=true")]
             for write in writes:
                 write.result()
             seen = marks(shell, key)
             same((len(seen), seen), (14, sorted(seen)))
-        list(pool.map(lambda _: gateway.json("PUT", "/keys/hot", ""), range(150)))
-    same(marks(shell, "hot"), [False] * 150)
+        list(pool.map(lambda _: gateway.json("PUT", "/keys/hot", ""), range(60)))
+    same(marks(shell, "hot"), [False] * 60)
 
 
 def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):

@@ -1,6 +1,7 @@
 /* path_pattern_test.c - which paths a pattern matches. */
 #include "delivery/source/path_pattern.h"
 
+#include "common/bytes.h"
 #include "tests/kit/test.h"
 
 TEST(two_asterisks_match_any_depth_including_none)
