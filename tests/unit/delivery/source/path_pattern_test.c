@@ -26,3 +26,5 @@ TEST(two_asterisks_do_not_match_other_names)
     for (size_t i = 0; i < COUNT_OF(pairs); i++)
         CHECK(!path_pattern_matches(pairs[i][0], pairs[i][1]));
 }
+
+TEST_MAIN()
