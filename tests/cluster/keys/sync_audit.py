@@ -38,7 +38,8 @@ class Machine(Target):
 
     def publish(self, files, *flags, code=0):
         shutil.rmtree(self.home / "source", ignore_errors=True)
-        return self.command("publish", str(write_files(self.home / "source", files)), PREFIX, "--delete", *flags, code=code)
+        source = str(write_files(self.home / "source", files))
+        return self.command("publish", source, PREFIX, "--delete", *flags, code=code)
 
     def deliver(self, files, code=0):
         return self.publish(files, "--wait-for", "edge.*", "--wait", "30s", code=code)
@@ -152,7 +153,7 @@ def test_edits_are_reported_and_logged_when_they_are_discarded(sandbox):
 
 
 def test_edits_of_rendered_files_are_logged_by_a_restart(sandbox):
-    machine = Machine(sandbox, "--render", "cp -r $CHANGEAGENT_SOURCE/. $CHANGEAGENT_DIR; ln -s a $CHANGEAGENT_DIR/link")
+    machine = Machine(sandbox, "--render", "cd $CHANGEAGENT_DIR; cp -r $CHANGEAGENT_SOURCE/. .; ln -s a link")
     edits = edit_in_every_way(machine)
     (machine.live / "link").unlink()
     (machine.live / "link").symlink_to("b")
