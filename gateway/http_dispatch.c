@@ -24,6 +24,7 @@
 #include "gateway/handlers/key_versions.h"
 #include "gateway/handlers/key_watch.h"
 #include "gateway/handlers/links.h"
+#include "gateway/handlers/machine_info.h"
 #include "gateway/handlers/metrics.h"
 #include "gateway/handlers/openapi.h"
 #include "gateway/handlers/overview.h"
@@ -65,6 +66,7 @@ static http_step *const steps[ROUTE_COUNT] = {
     [ROUTE_consumers] = consumer_info_start,
     [ROUTE_consumer_report] = consumer_report_start,
     [ROUTE_consumer_remove] = consumer_report_start,
+    [ROUTE_machines] = machine_info_start,
     [ROUTE_rollout] = consumer_info_start,
     [ROUTE_rollouts] = put_list_rollouts_start,
     [ROUTE_checkpoints] = checkpoint_info_start,

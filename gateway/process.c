@@ -19,6 +19,7 @@
 enum {
     TICK_MS = 250,
     TOKENS_MS = 2000,
+    MACHINE_THREADS = 4,
     STOP_TICK_MS = 50,
     STOP_MS = 10000,
     STOP_SEEN_MS = 500, /* so long /ready says 503, for whoever distributes requests */
@@ -249,6 +250,8 @@ static enum err open_gateway(void *self)
     TRY(read_pool_open(&gateway->linearizable_readers, &gateway->access,
                        (uint32_t)process->read_threads, true));
     TRY(read_pool_open(&gateway->summary_reader, &gateway->access, 1, false));
+    TRY(read_pool_open(&gateway->machine_readers, &gateway->access, MACHINE_THREADS, false));
+    TRY(machine_cache_open(&gateway->machines, &gateway->access));
     TRY(put_thread_open(&gateway->puts, &gateway->access));
     table_cache_open(&gateway->tables, &gateway->access);
     TRY(node_watch_open(&gateway->watch, &gateway->access));
@@ -300,6 +303,8 @@ static void close_gateway(void *self)
     read_pool_close(&gateway->readers);
     read_pool_close(&gateway->linearizable_readers);
     read_pool_close(&gateway->summary_reader);
+    read_pool_close(&gateway->machine_readers);
+    machine_cache_close(&gateway->machines);
     table_cache_close(&gateway->tables);
     ring_close(&gateway->ring);
     if (gateway->tokens != NULL)

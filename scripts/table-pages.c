@@ -69,6 +69,12 @@ static void print_metrics(void)
                   "names are reported\nseparately, and all others as the group `(other)`.");
 #define CONSUMER_METRIC PRINT
 #include "gateway/handlers/metrics.def"
+    print_section("Machines",
+                  "Labels: `prefix`, and `state`, which is one of the [states of a "
+                  "machine](machines.md). The 50 prefixes with the most\nmachines are reported "
+                  "separately, and all others as the prefix `(other)`.");
+#define MACHINE_METRIC PRINT
+#include "gateway/handlers/metrics.def"
     print_section("Checkpoints", "Label: `scope`. A scope appears with its first checkpoint.");
 #define SCOPE_METRIC PRINT
 #include "gateway/handlers/metrics.def"

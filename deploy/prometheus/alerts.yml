@@ -2,6 +2,7 @@
 #
 # Scrape each cluster in a job of its own whose name starts with "changeagent". Several gateways of a cluster report
 # the same nodes, so the rules aggregate over `instance`. The tests are in tests/monitoring/alerts_test.yml.
+# The annotation `findings` names the kinds of findings of `changeagent doctor` that a rule reports.
 groups:
   # The servers. For the people who operate the cluster.
   - name: changeagent-cluster
@@ -18,6 +19,7 @@ groups:
         for: 1m
         labels: {severity: critical, component: cluster}
         annotations:
+          findings: no_leader
           summary: >-
             {{ $labels.job }} has no leader, so nothing can be written.
           description: >-
@@ -29,6 +31,7 @@ groups:
         for: 1m
         labels: {severity: critical, component: cluster}
         annotations:
+          findings: node_unreachable
           summary: >-
             No node of {{ $labels.job }} replies to a gateway.
           description: >-
@@ -42,10 +45,22 @@ groups:
         for: 15m
         labels: {severity: critical, component: cluster}
         annotations:
+          findings: quorum_at_risk
           summary: >-
             {{ $labels.job }} has lost a voter, and stops accepting writes if it loses another.
           description: >-
             Bring back or replace the voters that are down, and do not restart any other until then.
+
+      - alert: ChangeagentTwoVoters
+        expr: count by (job) (id:changeagent_voter_up:max) == 2
+        for: 2h
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: quorum_at_risk
+          summary: >-
+            {{ $labels.job }} has two voters, and stops accepting writes if it loses either.
+          description: >-
+            Add a third voter with `changeagent member add`.
 
       - alert: ChangeagentMemberDown
         expr: |
@@ -54,6 +69,7 @@ groups:
         for: 5m
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: member_down
           summary: >-
             Member {{ $labels.node }} of {{ $labels.job }} is down.
           description: >-
@@ -64,20 +80,97 @@ groups:
         for: 10m
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: node_lagging
           summary: >-
             Member {{ $labels.node }} is {{ $value | humanize }} entries behind the leader.
           description: >-
             Check its disk and its network; if it is new, `changeagent node catchup` shows its progress.
+
+      - alert: ChangeagentMemberChangeStuck
+        expr: max by (job) (changeagent_member_change_waiting) == 1
+        for: 1h
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: member_change_waiting
+          summary: >-
+            A change of the members of {{ $labels.job }} cannot continue.
+          description: >-
+            Run `changeagent doctor` to see what it waits for, or cancel it with `changeagent member cancel`.
+
+      - alert: ChangeagentUpgradeIncomplete
+        expr: |
+          max by (job) (
+            changeagent_feature_level > 0 and changeagent_feature_level < changeagent_feature_level_max
+          )
+        for: 4h
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: feature_level_low
+          summary: >-
+            A member of {{ $labels.job }} is older than the gateway or down, so the features of the newer version are
+            unavailable.
+          description: >-
+            Upgrade all members, or remove those that are gone.
 
       - alert: ChangeagentNodeNotReady
         expr: max by (job, node) (changeagent_ready == 0 and changeagent_drained == 0)
         for: 10m
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: node_not_ready node_waiting node_lagging
           summary: >-
             Node {{ $labels.node }} is running but not ready for work.
           description: >-
             Run `changeagent doctor`, which shows what the node is waiting for.
+
+      - alert: ChangeagentNodeCutOff
+        expr: |
+          min by (job, node) (changeagent_leader_contact_seconds) > 60
+          unless on (job) max by (job) (changeagent_has_leader) == 0
+        for: 5m
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: replica_cut_off
+          summary: >-
+            Node {{ $labels.node }} has had no contact with the leader for {{ $value | humanizeDuration }}, so its
+            data is stale.
+          description: >-
+            Check the network between it and the other nodes, and look for peer_disconnected in its log.
+
+      - alert: ChangeagentNodeExcluded
+        expr: max by (job, node) (changeagent_excluded) == 1
+        for: 15m
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: node_removed node_retired
+          summary: >-
+            Node {{ $labels.node }} is running, but was removed or retired.
+          description: >-
+            Run `changeagent doctor`, which says how to stop it or let it join again.
+
+      - alert: ChangeagentNodesInConflict
+        expr: max by (job) (changeagent_conflicts) > 0
+        for: 5m
+        labels: {severity: critical, component: cluster}
+        annotations:
+          findings: data_differs histories_differ cluster_replaced
+          summary: >-
+            The nodes of {{ $labels.job }} belong to different clusters or histories, or have different data.
+          description: >-
+            Run `changeagent doctor` with the endpoints of the gateway, and keep all data directories until you know
+            which one is right.
+
+      - alert: ChangeagentClusterEmpty
+        expr: |
+          max by (job) (changeagent_changes_total) == 0
+          and max by (job) (max_over_time(changeagent_changes_total[1d])) > 0
+        for: 5m
+        labels: {severity: critical, component: cluster}
+        annotations:
+          summary: >-
+            {{ $labels.job }} had data, and is new and empty.
+          description: >-
+            Do not write to it; `changeagent doctor` says how to continue from a replica or a backup.
 
       - alert: ChangeagentFrequentElections
         expr: sum by (job) (max by (job, node) (increase(changeagent_elections_total[15m]))) > 5
@@ -94,6 +187,7 @@ groups:
         for: 1m
         labels: {severity: critical, component: cluster}
         annotations:
+          findings: disk_full
           summary: >-
             Node {{ $labels.node }} has only {{ $value | humanize1024 }}B of disk space left, and rejects writes as
             leader.
@@ -104,17 +198,30 @@ groups:
         expr: |
           min by (job, node) (
             changeagent_disk_free_bytes < 0.1 * changeagent_disk_size_bytes
+            or changeagent_disk_free_bytes < 2 * changeagent_disk_low_bytes
             or changeagent_disk_free_bytes < 0.4 * changeagent_disk_size_bytes
               and predict_linear(changeagent_disk_free_bytes[6h], 24 * 3600) < changeagent_disk_low_bytes
           )
         for: 30m
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: disk_nearly_full
           summary: >-
-            The disk of {{ $labels.node }} is 90% full or will be full within a day; {{ $value | humanize1024 }}B are
+            The disk of {{ $labels.node }} is nearly full or will be full within a day; {{ $value | humanize1024 }}B are
             free.
           description: >-
             Enlarge the disk, or lower retention.max_bytes with `changeagent cluster config set`.
+
+      - alert: ChangeagentStorageNotResponding
+        expr: min by (job, node) (changeagent_storage_silent_seconds) > 2
+        for: 5m
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: storage_stuck
+          summary: >-
+            The storage process of {{ $labels.node }} is not responding.
+          description: >-
+            Read the log of the node, and check its disk.
 
       - alert: ChangeagentSlowDisk
         expr: |
@@ -156,6 +263,7 @@ groups:
         expr: max by (job, node) (increase(changeagent_corruptions_total[1h])) > 0
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: disk_corrupt
           summary: >-
             Node {{ $labels.node }} found a corrupt log file.
           description: >-
@@ -166,6 +274,7 @@ groups:
         for: 15m
         labels: {severity: warning, component: cluster}
         annotations:
+          findings: clock_wrong
           summary: >-
             The clock of {{ $labels.node }} is {{ $value | humanizeDuration }} behind the time of the log.
           description: >-
@@ -181,6 +290,18 @@ groups:
             join the cluster again.
           description: >-
             Renew it with `changeagent authority sign`, replace the file, and restart the node.
+
+      - alert: ChangeagentClientCertificateExpiring
+        expr: max by (job) (changeagent_clients_expiring) > 0
+        for: 15m
+        labels: {severity: warning, component: cluster}
+        annotations:
+          findings: certificates_expiring
+          summary: >-
+            The certificates of clients of {{ $labels.job }} expire soon.
+          description: >-
+            Find them with `changeagent authority list`, renew them with `changeagent authority sign`, and distribute
+            the files.
 
       - alert: ChangeagentCheckpointOld
         expr: |
@@ -199,6 +320,7 @@ groups:
         for: 5m
         labels: {severity: critical, component: cluster}
         annotations:
+          findings: checkpoint_unusable
           summary: >-
             The log was trimmed past the newest checkpoint of {{ $labels.scope }}, so new consumers cannot start from
             it.
@@ -238,6 +360,7 @@ groups:
         for: 10m
         labels: {severity: warning, component: gateway}
         annotations:
+          findings: node_unreachable
           summary: >-
             Gateway {{ $labels.instance }} gets no reply from {{ $labels.endpoint }}.
           description: >-
@@ -261,7 +384,8 @@ groups:
         labels: {severity: warning, component: gateway}
         annotations:
           summary: >-
-            No gateway of {{ $labels.job }} can read the consumers and checkpoints, so their alerts cannot fire.
+            No gateway of {{ $labels.job }} can read the consumers, machines and checkpoints, so their alerts cannot
+            fire.
           description: >-
             Run `changeagent consumer list` with the endpoints and credentials of the gateway to see the error.
 
@@ -299,6 +423,18 @@ groups:
           description: >-
             Read the reason in `changeagent consumer list`, then publish a correction or use `changeagent rollback`.
 
+      - alert: ChangeagentConsumerRejected
+        expr: max by (job, group) (changeagent_consumers_rejected) > 0
+        for: 5m
+        labels: {severity: warning, component: consumer}
+        annotations:
+          findings: consumer_rejected
+          summary: >-
+            The cluster rejects the reports of {{ $value }} consumers of the group {{ $labels.group }}, so rollouts
+            stay incomplete.
+          description: >-
+            Read the cause in `changeagent consumer list`.
+
       - alert: ChangeagentConsumerStalled
         expr: min by (job, group) (changeagent_consumer_silent_seconds) > 600
         for: 5m
@@ -327,11 +463,88 @@ groups:
         for: 5m
         labels: {severity: warning, component: consumer}
         annotations:
+          findings: consumer_trimmed
           summary: >-
             The log was trimmed past the position of {{ $value }} consumers of the group {{ $labels.group }}.
           description: >-
             If they fail with E_TRUNCATED, restart them from a checkpoint, or give them the missing changes from an
             archive.
+
+      - alert: ChangeagentHolderTrimmed
+        expr: min by (job) (changeagent_holders_trimmed) > 0
+        for: 5m
+        labels: {severity: warning, component: consumer}
+        annotations:
+          findings: holder_trimmed
+          summary: >-
+            The log of {{ $labels.job }} was trimmed past changes that a holder needs.
+          description: >-
+            Find it with `changeagent doctor`, take the changes from a backup or an archive, and set the holder again.
+
+  # Machines. Route these by the label `prefix` to the team that runs them. The rules take the smallest count, because a
+  # gateway that cannot reach a member knows less than the others.
+  - name: changeagent-machine
+    rules:
+      - alert: ChangeagentMachinesSilent
+        expr: min by (job, prefix) (changeagent_machines{state="silent"}) > 0
+        for: 5m
+        labels: {severity: warning, component: machine}
+        annotations:
+          findings: machines_silent
+          summary: >-
+            {{ $value }} machines of {{ $labels.prefix }} have stopped asking for changes.
+          description: >-
+            List them with `changeagent machines --state silent`. Start them, or use `changeagent consumer remove` if
+            they are retired.
+
+      - alert: ChangeagentMachinesFailed
+        expr: min by (job, prefix) (changeagent_machines{state="failed"}) > 0
+        for: 5m
+        labels: {severity: warning, component: machine}
+        annotations:
+          findings: machines_failed
+          summary: >-
+            {{ $value }} machines of {{ $labels.prefix }} have failed.
+          description: >-
+            List them with `changeagent machines --state failed`. Publish a correction, use `changeagent rollback`, or
+            repair the machine.
+
+      - alert: ChangeagentMachinesUnhealthy
+        expr: min by (job, prefix) (changeagent_machines{state="unhealthy"}) > 0
+        for: 5m
+        labels: {severity: warning, component: machine}
+        annotations:
+          findings: machines_unhealthy
+          summary: >-
+            {{ $value }} machines of {{ $labels.prefix }} fail their health command.
+          description: >-
+            List them with `changeagent machines --state unhealthy`. Repair the service, or use `changeagent rollback`
+            if a change has broken it.
+
+      - alert: ChangeagentMachinesEdited
+        expr: min by (job, prefix) (changeagent_machines{state="edited"}) > 0
+        for: 1h
+        labels: {severity: warning, component: machine}
+        annotations:
+          findings: machines_edited
+          summary: >-
+            {{ $value }} machines of {{ $labels.prefix }} have files that differ from what was published.
+          description: >-
+            List them with `changeagent machines --state edited`. Publish the edit if it should stay, because the next
+            version removes it.
+
+      - alert: ChangeagentMachinesUnknown
+        expr: min by (job, prefix) (changeagent_machines{state="unknown"}) > 0
+        for: 15m
+        labels: {severity: warning, component: machine}
+        annotations:
+          findings: machines_unknown
+          summary: >-
+            {{ $value }} machines of {{ $labels.prefix }} have not been heard from, but may be connected to a member
+            that does not answer.
+          description: >-
+            List them with `changeagent machines --state unknown`. Start that member, or give it an `api` address that
+            the gateway can reach.
 
   # Publishes that have stopped halfway. Route these by the label `prefix` to the team that publishes it.
   - name: changeagent-publisher
@@ -341,6 +554,7 @@ groups:
         for: 2m
         labels: {severity: warning, component: publisher}
         annotations:
+          findings: release_abandoned
           summary: >-
             The release of {{ $labels.prefix }} has lost its publisher, so some machines may stay on a version that
             was not promoted.
@@ -352,6 +566,7 @@ groups:
         for: 2m
         labels: {severity: critical, component: publisher}
         annotations:
+          findings: publish_unfinished
           summary: >-
             A large publish of {{ $labels.prefix }} has stopped halfway, so machines receive no updates of this prefix.
           description: >-
@@ -369,6 +584,7 @@ groups:
         for: 2m
         labels: {severity: critical, component: validator}
         annotations:
+          findings: validator_down
           summary: >-
             Validator {{ $labels.validator }} does not reply, so writes that need it are rejected or accepted
             unchecked.
@@ -384,6 +600,7 @@ groups:
         for: 10m
         labels: {severity: warning, component: validator}
         annotations:
+          findings: validator_failing
           summary: >-
             {{ $value | humanizePercentage }} of the calls to validator {{ $labels.validator }} fail.
           description: >-

@@ -21,8 +21,7 @@ static bool failed_with(const struct ca *ca, enum ca_code code, enum err err)
     return code != CA_OK && strcmp(ca_last_error(ca)->name, err_name(err)) == 0;
 }
 
-/* It is no failure if the nodes are too old for a table, or the gateway may not read it. */
-static bool is_acceptable(const struct ca *ca, enum ca_code code)
+bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code)
 {
     return code == CA_OK || failed_with(ca, code, ERR_UNKNOWN_VERB) ||
            failed_with(ca, code, ERR_UNSUPPORTED) || failed_with(ca, code, ERR_DENIED);
@@ -58,6 +57,7 @@ void cluster_summary_add_consumers(struct cluster_summary *summary,
         uint64_t lag = distance(consumer->position, page->last_id);
         group->count++;
         group->failed += consumer->failure != NULL;
+        group->rejected += consumer->is_rejected && consumer->failure != NULL;
         group->trimmed += consumer->prefix == NULL && consumer->position + 1 < page->first_id;
         if (lag == 0 || consumer->state == CA_CONSUMER_HAS)
             continue;
@@ -78,13 +78,13 @@ static enum ca_code read_consumers(struct cluster_summary *summary, struct ca *c
     }
     if (code == CA_OK)
         cluster_summary_add_consumers(summary, &list.all, ca_log_time(ca));
-    if (is_acceptable(ca, code))
+    if (cluster_summary_is_acceptable(ca, code))
         code = unfinished_read(&summary->unfinished, ca, &list.all);
     consumer_list_close(&list);
     return code;
 }
 
-/* ---- checkpoints and settings ---------------------------------------------------------------- */
+/* ---- checkpoints, holders and settings ------------------------------------------------------- */
 
 static enum ca_code read_checkpoints(struct cluster_summary *summary, struct ca *ca, uint64_t head)
 {
@@ -102,6 +102,15 @@ static enum ca_code read_checkpoints(struct cluster_summary *summary, struct ca 
         memcpy(scope->name, checkpoint->scope, sizeof scope->name);
     }
     ca_checkpoints_close(&list);
+    return code;
+}
+
+static enum ca_code read_holders(struct cluster_summary *summary, struct ca *ca)
+{
+    struct ca_holders holders;
+    enum ca_code code = ca_holders(ca, &holders);
+    for (uint32_t i = 0; code == CA_OK && i < holders.count; i++)
+        summary->holders_trimmed += holders.at[i].from < holders.first_id;
     return code;
 }
 
@@ -126,9 +135,10 @@ void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca)
         return;
     *summary = (struct cluster_summary){0};
     summary->is_complete = ca != NULL && ca_head(ca, &head) == CA_OK &&
-                           is_acceptable(ca, read_settings(summary, ca)) &&
-                           is_acceptable(ca, read_checkpoints(summary, ca, head.id)) &&
-                           is_acceptable(ca, read_consumers(summary, ca, head.id));
+                           cluster_summary_is_acceptable(ca, read_settings(summary, ca)) &&
+                           cluster_summary_is_acceptable(ca, read_holders(summary, ca)) &&
+cluster_summary_is_acceptable(ca, read_checkpoints(summary, ca, head.id)) &&
+                           cluster_summary_is_acceptable(ca, read_consumers(summary, ca, head.id));
     uint64_t consumers = 0;
     for (uint32_t i = 0; i < summary->group_count; i++)
         consumers += summary->groups[i].count;

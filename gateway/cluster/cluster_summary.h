@@ -13,7 +13,7 @@ enum {
 /* The consumers whose names are equal up to the first dot. */
 struct consumer_group {
     char name[136];
-    uint64_t count, behind, failed, trimmed;
+    uint64_t count, behind, failed, rejected, trimmed;
     uint64_t lag_changes, silent_ns; /* the maximum among those that are behind */
 };
 
@@ -28,7 +28,7 @@ struct scope_summary {
 struct cluster_summary {
     bool is_complete; /* all that the nodes support and permit has been read */
     bool has_settings;
-    uint64_t retention_max_bytes, feature_level;
+    uint64_t retention_max_bytes, feature_level, holders_trimmed;
     struct consumer_group groups[SUMMARY_GROUPS_MAX + 1];
     uint32_t group_count;
     struct scope_summary scopes[SUMMARY_SCOPES_MAX];
@@ -40,6 +40,9 @@ struct cluster_summary {
 /* Reads the summary again, unless it has many consumers and is less than 10 s old, or has just
  * failed. `ca` may be NULL, which is a failure. */
 void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca);
+
+/* Returns true for CA_OK, and if the nodes are too old for a table or the gateway may not read it. */
+bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code);
 
 /* Adds a page of consumers to the groups. `now_ns` is log time. Pure. */
 void cluster_summary_add_consumers(struct cluster_summary *summary,

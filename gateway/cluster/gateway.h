@@ -7,6 +7,7 @@
 #include "gateway/cluster/change_ring.h"
 #include "gateway/cluster/cluster_summary.h"
 #include "gateway/cluster/leader_contact.h"
+#include "gateway/cluster/machine_cache.h"
 #include "gateway/http/http_loop.h"
 #include "gateway/cluster/node_watch.h"
 #include "gateway/cluster/put_thread.h"
@@ -35,6 +36,8 @@ struct gateway {
     struct cluster_summary summary;  /* only for that thread */
     uint64_t tls_until_s;            /* when its TLS certificate expires; 0: it has none */
     struct table_cache tables;
+    struct machine_cache machines;
+    struct read_pool machine_readers; /* for GET /machines, which may wait for a dead member */
     pthread_mutex_t tokens_lock;
     struct tokens *tokens;        /* NULL: none are used */
     struct cpu_activity activity; /* of the tokens; under their lock */

@@ -3,6 +3,7 @@
 #include "common/clock.h"
 
 enum { FRESH_MS = 900, TIMEOUT_MS = 1000, TIMEOUT_MAX_MS = 4000, PATIENCE_MS = 400 };
+enum { AGE_MAX_MS = 15000 };
 
 static void free_tables(struct doctor_tables *tables)
 {
@@ -21,6 +22,7 @@ static void read_tables(struct table_cache *cache)
         free_tables(cache->tables);
         cache->tables = tables;
         cache->facts = facts;
+        cache->read_ms = clock_now_ms();
     } else {
         free_tables(tables);
     }
@@ -57,7 +59,7 @@ struct doctor_facts table_cache_lock(struct table_cache *cache, bool refresh)
     pthread_mutex_lock(&cache->lock);
     if (refresh && clock_now_ms() >= cache->due_ms)
         read_tables(cache);
-    return cache->facts;
+    return clock_now_ms() <= cache->read_ms + AGE_MAX_MS ? cache->facts : (struct doctor_facts){0};
 }
 
 void table_cache_unlock(struct table_cache *cache)

@@ -15,6 +15,7 @@ struct table_cache {
     struct cluster_handle handle;
     struct doctor_tables *tables; /* NULL: they were never read */
     struct doctor_facts facts;    /* points to them */
+    uint64_t read_ms; /* when they were read */
     uint64_t due_ms;              /* of the next read */
 };
 
@@ -22,7 +23,7 @@ void table_cache_open(struct table_cache *cache, const struct cluster_access *ac
 void table_cache_close(struct table_cache *cache);
 
 /* Returns facts without nodes, whose tables are borrowed until table_cache_unlock. With `refresh`,
- * old tables are read again, which blocks. If that fails, the old ones are kept. */
+ * old tables are read again, which blocks. If that fails, the old ones are kept for 15 s. */
 struct doctor_facts table_cache_lock(struct table_cache *cache, bool refresh);
 void table_cache_unlock(struct table_cache *cache);
 

@@ -7,7 +7,7 @@
 
 /* The gateway does not know what a follower reads, so only a watcher can belong to a limited token.
  */
-static bool is_visible(const void *rights, const struct ca_consumer_info *info)
+bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info)
 {
     return rights_read_all(rights) ||
            (info->prefix != NULL && rights_read_keys(rights, SPAN_TEXT(info->prefix)));
@@ -83,7 +83,7 @@ static bool read_states(struct http_request *request, struct reader *reader)
               .rollout = {.expected = params->number[PARAM_EXPECT],
                           .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
               .prefix = params_string(params, PARAM_PREFIX),
-              .includes = is_visible,
+              .includes = consumer_info_is_visible,
               .owner = request->rights};
     if (ca == NULL || (states.change > 0 ? consumer_states_open : consumer_states_open_at_head)(
                           &states, ca, pattern) != CA_OK)

@@ -3,13 +3,17 @@
  * wait for the reads of other clients. */
 #include "gateway/handlers/metrics.h"
 
-#include "gateway/cluster/gateway.h"
+#include "gateway/cluster/read_job.h"
 #include "gateway/handlers/metrics_text.h"
 #include "doctor/status_counter.h"
 #include "protocol/latency.h"
+#include "protocol/tables/settings.h"
 
 #include <math.h>
 #include <stdio.h>
+#include <stdlib.h>
+
+enum { PREFIXES_MAX = 50 }; /* of machines, not counting the one for all others */
 
 static const struct metric_labels no_labels;
 
@@ -25,16 +29,41 @@ static double positive(double value)
     return value > 0 ? value : NAN;
 }
 
+static bool are_known_and_differ(const char *a, const char *b)
+{
+    return a[0] != '\0' && b[0] != '\0' && strcmp(a, b) != 0;
+}
+
+/* A node without data has no cluster yet. Nodes that are at the same change have the same hash. */
+static bool is_in_conflict(const struct ca_status *a, const struct ca_status *b)
+{
+    if (a->cluster[0] == '\0' || b->cluster[0] == '\0')
+        return false;
+    return strcmp(a->cluster, b->cluster) != 0 || are_known_and_differ(a->history, b->history) ||
+           (a->last_id > 0 && a->last_id == b->last_id && are_known_and_differ(a->chain, b->chain));
+}
+
+static uint32_t count_conflicts(const struct node_watch *watch, const struct ca_status *state)
+{
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < watch->count; i++)
+        count += is_in_conflict(state, &watch->nodes[i].state);
+    return count;
+}
+
 /* ---- the table ------------------------------------------------------------------------------- */
 
 /* What the values of metrics.def are computed from. Each kind of metric uses its own fields. */
 struct source {
     struct metric_labels labels;
+    const struct node_watch *watch;
     const struct watched_node *node;
     const struct ca_member *leader;
     uint64_t head;
     const struct cluster_summary *summary;
+    bool has_machines;
     const struct consumer_group *group;
+    uint64_t machines;
     const struct scope_summary *scope;
     const struct unfinished *publish;
     struct gateway *gateway;
@@ -55,10 +84,11 @@ struct computed_metric {
 #define FROM(name)            USE(name, source->name)
 
 #define MEMBER_METRIC(name, type, help, value) \
-    VALUE_OF(name, FROM(node); FROM(leader); USE(member, node->member), value)
+    VALUE_OF(name, FROM(watch); FROM(node); FROM(leader); USE(member, node->member), value)
 #define NODE_METRIC(name, type, help, value) \
-    VALUE_OF(name, FROM(node); FROM(head); USE(state, &node->state), value)
-#define CLUSTER_METRIC(name, type, help, value)  VALUE_OF(name, FROM(summary), value)
+    VALUE_OF(name, FROM(watch); FROM(node); FROM(head); USE(state, &node->state), value)
+#define CLUSTER_METRIC(name, type, help, value)  VALUE_OF(name, FROM(summary); FROM(has_machines), value)
+#define MACHINE_METRIC(name, type, help, value) VALUE_OF(name, FROM(machines), value)
 #define CONSUMER_METRIC(name, type, help, value) VALUE_OF(name, FROM(group), value)
 #define SCOPE_METRIC(name, type, help, value)    VALUE_OF(name, FROM(scope), value)
 #define PUBLISH_METRIC(name, type, help, value)  VALUE_OF(name, FROM(publish), value)
@@ -84,6 +114,11 @@ static const struct computed_metric cluster_metrics[] = {
 
 static const struct computed_metric consumer_metrics[] = {
 #define CONSUMER_METRIC ROW
+#include "gateway/handlers/metrics.def"
+};
+
+static const struct computed_metric machine_metrics[] = {
+#define MACHINE_METRIC ROW
 #include "gateway/handlers/metrics.def"
 };
 
@@ -235,6 +270,7 @@ static void add_members(const struct metrics_text *text, const struct node_watch
         if (node->member != NULL)
             members[count++] = (struct source){
                 .labels = metric_labels_with(labels_of(node), "id", SPAN_TEXT(node->id)),
+                .watch = watch,
                 .node = node,
                 .leader = leader};
     add_computed(text, member_metrics, COUNT_OF(member_metrics), members, count);
@@ -260,7 +296,7 @@ static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct 
         head = max_u64(head, watch->nodes[i].state.last_id);
     for (const struct watched_node *node = watch->nodes; node < watch->nodes + watch->count; node++)
         if (node->was_asked && node->replied == replied && !is_duplicate(node, nodes, count))
-            nodes[count++] = (struct source){.labels = labels_of(node), .node = node, .head = head};
+            nodes[count++] = (struct source){.labels = labels_of(node), .watch = watch, .node = node, .head = head};
     return count;
 }
 
@@ -293,11 +329,62 @@ static void add_unfinished(const struct metrics_text *text, const struct unfinis
     add_computed(text, publish_metrics, COUNT_OF(publish_metrics), sources, list->count);
 }
 
-static void add_summary(const struct metrics_text *text, const struct cluster_summary *summary)
+static int compare_sizes(const void *one, const void *other)
+{
+    const struct machine_group *a = one, *b = other;
+    return a->total != b->total ? (a->total < b->total ? 1 : -1) : strcmp(a->prefix, b->prefix);
+}
+
+/* Fills `groups` with the largest ones and the sum of the others, and returns their number. */
+static uint32_t choose_groups(const struct machine_list *list, struct machine_group *groups)
+{
+    static const char other_name[] = "(other)";
+    struct machine_group other = {.prefix = other_name};
+    uint32_t count = 0;
+    for (uint32_t i = 0; i < list->group_count; i++)
+        groups[i] = list->groups[i];
+    qsort(groups, list->group_count, sizeof *groups, compare_sizes);
+    for (uint32_t i = 0; i < list->group_count; i++) {
+        if (count < PREFIXES_MAX && strcmp(groups[i].prefix, other_name) != 0) {
+            groups[count++] = groups[i];
+            continue;
+        }
+        for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+            other.counts[state] += groups[i].counts[state];
+    }
+    if (count < list->group_count)
+        groups[count++] = other;
+    return count;
+}
+
+static void add_machines(const struct metrics_text *text, const struct machine_list *list)
+{
+    struct machine_group *groups = bytes_zeroed(list->group_count + 1, sizeof *groups);
+    uint32_t count = choose_groups(list, groups) * MACHINE_STATES;
+    struct source *sources = bytes_zeroed(count + 1, sizeof *sources);
+    for (uint32_t i = 0; i < count; i++) {
+        const struct machine_group *group = &groups[i / MACHINE_STATES];
+        enum machine_state state = i % MACHINE_STATES;
+        struct metric_labels labels =
+            metric_labels_with(no_labels, "prefix", SPAN_TEXT(group->prefix));
+        sources[i] = (struct source){
+            .labels = metric_labels_with(labels, "state", SPAN_TEXT(machine_state_name(state))),
+            .machines = group->counts[state]};
+    }
+    add_computed(text, machine_metrics, COUNT_OF(machine_metrics), sources, count);
+    bytes_free(sources);
+    bytes_free(groups);
+}
+
+/* `machines` is NULL if they could not be read. */
+static void add_summary(const struct metrics_text *text, const struct cluster_summary *summary,
+                        const struct machine_list *machines)
 {
     struct source groups[COUNT_OF(summary->groups)], scopes[COUNT_OF(summary->scopes)];
     add_computed(text, cluster_metrics, COUNT_OF(cluster_metrics),
-                 &(struct source){.summary = summary}, 1);
+                 &(struct source){.summary = summary, .has_machines = machines != NULL}, 1);
+    if (machines != NULL)
+        add_machines(text, machines);
     for (uint32_t i = 0; i < summary->group_count; i++)
         groups[i] = (struct source){
             .labels = metric_labels_with(no_labels, "group", SPAN_TEXT(summary->groups[i].name)),
@@ -320,10 +407,10 @@ static struct metrics_text text_of(struct http_request *request)
         &request->reply, http_headers_prefer(accept, "application/openmetrics-text", "text/plain")};
 }
 
-static void finish(struct http_request *request, const struct cluster_summary *summary)
+static void finish(struct http_request *request, const struct cluster_summary *summary, const struct machine_list *machines)
 {
     struct metrics_text text = text_of(request);
-    add_summary(&text, summary);
+    add_summary(&text, summary, machines);
     metrics_text_end(&text);
 }
 
@@ -331,7 +418,8 @@ static bool read_summary(struct http_request *request, struct reader *reader)
 {
     struct cluster_summary *summary = &request->gateway->summary;
     cluster_summary_refresh(summary, reader_handle(reader));
-    finish(request, summary);
+    finish(request, summary, machine_cache_lock(&request->gateway->machines));
+    machine_cache_unlock(&request->gateway->machines);
     if (!summary->is_complete)
         reader_reset(reader); /* the handle may know a log that has been replaced */
     return true;
@@ -355,12 +443,10 @@ static enum http_next metrics_step(struct http_request *request)
     add_computed(&text, gateway_metrics, COUNT_OF(gateway_metrics),
                  &(struct source){.gateway = gateway}, 1);
     if (!is_reachable) {
-        finish(request, &unknown);
+        finish(request, &unknown, NULL);
         return HTTP_REPLY;
     }
-    http_request_suspend(request);
-    read_pool_submit(&gateway->summary_reader, request, read_summary);
-    return HTTP_WAITS;
+    return read_job_submit_to(request, &gateway->summary_reader, read_summary);
 }
 
 enum http_next metrics_start(struct http_request *request)

@@ -44,6 +44,16 @@ static void examine(const struct node_watch *watch, struct doctor_facts facts,
     doctor_judge(&facts, &examination->findings);
 }
 
+/* A fleet that cannot be seen is not healthy. Any problem of the cluster explains more. */
+static void judge_unread_machines(struct doctor_findings *findings)
+{
+    if (findings->worst != DOCTOR_BAD)
+        doctor_findings_add(findings, FINDING_MACHINES_UNKNOWN, DOCTOR_WARN, "machines",
+                            "if this lasts, run `changeagent machines` with the endpoints and "
+                            "credentials of the gateway to see the error",
+                            "the gateway cannot read their states");
+}
+
 static void write_findings(struct json_out *json, const struct doctor_findings *findings)
 {
     static const enum doctor_level order[] = {DOCTOR_BAD, DOCTOR_WARN, DOCTOR_OK};
@@ -168,11 +178,15 @@ static bool write_overview(struct http_request *request, struct reader *reader)
     struct examination *examination = bytes_zeroed(1, sizeof *examination);
     struct doctor_facts facts =
         table_cache_lock(&gateway->tables, can_read_tables(&gateway->watch));
+    facts.machines = machine_cache_lock(&gateway->machines);
     json_out_begin(&json, NULL, '{');
     node_watch_lock(&gateway->watch);
     examine(&gateway->watch, facts, examination);
     write_members(&json, &gateway->watch);
     node_watch_unlock(&gateway->watch);
+    machine_cache_unlock(&gateway->machines);
+    if (facts.machines == NULL)
+        judge_unread_machines(&examination->findings);
     write_findings(&json, &examination->findings);
     if (facts.settings != NULL)
         write_retention(&json, &facts);

@@ -1,7 +1,7 @@
 // The entry point of the console: it asks for a token if one is needed, and shows the view that the address names.
 
 import { address, currentAddress } from "./console/address.js";
-import { forgetToken, hasToken, pause } from "./console/api.js";
+import { forgetToken, get, hasToken, pause } from "./console/api.js";
 import { h, replace, update } from "./console/dom.js";
 import { onHealth, watchHealth } from "./console/health.js";
 import { loadPermissions, readablePrefixes, readsAll, readsAnyHistory } from "./console/permissions.js";
@@ -13,29 +13,35 @@ import { showConsumers, showRollout } from "./console/views/consumers.js";
 import { showDiff } from "./console/views/diff.js";
 import { showHistory } from "./console/views/history.js";
 import { showKeys } from "./console/views/keys.js";
+import { showMachines } from "./console/views/machines.js";
 import { showOverview } from "./console/views/overview.js";
 import { showRelease } from "./console/views/release.js";
+import { showReleases } from "./console/views/releases.js";
 import { showRollback } from "./console/views/rollback.js";
 import { signInForm } from "./console/views/sign_in.js";
 import { showValidators } from "./console/views/validators.js";
 
 // show(root, params, signal) fills `root`, and stops its requests when `signal` aborts. It may return a function
 // that takes the next parameters of the same view; otherwise the view is built again. A view with a `parent` has no tab.
+// One with `hasItems` has a tab only if that is true for the reply of the route of the same name.
 const VIEWS = new Map(Object.entries({
   overview: { title: "Overview", show: showOverview, isAllowed: readsAll },
+  machines: { title: "Machines", show: showMachines, isAllowed: readsAnyHistory },
+  releases: { title: "Releases", show: showReleases, isAllowed: readsAll },
+  release: { title: "Release", show: showRelease, parent: "releases" },
   keys: { title: "Keys", show: showKeys },
   history: { title: "History", show: showHistory, isAllowed: readsAnyHistory },
   diff: { title: "Diff", show: showDiff, parent: "history" },
   rollback: { title: "Rollback", show: showRollback, parent: "history" },
-  release: { title: "Release", show: showRelease, parent: "history" },
   changes: { title: "Changes", show: showChanges },
   change: { title: "Change", show: showChange, parent: "changes" },
   consumers: { title: "Consumers", show: showConsumers, isAllowed: readsAnyHistory },
   rollout: { title: "Rollout", show: showRollout, parent: "consumers" },
-  checkpoints: { title: "Checkpoints", show: showCheckpoints },
-  validators: { title: "Validators", show: showValidators, isAllowed: readsAll },
+  checkpoints: { title: "Checkpoints", show: showCheckpoints, hasItems: reply => reply.checkpoints.length + reply.builds.length > 0 },
+  validators: { title: "Validators", show: showValidators, isAllowed: readsAll, hasItems: reply => reply.validators.length > 0 },
 }));
 const HEALTH_LABELS = { ok: "Healthy", warn: "Warning", bad: "Problem" };
+const TABS_MS = 10000;
 const VISITED = "visited"; // the state of each entry of the browser's history whose view has been shown
 
 const element = id => /** @type {HTMLElement} */ (document.getElementById(id));
@@ -44,13 +50,30 @@ const hasUnsavedEdit = () => main.querySelector("form[data-unsaved]") !== null;
 const mayLeave = () => !hasUnsavedEdit() || confirm("Discard your unsaved edit?");
 const isAllowed = view => view.isAllowed?.() ?? true;
 const defaultView = () => readsAll() ? "overview" : readablePrefixes().length > 0 ? "keys" : "changes";
+const viewsWithItems = new Set();
 let session = null; // aborts when the token changes
 /** @type {{name: string, controller: AbortController, navigate?: Function | void} | null} */
 let shown = null;
 
-function showTabs(current) {
-  update(element("views"), [...VIEWS].filter(([, view]) => !view.parent && isAllowed(view))
+function showTabs() {
+  if (!shown) return;
+  const current = VIEWS.get(shown.name)?.parent ?? shown.name;
+  const hasTab = (name, view) => !view.parent && isAllowed(view) && (!view.hasItems || viewsWithItems.has(name) || name === current);
+  update(element("views"), [...VIEWS].filter(([name, view]) => hasTab(name, view))
     .map(([name, view]) => h("a", { href: address(name), "aria-current": name === current && "page" }, view.title)));
+}
+
+// After an error, a tab stays as it is.
+async function followTabs(signal) {
+  viewsWithItems.clear();
+  while (!signal.aborted) {
+    for (const [name, view] of [...VIEWS].filter(([, each]) => each.hasItems && isAllowed(each))) {
+      const reply = await get(name, {}, signal).catch(() => null);
+      if (reply) viewsWithItems[view.hasItems(reply) ? "add" : "delete"](name);
+    }
+    showTabs();
+    await pause(TABS_MS, signal);
+  }
 }
 
 function showView() {
@@ -67,7 +90,7 @@ function showView() {
   shown = { name, controller: new AbortController() };
   const root = h("div.view", h("h1", title));
   replace(main, root);
-  showTabs(view?.parent ?? name);
+  showTabs();
   if (!isFirst) {
     main.focus({ preventScroll: true });
     scrollTo(0, 0);
@@ -120,7 +143,8 @@ function showSession(permissions, signal) {
     onHealth(signal, ({ verdict }) => update(element("health"),
       h("a", { href: address("overview"), title: verdict.text }, badge(verdict.level, HEALTH_LABELS[verdict.level]))));
   }
-  if (shown && hasUnsavedEdit()) return showTabs(shown.name);
+  followTabs(signal);
+  if (shown && hasUnsavedEdit()) return showTabs();
   closeView();
   showView();
 }

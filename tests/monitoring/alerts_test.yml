@@ -524,3 +524,148 @@ tests:
         eval_time: 15m
         exp_samples:
           - {labels: '{alertname="ChangeagentValidatorFailing"}', value: 1}
+
+  - name: a fleet is sick, and is repaired
+    interval: 1m
+    input_series:
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="silent"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="failed"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="unhealthy"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="edited"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="unknown"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="behind"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="trying"}
+        values: 2x70 0x10
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="ok"}
+        values: 2x70 0x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentMachinesSilent"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesFailed"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesUnhealthy"}', value: 1}
+      - expr: *firing
+        eval_time: 65m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentMachinesSilent"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesFailed"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesUnhealthy"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesEdited"}', value: 1}
+          - {labels: '{alertname="ChangeagentMachinesUnknown"}', value: 1}
+      - expr: *firing
+        eval_time: 75m
+        exp_samples: []
+
+  - name: a machine restarts, and only one gateway cannot reach a member
+    interval: 1m
+    input_series:
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="silent"}
+        values: 0 1 1 0x30
+      - series: changeagent_machines{job="changeagent", instance="a", prefix="web/", state="unknown"}
+        values: 5x30
+      - series: changeagent_machines{job="changeagent", instance="b", prefix="web/", state="unknown"}
+        values: 0x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 2m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples: []
+
+  - name: reports are rejected, and a holder is trimmed
+    interval: 1m
+    input_series:
+      - series: changeagent_consumers_rejected{job="changeagent", instance="a", group="edge"}
+        values: 1x10 0x10
+      - series: changeagent_holders_trimmed{job="changeagent", instance="a"}
+        values: 1x10 0x10
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 6m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentConsumerRejected"}', value: 1}
+          - {labels: '{alertname="ChangeagentHolderTrimmed"}', value: 1}
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+
+  - name: nodes are cut off, removed, in conflict or stuck, and clients expire
+    interval: 1m
+    input_series:
+      - series: changeagent_has_leader{job="changeagent", instance="a", node="n1"}
+        values: 1x30
+      - series: changeagent_leader_contact_seconds{job="changeagent", instance="a", node="n2"}
+        values: 0+60x30
+      - series: changeagent_excluded{job="changeagent", instance="a", node="n2"}
+        values: 1x30
+      - series: changeagent_conflicts{job="changeagent", instance="a", node="n2"}
+        values: 1x30
+      - series: changeagent_storage_silent_seconds{job="changeagent", instance="a", node="n1"}
+        values: 0+60x30
+      - series: changeagent_clients_expiring{job="changeagent", instance="a", node="n1"}
+        values: 3x30
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 4m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentNodeCutOff"}', value: 1}
+          - {labels: '{alertname="ChangeagentNodeExcluded"}', value: 1}
+          - {labels: '{alertname="ChangeagentNodesInConflict"}', value: 1}
+          - {labels: '{alertname="ChangeagentStorageNotResponding"}', value: 1}
+          - {labels: '{alertname="ChangeagentClientCertificateExpiring"}', value: 1}
+
+  - name: a new cluster is empty, which matters only if it had data
+    interval: 1m
+    input_series:
+      - series: changeagent_changes_total{job="changeagent", instance="a", node="n1"}
+        values: 0x20 7x5 0x20
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 15m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentClusterEmpty"}', value: 1}
+
+  - name: maintenance is left unfinished
+    interval: 1m
+    input_series:
+      - series: changeagent_feature_level{job="changeagent", instance="a"}
+        values: 8x250
+      - series: changeagent_feature_level_max{job="changeagent", instance="a"}
+        values: 9x250
+      - series: changeagent_member_change_waiting{job="changeagent", instance="a", id="1"}
+        values: 1x250
+      - series: changeagent_member_up{job="changeagent", instance="a", id="1"}
+        values: 1x250
+      - series: changeagent_member_voter{job="changeagent", instance="a", id="1"}
+        values: 1x250
+      - series: changeagent_member_up{job="changeagent", instance="a", id="2"}
+        values: 1x250
+      - series: changeagent_member_voter{job="changeagent", instance="a", id="2"}
+        values: 1x250
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 30m
+        exp_samples: []
+      - expr: *firing
+        eval_time: 245m
+        exp_samples:
+          - {labels: '{alertname="ChangeagentUpgradeIncomplete"}', value: 1}
+          - {labels: '{alertname="ChangeagentMemberChangeStuck"}', value: 1}
+          - {labels: '{alertname="ChangeagentTwoVoters"}', value: 1}

@@ -2,7 +2,7 @@
 
 import { address } from "./address.js";
 import { h, svg } from "./dom.js";
-import { capitalized, duration, utc } from "./format.js";
+import { capitalized, duration, number, utc } from "./format.js";
 
 // A tone is good, warn, bad, accent or plain. The level "ok" of a finding counts as good.
 export const toneOf = level => level === "ok" ? "good" : level;
@@ -87,6 +87,15 @@ export function table(label, columns, items) {
     h("thead", h("tr", columns.map(({ title, look }) =>
       h("th", { scope: "col", class: look?.match(/number|tight/g)?.join(" ") }, title)))),
     h("tbody", items.map((item, index) => tableRow(columns, item, index))));
+}
+
+// The links to the pages before and after the one at `params.offset`, which has `shown` of `matched` items.
+export function pageLinks(view, params, shown, matched, pageSize) {
+  const offset = Number(params.offset ?? 0), end = offset + shown;
+  const pageLink = (to, text) => linkButton(view, { ...params, offset: to > 0 ? to : undefined }, text);
+  return (offset > 0 || end < matched) && h("div.bar",
+    h("p.quiet.grow", end > offset && `${number(offset + 1)} to ${number(end)} of ${number(matched)}`),
+    offset > 0 && pageLink(offset - pageSize, "Previous"), end < matched && pageLink(end, "Next"));
 }
 
 // A button that ignores clicks while its action runs. Disabling it instead would take the focus away.

@@ -5,7 +5,7 @@ import { get } from "../api.js";
 import { h } from "../dom.js";
 import { count, number, shownName } from "../format.js";
 import { poll } from "../loading.js";
-import { ago, badge, empty, field, form, input, link, linkButton, meter, select, table } from "../widgets.js";
+import { ago, badge, empty, field, form, input, link, meter, pageLinks, select, table } from "../widgets.js";
 
 const PAGE = 100, REFRESH_MS = 2000;
 export const TONES = { has: "good", behind: "warn", failed: "bad" };
@@ -37,14 +37,10 @@ function progress(report, title, labels) {
 }
 
 function consumerList(view, params, report, labels) {
-  const offset = Number(params.offset ?? 0), end = offset + report.consumers.length;
-  const pageLink = (to, text) => linkButton(view, { ...params, offset: to > 0 ? to : undefined }, text);
   return h("section.card.stack",
     report.consumers.length > 0 ? table("Consumers", columns(labels, report.now), report.consumers) :
       empty("No consumer matches. A consumer is listed after its first report, such as from ", h("code", "changeagent sync --consumer NAME"), "."),
-    (offset > 0 || end < report.matched) && h("div.bar",
-      h("p.quiet.grow", end > offset && `${number(offset + 1)} to ${number(end)} of ${number(report.matched)}`),
-      offset > 0 && pageLink(offset - PAGE, "Previous"), end < report.matched && pageLink(end, "Next")));
+    pageLinks(view, params, report.consumers.length, report.matched, PAGE));
 }
 
 function scopeNote({ change, prefix, pattern }, { others }) {

@@ -1,17 +1,12 @@
 // The state of the cluster: verdict, findings, open releases, rollouts, charts, members, disks and retention.
 
-import { get, pause } from "../api.js";
 import { chart } from "../chart.js";
 import { h, update } from "../dom.js";
-import { capitalized, count, duration, number, rounded, shownName, size } from "../format.js";
+import { capitalized, count, duration, number, rounded, size } from "../format.js";
 import { onHealth } from "../health.js";
-import { writes } from "../permissions.js";
-import { KEYS_COLUMN, MESSAGE_COLUMN, TIME_COLUMN, WRITER_COLUMN } from "../puts.js";
 import { badge, card, facts, link, meter, table, time, toneOf } from "../widgets.js";
-import { RESULTS, TONES } from "./consumers.js";
-import { releaseBadge } from "./release.js";
+import { followRollouts, openReleases } from "./releases.js";
 
-const ROLLOUTS_MS = 3000;
 const LEVELS = { ok: "OK", warn: "Warning", bad: "Problem" };
 const INDIRECT_MEMBERS = "The gateway has no working address for some members, so their figures are missing. " +
   "Add them to its `--endpoints`, or run `changeagent member set NODE name=NAME api=tcp://HOST:PORT`.";
@@ -40,52 +35,19 @@ const MEMBER_COLUMNS = [
   { title: "Disk", look: "whole nowrap disk", isLabeled: true, cell: diskOf },
 ];
 
-function progressOf(put) {
-  const counted = link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`);
-  return [h("div.bar", counted, badge(...RESULTS[put.result])),
-    meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
-}
-
-function actionsOf({ prefix, previousId, lastId }) {
-  return previousId !== undefined && h("span.actions", link("diff", { prefix, from: previousId, to: lastId }, "Diff"),
-    prefix !== "" && previousId > 0 && writes(prefix) && link("rollback", { prefix, to: previousId }, "Roll back"));
-}
-
-const ROLLOUT_COLUMNS = [
-  TIME_COLUMN,
-  { title: "Prefix", look: "wrap mono", cell: ({ prefix }) => prefix ? link("history", { prefix }, shownName(prefix)) : "all keys" },
-  KEYS_COLUMN,
-  WRITER_COLUMN,
-  MESSAGE_COLUMN,
-  { title: "Progress", look: "whole nowrap disk", cell: progressOf },
-  { title: "Actions", look: "tight", cell: actionsOf },
-];
-
-const UNFINISHED_COLUMNS = [
-  { title: "Prefix", look: "wrap mono", cell: ({ prefix, state }) => link(state === "writing" ? "history" : "release", { prefix }, shownName(prefix)) },
-  { title: "Kind", cell: ({ state }) => state === "writing" ? "large publish" : "staged release" },
-  { title: "State", cell: releaseBadge },
-  { title: "Last step", look: "nowrap", isLabeled: true, cell: ({ idleS }) => `${duration(idleS)} ago` },
-];
-
-// The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
-async function followRollouts(parent, signal) {
-  while (!signal.aborted) {
-    const reply = await get("rollouts", {}, signal).catch(() => null);
-    parent.classList.toggle("stale", reply === null);
-    if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, reply.puts),
-      !reply.complete && h("p.quiet", "There are too many watched prefixes to examine them all, so newer puts may be missing.")));
-    await pause(ROLLOUTS_MS, signal);
-  }
-}
-
 // A remedy has its commands in backticks.
 const withCode = text => text.split("`").map((part, at) => at % 2 === 1 ? h("code", part) : part);
 
+function machinesLink(kind) {
+  const [, state] = kind.match(/^machines_(.*)/) ?? [];
+  return state && [" ", link("machines", { state }, `Show ${state} machines`)];
+}
+
 function findingList(findings) {
-  return h("ul.findings", findings.map(({ level, subject, text, remedy }) =>
+  return h("ul.findings", findings.map(({ level, kind, subject, text, remedy }) =>
     h("li", badge(level, LEVELS[level]),
-      h("div", h("p", subject && h("strong", `${subject}: `), text), remedy && h("p.quiet", withCode(capitalized(remedy)))))));
+      h("div", h("p", subject && h("strong", `${subject}: `), text, machinesLink(kind)),
+        remedy && h("p.quiet", withCode(capitalized(remedy)))))));
 }
 
 function charts(samples) {
@@ -134,7 +96,7 @@ export function showOverview(root, params, signal) {
     const problems = overview?.findings.filter(({ level }) => level !== "ok") ?? [];
     for (const part of [findings, releases, content]) part.classList.toggle("stale", isStale);
     update(findings, problems.length > 0 && card("Findings", findingList(problems)));
-    update(releases, overview?.unfinished?.length > 0 && card("Open releases", table("Open releases", UNFINISHED_COLUMNS, overview.unfinished)));
+    update(releases, overview?.unfinished?.length > 0 && openReleases(overview.unfinished));
     update(content, overview && details(overview, samples));
   });
 }

@@ -1,0 +1,131 @@
+#include "gateway/cluster/machine_cache.h"
+
+#include "common/clock.h"
+#include "gateway/cluster/cluster_summary.h"
+
+enum {
+    AGE_MAX_MS = 15000,
+    REFRESH_MS = 5000,
+    QUICK_REFRESH_MS = 1000, /* for a small list that a request has used */
+    SMALL_LIST = 1000,
+    REST_MS = 120000,
+    FIRST_READ_MS = 2000,
+    TIMEOUT_MS = 3000,
+};
+
+static void free_list(struct machine_list *list)
+{
+    if (list != NULL)
+        machine_list_close(list);
+    bytes_free(list);
+}
+
+static struct machine_list *read_list(struct cluster_handle *handle)
+{
+    struct ca *ca = cluster_handle_get(handle);
+    if (ca == NULL)
+        return NULL;
+    struct machine_list *list = bytes_zeroed(1, sizeof *list);
+    enum ca_code code = machine_list_read(list, ca);
+    if (code == CA_OK)
+        return list;
+    free_list(list);
+    if (cluster_summary_is_acceptable(ca, code))
+        return bytes_zeroed(1, sizeof *list);
+    cluster_handle_close(handle); /* the log may have been replaced */
+    return NULL;
+}
+
+static void wait_until(struct machine_cache *cache, uint64_t until_ms)
+{
+    struct timespec until = {(time_t)(until_ms / 1000), (long)(until_ms % 1000 * 1000000)};
+    pthread_cond_clockwait(&cache->has_changed, &cache->lock, CLOCK_MONOTONIC, &until);
+}
+
+static bool is_resting(const struct machine_cache *cache)
+{
+    return cache->wanted_ms == 0 || clock_now_ms() > cache->wanted_ms + REST_MS;
+}
+
+static uint64_t due_ms(const struct machine_cache *cache)
+{
+    bool is_small = cache->list == NULL || cache->list->consumers.list.all.count <= SMALL_LIST;
+    bool was_used = cache->wanted_ms >= cache->began_ms;
+    return cache->ended_ms + (is_small && was_used ? QUICK_REFRESH_MS : REFRESH_MS);
+}
+
+/* The lock is released during the read. */
+static void refresh(struct machine_cache *cache)
+{
+    uint64_t began_ms = clock_now_ms();
+    pthread_mutex_unlock(&cache->lock);
+    struct machine_list *list = read_list(&cache->handle);
+    pthread_mutex_lock(&cache->lock);
+    free_list(cache->list);
+    cache->list = list;
+    cache->began_ms = began_ms;
+    cache->ended_ms = clock_now_ms();
+    pthread_cond_broadcast(&cache->has_changed);
+}
+
+static int run(void *self)
+{
+    struct machine_cache *cache = self;
+    pthread_mutex_lock(&cache->lock);
+    while (!cache->stops) {
+        if (is_resting(cache))
+            pthread_cond_wait(&cache->has_changed, &cache->lock);
+        else if (clock_now_ms() < due_ms(cache))
+            wait_until(cache, due_ms(cache));
+        else
+            refresh(cache);
+    }
+    pthread_mutex_unlock(&cache->lock);
+    return 0;
+}
+
+static bool is_recent(const struct machine_cache *cache)
+{
+    return cache->ended_ms > 0 && clock_now_ms() <= cache->began_ms + AGE_MAX_MS;
+}
+
+enum err machine_cache_open(struct machine_cache *cache, const struct cluster_access *access)
+{
+    pthread_mutex_init(&cache->lock, NULL);
+    pthread_cond_init(&cache->has_changed, NULL);
+    cache->handle =
+        (struct cluster_handle){.access = access, .options.timeout_ms = TIMEOUT_MS, .only = -1};
+    return worker_start(&cache->worker, "machines", run, cache);
+}
+
+void machine_cache_close(struct machine_cache *cache)
+{
+    if (cache->handle.access == NULL)
+        return;
+    pthread_mutex_lock(&cache->lock);
+    cache->stops = true;
+    pthread_cond_broadcast(&cache->has_changed);
+    pthread_mutex_unlock(&cache->lock);
+    worker_join(&cache->worker);
+    cluster_handle_close(&cache->handle);
+    free_list(cache->list);
+    pthread_cond_destroy(&cache->has_changed);
+    pthread_mutex_destroy(&cache->lock);
+}
+
+const struct machine_list *machine_cache_lock(struct machine_cache *cache)
+{
+    pthread_mutex_lock(&cache->lock);
+    if (is_resting(cache))
+        cache->woken_ms = clock_now_ms();
+    cache->wanted_ms = clock_now_ms();
+    pthread_cond_broadcast(&cache->has_changed);
+    while (!is_recent(cache) && clock_now_ms() < cache->woken_ms + FIRST_READ_MS)
+        wait_until(cache, cache->woken_ms + FIRST_READ_MS);
+    return is_recent(cache) ? cache->list : NULL;
+}
+
+void machine_cache_unlock(struct machine_cache *cache)
+{
+    pthread_mutex_unlock(&cache->lock);
+}

@@ -1,0 +1,88 @@
+// What is being delivered: the open releases, the latest rollouts, and the prefixes that machines watch.
+
+import { get, pause } from "../api.js";
+import { h, update } from "../dom.js";
+import { duration, number, shownName } from "../format.js";
+import { onHealth } from "../health.js";
+import { poll } from "../loading.js";
+import { writes } from "../permissions.js";
+import { KEYS_COLUMN, MESSAGE_COLUMN, TIME_COLUMN, WRITER_COLUMN } from "../puts.js";
+import { badge, card, empty, link, meter, table } from "../widgets.js";
+import { RESULTS, TONES } from "./consumers.js";
+import { stateLinks } from "./machines.js";
+import { releaseBadge } from "./release.js";
+
+const ROLLOUTS_MS = 3000, PREFIXES_MS = 5000, PREFIXES_SHOWN = 100;
+const PREFIX_COLUMN = { title: "Prefix", look: "wrap mono", cell: ({ prefix }) => prefix ? link("history", { prefix }, shownName(prefix)) : "all keys" };
+
+function progressOf(put) {
+  const counted = link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`);
+  return [h("div.bar", counted, badge(...RESULTS[put.result])),
+    meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
+}
+
+function actionsOf({ prefix, previousId, lastId }) {
+  return previousId !== undefined && h("span.actions", link("diff", { prefix, from: previousId, to: lastId }, "Diff"),
+    prefix !== "" && previousId > 0 && writes(prefix) && link("rollback", { prefix, to: previousId }, "Roll back"));
+}
+
+const ROLLOUT_COLUMNS = [
+  TIME_COLUMN,
+  PREFIX_COLUMN,
+  KEYS_COLUMN,
+  WRITER_COLUMN,
+  MESSAGE_COLUMN,
+  { title: "Progress", look: "whole nowrap disk", cell: progressOf },
+  { title: "Actions", look: "tight", cell: actionsOf },
+];
+
+const UNFINISHED_COLUMNS = [
+  { title: "Prefix", look: "wrap mono", cell: ({ prefix, state }) => link(state === "writing" ? "history" : "release", { prefix }, shownName(prefix)) },
+  { title: "Kind", cell: ({ state }) => state === "writing" ? "large publish" : "staged release" },
+  { title: "State", cell: releaseBadge },
+  { title: "Last step", look: "nowrap", isLabeled: true, cell: ({ idleS }) => `${duration(idleS)} ago` },
+];
+
+export const openReleases = unfinished => card("Open releases", table("Open releases", UNFINISHED_COLUMNS, unfinished));
+
+// The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
+export async function followRollouts(parent, signal) {
+  while (!signal.aborted) {
+    const reply = await get("rollouts", {}, signal).catch(() => null);
+    parent.classList.toggle("stale", reply === null);
+    if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, reply.puts),
+      !reply.complete && h("p.quiet", "There are too many watched prefixes to examine them all, so newer puts may be missing.")));
+    await pause(ROLLOUTS_MS, signal);
+  }
+}
+
+const WATCHED_COLUMNS = [
+  PREFIX_COLUMN,
+  { title: "Machines", look: "number tight", isLabeled: true, cell: group => number(group.total) },
+  { title: "States", look: "whole", cell: group => stateLinks(group, { prefix: group.prefix }) },
+  { title: "Actions", look: "tight", cell: ({ prefix }) => prefix.endsWith("/") && link("release", { prefix }, "Latest release") },
+];
+
+// Those with the most machines that are not ok come first.
+function watchedPrefixes({ prefixes }) {
+  const notOk = ({ total, counts }) => total - counts.ok;
+  const shown = [...prefixes].sort((a, b) => notOk(b) - notOk(a)).slice(0, PREFIXES_SHOWN);
+  return card("Prefixes", shown.length > 0 ? table("Prefixes", WATCHED_COLUMNS, shown) : empty("No machine watches a prefix."),
+    prefixes.length > shown.length && h("p.quiet", `${number(shown.length)} of ${number(prefixes.length)} prefixes are shown.`));
+}
+
+function noOpenRelease(isKnown) {
+  return card("Open releases", isKnown ? empty("No release is open. Start one with ", h("code", "changeagent publish --stages"), ".") :
+    empty("The gateway cannot read the releases."));
+}
+
+export function showReleases(root, params, signal) {
+  const open = h("div"), rollouts = h("div");
+  root.append(open, rollouts);
+  onHealth(signal, ({ overview, isStale }) => {
+    open.classList.toggle("stale", isStale);
+    update(open, overview?.unfinished?.length > 0 ? openReleases(overview.unfinished) : noOpenRelease(overview?.unfinished !== undefined));
+  });
+  followRollouts(rollouts, signal);
+  poll(root, signal, PREFIXES_MS, async () => watchedPrefixes(await get("machines", { limit: 1 }, signal)));
+}
