@@ -77,6 +77,9 @@ async function checkConsumers(world, tab) {
   await assertLittleWork(tab,
     ["the consumers", show("consumers", { pattern: "crowd.*" }, "10,000 consumers")],
     ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 10,000"))],
+    ["the machines", show("machines", {}, "10,000 machines")],
+    ["their next page", () => tab.link("Next").click().then(() => tab.see("101 to 200 of 10,000"))],
+    ["the releases", show("releases", {}, "10 failed")],
     ["a rollout", show("rollout", { change, pattern: "crowd.*" }, `9,990 of 10,000 have change ${change}`)],
     ["the overview, with loading the page", () => tab.page.goto("about:blank").then(show("overview", {}, /^Members$/))]);
 }

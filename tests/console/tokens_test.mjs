@@ -39,7 +39,7 @@ export async function a_token_is_offered_what_it_may_do({ world, tab }) {
   await world.write(...["team/own/a", "team/shared", "secret/a"].map(key => ({ key, data_text: `value of ${key}` })));
   await tab.visit("", {}, world.guardedUrl);
   await signIn(tab, world.tokens.team);
-  await tab.expectTexts(tabsOf(tab), ["Keys", "History", "Changes", "Consumers", "Checkpoints"]);
+  await tab.expectTexts(tabsOf(tab), ["Machines", "Keys", "History", "Changes", "Consumers"]);
   await tab.expectTexts(tab.main.locator(".tree").locator("summary, a"), ["team/", "own/", "shared"]);
   await tab.link("shared").click();
   await tab.see("value of team/shared");
@@ -57,7 +57,7 @@ export async function a_token_is_offered_what_it_may_do({ world, tab }) {
   await tab.visit("", {}, world.guardedUrl);
   await tab.button("Sign out").click();
   await signIn(tab, world.tokens.tagged);
-  await tab.expectTexts(tabsOf(tab), ["Keys", "Changes", "Checkpoints"]);
+  await tab.expectTexts(tabsOf(tab), ["Keys", "Changes"]);
   await tab.expectTexts(tab.main.locator("tbody td:last-child"), ["headline"]);
 
   await tab.button("Sign out").click();

@@ -13,7 +13,9 @@ export async function every_view_shows_markup_as_text_and_is_accessible({ world,
   world.sync("markup", "markup/", `echo '${MARKUP}' >&2; false`);
   await world.makeCheckpoint();
   const views = [
-    ["overview", {}, /reports? a failure/],
+    ["overview", {}, "Show failed machines"],
+    ["machines", { pattern: "markup" }, MARKUP],
+    ["releases", {}, "Latest release"],
     ["keys", { key }, "text/html"],
     ["keys", { new: 1, prefix: key }, "Content type"],
     ["history", { prefix: "markup/" }, MARKUP],

@@ -131,8 +131,13 @@ export class World {
   }
 
   // Starts a consumer that keeps a directory equal to a prefix. `check` is a shell command.
-  sync(name, prefix, check = "true") {
-    return this.#spawn("changeagent", ["-e", this.endpoints, "sync", prefix, `${this.dir}/${name}`, "--consumer", name, "--check", check]);
+  sync(name, prefix, check = "true", ...flags) {
+    return this.#spawn("changeagent", ["-e", this.endpoints, "sync", prefix, `${this.dir}/${name}`, "--consumer", name, "--check", check, ...flags]);
+  }
+
+  // Returns the publisher.
+  publish(...words) {
+    return this.#spawn("changeagent", ["-e", this.endpoints, "publish", ...words]);
   }
 
   // Starts a release of `files` on two machines, which stays in its first stage. Returns the publisher.
@@ -144,8 +149,7 @@ export class World {
     await eventually(async () => assert.equal((await this.command("consumer", "list")).match(RegExp(`${group}\\.\\w+\\.release`, "g"))?.length, 2));
     mkdirSync(source);
     for (const [name, content] of Object.entries(files)) writeFileSync(`${source}/${name}`, content);
-    return this.#spawn("changeagent", ["-e", this.endpoints, "publish", source, prefix,
-      "--stages", `${group}.canary*,100%`, "--bake", "1h", "--expect", "2", ...flags]);
+    return this.publish(source, prefix, "--stages", `${group}.canary*,100%`, "--bake", "1h", "--expect", "2", ...flags);
   }
 
   // Starts a validator for a prefix that rejects negative numbers, and returns its server.

@@ -12,42 +12,13 @@ from kit.files import read_text
 from kit.gateway import Gateway, Tenant
 from kit.harness import ROOT, check, tool, wait_for, wait_leader
 from kit.machine import need_program
+from kit.metrics import ALERTS, scrape_until
 from kit.nodes import one_node
 from kit.releases import PREVIOUS, older_programs, start_with
 from kit.validators import Validator, price, set_validator
-from prometheus_client.openmetrics.parser import text_string_to_metric_families
 
-ALERTS = os.path.join(ROOT, "deploy", "prometheus", "alerts.yml")
 DASHBOARD = os.path.join(ROOT, "deploy", "grafana", "changeagent.json")
 DAY = 86400
-
-
-class Metrics:
-    """One scrape, read by a strict parser, which also checks that histograms are consistent."""
-
-    def __init__(self, gateway):
-        code, _, text = gateway.ask("GET", "/metrics", None, {"Accept": "application/openmetrics-text"}, 60)
-        check(code == 200, "%d %s" % (code, text))
-        families = text_string_to_metric_families(text.decode())
-        self.samples = [sample for family in families for sample in family.samples]
-        series = {(sample.name, *sample.labels.items()) for sample in self.samples}
-        check(len(series) == len(self.samples), "a series appears twice: %s" % text.decode())
-
-    def all(self, name, **labels):
-        return [sample.value for sample in self.samples
-                if sample.name == "changeagent_" + name and labels.items() <= sample.labels.items()]
-
-    def one(self, name, **labels):
-        values = self.all(name, **labels)
-        check(len(values) == 1, "%s %r: %r" % (name, labels, values))
-        return values[0]
-
-
-def scrape_until(gateway, what, good):
-    def scrape():
-        metrics = Metrics(gateway)
-        return good(metrics) and metrics
-    return wait_for(what, 60, scrape, every=0.1)
 
 
 def promtool(*words, text=None):
@@ -70,6 +41,13 @@ def test_monitoring_rules_pass_their_tests_and_queries_are_valid(sandbox):
     with open(os.path.join(sandbox.dir, "queries.yml"), "w") as file:
         json.dump({"groups": [{"name": "dashboard", "rules": rules}]}, file)
     promtool("check", "rules", file.name)
+
+
+def test_monitoring_has_an_alert_for_each_finding_that_needs_a_person(sandbox):
+    """That the metrics of these rules exist is checked with a real gateway, below."""
+    kinds = set(re.findall(r"^ALERT\(\w+, (\w+)\)", read_text(ROOT, "doctor", "finding_kinds.def"), re.M))
+    alerted = set(" ".join(re.findall(r"^ +findings: (.*)", read_text(ALERTS), re.M)).split())
+    check(kinds and kinds == alerted, "only in one of doctor and the alert rules: %s" % (kinds ^ alerted))
 
 
 def check_node(metrics, node):

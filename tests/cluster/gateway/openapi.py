@@ -83,6 +83,7 @@ def test_gateway_replies_match_its_openapi_description(sandbox):
     last = call_key_routes(client)
     report(node, "edge", prefix="a/", position=1, failure="no", failed_at=last)
     client.call("rollout", change=last)
+    check(client.call("machines", state="failed,ok")["machines"], "no machines")
     cursor = client.call("changes_read")["next"]
     client.call("consumer_report", b"no", name="web.1", prefix="a/", cursor=cursor, failed="true")
     check(client.call("rollouts")["puts"] and client.call("puts")["puts"], "no puts")
