@@ -11,15 +11,33 @@
 
 enum { ROLLOUTS_MAX = 5, SEARCH_MS = 1000 };
 
+/* The state before a put is known even if the put that made it has been trimmed. */
+static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
+                                       uint64_t ts)
+{
+    const struct ca_scan scan = {.prefix = history->prefix, .limit = 1};
+    struct ca_point point = {.time = ts - 1};
+    struct ca_page *page = NULL;
+    enum ca_code code = ca_scan_at(history->ca, &scan, &point, &page);
+    ca_page_close(page);
+    if (code == CA_OK)
+        json_out_number(json, "previousId", point.id);
+    return code == CA_TRUNCATED || code == CA_REFUSED ? CA_OK : code;
+}
+
 /* Writes the fields of `put`, and replaces it by the put before it, which a diff starts from. */
 static enum ca_code write_put(struct json_out *json, struct put_history *history,
                               struct put_summary *put, struct version_names *names)
 {
     version_json_put(json, put, names);
+    uint64_t ts = put->ts;
     enum ca_code code = put_history_next(history, put);
-    if (put->count > 0 || history->first_id <= 1)
-        json_out_number(json, "previousId", put->last_id);
-    return code;
+    if (code != CA_OK)
+        return code;
+    if (put->count == 0 && history->first_id > 1)
+        return write_point_before(json, history, ts);
+    json_out_number(json, "previousId", put->last_id);
+    return CA_OK;
 }
 
 /* ---- the puts under a prefix ----------------------------------------------------------------- */

@@ -162,7 +162,7 @@ def test_gateway_shows_delivery_after_the_log_was_trimmed(sandbox):
     call(gateway, "POST", "/release/abort?prefix=web/&release=" + release)
 
     # The first change after a long rest must offer its diff and its rollback.
-    change = write(node, {"key": "web/app.conf", "data": "bad"})
+    change = write(node, {"key": "other", "data": "x"}, {"key": "web/app.conf", "data": "bad"})
     for path in ("/rollouts", "/puts?prefix=web/"):
         put, = get(path)["puts"]
         check(put["lastId"] == change and "previousId" in put, put)
