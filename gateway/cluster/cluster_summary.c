@@ -134,11 +134,12 @@ void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca)
     if (clock_now_ms() < summary->expires_ms)
         return;
     *summary = (struct cluster_summary){0};
-    summary->is_complete = ca != NULL && ca_head(ca, &head) == CA_OK &&
-                           cluster_summary_is_acceptable(ca, read_settings(summary, ca)) &&
-                           cluster_summary_is_acceptable(ca, read_holders(summary, ca)) &&
-cluster_summary_is_acceptable(ca, read_checkpoints(summary, ca, head.id)) &&
-                           cluster_summary_is_acceptable(ca, read_consumers(summary, ca, head.id));
+    summary->is_complete =
+        ca != NULL && ca_head(ca, &head) == CA_OK &&
+        cluster_summary_is_acceptable(ca, read_settings(summary, ca)) &&
+        cluster_summary_is_acceptable(ca, read_holders(summary, ca)) &&
+        cluster_summary_is_acceptable(ca, read_checkpoints(summary, ca, head.id)) &&
+        cluster_summary_is_acceptable(ca, read_consumers(summary, ca, head.id));
     uint64_t consumers = 0;
     for (uint32_t i = 0; i < summary->group_count; i++)
         consumers += summary->groups[i].count;

@@ -41,7 +41,8 @@ struct cluster_summary {
  * failed. `ca` may be NULL, which is a failure. */
 void cluster_summary_refresh(struct cluster_summary *summary, struct ca *ca);
 
-/* Returns true for CA_OK, and if the nodes are too old for a table or the gateway may not read it. */
+/* Returns true for CA_OK, and if the nodes are too old for a table or the gateway may not read it.
+ */
 bool cluster_summary_is_acceptable(const struct ca *ca, enum ca_code code);
 
 /* Adds a page of consumers to the groups. `now_ns` is log time. Pure. */

@@ -4,7 +4,8 @@
 
 enum { PAGE_WORK_US = 200000 };
 
-enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool, http_job *job)
+enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool,
+                                  http_job *job)
 {
     request->step = http_request_is_ready;
     http_request_suspend(request);
@@ -16,7 +17,8 @@ enum http_next read_job_submit(struct http_request *request, http_job *job)
 {
     struct gateway *gateway = request->gateway;
     bool linearizable = request->params.number[PARAM_LINEARIZABLE] != 0;
-    return read_job_submit_to(request, linearizable ? &gateway->linearizable_readers : &gateway->readers, job);
+    return read_job_submit_to(
+        request, linearizable ? &gateway->linearizable_readers : &gateway->readers, job);
 }
 
 enum http_next read_job_submit_linearizable(struct http_request *request, http_job *job)

@@ -12,7 +12,8 @@ enum http_next read_job_submit(struct http_request *request, http_job *job);
 enum http_next read_job_submit_linearizable(struct http_request *request, http_job *job);
 
 /* The same for a job that has a pool of its own. */
-enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool, http_job *job);
+enum http_next read_job_submit_to(struct http_request *request, struct read_pool *pool,
+                                  http_job *job);
 
 /* Returns the time of clock_now_us at which a job that begins now should end its page. */
 uint64_t read_job_deadline_us(const struct reader *reader);

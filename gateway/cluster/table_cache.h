@@ -15,7 +15,7 @@ struct table_cache {
     struct cluster_handle handle;
     struct doctor_tables *tables; /* NULL: they were never read */
     struct doctor_facts facts;    /* points to them */
-    uint64_t read_ms; /* when they were read */
+    uint64_t read_ms;             /* when they were read */
     uint64_t due_ms;              /* of the next read */
 };
 

@@ -87,8 +87,9 @@ struct computed_metric {
     VALUE_OF(name, FROM(watch); FROM(node); FROM(leader); USE(member, node->member), value)
 #define NODE_METRIC(name, type, help, value) \
     VALUE_OF(name, FROM(watch); FROM(node); FROM(head); USE(state, &node->state), value)
-#define CLUSTER_METRIC(name, type, help, value)  VALUE_OF(name, FROM(summary); FROM(has_machines), value)
-#define MACHINE_METRIC(name, type, help, value) VALUE_OF(name, FROM(machines), value)
+#define CLUSTER_METRIC(name, type, help, value) \
+    VALUE_OF(name, FROM(summary); FROM(has_machines), value)
+#define MACHINE_METRIC(name, type, help, value)  VALUE_OF(name, FROM(machines), value)
 #define CONSUMER_METRIC(name, type, help, value) VALUE_OF(name, FROM(group), value)
 #define SCOPE_METRIC(name, type, help, value)    VALUE_OF(name, FROM(scope), value)
 #define PUBLISH_METRIC(name, type, help, value)  VALUE_OF(name, FROM(publish), value)
@@ -296,7 +297,8 @@ static uint32_t list_nodes(const struct node_watch *watch, bool replied, struct 
         head = max_u64(head, watch->nodes[i].state.last_id);
     for (const struct watched_node *node = watch->nodes; node < watch->nodes + watch->count; node++)
         if (node->was_asked && node->replied == replied && !is_duplicate(node, nodes, count))
-            nodes[count++] = (struct source){.labels = labels_of(node), .watch = watch, .node = node, .head = head};
+            nodes[count++] = (struct source){
+                .labels = labels_of(node), .watch = watch, .node = node, .head = head};
     return count;
 }
 
@@ -407,7 +409,8 @@ static struct metrics_text text_of(struct http_request *request)
         &request->reply, http_headers_prefer(accept, "application/openmetrics-text", "text/plain")};
 }
 
-static void finish(struct http_request *request, const struct cluster_summary *summary, const struct machine_list *machines)
+static void finish(struct http_request *request, const struct cluster_summary *summary,
+                   const struct machine_list *machines)
 {
     struct metrics_text text = text_of(request);
     add_summary(&text, summary, machines);
