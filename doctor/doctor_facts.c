@@ -52,6 +52,13 @@ static const void *result(enum ca_code code, const void *table, bool *is_silent)
     return code == CA_OK ? table : NULL;
 }
 
+static enum ca_code read_consumers(struct doctor_tables *tables, struct ca *ca)
+{
+    return tables->skips_machines
+               ? consumer_list_read(&tables->machines.consumers.list, ca, NULL, 0)
+               : machine_list_read(&tables->machines, ca);
+}
+
 bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct doctor_facts *facts)
 {
     const struct ca_consumer_page *consumers = &tables->machines.consumers.list.all;
@@ -69,9 +76,9 @@ bool doctor_ask_tables(struct ca *ca, struct doctor_tables *tables, struct docto
         facts->checkpoints =
             result(ca_checkpoints(ca, &tables->checkpoints), &tables->checkpoints, &is_silent);
     if (!is_silent)
-        facts->machines =
-            result(machine_list_read(&tables->machines, ca), &tables->machines, &is_silent);
-    facts->consumers = facts->machines != NULL ? consumers : NULL;
+        facts->consumers = result(read_consumers(tables, ca), consumers, &is_silent);
+    if (facts->consumers != NULL && !tables->skips_machines)
+        facts->machines = &tables->machines;
     if (!is_silent)
         facts->unfinished = result(unfinished_read(&tables->unfinished, ca, consumers),
                                    &tables->unfinished, &is_silent);

@@ -8,6 +8,7 @@
 
 /* The tables of a cluster, to which struct doctor_facts points. Zeroed is empty. */
 struct doctor_tables {
+    bool skips_machines; /* set by a caller that must not wait for every member */
     struct ca_members members;
     struct ca_holders holders;
     struct machine_list machines; /* with all consumers; its `handles` may be set */
