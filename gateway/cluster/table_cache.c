@@ -16,6 +16,7 @@ static void read_tables(struct table_cache *cache)
 {
     struct doctor_tables *tables = bytes_zeroed(1, sizeof *tables);
     struct doctor_facts facts = {0};
+    tables->skips_machines = true; /* see machine_cache.h */
     bool is_new = cache->handle.ca == NULL;
     struct ca *ca = cluster_handle_get(&cache->handle);
     if (ca != NULL && doctor_ask_tables(ca, tables, &facts)) {

@@ -21,7 +21,7 @@ static void hide_from_limited_token(struct machine_list *list, const struct righ
 {
     for (uint32_t i = 0; i < list->presence.gap_count; i++) {
         struct presence_gap *gap = &list->presence.gaps[i];
-        span_to_string(gap->member, sizeof gap->member, SPAN_TEXT("(hidden)"));
+        span_to_string(gap->member, sizeof gap->member, SPAN_TEXT("a member"));
     }
     for (struct machine *machine = list->at; machine < list->at + list->count; machine++) {
         char keys[RELEASE_KEY_SIZE];

@@ -10,7 +10,7 @@ from kit.gateway import Gateway, body_of, call, new_token, node_and_gateway, ope
 from kit.harness import check, wait_for, wait_leader
 from kit.machine import isolate
 from kit.metrics import Metrics, Prometheus, scrape_until
-from kit.nodes import wait_level
+from kit.nodes import Paused, wait_level
 from kit.retention import trim_with_noise
 
 SICK = {"edge.killed": "silent", "edge.failed": "failed", "edge.unhealthy": "unhealthy", "edge.edited": "edited",
@@ -79,14 +79,14 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     kinds = {finding["kind"] for finding in overview["findings"]}
     check(overview["verdict"]["level"] == "warn" and "machines_silent" in kinds, overview)
 
-    follower, dead = [node for node in nodes if node is not leader]
-    dead.kill()
-    wait_states(gateway, dict(SICK, **{"edge.killed": "unknown"}))
-    prometheus.wait_alerts("MachinesUnknown", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
-    check_dead_member_delays_only_machines(gateway)
+    hung = next(node for node in nodes if node is not leader)
+    with Paused(list(hung.processes().values())):
+        wait_states(gateway, dict(SICK, **{"edge.killed": "unknown"}))
+        prometheus.wait_alerts("MachinesUnknown", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
+        check_dead_member_delays_only_machines(gateway)
 
-    follower.kill()
-    leader.kill()
+    for node in nodes:
+        node.kill()
     scrape_until(gateway, "no machines", lambda found: not found.all("machines") and not found.one("scrape_complete"))
     check(gateway.ask("GET", "/machines")[0] in (503, 504), "machines are listed without a cluster")
     check(call(gateway, "GET", "/overview")["verdict"]["level"] == "bad", "the verdict without a cluster")

@@ -51,7 +51,7 @@ class Prometheus:
         jobs = [{"job_name": job, "honor_labels": True, "static_configs": [{"targets": ["127.0.0.1:%d" % gateway.port]}]}
                 for job, gateway in gateways.items()]
         write_file(os.path.join(home, "prometheus.yml"), json.dumps({
-            "global": {"scrape_interval": "3s", "scrape_timeout": "3s", "evaluation_interval": "2s"},
+            "global": {"scrape_interval": "4s", "scrape_timeout": "4s", "evaluation_interval": "2s"},
             "rule_files": ["alerts.yml"], "scrape_configs": jobs}))
         self.port, = tool.free_ports(1)
         log = os.path.join(home, "log.txt")

@@ -38,7 +38,7 @@ const COLUMNS = [
 
 function unansweredNotice({ unanswered, counts }) {
   return unanswered.length > 0 && counts.unknown > 0 && notice("warn", "Some machines may be connected to a member that cannot be asked.",
-    ...unanswered.map(({ member, reason }) => `Member ${member} ${reason}.`));
+    h("ul", unanswered.map(({ member, reason }) => h("li", `${member} ${reason}`))));
 }
 
 export function showMachines(root, { pattern, prefix, state, offset }, signal) {
