@@ -136,8 +136,31 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
     return code;
 }
 
+/* As in `rollout`, these leave the result as it is. */
+static void write_conditions(struct json_out *json, const struct consumer_states *states,
+                             struct machine_cache *cache)
+{
+    static const enum machine_state conditions[] = {MACHINE_SILENT, MACHINE_UNHEALTHY,
+                                                    MACHINE_EDITED, MACHINE_UNKNOWN, MACHINE_TRYING};
+    const struct machine_list *list = machine_cache_lock(cache);
+    const struct ca_consumer_info *info;
+    uint64_t counts[MACHINE_STATES] = {0};
+    for (size_t slot = 0; list != NULL && (info = consumer_states_counted(states, slot)) != NULL;
+         slot++) {
+        const struct machine_facts facts = machine_facts_of(states, &list->presence, info);
+        counts[machine_state_of(&facts)] += machine_is_one(info);
+    }
+    machine_cache_unlock(cache);
+    if (list == NULL)
+        return;
+    json_out_begin(json, "conditions", '{');
+    for (size_t i = 0; i < COUNT_OF(conditions); i++)
+        json_out_number(json, machine_state_name(conditions[i]), counts[conditions[i]]);
+    json_out_end(json, '}');
+}
+
 static enum ca_code write_rollout(struct json_out *json, const struct followed_put *followed,
-                                  struct version_names *names)
+                                  struct version_names *names, struct machine_cache *machines)
 {
     struct ca *ca = names->cache.ca;
     SCOPED(put_history)
@@ -152,6 +175,7 @@ static enum ca_code write_rollout(struct json_out *json, const struct followed_p
     json_out_begin(json, NULL, '{');
     json_out_string(json, "prefix", followed->prefix);
     consumer_states_write_counts(&states, json);
+    write_conditions(json, &states, machines);
     code = write_put(json, &history, &put, names);
     json_out_end(json, '}');
     return code;
@@ -170,7 +194,7 @@ static bool read_rollouts(struct http_request *request, struct reader *reader)
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
     for (size_t i = 0; i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
-        if (write_rollout(&json, &latest.at[i], &names) != CA_OK)
+        if (write_rollout(&json, &latest.at[i], &names, &request->gateway->machines) != CA_OK)
             return read_job_fail(request, reader, ca);
     json_out_end(&json, ']');
     json_out_flag(&json, "complete", latest.is_complete);

@@ -1,4 +1,6 @@
 """The states of machines at the gateway: GET /machines, the verdict, the metrics and the alerts."""
+import collections
+import json
 import os
 import select
 
@@ -35,9 +37,7 @@ def start_sync(sandbox, nodes, name, *flags):
 
 
 def start_sick_fleet(sandbox, nodes, gateway):
-    """The last change of the prefix is trimmed from the log before the machines fall ill."""
-    last = write(nodes[0], {"key": "web/app.conf", "data": "workers = 4"})
-    trim_with_noise(nodes[0], last)
+    write(nodes[0], {"key": "web/app.conf", "data": "workers = 4"})
     victim = start_sync(sandbox, nodes, "edge.killed")
     start_sync(sandbox, nodes, "edge.failed", "--check", "false")
     start_sync(sandbox, nodes, "edge.unhealthy", "--health", "test ! -e down", "--health-interval", "1s")
@@ -49,6 +49,15 @@ def start_sick_fleet(sandbox, nodes, gateway):
     os.chmod(os.path.join(sandbox.dir, "edge.edited", "app.conf"), 0o644)
     write_file(os.path.join(sandbox.dir, "edge.edited", "app.conf"), "workers = 40")
     wait_states(gateway, SICK)
+
+
+def check_rollout_as_on_the_command_line(nodes, gateway):
+    put, = call(gateway, "GET", "/rollouts")["puts"]
+    done = execute(CHANGEAGENT, "rollout", "web/", "-o", "json", "--endpoints", endpoints_of(nodes), code=1)
+    printed = json.loads(done.stdout)
+    check(all(put[name] == printed[name] for name in ("result", "total", "has", "behind", "failed")), (put, printed))
+    conditions = collections.Counter(row["condition"] for row in printed["consumers"] if "condition" in row)
+    check(conditions["silent"] == 1 and conditions == collections.Counter(put["conditions"]), (put, printed))
 
 
 def check_dead_member_delays_only_machines(gateway):
@@ -78,6 +87,7 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     overview = call(gateway, "GET", "/overview")
     kinds = {finding["kind"] for finding in overview["findings"]}
     check(overview["verdict"]["level"] == "warn" and "machines_silent" in kinds, overview)
+    check_rollout_as_on_the_command_line(nodes, gateway)
 
     hung = next(node for node in nodes if node is not leader)
     with Paused(list(hung.processes().values())):

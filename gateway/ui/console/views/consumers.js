@@ -22,8 +22,8 @@ function columns(labels, now) {
     { title: "Position", look: "number", isLabeled: true, cell: consumer => consumer.position },
     { title: "Lag", look: "number", isLabeled: true, cell: consumer => number(consumer.lag ?? 0) },
     { title: "Last seen", isLabeled: true, cell: ({ acked }) => acked > 0 && ago(acked, now) },
-    { title: "Failure", look: "wrap whole failure", cell: ({ failure, failedAt, live }) =>
-      failure && [h("span.toned.bad", failure), failedAt > 0 && h("span.quiet.nowrap", ` (at change ${failedAt})`),
+    { title: "Failure", look: "wrap whole failure", cell: ({ state, failure, failedAt, live, detail }) =>
+      !failure ? detail && h(state === "failed" ? "span.toned.bad" : "span.quiet", detail) : [h("span.toned.bad", failure), failedAt > 0 && h("span.quiet.nowrap", ` (at change ${failedAt})`),
         live > 0 && h("span.quiet", ` The files of change ${live} are live.`)] },
   ];
 }

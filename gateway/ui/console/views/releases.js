@@ -18,7 +18,8 @@ const PREFIX_COLUMN = { title: "Prefix", look: "wrap mono", cell: ({ prefix }) =
 function progressOf(put) {
   const counted = link("rollout", { change: put.lastId, prefix: put.prefix }, `${number(put.has)} of ${number(put.total)}`);
   return [h("div.bar", counted, badge(...RESULTS[put.result])),
-    meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total)];
+    meter(Object.entries(TONES).map(([state, tone]) => [tone, put[state]]), put.total),
+    put.isNewest && put.conditions && stateLinks({ counts: put.conditions }, { prefix: put.prefix })];
 }
 
 function actionsOf({ prefix, previousId, lastId }) {
@@ -45,12 +46,15 @@ const UNFINISHED_COLUMNS = [
 
 export const openReleases = unfinished => card("Open releases", table("Open releases", UNFINISHED_COLUMNS, unfinished));
 
+// The conditions of the machines are those of the present, so they are shown once for each prefix.
+const markNewest = puts => puts.map(put => ({ ...put, isNewest: put === puts.find(({ prefix }) => prefix === put.prefix) }));
+
 // The verdict says why the cluster does not reply, so after an error the last list is only marked as stale.
 export async function followRollouts(parent, signal) {
   while (!signal.aborted) {
     const reply = await get("rollouts", {}, signal).catch(() => null);
     parent.classList.toggle("stale", reply === null);
-    if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, reply.puts),
+    if (reply) update(parent, reply.puts.length > 0 && card("Latest rollouts", table("Latest rollouts", ROLLOUT_COLUMNS, markNewest(reply.puts)),
       !reply.complete && h("p.quiet", "There are too many watched prefixes to examine them all, so newer puts may be missing.")));
     await pause(ROLLOUTS_MS, signal);
   }
