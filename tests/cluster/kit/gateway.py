@@ -303,7 +303,11 @@ def open_release(sandbox, node, gateway, prefix, files, *flags):
     source = write_files(os.path.join(sandbox.dir, "release"), files)
     publisher = sandbox.run([CHANGEAGENT, "publish", source, prefix, "--stages", "1,100%", "--wait", "10m", *flags,
                              "--endpoints", endpoints_of([node])], stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
-    release = wait_for("the plan", 60, lambda: call(gateway, "GET", "/release?prefix=" + prefix).get("id"))
+
+    def find_open():
+        plan = call(gateway, "GET", "/release?prefix=" + prefix)
+        return plan["state"] in ("calling", "running") and plan["id"]
+    release = wait_for("the plan", 60, find_open)
     diff = "/release/diff?prefix=%s&release=%s" % (prefix, release)
     wait_for("the body", 60, lambda: gateway.ask("GET", diff)[0] == 200)
     return publisher, release
