@@ -492,7 +492,7 @@ groups:
         annotations:
           findings: machines_silent
           summary: >-
-            {{ $value }} machines of {{ $labels.prefix }} have stopped asking for changes.
+            Machines of {{ $labels.prefix }} that have stopped asking for changes: {{ $value }}.
           description: >-
             List them with `changeagent machines --state silent`. Start them, or use `changeagent consumer remove` if
             they are retired.
@@ -504,7 +504,7 @@ groups:
         annotations:
           findings: machines_failed
           summary: >-
-            {{ $value }} machines of {{ $labels.prefix }} have failed.
+            Machines of {{ $labels.prefix }} that have failed: {{ $value }}.
           description: >-
             List them with `changeagent machines --state failed`. Publish a correction, use `changeagent rollback`, or
             repair the machine.
@@ -516,7 +516,7 @@ groups:
         annotations:
           findings: machines_unhealthy
           summary: >-
-            {{ $value }} machines of {{ $labels.prefix }} fail their health command.
+            Machines of {{ $labels.prefix }} that fail their health command: {{ $value }}.
           description: >-
             List them with `changeagent machines --state unhealthy`. Repair the service, or use `changeagent rollback`
             if a change has broken it.
@@ -528,7 +528,7 @@ groups:
         annotations:
           findings: machines_edited
           summary: >-
-            {{ $value }} machines of {{ $labels.prefix }} have files that differ from what was published.
+            Machines of {{ $labels.prefix }} that have files that differ from what was published: {{ $value }}.
           description: >-
             List them with `changeagent machines --state edited`. Publish the edit if it should stay, because the next
             version removes it.
@@ -540,8 +540,8 @@ groups:
         annotations:
           findings: machines_unknown
           summary: >-
-            {{ $value }} machines of {{ $labels.prefix }} have not been heard from, but may be connected to a member
-            that does not answer.
+            Machines of {{ $labels.prefix }} that have not been heard from, but may be connected to a member
+            that does not answer: {{ $value }}.
           description: >-
             List them with `changeagent machines --state unknown`. Start that member, or give it an `api` address that
             the gateway can reach.

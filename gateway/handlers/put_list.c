@@ -140,8 +140,8 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
 static void write_conditions(struct json_out *json, const struct consumer_states *states,
                              struct machine_cache *cache)
 {
-    static const enum machine_state conditions[] = {MACHINE_SILENT, MACHINE_UNHEALTHY,
-                                                    MACHINE_EDITED, MACHINE_UNKNOWN, MACHINE_TRYING};
+    static const enum machine_state conditions[] = {
+        MACHINE_SILENT, MACHINE_UNHEALTHY, MACHINE_EDITED, MACHINE_UNKNOWN, MACHINE_TRYING};
     const struct machine_list *list = machine_cache_lock(cache);
     const struct ca_consumer_info *info;
     uint64_t counts[MACHINE_STATES] = {0};

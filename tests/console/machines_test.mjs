@@ -92,7 +92,7 @@ export const a_sick_fleet_is_not_healthy = ({ tab }) => inOwnWorld(tab, async wo
 
 export const delivery_is_shown_after_the_log_was_trimmed = ({ tab }) => inOwnWorld(tab, async world => {
   const change = await world.put("old/conf", "kept", because(MARKUP)), scope = { prefix: "old/" };
-  await world.write(...Array.from({ length: 30 }, () => ({ tags: ["noise"], data: 1 })));
+  for (let put = 0; put < 4; put++) await world.write(...Array.from({ length: 10 }, () => ({ tags: ["noise"], data: 1 })));
   await world.command("cluster", "config", "set", "retention.min_records=20");
   await eventually(async () => assert.ok((await (await fetch(`${world.url}overview`)).json()).firstId > change + 1));
   world.sync("old.1", "old/");

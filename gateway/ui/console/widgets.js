@@ -67,12 +67,14 @@ export function facts(values) {
 // A bar of `parts`, which are [tone, amount]. The figures must also be given as text.
 export function meter(parts, total, look = "") {
   let x = 0;
+  // The smallest parts are drawn last, so that one machine among thousands stays visible.
+  const rects = parts.filter(([, amount]) => amount > 0).map(([tone, amount]) => {
+    const width = 100 * amount / total;
+    x += width;
+    return { class: tone, x: Math.min(x - width, 99), width: Math.max(width, 1), height: 1 };
+  }).sort((a, b) => b.width - a.width);
   return svg("svg", { class: `meter ${look}`, viewBox: "0 0 100 1", preserveAspectRatio: "none", "aria-hidden": "true" },
-    parts.filter(([, amount]) => amount > 0).map(([tone, amount]) => {
-      const width = 100 * amount / total;
-      x += width;
-      return svg("rect", { class: tone, x: Math.min(x - width, 99), width: Math.max(width, 1), height: 1 });
-    }));
+    rects.map(rect => svg("rect", rect)));
 }
 
 // A column is {title, cell(item, index), look, isLabeled}. `look` has the classes of its cells. On a narrow screen

@@ -61,14 +61,12 @@ def check_rollout_as_on_the_command_line(nodes, gateway):
 
 
 def check_dead_member_delays_only_machines(gateway):
-    """There are more requests than the gateway has readers, and each waits for the dead member."""
+    """There are more requests than the gateway has readers, and each waits for the dead member. Returns them."""
     lines = [send(gateway, "/machines") for _ in range(32)]
     call(gateway, "GET", "/keys?prefix=web/")
     check(Metrics(gateway).one("machines", state="ok") == 1, "the machines are missing from a scrape")
     check(len(select.select(lines, [], [], 0)[0]) < len(lines), "the other requests waited for /machines")
-    check(body_of(lines[0])["unanswered"], "the dead member is not named")
-    for line in lines:
-        line.close()
+    return lines
 
 
 def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
@@ -81,7 +79,7 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     start_sick_fleet(sandbox, nodes, gateway)
     prometheus.wait_alerts("MachinesSilent", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
     summary = prometheus.firing()["MachinesSilent"]["annotations"]["summary"]
-    check(summary == "1 machines of web/ have stopped asking for changes.", summary)
+    check(summary == "Machines of web/ that have stopped asking for changes: 1.", summary)
     check("NodesInConflict" in prometheus.firing("changeagent_mixed"), "two clusters behind one gateway")
     check("NodesInConflict" not in prometheus.firing(), "the nodes of one cluster are in conflict")
     overview = call(gateway, "GET", "/overview")
@@ -93,7 +91,11 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     with Paused(list(hung.processes().values())):
         wait_states(gateway, dict(SICK, **{"edge.killed": "unknown"}))
         prometheus.wait_alerts("MachinesUnknown", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
-        check_dead_member_delays_only_machines(gateway)
+        check(call(gateway, "GET", "/machines")["unanswered"], "the member is not named")
+        waiting = check_dead_member_delays_only_machines(gateway)
+    for line in waiting:
+        with line:
+            check(body_of(line)["total"] == len(SICK), "a request that has waited")
 
     for node in nodes:
         node.kill()

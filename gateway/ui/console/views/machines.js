@@ -7,7 +7,8 @@ import { count, duration, number, shownName } from "../format.js";
 import { poll } from "../loading.js";
 import { badge, empty, field, form, input, link, meter, notice, pageLinks, select, table } from "../widgets.js";
 
-const PAGE = 100, REFRESH_MS = 2000, NOW_MS = 2000;
+const PAGE = 100, REFRESH_MS = 2000;
+const NOW_MS = 15000; // a running machine is heard from more often than this
 // In the order of the list.
 const TONES = {
   silent: "bad", failed: "bad", unhealthy: "bad", edited: "warn", unknown: "plain", trying: "accent", behind: "warn", ok: "good",
@@ -24,7 +25,7 @@ export const stateMeter = ({ counts, total }, look) => meter(STATES.map(state =>
 
 function versionOf({ prefix, version, message, release }) {
   if (release) return link("release", { prefix }, "release ", h("span.mono", release));
-  return version > 0 && [link("rollout", { change: version, prefix }, version), message && [" ", h("bdi.quiet", message)]];
+  return version > 0 && [link("rollout", { change: version, prefix }, version), message && [" ", h("q.quiet", h("bdi", message))]];
 }
 
 const COLUMNS = [

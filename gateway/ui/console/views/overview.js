@@ -40,7 +40,7 @@ const withCode = text => text.split("`").map((part, at) => at % 2 === 1 ? h("cod
 
 function machinesLink(kind) {
   const [, state] = kind.match(/^machines_(.*)/) ?? [];
-  return state && [" ", link("machines", { state }, `Show ${state} machines`)];
+  return state && [" · ", link("machines", { state }, `Show ${state} machines`)];
 }
 
 function findingList(findings) {
