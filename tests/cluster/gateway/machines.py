@@ -13,6 +13,7 @@ from kit.harness import check, wait_for, wait_leader
 from kit.machine import isolate
 from kit.metrics import Metrics, Prometheus, scrape_until
 from kit.nodes import Paused, wait_level
+from kit.releases import PREVIOUS, older_programs, start_with
 from kit.retention import trim_with_noise
 
 SICK = {"edge.killed": "silent", "edge.failed": "failed", "edge.unhealthy": "unhealthy", "edge.edited": "edited",
@@ -114,7 +115,8 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
     report(node, "db.broken", prefix="b/", position=0, failed_at=last, failure="bad syntax")
     report(node, "edge.ok.release", prefix=".release/a//plan", position=last)
     report(node, "follower", position=1)
-    for query, token, names in (("", admin, "db.broken edge.late edge.ok"), ("pattern=edge.*", admin, "edge.late edge.ok"),
+    for query, token, names in (("", admin, "db.broken edge.late edge.ok"),
+                                ("pattern=edge.*", admin, "edge.late edge.ok"),
                                 ("prefix=b/", admin, "db.broken"), ("state=OK,failed", admin, "db.broken edge.ok"),
                                 ("offset=1&limit=1", admin, "edge.late"), ("offset=9", admin, ""),
                                 ("", team, "edge.late edge.ok"), ("prefix=b/", team, ""), ("", tagged, "")):
@@ -125,6 +127,16 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
     check(node.name not in str(page["unanswered"]), page)
     check("unhealthy" in call(gateway, "GET", "/machines?state=sick", None, admin, 400)["error"], "the states")
     call(gateway, "GET", "/machines", status=401)
+
+
+def test_gateway_does_not_blame_the_machines_of_an_older_node(sandbox):
+    nodes = sandbox.cluster(1, start=False).nodes
+    start_with(older_programs(PREVIOUS), nodes)
+    write(wait_leader(nodes, 60), {"data": "x"})
+    gateway = Gateway(sandbox, nodes)
+    scrape_until(gateway, "a complete scrape", lambda found: found.one("scrape_complete"))
+    kinds = [finding["kind"] for finding in call(gateway, "GET", "/overview")["findings"]]
+    check("machines_unknown" not in kinds and states(gateway) == {}, kinds)
 
 
 def test_machine_metrics_have_no_series_for_a_host(sandbox):

@@ -41,14 +41,15 @@ def scrape_until(gateway, what, good):
 
 
 class Prometheus:
-    """A server that scrapes each gateway in the job of its keyword. It has the shipped rules, which fire after a second.
-    The caller must have a network of its own."""
+    """A server that scrapes each gateway in the job of its keyword. It has the shipped rules, which fire after a
+    second. The caller must have a network of its own."""
 
     def __init__(self, sandbox, **gateways):
         home = os.path.join(sandbox.dir, "prometheus")
         os.mkdir(home)
         write_file(os.path.join(home, "alerts.yml"), re.sub(r"(?m)^( +for:) .*", r"\1 1s", read_text(ALERTS)))
-        jobs = [{"job_name": job, "honor_labels": True, "static_configs": [{"targets": ["127.0.0.1:%d" % gateway.port]}]}
+        jobs = [{"job_name": job, "honor_labels": True,
+                 "static_configs": [{"targets": ["127.0.0.1:%d" % gateway.port]}]}
                 for job, gateway in gateways.items()]
         write_file(os.path.join(home, "prometheus.yml"), json.dumps({
             "global": {"scrape_interval": "4s", "scrape_timeout": "4s", "evaluation_interval": "2s"},

@@ -7,8 +7,7 @@ import { count, duration, number, shownName } from "../format.js";
 import { poll } from "../loading.js";
 import { badge, empty, field, form, input, link, meter, notice, pageLinks, select, table } from "../widgets.js";
 
-const PAGE = 100, REFRESH_MS = 2000;
-const NOW_MS = 15000; // a running machine is heard from more often than this
+const PAGE = 100, REFRESH_MS = 2000, NOW_MS = 10000;
 // In the order of the list.
 const TONES = {
   silent: "bad", failed: "bad", unhealthy: "bad", edited: "warn", unknown: "plain", trying: "accent", behind: "warn", ok: "good",
