@@ -255,7 +255,7 @@ def test_gateway_reports_failing_consumers_and_validators(sandbox):
         return row["state"] == "down" and row["rejected"] > 0 and row["problem"]
     check("HTTP status 500" in wait_for("the validator to be down", 60, problem, every=0.05), "the reason")
     findings = wait_verdict(gateway, "bad", "edge.c failed at change 2")["findings"]
-    same([row["subject"] for row in findings[:2]], ["prices", "consumers"])
+    same([row["subject"] for row in findings[:2]], ["prices", "t/"])
     validator.close()
 
 

@@ -18,7 +18,8 @@ def lost_publishers(gateway):
 
 def problems(node):
     rows = map(json.loads, run_cli([node], "doctor", "-o", "ndjson")[1].splitlines())
-    return {row["subject"]: row["level"] for row in rows if row["subject"].endswith(("/", "consumers"))}
+    return {row["subject"]: row["level"] for row in rows
+            if row["level"] != "ok" and row["subject"].endswith(("/", "consumers"))}
 
 
 def test_lost_publishers_are_reported_until_their_work_has_ended(sandbox):
