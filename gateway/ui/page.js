@@ -69,7 +69,7 @@ async function followTabs(signal) {
   while (!signal.aborted) {
     for (const [name, view] of [...VIEWS].filter(([, each]) => each.hasItems && isAllowed(each))) {
       const reply = await get(name, {}, signal).catch(() => null);
-      if (reply) viewsWithItems[view.hasItems(reply) ? "add" : "delete"](name);
+      if (reply) viewsWithItems[view.hasItems?.(reply) ? "add" : "delete"](name);
     }
     showTabs();
     await pause(TABS_MS, signal);
