@@ -11,15 +11,33 @@
 
 enum { ROLLOUTS_MAX = 5, SEARCH_MS = 1000 };
 
+/* The state before a put is known even if the put that made it has been trimmed. */
+static enum ca_code write_point_before(struct json_out *json, const struct put_history *history,
+                                       uint64_t ts)
+{
+    const struct ca_scan scan = {.prefix = history->prefix, .limit = 1};
+    struct ca_point point = {.time = ts - 1};
+    struct ca_page *page = NULL;
+    enum ca_code code = ca_scan_at(history->ca, &scan, &point, &page);
+    ca_page_close(page);
+    if (code == CA_OK)
+        json_out_number(json, "previousId", point.id);
+    return code == CA_TRUNCATED || code == CA_REFUSED ? CA_OK : code;
+}
+
 /* Writes the fields of `put`, and replaces it by the put before it, which a diff starts from. */
 static enum ca_code write_put(struct json_out *json, struct put_history *history,
                               struct put_summary *put, struct version_names *names)
 {
     version_json_put(json, put, names);
+    uint64_t ts = put->ts;
     enum ca_code code = put_history_next(history, put);
-    if (put->count > 0 || history->first_id <= 1)
-        json_out_number(json, "previousId", put->last_id);
-    return code;
+    if (code != CA_OK)
+        return code;
+    if (put->count == 0 && history->first_id > 1)
+        return write_point_before(json, history, ts);
+    json_out_number(json, "previousId", put->last_id);
+    return CA_OK;
 }
 
 /* ---- the puts under a prefix ----------------------------------------------------------------- */
@@ -118,8 +136,31 @@ static enum ca_code find_latest(struct latest *latest, struct ca *ca,
     return code;
 }
 
+/* As in `rollout`, these leave the result as it is. */
+static void write_conditions(struct json_out *json, const struct consumer_states *states,
+                             struct machine_cache *cache)
+{
+    static const enum machine_state conditions[] = {
+        MACHINE_SILENT, MACHINE_UNHEALTHY, MACHINE_EDITED, MACHINE_UNKNOWN, MACHINE_TRYING};
+    const struct machine_list *list = machine_cache_lock(cache);
+    const struct ca_consumer_info *info;
+    uint64_t counts[MACHINE_STATES] = {0};
+    for (size_t slot = 0; list != NULL && (info = consumer_states_counted(states, slot)) != NULL;
+         slot++) {
+        const struct machine_facts facts = machine_facts_of(states, &list->presence, info);
+        counts[machine_state_of(&facts)] += machine_is_one(info);
+    }
+    machine_cache_unlock(cache);
+    if (list == NULL)
+        return;
+    json_out_begin(json, "conditions", '{');
+    for (size_t i = 0; i < COUNT_OF(conditions); i++)
+        json_out_number(json, machine_state_name(conditions[i]), counts[conditions[i]]);
+    json_out_end(json, '}');
+}
+
 static enum ca_code write_rollout(struct json_out *json, const struct followed_put *followed,
-                                  struct version_names *names)
+                                  struct version_names *names, struct machine_cache *machines)
 {
     struct ca *ca = names->cache.ca;
     SCOPED(put_history)
@@ -134,6 +175,7 @@ static enum ca_code write_rollout(struct json_out *json, const struct followed_p
     json_out_begin(json, NULL, '{');
     json_out_string(json, "prefix", followed->prefix);
     consumer_states_write_counts(&states, json);
+    write_conditions(json, &states, machines);
     code = write_put(json, &history, &put, names);
     json_out_end(json, '}');
     return code;
@@ -152,7 +194,7 @@ static bool read_rollouts(struct http_request *request, struct reader *reader)
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
     for (size_t i = 0; i < ROLLOUTS_MAX && latest.at[i].last_id > 0; i++)
-        if (write_rollout(&json, &latest.at[i], &names) != CA_OK)
+        if (write_rollout(&json, &latest.at[i], &names, &request->gateway->machines) != CA_OK)
             return read_job_fail(request, reader, ca);
     json_out_end(&json, ']');
     json_out_flag(&json, "complete", latest.is_complete);

@@ -2,7 +2,7 @@
 
 import { address } from "./address.js";
 import { h, svg } from "./dom.js";
-import { capitalized, duration, utc } from "./format.js";
+import { capitalized, duration, number, utc } from "./format.js";
 
 // A tone is good, warn, bad, accent or plain. The level "ok" of a finding counts as good.
 export const toneOf = level => level === "ok" ? "good" : level;
@@ -67,12 +67,14 @@ export function facts(values) {
 // A bar of `parts`, which are [tone, amount]. The figures must also be given as text.
 export function meter(parts, total, look = "") {
   let x = 0;
+  // The smallest parts are drawn last, so that one machine among thousands stays visible.
+  const rects = parts.filter(([, amount]) => amount > 0).map(([tone, amount]) => {
+    const width = 100 * amount / total;
+    x += width;
+    return { class: tone, x: Math.min(x - width, 99), width: Math.max(width, 1), height: 1 };
+  }).sort((a, b) => b.width - a.width);
   return svg("svg", { class: `meter ${look}`, viewBox: "0 0 100 1", preserveAspectRatio: "none", "aria-hidden": "true" },
-    parts.filter(([, amount]) => amount > 0).map(([tone, amount]) => {
-      const width = 100 * amount / total;
-      x += width;
-      return svg("rect", { class: tone, x: Math.min(x - width, 99), width: Math.max(width, 1), height: 1 });
-    }));
+    rects.map(rect => svg("rect", rect)));
 }
 
 // A column is {title, cell(item, index), look, isLabeled}. `look` has the classes of its cells. On a narrow screen
@@ -87,6 +89,15 @@ export function table(label, columns, items) {
     h("thead", h("tr", columns.map(({ title, look }) =>
       h("th", { scope: "col", class: look?.match(/number|tight/g)?.join(" ") }, title)))),
     h("tbody", items.map((item, index) => tableRow(columns, item, index))));
+}
+
+// The links to the pages before and after the one at `params.offset`, which has `shown` of `matched` items.
+export function pageLinks(view, params, shown, matched, pageSize) {
+  const offset = Number(params.offset ?? 0), end = offset + shown;
+  const pageLink = (to, text) => linkButton(view, { ...params, offset: to > 0 ? to : undefined }, text);
+  return (offset > 0 || end < matched) && h("div.bar",
+    h("p.quiet.grow", end > offset && `${number(offset + 1)} to ${number(end)} of ${number(matched)}`),
+    offset > 0 && pageLink(offset - pageSize, "Previous"), end < matched && pageLink(end, "Next"));
 }
 
 // A button that ignores clicks while its action runs. Disabling it instead would take the focus away.
