@@ -105,7 +105,9 @@ def test_health_recovers_without_audits(sandbox):
 
 
 def test_health_that_flaps_is_reported_once(sandbox):
-    machine = Machine(sandbox, "--health", "echo run >> runs; rm flap || ! touch flap", "--health-interval", "2s")
+    health = "echo run >> runs; [ ! -e flaps ] || rm failed || ! touch failed"
+    machine = Machine(sandbox, "--health", health, "--health-interval", "50ms")
+    write_file(machine.home / "flaps", "")
     machine.wait_status(UNHEALTHY)
     before = machine.row()
     machine.wait_runs(20)
