@@ -5,7 +5,6 @@
 #include "common/text.h"
 
 #include <fcntl.h>
-#include <time.h>
 #include <unistd.h>
 
 /* ---- the stored health ----------------------------------------------------------------------- */
@@ -79,20 +78,13 @@ static void run_health(struct audit *audit, struct hook_poll poll)
         print_stderr("sync: the service is healthy again");
 }
 
-static uint64_t cpu_us(void)
-{
-    struct timespec used = {0};
-    clock_gettime(CLOCK_THREAD_CPUTIME_ID, &used);
-    return (uint64_t)used.tv_sec * 1000000 + (uint64_t)used.tv_nsec / 1000;
-}
-
 static void compare_files(struct audit *audit)
 {
     struct directory *directory = audit->directory;
     bool was_edited = directory->edits.count > 0;
-    uint64_t begin_us = cpu_us();
+    uint64_t begin_us = clock_thread_us();
     directory_find_edits(directory);
-    audit_rules_finish_files(&audit->rules, cpu_us() - begin_us, clock_now_ms());
+    audit_rules_finish_files(&audit->rules, clock_thread_us() - begin_us, clock_now_ms());
     if (directory->edits.count > 0 && !was_edited)
         print_stderr("sync: warning: %s was edited, and the next version will undo that: %s%s",
                      directory->state->target, directory->edits.first,

@@ -49,13 +49,13 @@ static void set_live(struct directory *directory, const struct version *live)
 static void log_edits(const struct directory *directory, const struct version *replaced)
 {
     struct edits edits;
-    (void)manifest_compare(replaced->path, &directory->ignored, true, &edits);
+    (void)version_manifest_compare(replaced->path, &directory->ignored, true, &edits);
 }
 
 /* A version must go live even if there is no room for its manifest. */
 static void record(const struct directory *directory, const struct version *version)
 {
-    if (!manifest_write(version->path, directory->live.path))
+    if (!version_manifest_write(version->path, directory->live.path))
         print_stderr(
             "sync: warning: edits will not be noticed: %s: cannot write %s" MANIFEST_SUFFIX,
             strerror(errno), version->path);
@@ -259,7 +259,7 @@ static enum err update_open(struct update *update, struct directory *directory,
                      directory->live.id);
     set_live(directory, &live);
     update->has_manifest =
-        manifest_compare(live.path, &directory->ignored, false, &directory->edits);
+        version_manifest_compare(live.path, &directory->ignored, false, &directory->edits);
     if (has_moved || !update->has_manifest || directory->edits.count > 0)
         copy->all_changed = true;
     if (copy->all_changed)
@@ -388,7 +388,7 @@ void directory_find_edits(struct directory *directory)
         return;
     keepalive_set(directory->keepalive, true);
     if (directory_is_intact(directory))
-        (void)manifest_compare(directory->live.path, &directory->ignored, false, edits);
+        (void)version_manifest_compare(directory->live.path, &directory->ignored, false, edits);
     else
         *edits = (struct edits){.count = 1, .first = "the directory was removed or replaced"};
     keepalive_set(directory->keepalive, false);

@@ -4,7 +4,7 @@
 #define DELIVERY_SYNC_DIRECTORY_H
 
 #include "delivery/sync/hook.h"
-#include "delivery/sync/manifest.h"
+#include "delivery/sync/version_manifest.h"
 #include "delivery/sync/version_tree.h"
 #include "delivery/sync/version_set.h"
 

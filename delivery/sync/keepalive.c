@@ -1,20 +1,21 @@
 #include "delivery/sync/keepalive.h"
 
+#include "common/clock.h"
+
 #include <signal.h>
 #include <time.h>
 
-enum { POLL_NS = 250000000, SECOND_NS = 1000000000 };
+enum { POLL_US = 250000, SECOND_US = 1000000 };
 
 static void *run(void *owner)
 {
     struct keepalive *keepalive = owner;
     pthread_mutex_lock(&keepalive->mutex);
     while (keepalive->is_open) {
-        struct timespec end;
         ca_poll(keepalive->ca, 0);
-        clock_gettime(CLOCK_MONOTONIC, &end);
-        end.tv_sec += (end.tv_nsec + POLL_NS) / SECOND_NS;
-        end.tv_nsec = (end.tv_nsec + POLL_NS) % SECOND_NS;
+        uint64_t end_us = clock_now_us() + POLL_US;
+        const struct timespec end = {(time_t)(end_us / SECOND_US),
+                                     (long)(end_us % SECOND_US) * 1000};
         pthread_cond_timedwait(&keepalive->closing, &keepalive->mutex, &end);
     }
     pthread_mutex_unlock(&keepalive->mutex);

@@ -4,7 +4,6 @@
 
 #include <dirent.h>
 #include <fcntl.h>
-#include <stdlib.h>
 #include <unistd.h>
 
 static int compare_descending(const struct dirent **one, const struct dirent **other)
@@ -25,10 +24,10 @@ static void push_entries(struct sorted_walk *walk)
             bytes_append(&walk->stack, "/", 1);
             bytes_append_span(&walk->stack, name);
         }
-        free(entries[i]);
+        bytes_free(entries[i]);
     }
     if (count >= 0)
-        free((void *)entries);
+        bytes_free((void *)entries);
 }
 
 static void pop_name(struct sorted_walk *walk)

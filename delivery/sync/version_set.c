@@ -2,7 +2,7 @@
 
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
-#include "delivery/sync/manifest.h"
+#include "delivery/sync/version_manifest.h"
 #include "delivery/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/file.h"

@@ -3,7 +3,7 @@
  *   DIR                       symbolic link to the live version, relative to the parent of DIR
  *   STATE/versions/V/         a version; V is ID-FILES-RANDOM, so a name is never used twice
  *   STATE/versions/V.reload   exists until the reload command has succeeded for V
- *   STATE/versions/V.files    the manifest of V; see manifest.h
+ *   STATE/versions/V.files    the manifest of V; see version_manifest.h
  *   STATE/next                link to the candidate; renaming it to DIR is the switch
  *   STATE/good                during a trial: link to the version to go back to
  *

@@ -1,9 +1,9 @@
-/* manifest.h - a record of the files of a version as they were written, by which edits are found.
+/* version_manifest.h - records the files of a version as they were written, and finds edits.
  *
  * The manifest of the version V is the file V.files. It is not synced to disk, and one that is
  * incomplete counts as missing. */
-#ifndef DELIVERY_SYNC_MANIFEST_H
-#define DELIVERY_SYNC_MANIFEST_H
+#ifndef DELIVERY_SYNC_VERSION_MANIFEST_H
+#define DELIVERY_SYNC_VERSION_MANIFEST_H
 
 #include "delivery/source/source_options.h"
 #include "delivery/sync/edits.h"
@@ -12,12 +12,12 @@
 
 /* Records the tree `version`. Files that it shares with the version `earlier`, which may be the
  * same one or empty, are not read again. Returns false with errno set. */
-bool manifest_write(const char *version, const char *earlier);
+bool version_manifest_write(const char *version, const char *earlier);
 
 /* Compares the tree with its manifest, and reads a file only if its time has changed. With `logs`,
  * says on stderr that each edit is discarded. Returns false, with no edits, if the manifest or the
  * tree is missing. */
-bool manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                      struct edits *edits);
+bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
+                              struct edits *edits);
 
 #endif

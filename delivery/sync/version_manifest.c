@@ -1,4 +1,4 @@
-#include "delivery/sync/manifest.h"
+#include "delivery/sync/version_manifest.h"
 
 #include "client/program/print_text.h"
 #include "delivery/source/path_pattern.h"
@@ -220,7 +220,7 @@ static void compare_all(const struct comparison *comparison)
 
 /* ---- the public functions -------------------------------------------------------------------- */
 
-bool manifest_write(const char *version, const char *earlier)
+bool version_manifest_write(const char *version, const char *earlier)
 {
     SCOPED(reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
@@ -238,8 +238,8 @@ bool manifest_write(const char *version, const char *earlier)
     return fclose(file) == 0 && !has_failed;
 }
 
-bool manifest_compare(const char *version, const struct source_list *ignored, bool logs,
-                      struct edits *edits)
+bool version_manifest_compare(const char *version, const struct source_list *ignored, bool logs,
+                              struct edits *edits)
 {
     SCOPED(reader) reader = {0};
     SCOPED(sorted_walk) walk = {0};
