@@ -34,6 +34,14 @@ class Suite:
         """Runs in a worker process."""
         raise NotImplementedError
 
+    def groups(self, seeds: list[int]) -> list[list[int]]:
+        """The seeds that one worker plays at the same time."""
+        return [[seed] for seed in seeds]
+
+    def play_group(self, seeds: list[int]) -> list[Result]:
+        """Runs in a worker process. A suite with larger groups replaces it."""
+        return [self.play(seed) for seed in seeds]
+
     def stop_worker(self) -> None:
         """Runs in a worker process before it exits."""
 
