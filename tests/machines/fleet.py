@@ -145,7 +145,7 @@ class Fleet:
 
     def end_release(self) -> None:
         action = self.random.choice(["abort", "abort", "promote"])
-        done = self.servers.run("release", action, self.prefix, *["--wait", "15s"] * (action == "promote"), code=None)
+        done = self.servers.run("release", action, self.prefix, code=None)
         self.note("release %s exits with %d" % (action, done.returncode))
 
     def renew(self) -> None:

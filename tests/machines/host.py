@@ -22,6 +22,7 @@ import subprocess
 import sys
 
 from kit.commands import CHANGEAGENT
+from kit.credentials import fields_of
 from kit.files import text_of
 from kit.harness import ROOT, check
 from kit.releases import LEVEL7
@@ -106,6 +107,9 @@ class Host:
     def read(self, name: str) -> str:
         return text_of(self.home / name).strip()
 
+    def certificate(self, name: str) -> str:
+        return fields_of(self.home / name)["certificate"]
+
     def is_live(self) -> bool:
         if self.process is None or self.kind == "once":
             return False
@@ -113,8 +117,9 @@ class Host:
         return not self.is_paused and not self.is_cut
 
     def has_failed(self, current: str) -> bool:
-        has_rejected = self.kind == "certs" and self.read("live/host.cred") != self.read("host.key.cred")
-        return has_rejected or self.has("reload-failed") or self.read("check-failed") == current
+        if self.kind == "certs" and self.certificate("live/host.cred") != self.certificate("host.key.cred"):
+            return True
+        return self.has("reload-failed") or self.read("check-failed") == current
 
     def is_unhealthy(self) -> bool:
         return "--health" in self.flags and (self.has("down") or self.read("served").endswith("-bad"))
