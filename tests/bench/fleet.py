@@ -26,6 +26,14 @@ So do the rows for `publish --large`:
   large-tree  `publish --wait-for` of 20,000 files of 1 KB against 2000
   zoneinfo    the switches of a machine while zoneinfo and a file of 100 MB are published, changed and rolled back
 
+And so do the rows for the states of machines:
+
+  idle-log  the bytes that 500 idle `sync` processes with `--health` add to the log in 70 minutes, which have one hourly
+            report of each, against the release of feature level 7 (tests/cluster/build-older). The clocks of these
+            processes advance in ten jumps, so there are fewer audits than in real time; the nodes' clocks are real.
+  audit     CPU of an idle `sync` with 20,000 files, beside one with `--audit-interval 0`
+  machines  `machines` against `consumer list`, while 10,000 named watchers run
+
 The exit code is 1 if a figure misses its "must". CHANGEAGENT_BIN=DIR/build/bin measures the servers and the command
 line of another build. Run as `make bench-fleet FLEET="..."`, as root.
 """
@@ -40,6 +48,7 @@ from pathlib import Path
 import fleet_consumers
 import fleet_delivery
 import fleet_large
+import fleet_machines
 import fleet_stages
 from fleet_meters import enter_namespace
 from fleet_run import Run
@@ -51,7 +60,8 @@ SIGNED_ROWS = {"delivery": fleet_delivery.delivery, "catch-up": fleet_delivery.c
 PLAIN_ROWS = {"rollout": fleet_consumers.rollout, "reads": fleet_consumers.reads, "switch": fleet_consumers.switch,
               "stages": fleet_stages.stages,
               "memory": fleet_consumers.memory, "large-file": fleet_large.large_file,
-              "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo}
+              "large-tree": fleet_large.large_tree, "zoneinfo": fleet_large.zoneinfo,
+              "idle-log": fleet_machines.idle_log, "audit": fleet_machines.audit, "machines": fleet_machines.machines}
 CONTROLS = ["nginx", "etcd"]
 
 
@@ -61,6 +71,7 @@ def read_options() -> argparse.Namespace:
     parser.add_argument("--controls", type=lambda text: [] if text == "none" else text.split(","), default=CONTROLS,
                         help="nginx, etcd, nginx,etcd (the default), or none")
     parser.add_argument("--idle-seconds", type=float, default=300, help="how long `idle` measures; default 300")
+    parser.add_argument("--real-time", action="store_true", help="`idle-log` waits, and leaves the clocks alone")
     parser.add_argument("--tools", type=lambda text: Path(text).resolve(),
                         default=Path(ROOT, "build/plain/tests/bench"),
                         help="the directory with fleet_watchers, which contains the C library of its build")

@@ -26,8 +26,12 @@ $(FLEET_TOOLS): %: %.o $(OUT)/tests/bench/fleet_content.o $(OUT)/libinternal.a
 
 $(OUT)/tests/bench/fleet_etcd_watchers: private LIBS += -lnghttp2 -lssl -lcrypto
 
+$(OUT)/tests/bench/fleet_clock.so: tests/bench/fleet_clock.c
+	@mkdir -p $(@D)
+	$(CC) -std=gnu17 -D_GNU_SOURCE -O2 -Wall -Wextra $(if $(WERROR),-Werror) -fPIC -shared $< -o $@
+
 .PHONY: bench-fleet
-bench-fleet: all $(FLEET_TOOLS)
+bench-fleet: all $(FLEET_TOOLS) $(OUT)/tests/bench/fleet_clock.so
 	@/usr/bin/python3 -B tests/bench/fleet.py --tools $(OUT)/tests/bench $(FLEET)
 
 # make bench-validators  Measure how much a validator slows down a put. VALIDATORS="--seconds 2 --turns 1" is shorter.
@@ -70,4 +74,4 @@ soak: all
 # make bench-programs  Build the programs of all benchmarks without running them.
 .PHONY: bench-programs
 bench-programs: $(patsubst %.c,$(OUT)/%,$(wildcard tests/bench/*_bench.c)) \
-	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,validator_server rival-load)
+	$(FLEET_TOOLS) $(addprefix $(OUT)/tests/bench/,fleet_clock.so validator_server rival-load)
