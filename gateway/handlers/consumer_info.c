@@ -7,7 +7,7 @@
 
 /* The gateway does not know what a follower reads, so only a watcher can belong to a limited token.
  */
-static bool is_visible(const void *rights, const struct ca_consumer_info *info)
+bool consumer_info_is_visible(const void *rights, const struct ca_consumer_info *info)
 {
     return rights_read_all(rights) ||
            (info->prefix != NULL && rights_read_keys(rights, SPAN_TEXT(info->prefix)));
@@ -41,6 +41,10 @@ static void write_consumer(struct json_out *json, const struct consumer_states *
         json_out_flag(json, "starting", true);
     if (info->is_rejected)
         json_out_flag(json, "rejected", true);
+    if (info->flags != 0)
+        json_out_number(json, "flags", info->flags);
+    if (info->detail != NULL)
+        json_out_string(json, "detail", info->detail);
     if (info->prefix != NULL)
         json_out_string(json, "prefix", info->prefix);
     if (info->failure != NULL) {
@@ -83,7 +87,7 @@ static bool read_states(struct http_request *request, struct reader *reader)
               .rollout = {.expected = params->number[PARAM_EXPECT],
                           .seen_within_s = params->number[PARAM_SEEN_WITHIN]},
               .prefix = params_string(params, PARAM_PREFIX),
-              .includes = is_visible,
+              .includes = consumer_info_is_visible,
               .owner = request->rights};
     if (ca == NULL || (states.change > 0 ? consumer_states_open : consumer_states_open_at_head)(
                           &states, ca, pattern) != CA_OK)
