@@ -123,7 +123,6 @@ class Group:
             elif text := self.compare(fleet, quiet_since[fleet]):
                 disagreed[fleet] = now
                 check(now < quiet_since[fleet] + AGREE_S, "after %d s, %s" % (AGREE_S, text))
-                self.slowest_s = max(self.slowest_s, now - quiet_since[fleet])
 
         def is_settled() -> bool:
             return time.monotonic() > max(begin + ROUND_S, *(disagreed[fleet] + 3 * SAMPLE_S
@@ -132,6 +131,7 @@ class Group:
             time.sleep(SAMPLE_S)
             for fleet in self.playing():
                 self.attempt(fleet, judge)
+        self.slowest_s = max([self.slowest_s, *(disagreed[fleet] - quiet_since[fleet] for fleet in self.playing())])
 
     def read_current_versions(self) -> None:
         for fleet in self.playing():

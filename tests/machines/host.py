@@ -30,6 +30,7 @@ from kit.sync import read_tree
 from servers import ADDRESSES, set_cut
 
 HERE = os.path.dirname(os.path.realpath(__file__))
+WITH_HOST_NAME = ["unshare", "--uts", "sh", "-c", 'hostname "$0" && exec "$@"']
 CHECK = """read -r v <"$CHANGEAGENT_DIR/version"
 if [ -e check-fails ]; then echo "$v" >check-failed; exit 1; fi
 [ ! -e check-failed ] || rm check-failed"""
@@ -72,8 +73,9 @@ class Host:
         environment = dict(self.environment, PATH=os.environ["PATH"],
                            PYTHONPATH=os.path.join(LEVEL7 if self.is_old else ROOT, "client/python"))
         with open(self.home / "log", "ab") as log:
-            self.process = subprocess.Popen(self.argv(), cwd=self.home, stdin=subprocess.DEVNULL, stdout=log,
-                                            stderr=log, env=environment, group=self.group_id)
+            self.process = subprocess.Popen(
+                [*WITH_HOST_NAME, self.home.name, *self.argv()], cwd=self.home, stdin=subprocess.DEVNULL, stdout=log,
+                stderr=log, env=environment, group=self.group_id)
 
     def end(self, number: int = signal.SIGKILL) -> None:
         if self.process is not None:
