@@ -81,7 +81,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#ask = ask;
     this.#signal = signal;
     this.#file = file ? new MirrorFile(file, prefix, client.engine.warn) : undefined;
-    this.#reporter = consumer ? new Reporter(client.engine, ask, consumer, prefix, holdS, () => this.listenerCount("change") > 0) : undefined;
+    this.#reporter = consumer ? new Reporter(client.engine, ask, consumer, prefix, holdS) : undefined;
     this.#restore(this.#file?.load());
     this.#running = this.#run();
     client.followers.add(this);

@@ -98,7 +98,7 @@ def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sa
                  node_mirror(sandbox, api, "node"), node_mirror(sandbox, api, "listener", "yes")]
     watch.run(b"next 1", b"ack", b"flush")
     clone.run(b"next 1")
-    wait_statuses(node, c=(PRESENCE, None), python=(PRESENCE, None), node=(PRESENCE, None), listener=(0, None))
+    wait_statuses(node, c=(PRESENCE, None), python=(PRESENCE, None), node=(PRESENCE, None), listener=(PRESENCE, None))
     model.put(node, [("a/slow", b"x")])
     watch.process.stdin.write(b"poll 600\n")
     watch.process.stdin.flush()
