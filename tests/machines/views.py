@@ -40,8 +40,9 @@ class Reading:
         self.counted = STATES[:-1]
         for finding in findings:
             if finding["kind"].startswith("machines_"):
-                self.counts[finding["subject"]][finding["kind"].removeprefix("machines_")] += int(
-                    re.findall(r"\d+", finding["text"])[0])
+                count = finding["text"].split()[0]
+                check(count.isdigit(), finding["text"])
+                self.counts[finding["subject"]][finding["kind"].removeprefix("machines_")] += int(count)
 
     def has(self, *states: str) -> bool:
         return any(counts[state] for counts in self.counts.values() for state in states)
