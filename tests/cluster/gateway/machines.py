@@ -13,6 +13,7 @@ from kit.harness import check, wait_for, wait_leader
 from kit.machine import isolate
 from kit.metrics import Metrics, Prometheus, scrape_until
 from kit.nodes import Paused, wait_level
+from kit.releases import PREVIOUS, older_programs, start_with
 from kit.retention import trim_with_noise
 
 SICK = {"edge.killed": "silent", "edge.failed": "failed", "edge.unhealthy": "unhealthy", "edge.edited": "edited",
@@ -61,14 +62,12 @@ def check_rollout_as_on_the_command_line(nodes, gateway):
 
 
 def check_dead_member_delays_only_machines(gateway):
-    """There are more requests than the gateway has readers, and each waits for the dead member."""
+    """There are more requests than the gateway has readers, and each waits for the dead member. Returns them."""
     lines = [send(gateway, "/machines") for _ in range(32)]
     call(gateway, "GET", "/keys?prefix=web/")
     check(Metrics(gateway).one("machines", state="ok") == 1, "the machines are missing from a scrape")
     check(len(select.select(lines, [], [], 0)[0]) < len(lines), "the other requests waited for /machines")
-    check(body_of(lines[0])["unanswered"], "the dead member is not named")
-    for line in lines:
-        line.close()
+    return lines
 
 
 def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
@@ -81,7 +80,7 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     start_sick_fleet(sandbox, nodes, gateway)
     prometheus.wait_alerts("MachinesSilent", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
     summary = prometheus.firing()["MachinesSilent"]["annotations"]["summary"]
-    check(summary == "1 machines of web/ have stopped asking for changes.", summary)
+    check(summary == "Machines of web/ that have stopped asking for changes: 1.", summary)
     check("NodesInConflict" in prometheus.firing("changeagent_mixed"), "two clusters behind one gateway")
     check("NodesInConflict" not in prometheus.firing(), "the nodes of one cluster are in conflict")
     overview = call(gateway, "GET", "/overview")
@@ -93,7 +92,11 @@ def test_prometheus_fires_the_alerts_of_a_sick_fleet(sandbox):
     with Paused(list(hung.processes().values())):
         wait_states(gateway, dict(SICK, **{"edge.killed": "unknown"}))
         prometheus.wait_alerts("MachinesUnknown", "MachinesFailed", "MachinesUnhealthy", "MachinesEdited")
-        check_dead_member_delays_only_machines(gateway)
+        check(call(gateway, "GET", "/machines")["unanswered"], "the member is not named")
+        waiting = check_dead_member_delays_only_machines(gateway)
+    for line in waiting:
+        with line:
+            check(body_of(line)["total"] == len(SICK), "a request that has waited")
 
     for node in nodes:
         node.kill()
@@ -112,7 +115,8 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
     report(node, "db.broken", prefix="b/", position=0, failed_at=last, failure="bad syntax")
     report(node, "edge.ok.release", prefix=".release/a//plan", position=last)
     report(node, "follower", position=1)
-    for query, token, names in (("", admin, "db.broken edge.late edge.ok"), ("pattern=edge.*", admin, "edge.late edge.ok"),
+    for query, token, names in (("", admin, "db.broken edge.late edge.ok"),
+                                ("pattern=edge.*", admin, "edge.late edge.ok"),
                                 ("prefix=b/", admin, "db.broken"), ("state=OK,failed", admin, "db.broken edge.ok"),
                                 ("offset=1&limit=1", admin, "edge.late"), ("offset=9", admin, ""),
                                 ("", team, "edge.late edge.ok"), ("prefix=b/", team, ""), ("", tagged, "")):
@@ -123,6 +127,16 @@ def test_gateway_filters_machines_and_shows_a_token_only_its_own(sandbox):
     check(node.name not in str(page["unanswered"]), page)
     check("unhealthy" in call(gateway, "GET", "/machines?state=sick", None, admin, 400)["error"], "the states")
     call(gateway, "GET", "/machines", status=401)
+
+
+def test_gateway_does_not_blame_the_machines_of_an_older_node(sandbox):
+    nodes = sandbox.cluster(1, start=False).nodes
+    start_with(older_programs(PREVIOUS), nodes)
+    write(wait_leader(nodes, 60), {"data": "x"})
+    gateway = Gateway(sandbox, nodes)
+    scrape_until(gateway, "a complete scrape", lambda found: found.one("scrape_complete"))
+    kinds = [finding["kind"] for finding in call(gateway, "GET", "/overview")["findings"]]
+    check("machines_unknown" not in kinds and states(gateway) == {}, kinds)
 
 
 def test_machine_metrics_have_no_series_for_a_host(sandbox):
