@@ -86,11 +86,14 @@ def start_nodes(sandbox: Sandbox, earlier: int) -> list[tool.Node]:
 def test_earlier_machines_are_not_silent_at_new_nodes(sandbox: Sandbox) -> None:
     """The machines of this release that are killed show that enough time has passed."""
     fleet = MixedFleet(sandbox, start_nodes(sandbox, 0))
-    fleet.watch(PAST_SILENCE_S, "ok", "unknown")
-    fleet.watch(1, "ok")
     for kind in KINDS:
         fleet.processes["new." + kind].kill()
-    wait_states(fleet.publisher, {"new." + kind: "silent" for kind in KINDS} | {"old." + kind: "ok" for kind in KINDS})
+
+    def are_silent() -> bool:
+        states = states_of(fleet.publisher)
+        check(all(states["old." + kind] == "ok" for kind in KINDS), "%r" % states)
+        return all(states["new." + kind] == "silent" for kind in KINDS)
+    wait_for("the killed machines to be silent", 90, are_silent, every=1)
 
 
 def test_no_machine_is_silent_at_earlier_nodes(sandbox: Sandbox) -> None:
