@@ -160,10 +160,18 @@ class Fleet:
                                        if host.kind in ("sync", "python", "node") and not host.is_old])
         clone = dataclasses.replace(original, home=self.home / ("%s-clone%d" % (original.name, len(self.hosts))),
                                     group_id=next(group_ids), process=None, is_paused=False, is_cut=False)
+        is_brief = self.seed % 3 == 0  # the clone writes the last report, which must not hide the original's fault
+        if is_brief:
+            self.note("%s loses its service" % original.home.name)
+            original.switch("down", True)
+            time.sleep(25)
         self.note("%s starts" % clone.home.name)
         self.hosts.append(clone)
         clone.start()
         wait_for("the first version on the clone", 90, lambda: clone.has("served"), 0.2)
+        if is_brief:
+            time.sleep(8)
+            self.repair(clone)
 
     def repair(self, host: Host) -> None:
         if host.home.name.rpartition("-")[2].startswith("clone"):
