@@ -115,7 +115,8 @@ class Host:
     def is_live(self) -> bool:
         if self.process is None or self.kind == "once":
             return False
-        check(self.process.poll() is None, "%s has exited: %s" % (self.name, self.read("log")[-500:]))
+        code = self.process.poll()
+        check(code is None, "%s has exited with %s: %s" % (self.name, code, self.read("log")[-500:]))
         return not self.is_paused and not self.is_cut
 
     def has_failed(self, current: str) -> bool:
