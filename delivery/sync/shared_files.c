@@ -8,13 +8,16 @@
 #include <sys/statvfs.h>
 #include <unistd.h>
 
-#define SPARE_BYTES MiB(64)
+enum { FILE_BYTES_MAX = MiB(1), COPIED_BYTES_MAX = MiB(64), SPARE_SHARE = 10 };
 
-static bool has_room(const struct sorted_walk *walk)
+/* Returns the bytes that the copies may take, which is a small share of what is free. */
+static uint64_t find_budget(const struct sorted_walk *walk)
 {
     struct statvfs disk;
-    return fstatvfs(walk->root_fd, &disk) == 0 &&
-           (uint64_t)disk.f_bavail * disk.f_frsize >= (uint64_t)walk->info.st_size + SPARE_BYTES;
+    if (fstatvfs(walk->root_fd, &disk) != 0)
+        return 0;
+    uint64_t blocks = disk.f_files > 0 ? min_u64(disk.f_bavail, disk.f_favail) : disk.f_bavail;
+    return min_u64(blocks * disk.f_frsize / SPARE_SHARE, COPIED_BYTES_MAX);
 }
 
 static bool copy_from(const struct sorted_walk *walk, int from_fd)
@@ -27,7 +30,7 @@ static bool copy_from(const struct sorted_walk *walk, int from_fd)
                     walk->info.st_mode & ACCESSPERMS);
     if (fd < 0)
         return false;
-    while ((size = sendfile(fd, from_fd, NULL, MiB(64))) > 0)
+    while ((size = sendfile(fd, from_fd, NULL, FILE_BYTES_MAX)) > 0)
         continue;
     bool is_copied = size == 0 && futimens(fd, times) == 0;
     return close(fd) == 0 && is_copied;
@@ -49,9 +52,12 @@ bool shared_files_separate(const char *version)
     bool has_copied = false;
     if (!sorted_walk_open(&walk, version))
         return false;
-    while (sorted_walk_next(&walk)) {
-        if (!S_ISREG(walk.info.st_mode) || walk.info.st_nlink == 1 || !has_room(&walk))
+    for (uint64_t budget = find_budget(&walk); sorted_walk_next(&walk);) {
+        uint64_t size = (uint64_t)walk.info.st_size, cost = size + KiB(4);
+        if (!S_ISREG(walk.info.st_mode) || walk.info.st_nlink == 1 || size > FILE_BYTES_MAX ||
+            cost > budget)
             continue;
+        budget -= cost;
         if (!separate(&walk))
             return false;
         has_copied = true;

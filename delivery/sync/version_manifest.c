@@ -11,14 +11,14 @@
 #include <stdio.h>
 #include <unistd.h>
 
-enum { FORMAT = 0x31666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
+enum { FORMAT = 0x32666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
 
 /* In the byte order of this machine, and followed by the name. The last record has no name. */
 struct record {
     uint32_t format, name_size;
-    uint64_t mode, size, inode;
-    /* The modification times at which the content was last equal, and last read. */
-    uint64_t equal_ns, read_ns;
+    uint64_t mode, size;
+    /* Of the file as it was last read, and whether it had another hash then. */
+    uint64_t inode, modified_ns, changed_ns, is_edited;
     uint8_t hash[HASH_SIZE];
 };
 
@@ -37,6 +37,7 @@ struct comparison {
     const struct source_list *ignored;
     struct edits *edits;
     bool logs;
+    uint64_t linked_ns;
 };
 
 /* ---- records --------------------------------------------------------------------------------- */
@@ -63,7 +64,8 @@ static void read_record(struct reader *reader)
 static void reader_open(struct reader *reader, const char *version)
 {
     char path[MANIFEST_PATH_MAX];
-    reader->file = version[0] != '\0' ? fopen(manifest_path(version, path), "r+e") : NULL;
+    if (version[0] != '\0' && (reader->file = fopen(manifest_path(version, path), "r+e")) == NULL)
+        reader->file = fopen(path, "re");
     read_record(reader);
 }
 
@@ -73,9 +75,31 @@ static void reader_close(struct reader *reader)
         fclose(reader->file);
 }
 
-static uint64_t modified_ns(const struct stat *info)
+static uint64_t to_ns(struct timespec time)
 {
-    return (uint64_t)info->st_mtim.tv_sec * 1000000000 + (uint64_t)info->st_mtim.tv_nsec;
+    return (uint64_t)time.tv_sec * 1000000000 + (uint64_t)time.tv_nsec;
+}
+
+static void note_read(struct record *record, const struct stat *info)
+{
+    record->inode = info->st_ino;
+    record->modified_ns = to_ns(info->st_mtim);
+    record->changed_ns = to_ns(info->st_ctim);
+}
+
+/* Adding or removing a hard link sets the ctime of a file. Building and removing a version both end
+ * with a change to the directory of versions, so a ctime up to then is no sign of an edit. */
+static uint64_t last_linked_ns(const struct sorted_walk *walk)
+{
+    struct stat info;
+    return fstatat(walk->root_fd, "..", &info, 0) == 0 ? to_ns(info.st_mtim) : 0;
+}
+
+static bool is_untouched(const struct record *record, const struct stat *info, uint64_t linked_ns)
+{
+    uint64_t changed_ns = to_ns(info->st_ctim);
+    return record->inode == info->st_ino && record->modified_ns == to_ns(info->st_mtim) &&
+           (changed_ns == record->changed_ns || changed_ns <= linked_ns);
 }
 
 /* The content of a symbolic link is its target. */
@@ -106,14 +130,12 @@ static void write_record(FILE *file, const struct sorted_walk *walk, struct read
     struct record record = {.format = FORMAT,
                             .name_size = (uint32_t)strlen(walk->name),
                             .mode = walk->info.st_mode,
-                            .size = (uint64_t)walk->info.st_size,
-                            .inode = walk->info.st_ino,
-                            .equal_ns = modified_ns(&walk->info)};
-    record.read_ns = record.equal_ns;
+                            .size = (uint64_t)walk->info.st_size};
+    note_read(&record, &walk->info);
     while (earlier->has_record && sorted_walk_compare(earlier->name, walk->name) < 0)
         read_record(earlier);
-    if (earlier->has_record && known->inode == record.inode && known->size == record.size &&
-        known->equal_ns == record.equal_ns)
+    if (earlier->has_record && known->size == record.size && !known->is_edited &&
+        is_untouched(known, &walk->info, UINT64_MAX))
         memcpy(record.hash, known->hash, sizeof record.hash);
     else
         hash_content(walk, record.hash);
@@ -158,23 +180,22 @@ static void note_edit(const struct comparison *comparison, const char *name, con
         print_stderr("sync: discarding an edit: %s %s", shown, what);
 }
 
-/* The result is stored with the time of the file, so that each edit is read once. */
-static bool has_recorded_content(struct reader *reader, const struct sorted_walk *walk)
+/* The result is stored with the times of the file, so that each edit is read once. */
+static bool has_recorded_content(const struct comparison *comparison)
 {
+    const struct sorted_walk *walk = comparison->walk;
+    struct reader *reader = comparison->reader;
     struct record *record = &reader->record;
-    uint64_t time_ns = modified_ns(&walk->info);
     uint8_t hash[HASH_SIZE];
     if (record->size != (uint64_t)walk->info.st_size)
         return false;
-    if (time_ns == record->equal_ns || time_ns == record->read_ns)
-        return time_ns == record->equal_ns;
+    if (is_untouched(record, &walk->info, comparison->linked_ns))
+        return !record->is_edited;
     hash_content(walk, hash);
-    bool is_equal = memcmp(hash, record->hash, sizeof hash) == 0;
-    record->read_ns = time_ns;
-    if (is_equal)
-        record->equal_ns = time_ns;
+    record->is_edited = memcmp(hash, record->hash, sizeof hash) != 0;
+    note_read(record, &walk->info);
     (void)!pwrite(fileno(reader->file), record, sizeof *record, (off_t)reader->offset);
-    return is_equal;
+    return !record->is_edited;
 }
 
 static void compare_entry(const struct comparison *comparison)
@@ -184,7 +205,7 @@ static void compare_entry(const struct comparison *comparison)
     if (is_ignored(comparison, walk->name))
         return;
     if ((mode & S_IFMT) != (recorded & S_IFMT) ||
-        (!S_ISDIR(mode) && !has_recorded_content(comparison->reader, walk))) {
+        (!S_ISDIR(mode) && !has_recorded_content(comparison))) {
         note_edit(comparison, walk->name, "was changed");
     } else if (mode != recorded) {
         note_edit(comparison, walk->name, "has another mode");
@@ -247,7 +268,7 @@ bool version_manifest_compare(const char *version, const struct source_list *ign
     reader_open(&reader, version);
     if (!sorted_walk_open(&walk, version))
         return false;
-    compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs});
+    compare_all(&(struct comparison){&reader, &walk, ignored, edits, logs, last_linked_ns(&walk)});
     if (logs && edits->count > LOGGED_MAX)
         print_stderr("sync: discarding %" PRIu64 " more edits", edits->count - LOGGED_MAX);
     if (!reader.is_complete)

@@ -3,6 +3,7 @@ import json
 import os
 import pathlib
 import shutil
+import signal
 import subprocess
 import sys
 
@@ -11,6 +12,7 @@ from kit.credentials import Node
 from kit.files import text_of, write_file, write_files
 from kit.harness import check, wait_for
 from kit.keys import expect, node_and_model
+from kit.machine import isolate
 from kit.nodes import wait_level
 from kit.sync import PREFIX, Target
 
@@ -152,6 +154,56 @@ def test_edits_are_reported_and_logged_when_they_are_discarded(sandbox):
     check(machine.status() == (0, ""), "%r" % machine.row())
     machine.check_discarded(*edits)
     check(text_of(machine.log).count("discarding") == len(edits), text_of(machine.log))
+
+
+def test_an_edit_that_keeps_size_and_time_is_found(sandbox):
+    machine = Machine(sandbox)
+    machine.deliver(FILES | {"a": "2"})
+    for name, written in ("b", "b"), ("d/c", "d/c.new"):
+        before = (machine.live / name).stat()
+        (machine.live / written).write_text(FILES[name].upper())
+        os.utime(machine.live / written, ns=(before.st_atime_ns, before.st_mtime_ns))
+        os.rename(machine.live / written, machine.live / name)
+    machine.wait_status(EDITED, "b and 1 more")
+    machine.command("put", "3", "--key", PREFIX + "a")
+    machine.wait()
+    check((machine.files()["b"], machine.files()["d/c"]) == (b"two", b"three"), "the edits were kept")
+
+
+def test_links_of_other_versions_do_not_make_it_read_the_files(sandbox):
+    machine = Machine(sandbox, "--keep-old", "1s", "--health", "echo run >> runs", "--health-interval", "50ms")
+    files = FILES | {"big": "x" * 900000}
+    machine.deliver(files)
+
+    def bytes_read():
+        machine.wait_runs(3)
+        return int(text_of("/proc/%d/io" % machine.process.pid).split()[1])
+    machine.command("put", "2", "--key", PREFIX + "a")
+    machine.wait()
+    before = bytes_read()
+    wait_for("the removal of old versions", 30, lambda: len(machine.versions()) == 1)
+    check(bytes_read() - before < len(files["big"]), "it has read an unchanged file")
+
+
+def test_edits_are_found_on_a_disk_that_has_become_read_only(sandbox):
+    isolate()
+    machine = Machine(sandbox)
+    machine.process.send_signal(signal.SIGSTOP)
+    (machine.live / "b").write_text("TWO")
+    versions = os.path.join(machine.state, "versions")
+    execute("mount", "--bind", "-o", "ro", versions, versions, code=0)
+    sandbox.mounts.insert(0, versions)
+    machine.process.send_signal(signal.SIGCONT)
+    machine.wait_status(EDITED, "b")
+
+
+def test_a_trial_shares_large_files(sandbox):
+    machine = Machine(sandbox, *WITH_HEALTH)
+    files = FILES | {"big": "x" * 2000000}
+    machine.publish(files, "--large", "--wait-for", "edge.*")
+    machine.publish(files | {"a": "2"}, "--large", "--stages", "100%", "--bake", "0s", "--no-promote")
+    links = [(machine.live / name).stat().st_nlink for name in ("b", "big")]
+    check(links == [1, 2], "%r" % links)
 
 
 def test_edits_of_rendered_files_are_logged_by_a_restart(sandbox):
