@@ -11,6 +11,7 @@ struct parser {
     size_t at;
     char *(*lookup)(const char *name);
     struct environment_finding found;
+    struct environment_finding in_arguments; /* of the last SYNC_ARGUMENTS */
     bool has_arguments;
 };
 
@@ -74,9 +75,13 @@ static void note(const struct parser *parser, struct environment_finding *found,
 
 /* ---- splitting into words -------------------------------------------------------------------- */
 
-static void note_lost_backslash(const struct parser *parser, struct value *value, bool was_doubled)
+/* Before $, it was probably meant for systemd. Within double quotes, a shell removes it too. */
+static void note_lost_backslash(const struct parser *parser, struct value *value, uint8_t byte,
+                                bool was_doubled)
 {
-    note(parser, &value->found, parser->at - 1, !was_doubled,
+    if (byte == '$' && value->quote == '"')
+        return;
+    note(parser, &value->found, parser->at - 1, !was_doubled && byte != '$',
          was_doubled ? "systemd removes both backslashes from this command; write four for "
                        "one, or " USE_CONFIG
                      : "systemd removes a backslash from this command; write four for one (two if "
@@ -90,7 +95,7 @@ static void add_byte(const struct parser *parser, struct value *value, uint8_t b
     bytes_append(&value->text, &byte, 1);
     if (value->is_escaping) {
         if (value->quote != 0 && byte != '\\' && byte != value->quote)
-            note_lost_backslash(parser, value, value->was_doubled);
+            note_lost_backslash(parser, value, byte, value->was_doubled);
         if (!value->is_in_word && is_space)
             note(parser, &value->found, parser->at - 1, true,
                  "systemd turns this backslash into an argument; remove it, because a value in "
@@ -141,7 +146,7 @@ static void read_unquoted(struct parser *parser, struct value *value)
         if (escapes && ((byte = take(parser)) == 0 || is_one_of(byte, "\r\n")))
             continue;
         if (escapes && byte != '\\' && value->quote != 0 && !value->is_escaping)
-            note_lost_backslash(parser, value, false);
+            note_lost_backslash(parser, value, byte, false);
         add_byte(parser, value, byte, escapes);
     }
 }
@@ -173,7 +178,17 @@ static bool follows_backslash(const struct parser *parser, size_t start)
     return span_ends_with(trim_end(SPAN(parser->text.data, start)), SPAN_TEXT("\\"));
 }
 
-static void note_dropped_line(struct parser *parser, size_t start)
+/* A line such as [Service] is neither an assignment nor a part of one. */
+static bool has_meaning(struct span line)
+{
+    for (size_t i = 0; i < line.size; i++)
+        if (is_one_of(line.data[i], "='\"/\\") ||
+            (line.data[i] == '-' && (i == 0 || line.data[i - 1] == '-')))
+            return true;
+    return false;
+}
+
+static void note_dropped_line(struct parser *parser, size_t start, struct span line)
 {
     const char *text = "systemd ignores this line; write NAME=value, or end the line above it with "
                        "a backslash";
@@ -182,7 +197,8 @@ static void note_dropped_line(struct parser *parser, size_t start)
     else if (follows_backslash(parser, start))
         text = "systemd ignores this line, because the backslash above it is followed by a space, "
                "a carriage return or an empty line; remove that, and save the file with LF";
-    note(parser, &parser->found, start, true, text);
+    note(parser, &parser->found, start, has_meaning(line) || follows_backslash(parser, start),
+         text);
 }
 
 static bool has_arrived(const struct parser *parser, struct span name, struct span value)
@@ -209,8 +225,7 @@ static void read_assignment(struct parser *parser, struct span name, size_t star
         if (parser->has_arguments)
             note(parser, &parser->found, start, false,
                  "this line replaces the earlier SYNC_ARGUMENTS; remove one of them");
-        if (outranks(value.found.is_error, &parser->found))
-            parser->found = value.found;
+        parser->in_arguments = value.found;
         parser->has_arguments = true;
     }
     bytes_close(&value.text);
@@ -232,7 +247,7 @@ static bool read_line(struct parser *parser, bool follows_comment)
     struct span visible = utf8_without_bom(line);
     bool is_meant_as_comment = visible.size == 0 || is_one_of(visible.data[0], "#;");
     if (!is_meant_as_comment && !follows_comment)
-        note_dropped_line(parser, start);
+        note_dropped_line(parser, start, line);
     return (is_comment || follows_comment) && span_ends_with(line, SPAN_TEXT("\\"));
 }
 
@@ -250,5 +265,6 @@ struct environment_finding environment_file_check(struct span text,
         skip(&parser, "\r");
         parser.at += peek(&parser) == '\n';
     }
-    return parser.found;
+    return outranks(parser.in_arguments.is_error, &parser.found) ? parser.in_arguments
+                                                                 : parser.found;
 }

@@ -124,10 +124,12 @@ def test_what_systemd_drops_from_an_environment_file_is_reported(sandbox):
                           (plain + r"--check 'a\\\\.b'", r"a\.b"),
                           (name + r"""'app/ live --check "a\\.b \"c\""'""", r'a\.b "c"'),
                           (name + '"app/ live \\\n --check \\"a \\$b\\"\n"', "a $b"),
+                          (plain + r'--check "a \$b"', "a $b"), (name + r"""'app/ live --check "a \$b"'""", "a $b"),
                           (plain + r"--check 'a \\'b\\''", "a 'b'"), ("#A=b \\\n  c\n" + plain + "--check a", "a")]:
         said = start(text, 0)
         check(commands(said) == [("check", command)] and "warning" not in said, "%r: %s" % (text, said))
     for text, line in [(plain + "\\\r\n  --reload a\r\n", 2), (plain + "\\ \n  --reload a=b\n", 2),
+                       (plain + "\n-e a", 2), (plain + "--check 'a\nb'", 2),
                        (plain + "\n  --reload a\n", 2), ("\n" + plain + r"--check 'a\.b'", 2),
                        (plain + '\\\n--check "a \\"b\\""', 2), (name + r'''"app/ live --check 'a\.b'"''', 1),
                        (name + r"""'app/ live --check "a\.b"'""", 1), (name + '"app/ \\\r\n"', 1),
@@ -136,6 +138,8 @@ def test_what_systemd_drops_from_an_environment_file_is_reported(sandbox):
         said = start(text, 2)
         check("edge.conf:%d: " % line in said and "systemd" in said, "%r: %s" % (text, said))
     for text, command in [(plain + r"--check 'a\\.b'", "a.b"), (plain + "--check 'a --once", "a --once"),
+                          (plain + r"--check 'a \$b'", "a $b"), ("[Service]\nset -a\n" + plain + "--check a", "a"),
+                          (plain + r"--check 'a\.b'" + "\n" + plain + "--check b", "b"),
                           (plain + "--check a\n" + plain + "--check b", "b")]:
         said = start(text, 0)
         check(commands(said) == [("check", command)] and "warning: " in said, "%r: %s" % (text, said))
