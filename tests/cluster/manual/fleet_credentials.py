@@ -60,6 +60,10 @@ def test_machines_outlive_their_first_certificate(sandbox: Any) -> None:
         running.append(start(sandbox, host, follow))
     run("changeagent publish ca/public certs/ --wait-for '*.certs' --expect %d" % len(hosts))
 
+    run("cp -r ca other; changeagent authority new ca2 --from ca; changeagent authority sign other --all --also ca2")
+    said = execute("sh", "-ec", renew.splitlines()[-1].replace("ca/public", "other/public"), code=1)
+    check("certificate rejected" in said.stdout + said.stderr, said.stdout + said.stderr)
+
     set_day(70)
     run(renew)
     wait_for_files(hosts, "{0}/host.key.cred", "ca/public/edge.{0}.cred")
