@@ -9,6 +9,7 @@
 struct edits {
     uint64_t count;
     char first[160];    /* the name of one of them, as a line of UTF-8 */
+    bool has_own;       /* one of them was written by `sync`, and so was `first` */
     bool has_directory; /* one of them is the mode of a directory */
 };
 

@@ -13,6 +13,8 @@
 
 enum { FORMAT = 0x32666d63, LOGGED_MAX = 1000, MANIFEST_PATH_MAX = PATH_MAX + 8 };
 
+static const char was_added[] = "was added";
+
 /* In the byte order of this machine, and followed by the name. The last record has no name. */
 struct record {
     uint32_t format, name_size;
@@ -166,13 +168,16 @@ static bool is_ignored(const struct comparison *comparison, const char *name)
     return name[1] == '/' && path_pattern_any_matches(comparison->ignored, shown_name(name));
 }
 
+/* A file that was added may only be the swap file of an editor, so any other is named first. */
 static void note_edit(const struct comparison *comparison, const char *name, const char *what)
 {
     struct edits *edits = comparison->edits;
     char shown[PATH_MAX];
     span_to_string(shown, sizeof shown, SPAN_TEXT(shown_name(name)));
     print_text_clean(shown);
-    if (edits->count++ == 0) {
+    bool is_own = what != was_added;
+    if (edits->count++ == 0 || (is_own && !edits->has_own)) {
+        edits->has_own = is_own;
         span_to_string(edits->first, sizeof edits->first, SPAN_TEXT(shown));
         print_text_clean(edits->first); /* its last character may be cut */
     }
@@ -231,7 +236,7 @@ static void compare_all(const struct comparison *comparison)
         else if (order > 0 && is_ignored(comparison, walk->name))
             walk->enters = false;
         else if (order > 0 && !walk->enters)
-            note_edit(comparison, walk->name, "was added");
+            note_edit(comparison, walk->name, was_added);
         if (order <= 0)
             read_record(reader);
         if (order >= 0)

@@ -156,6 +156,12 @@ def test_edits_are_reported_and_logged_when_they_are_discarded(sandbox):
     check(text_of(machine.log).count("discarding") == len(edits), text_of(machine.log))
 
 
+def test_a_swap_file_does_not_hide_the_name_of_the_edited_one(sandbox):
+    machine = Machine(sandbox)
+    write_files(machine.live, {".b.swp": "", "b": "TWO"})
+    machine.wait_status(EDITED, "b and 1 more")
+
+
 def test_an_edit_that_keeps_size_and_time_is_found(sandbox):
     machine = Machine(sandbox)
     machine.deliver(FILES | {"a": "2"})
