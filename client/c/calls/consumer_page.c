@@ -1,5 +1,5 @@
 /* consumer_page.c - lists named consumers, a page at a time. */
-#include "client/c/handle/client.h"
+#include "client/c/calls/consumer_page.h"
 
 #include "client/c/calls/reply_rows.h"
 #include "protocol/tables/consumer_listing.h"
@@ -83,7 +83,7 @@ static enum err copy_rows(struct ca_consumer_page *page, struct span rest)
     return ERR_NONE;
 }
 
-static enum err copy_page(void *into, const struct message *reply)
+enum err consumer_page_copy(void *into, const struct message *reply)
 {
     const struct message_consumer_page_is *is = &reply->consumer_page_is;
     *(struct ca_consumer_page *)into = (struct ca_consumer_page){
@@ -113,7 +113,7 @@ static enum ca_code read_page(struct ca *ca, const struct ca_consumer_query *que
                                             .limit = query->limit,
                                             .change = query->change};
     asked->consistency = client_consistency(ca, &asked->max_lag_ms);
-    return client_call(ca, request, copy_page, page);
+    return client_call(ca, request, consumer_page_copy, page);
 }
 
 static void keep_requested(struct ca_consumer_page *page, const struct ca_consumer_query *query)

@@ -1,5 +1,6 @@
 #include "client/c/watch/watch_report.h"
 
+#include "client/c/calls/consumer_page.h"
 #include "client/c/watch/heartbeat.h"
 #include "client/c/watch/watch.h"
 #include "common/clock.h"
@@ -17,6 +18,8 @@ enum {
     REJECTED_MS = 180000, /* after an error that a quick retry would meet again */
     IDLE_MS = 3600000,
     IDLE_JITTER_MS = 600000,
+    CHECK_MS = 40000, /* between two reads of its own row */
+    CHECK_JITTER_MS = 10000,
     HEARTBEAT_MS = 6000, /* longer than a long poll, so that an idle watch needs none */
 };
 
@@ -58,7 +61,92 @@ struct watch_report {
     bool sends_status, owes_status;  /* the last report had the status; had to leave it out */
 
     uint64_t process, heartbeat_ms; /* when the next heartbeat is due */
+
+    struct client_request *check; /* reads the row; a report cancels it */
+    uint64_t check_ms;            /* when the next one is due */
+    uint64_t sent_position;       /* of the last report; may be CONSUMER_UNCHANGED */
+    uint64_t stored_ts;           /* a node whose log time is lower has not applied that report */
+    char check_after[CONSUMER_LONG_NAME_MAX + 1];
 };
+
+/* ---- checking the row ------------------------------------------------------------------------ */
+
+static bool is_same_text(const char *stored, const char *own)
+{
+    return span_equal(client_text(stored), SPAN_TEXT(own));
+}
+
+/* Workers that share a name report different positions for the same state, so any of those is
+ * accepted. With a failure, the position does not decide what is shown. */
+static bool is_row_true(const struct watch_report *report, const struct ca_consumer_info *row)
+{
+    if (!is_same_text(row->name, report->name) ||
+        !is_same_text(row->prefix, report->watch->prefix) ||
+        row->is_starting != report->is_starting || row->expire_s != report->expire_s ||
+        row->flags != (report->flags | CA_REPORT_PRESENCE) ||
+        !is_same_text(row->detail, report->detail))
+        return false;
+    if (report->is_starting)
+        return true;
+    if (!is_same_text(row->failure, report->failure) || row->live != report->live)
+        return false;
+    uint64_t newest = report->is_new_state ? report->used.id : report->synced.id;
+    return report->failure[0] != '\0' || report->sent_position == CONSUMER_UNCHANGED ||
+           (row->position >= report->sent_position && row->position <= newest);
+}
+
+/* Only a complete report that has been stored can be compared with the row. */
+static bool may_check(const struct watch_report *report)
+{
+    return report->sends_status && report->stored == report->version && report->request == NULL &&
+           !report->has_signed_off && report->watch->error.code == CA_OK;
+}
+
+static void on_checked(struct ca *ca, struct client_request *request, const struct message *reply)
+{
+    struct watch_report *report = request->owner;
+    struct ca_consumer_page page = {0};
+    (void)ca;
+    report->check = NULL;
+    if (reply != NULL && may_check(report) && consumer_page_copy(&page, reply) == ERR_NONE &&
+        page.now >= report->stored_ts && (page.count == 0 || !is_row_true(report, &page.at[0])))
+        report->move_version = ++report->version;
+    ca_consumer_page_close(&page);
+}
+
+static void postpone_check(struct watch_report *report)
+{
+    uint32_t random;
+    txid_draw(report->ca->txids, (uint8_t *)&random, sizeof random);
+    report->check_ms = clock_now_ms() + CHECK_MS + random % CHECK_JITTER_MS;
+    if (report->check != NULL)
+        requests_cancel(report->ca, report->check);
+    report->check = NULL;
+}
+
+/* The page starts just before the name, so that the node finds the row by a binary search. */
+static void check_row(struct watch_report *report)
+{
+    if (!may_check(report) || clock_now_ms() < report->check_ms)
+        return;
+    postpone_check(report);
+    struct client_request *request = requests_open(report->ca, MESSAGE_CONSUMER_PAGE);
+    if (request == NULL)
+        return;
+    size_t size = strlen(report->name);
+    memcpy(report->check_after, report->name, size);
+    report->check_after[size - 1]--;
+    if (size < CONSUMER_LONG_NAME_MAX)
+        report->check_after[size] = '~';
+    request->message.consumer_page =
+        (struct message_consumer_page){.pattern = SPAN_TEXT(report->name),
+                                       .after = SPAN_TEXT(report->check_after),
+                                       .limit = 1,
+                                       .consistency = SPAN_TEXT("local")};
+    request->is_background = true;
+    report->check = request;
+    requests_start(report->ca, request, on_checked, report);
+}
 
 /* ---- sending --------------------------------------------------------------------------------- */
 
@@ -127,6 +215,7 @@ static void on_sent(struct ca *ca, struct client_request *request, const struct 
         report->stored = report->sending;
         report->idle_ms = clock_now_ms() + idle_interval_ms(report);
         report->was_denied = false;
+        report->stored_ts = reply != NULL ? max_u64(reply->put_done.ts, reply->put_done.born) : 0;
         if (report->sends_start && !report->is_starting)
             report->not_before_ms = 0;
     } else if (report->sends_status && is_too_new(error)) {
@@ -181,6 +270,7 @@ static void encode(struct watch_report *report, uint64_t now_ms, struct bytes *o
         body.flags = report->flags | CA_REPORT_PRESENCE;
         body.detail = SPAN_TEXT(report->detail);
     }
+    report->sent_position = body.position;
     report->sends_start = body.starting;
     report->sends_level_7 = body.starting || body.live > 0 || body.expire_s > 0;
     consumer_reports_encode(&body, out);
@@ -191,6 +281,7 @@ static void send_report(struct watch_report *report, uint64_t now_ms)
     struct client_request *request;
     report->not_before_ms = now_ms + SEND_MS;
     report->rejection = (struct ca_error){0};
+    postpone_check(report);
     if (put_open(report->ca, NULL, &request) != CA_OK)
         return;
     request->message.put.consumer = true;
@@ -212,7 +303,7 @@ static void send_heartbeat(struct watch_report *report, uint64_t now_ms)
         report->heartbeat_ms = now_ms + HEARTBEAT_MS;
 }
 
-/* A handle ticks at least once a second, which is often enough for heartbeats. */
+/* A handle ticks at least once a second, which is often enough for heartbeats and checks. */
 static void tick(struct ca_watch *watch, uint64_t now_ms)
 {
     if (now_ms >= watch->report->heartbeat_ms)
@@ -223,6 +314,7 @@ static void tick(struct ca_watch *watch, uint64_t now_ms)
     }
     if (now_ms >= due_ms(watch->report))
         send_report(watch->report, now_ms);
+    check_row(watch->report);
     watch->tick_due_ms = due_ms(watch->report);
 }
 
@@ -328,6 +420,8 @@ void watch_report_close(struct watch_report *report)
 {
     if (report != NULL && report->request != NULL)
         requests_cancel(report->ca, report->request);
+    if (report != NULL && report->check != NULL)
+        requests_cancel(report->ca, report->check);
     free(report);
 }
 

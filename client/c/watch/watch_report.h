@@ -5,7 +5,7 @@
  * an idle fleet does not fill the log. A report that fails never ends the watch.
  *
  * In between, the requests of the watch show that it is running. While it makes none, it sends
- * heartbeats. */
+ * heartbeats. It also reads its own row, and repeats the report if someone else has changed it. */
 #ifndef CLIENT_C_WATCH_WATCH_REPORT_H
 #define CLIENT_C_WATCH_WATCH_REPORT_H
 

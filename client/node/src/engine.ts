@@ -23,7 +23,7 @@ const HELLO_NUMBER = 2 ** 32;
 const REPLIES: { [verb: string]: string } = {
   put: "put_done", outcome: "outcome_is", get: "get_is", list: "list_is", scan: "scan_is", estimate: "estimate_is",
   head: "head_is", status: "status_is", consumers: "consumers_are", watch_keys: "watch_page", scan_at: "scan_at_is",
-  key_history: "key_history_is", checkpoints: "checkpoints_are",
+  key_history: "key_history_is", checkpoints: "checkpoints_are", consumer_page: "consumer_page_is",
 };
 /** Requests that older nodes do not know, with their names for an error message. */
 const NEWER_VERBS: { [verb: string]: string } = { watch_keys: "watch()", scan_at: "a read with `at`", key_history: "history()" };

@@ -12,7 +12,8 @@ import type { Ask } from "./watcher.js";
 
 /** The nodes forget a rejected report after 10 minutes, so the retries must be more frequent. */
 const SEND_MS = 1000, RETRY_MAX_MS = 120000, IDLE_MS = 3600000, END_MS = 2000;
-const FAILURE_BYTES_MAX = 200;
+const CHECK_MS = 40000, CHECK_JITTER_MS = 10000;
+const NAME_MAX = 128, FAILURE_BYTES_MAX = 200;
 /** How servers reject a report that they do not know. */
 const TOO_OLD = ["E_UNSUPPORTED", "E_BAD_REQUEST"];
 
@@ -36,6 +37,7 @@ export class Reporter {
   #pauseMs = SEND_MS;
   #timer: NodeJS.Timeout | undefined;
   #sending: Promise<void> | undefined;
+  #checking: AbortController | undefined;
   #isEnding = false;
   readonly #heartbeat: Fields;
   /** The cluster is too old for `flags`. */
@@ -92,7 +94,29 @@ export class Reporter {
     });
   }
 
-  #put(body: Fields): Promise<unknown> {
+  /** Reads its own row until the next report is due, and repeats `stored` if someone else has changed it. */
+  async #checkRow(stored: Fields, storedTs: bigint): Promise<void> {
+    const { name } = this, { signal } = (this.#checking = new AbortController());
+    // Starting just before the name lets the node find the row by a binary search.
+    const after = `${name.slice(0, -1)}${String.fromCharCode(name.charCodeAt(name.length - 1) - 1)}~`.slice(0, NAME_MAX);
+    // Workers that share a name report different positions for the same state, so any of those is accepted.
+    const isTrue = (row: Fields): boolean =>
+      ["name", "prefix", "failure", "flags", "detail", "starting", "expire_s"].every((field) => row[field] === stored[field])
+      && (stored.failure || stored.position === undefined || (row.position >= stored.position && row.position <= (this.#position ?? 0)));
+    while (!this.#hasNews && !this.#isEnding) {
+      await sleep(CHECK_MS + Math.random() * CHECK_JITTER_MS, undefined, { signal, ref: false });
+      const request = new Request("consumer_page", { pattern: name, after, limit: 1, consistency: "local" });
+      request.isCall = false;
+      const page = await this.ask(request, signal).catch(() => undefined);
+      signal.throwIfAborted();
+      if (!page || BigInt(page.born ?? 0) < storedTs || page.consumers.some(isTrue)) continue;
+      this.#hasNews = this.#moves = true;
+      this.#schedule();
+    }
+  }
+
+  #put(body: Fields): Promise<Fields> {
+    this.#checking?.abort();
     const request = new Request("put", { txid: randomBytes(16), born: 0n, consumer: true, body: encode(body) });
     request.isCall = false;
     return this.ask(request, this.#closing.signal);
@@ -114,7 +138,8 @@ export class Reporter {
     this.#hasNews = false;
     this.#earliestMs = nowMs() + SEND_MS;
     try {
-      await this.#put(body);
+      const done = await this.#put(body);
+      if (body.flags) this.#checkRow(body, BigInt(done.ts || done.born || 0)).catch(() => {});
       this.#pauseMs = SEND_MS;
     } catch (error) {
       this.#hasNews = true;
@@ -141,6 +166,7 @@ export class Reporter {
   /** Sends the report that is due, and waits for it for a short time. */
   async close(): Promise<void> {
     this.#isEnding = true;
+    this.#checking?.abort();
     this.engine.heartbeats.delete(this.#heartbeat);
     clearTimeout(this.#timer);
     sleep(END_MS + this.engine.slackMs, undefined, { signal: this.#closing.signal }).then(() => this.#closing.abort(), () => {});

@@ -34,7 +34,7 @@ FIELDS_MAX = 1024  # of a reply or a change
 REPLIES = {"hello": "hello_is", "put": "put_done", "outcome": "outcome_is", "get": "get_is", "list": "list_is",
            "scan": "scan_is", "estimate": "estimate_is", "head": "head_is", "status": "status_is",
            "consumers": "consumers_are", "watch_keys": "watch_page", "scan_at": "scan_at_is",
-           "key_history": "key_history_is", "checkpoints": "checkpoints_are"}
+           "key_history": "key_history_is", "checkpoints": "checkpoints_are", "consumer_page": "consumer_page_is"}
 SEEN = {"put_done": "last_id", "outcome_is": "last_id", "estimate_is": "scanned_to", "head_is": "id",
         "watch_page": "id", "scan_at_is": "id"}
 KEY_FILTER = "a filter by key or prefix"

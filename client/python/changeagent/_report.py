@@ -1,7 +1,8 @@
 """The reports of a named mirror: which state it uses, or could not use. Time is an argument.
 
 A report is sent at the start, after the first state, after each state in which something changed, and otherwise
-once an hour, or three times per hold. At most one is in flight, and at most one is sent per second."""
+once an hour, or three times per hold. At most one is in flight, and at most one is sent per second.
+In between, the mirror reads its own row, and repeats the report if someone else has changed it."""
 from __future__ import annotations
 
 import os
@@ -15,7 +16,8 @@ from .errors import Refused
 from .types import Synced
 
 SEND_MS, IDLE_MS, REJECTED_MS_MAX = 1000, 3600000, 120000  # nodes forget a rejection after 10 minutes
-FAILURE_BYTES_MAX = 200
+CHECK_MS, CHECK_JITTER_MS = 40000, 10000
+NAME_MAX, FAILURE_BYTES_MAX = 128, 200
 TOO_OLD = ("E_UNSUPPORTED", "E_BAD_REQUEST", "E_UNKNOWN_VERB")
 
 
@@ -46,6 +48,8 @@ class Reporter:
         self._owes_status = False             # the last report had to leave it out
         self._send_ms, self._renew_ms, self._pause_ms = 0, NEVER, SEND_MS
         self.request: Optional[Request] = None
+        self._stored: Optional[Dict[str, Any]] = None  # the last report, if it can be compared with the row
+        self._stored_ts = self._check_ms = 0  # its log time; when the row is read next
 
     def announce(self) -> None:
         """Makes a rollout wait for this mirror until its next state has been reported."""
@@ -79,6 +83,36 @@ class Reporter:
             self._owes_status, self._has_news = False, True
         if now_ms >= self.next_ms():
             self._send(engine, now_ms)
+        elif self._stored is not None and not self._has_news and now_ms >= self._check_ms:
+            self._check(engine, self._stored, now_ms)
+
+    def _postpone_check(self, now_ms: int) -> None:
+        self._check_ms = now_ms + CHECK_MS + CHECK_JITTER_MS * os.urandom(1)[0] // 256
+
+    def _is_true(self, row: Any, stored: Dict[str, Any]) -> bool:
+        """Workers that share a name report different positions for the same state, so any of those is accepted."""
+        fields = ("name", "prefix", "failure", "flags", "detail", "starting", "expire_s")
+        if not isinstance(row, dict) or any(row.get(field) != stored.get(field) for field in fields):
+            return False
+        position = row.get("position")
+        return ("failure" in stored or "position" not in stored
+                or (isinstance(position, int) and stored["position"] <= position <= (self._position or 0)))
+
+    def _check(self, engine: Engine, stored: Dict[str, Any], now_ms: int) -> None:
+        def done(_: Request, reply: Optional[Reply]) -> None:
+            if reply is None or self._stored is not stored or (reply.get("born") or 0) < self._stored_ts:
+                return
+            if not any(self._is_true(row, stored) for row in reply.get("consumers") or ()):
+                self._has_news = True
+                self._resets += 1
+
+        name = self._consumer.name
+        after = (name[:-1] + chr(ord(name[-1]) - 1) + "~")[:NAME_MAX]  # lets the node find the row by a binary search
+        request = Request("consumer_page", {"verb": "consumer_page", "pattern": name, "after": after, "limit": 1,
+                                            "consistency": "local"}, done)
+        request.is_call = False
+        self._postpone_check(now_ms)
+        engine.start(request, now_ms)
 
     def finish(self, engine: Engine, now_ms: int) -> None:
         """Sends what has not been stored yet, without a pause. `request` is None once that has succeeded or failed."""
@@ -116,9 +150,12 @@ class Reporter:
                 self._on_failed(engine, request)
             else:
                 self._pause_ms, self._moved = SEND_MS, resets if "move" in body else self._moved
+                self._stored = body if "flags" in body else None
+                self._stored_ts = max(reply.get("ts") or 0, reply.get("born") or 0)
 
         idle_ms = IDLE_MS - IDLE_MS * os.urandom(1)[0] // 2560  # a fleet that starts together drifts apart
-        self._has_news, self._send_ms = False, now_ms + SEND_MS
+        self._has_news, self._send_ms, self._stored = False, now_ms + SEND_MS, None
+        self._postpone_check(now_ms)
         self._renew_ms = NEVER if self.is_starting else now_ms + (min(idle_ms, hold_ms // 3) if hold_ms else idle_ms)
         self.request = Request("put", {"verb": "put", "txid": os.urandom(16), "born": 0, "consumer": True,
                                        "body": pack(body)}, done)

@@ -1,0 +1,10 @@
+/* consumer_page.h - reads a page of consumers, for requests that run in the background. */
+#ifndef CLIENT_C_CALLS_CONSUMER_PAGE_H
+#define CLIENT_C_CALLS_CONSUMER_PAGE_H
+
+#include "client/c/handle/client.h"
+
+/* `into` is a struct ca_consumer_page, which must be closed even after an error. */
+enum err consumer_page_copy(void *into, const struct message *reply);
+
+#endif
