@@ -111,6 +111,8 @@ static enum err fill_page(struct listing *listing, const struct consumer_set *se
         consumer_listing_encode(row, consumer_expiry_lockout(&listing->expiry, row), state,
                                 &listing->rows);
         listing->reply->count++;
+        if (request->limit == 1 && span_equal(row->name, request->pattern))
+            return ERR_NONE; /* a watcher that reads its own row must not cost a scan */
     }
     listing->reply->at_end = true;
     return ERR_NONE;
