@@ -90,6 +90,35 @@ def test_a_status_is_stored_until_the_next_report(sandbox):
     check(consumer_rows(restored(sandbox, cluster, directory)) == rows, "the rows differ after a restore")
 
 
+def test_mirrors_restore_their_reports_and_workers_leave_a_shared_one_alone(sandbox):
+    node, model = one_node(sandbox), Model()
+    api = wait_level(node).places()["api"]
+    model.put(node, [("a/1", b"x")])
+    starts = {"python": python_mirror, "node": node_mirror}
+    wanted = {}
+
+    def shared_rows():
+        return [row for row in consumer_rows(node, pattern="*.shared") if not row.get("starting")]
+    for position in 1, 2:
+        for language, start in starts.items():
+            start(sandbox, api, language + ".shared")
+        wait_for("the workers", 60, lambda: [row["position"] for row in shared_rows()] == [position] * 2, every=0.1)
+        model.put(node, [("b/1", b"x")])
+    before = shared_rows()
+    for language, start in starts.items():
+        for case in "moved", "overwritten", "removed":
+            start(sandbox, api, language + "." + case)
+        wanted |= {language + "." + case: (PRESENCE, None) for case in ("moved", "overwritten", "removed", "shared")}
+    wait_statuses(node, **wanted)
+    for language in starts:
+        check(run_tool(node, "consumer", "set", language + ".moved", "--position", "0")[0] == 0, "set")
+        report(node, language + ".overwritten", prefix="a/", position=3, flags=EDITED)
+        check(run_tool(node, "consumer", "remove", language + ".removed")[0] == 0, "remove")
+    wait_for("the reports", 90, lambda: statuses(node) == wanted and all(row["position"] for row in consumer_rows(node)),
+             every=1)
+    check(shared_rows() == before, "the workers have reported again")
+
+
 def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sandbox):
     node, model = one_node(sandbox), Model()
     api = wait_level(node).places()["api"]
