@@ -114,8 +114,8 @@ def test_mirrors_restore_their_reports_and_workers_leave_a_shared_one_alone(sand
         check(run_tool(node, "consumer", "set", language + ".moved", "--position", "0")[0] == 0, "set")
         report(node, language + ".overwritten", prefix="a/", position=3, flags=EDITED)
         check(run_tool(node, "consumer", "remove", language + ".removed")[0] == 0, "remove")
-    wait_for("the reports", 90, lambda: statuses(node) == wanted and all(row["position"] for row in consumer_rows(node)),
-             every=1)
+    wait_for("the reports", 90,
+             lambda: statuses(node) == wanted and all(row["position"] for row in consumer_rows(node)), every=1)
     check(shared_rows() == before, "the workers have reported again")
 
 
