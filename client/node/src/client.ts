@@ -10,6 +10,7 @@ import { CredentialsFile, defaultKeyFile, type Keys } from "./credentials.js";
 import { Engine, Request, logOnce } from "./engine.js";
 import { Refused, UsageError } from "./errors.js";
 import { Follower } from "./follower.js";
+import type { Access } from "./keepalive.js";
 import { Mirror } from "./mirror.js";
 import type { Fields } from "./msgpack.js";
 import { NODES_MAX, isEndpoint } from "./nodes.js";
@@ -87,6 +88,7 @@ export class Client {
   readonly sockets: Sockets;
   /** @internal */
   readonly followers = new Set<{ close(): Promise<void> }>();
+  readonly #access: Access;
   readonly #reads: Fields;
   #scheduled = false;
   #closed = false;
@@ -106,8 +108,10 @@ export class Client {
     this.engine = new Engine(found, timeoutMs, PATIENCE_MS, logOnce(log, nowMs));
     this.engine.warn = logOnce(options.log ?? ((line) => process.emitWarning(line, "ChangeagentWarning")), nowMs);
     this.engine.wallMs = () => Date.now();
-    const source = path === undefined ? undefined
-      : new CredentialsFile(path, options.keyFile ?? defaultKeyFile(path, options.credentials === undefined), this.engine.warn);
+    const keyFile = path === undefined ? undefined : (options.keyFile ?? defaultKeyFile(path, options.credentials === undefined));
+    const source = path === undefined ? undefined : new CredentialsFile(path, keyFile, this.engine.warn);
+    this.#access = { endpoints: [...found], options: own ? { serverKey: own.serverKeys[0], publicKey: own.publicKey, secretKey: own.secretKey }
+      : { credentials: path, keyFile } };
     const file = source?.read();
     this.engine.certificate = file?.certificate ?? "";
     this.sockets = new Sockets(this.engine, own ?? file?.keys, source, () => this.work());
@@ -348,7 +352,7 @@ export class Client {
   mirror(prefix = "", options: MirrorOptions = {}): Mirror {
     const start = checkMirror(prefix, options);
     if (this.#closed) throw new UsageError("the client is closed", "E_CLOSED");
-    return new Mirror(this, (request, signal) => this.#ask(request, signal), start, options.signal);
+    return new Mirror(this, (request, signal) => this.#ask(request, signal), start, options.signal, this.#access);
   }
 }
 

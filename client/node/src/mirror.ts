@@ -7,6 +7,8 @@ import { checkMs, type MirrorStart, type WaitOptions } from "./calls.js";
 import type { Client } from "./client.js";
 import { checkNames, checkNumber, historyOf, parseCursor, positionOf, printCursor } from "./codec.js";
 import { ChangeagentError, NoLeader, Refused, TimedOut, UsageError } from "./errors.js";
+import { heartbeatOf } from "./heartbeat.js";
+import { Keepalive, type Access } from "./keepalive.js";
 import { MarkerHold } from "./marker.js";
 import { MirrorFile, type SavedState } from "./mirror_file.js";
 import { Reporter } from "./reporter.js";
@@ -41,6 +43,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   readonly #ask: Ask;
   readonly #file: MirrorFile | undefined;
   readonly #reporter: Reporter | undefined;
+  readonly #keepalive: Keepalive | undefined;
   readonly #signal: AbortSignal | undefined;
   readonly #onAbort = (): void => void this.close();
   readonly #closing = new AbortController();
@@ -72,7 +75,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
   #closed: Promise<void> | undefined;
 
   /** @internal */
-  constructor(client: Client, ask: Ask, start: MirrorStart, signal: AbortSignal | undefined) {
+  constructor(client: Client, ask: Ask, start: MirrorStart, signal: AbortSignal | undefined, access: Access) {
     super();
     const { prefix, file, consumer, holdS } = start;
     this.prefix = prefix;
@@ -81,7 +84,8 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#ask = ask;
     this.#signal = signal;
     this.#file = file ? new MirrorFile(file, prefix, client.engine.warn) : undefined;
-    this.#reporter = consumer ? new Reporter(client.engine, ask, consumer, prefix, holdS, () => this.listenerCount("change") > 0) : undefined;
+    this.#reporter = consumer ? new Reporter(client.engine, ask, consumer, prefix, holdS) : undefined;
+    this.#keepalive = consumer ? new Keepalive(access, heartbeatOf(consumer, prefix), client.engine.warn) : undefined;
     this.#restore(this.#file?.load());
     this.#running = this.#run();
     client.followers.add(this);
@@ -351,8 +355,9 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
 
   /** Unlike emit(), it calls all listeners even if one throws, and waits for the promises that they return. */
   #notify(keys: readonly string[], snapshot: Snapshot): void {
-    const calls = this.rawListeners("change").map(async (listener) => listener.call(this, keys, snapshot));
-    this.#outcome = Promise.all(calls).then(() => undefined, (error: unknown) => {
+    const listeners = this.rawListeners("change");
+    const call = (): Promise<unknown> => Promise.all(listeners.map(async (listener) => listener.call(this, keys, snapshot)));
+    this.#outcome = (this.#keepalive && listeners.length > 0 ? this.#keepalive.during(call) : call()).then(() => undefined, (error: unknown) => {
       const reason = error instanceof Error ? String(error.message || error.name) : typeof error === "string" ? error : inspect(error);
       this.#client.engine.warn(`a change listener of the mirror of ${JSON.stringify(this.prefix)} failed:`, reason);
       return reason;
@@ -375,6 +380,7 @@ export class Mirror extends EventEmitter<MirrorEvents> implements Iterable<[stri
     this.#wake();
     await this.#running;
     await setImmediate(); // listeners that have just returned are reported
+    this.#keepalive?.close();
     await Promise.all([this.#file?.close(), this.#reporter?.close()]);
     this.#client.followers.delete(this);
   }

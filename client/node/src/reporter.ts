@@ -41,9 +41,8 @@ export class Reporter {
   /** The cluster is too old for `flags`. */
   #omitsFlags = false;
 
-  /** `mayBlock` says whether a listener could hold up the event loop, and with it the heartbeats. */
   constructor(private readonly engine: Engine, private readonly ask: Ask, private readonly name: string,
-    private readonly prefix: string, private readonly holdS: number, private readonly mayBlock: () => boolean) {
+    private readonly prefix: string, private readonly holdS: number) {
     this.#heartbeat = heartbeatOf(name, prefix);
     engine.heartbeats.set(this.#heartbeat, () => this.#onFlagsAccepted());
   }
@@ -108,7 +107,7 @@ export class Reporter {
   async #send(): Promise<void> {
     if (this.#isStarting) return this.#sendStart();
     const body: Fields = { name: this.name, prefix: this.prefix, history: this.#history, ...this.#failure };
-    if (!this.#omitsFlags && !this.mayBlock()) body.flags = PRESENCE;
+    if (!this.#omitsFlags) body.flags = PRESENCE;
     if (this.holdS) body.hold_s = this.holdS;
     if (this.#position !== undefined) body.position = this.#position;
     if (this.#position !== undefined && this.#moves) [body.move, this.#moves] = [true, false];

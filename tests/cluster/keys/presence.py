@@ -28,7 +28,14 @@ time.sleep(600)
 NODE_MIRROR = """
 const { Client } = await import(process.argv[1]);
 const mirror = new Client(process.argv[2].split(",")).mirror("a/", { consumer: process.argv[3] });
-if (process.argv[4]) mirror.on("change", () => {});
+if (process.argv[4]) mirror.on("change", (keys) => {
+  if (keys.includes("a/slow")) Atomics.wait(new Int32Array(new SharedArrayBuffer(4)), 0, 0, 600000);
+});
+"""
+NODE_READER = """
+const { Client } = await import(process.argv[1]), { readFileSync } = await import("node:fs");
+new Client(process.argv[2], { credentials: process.argv[3] }).mirror("a/", { consumer: "edge.1" })
+  .on("change", () => readFileSync(0) && process.exit(7));
 """
 
 
@@ -99,12 +106,12 @@ def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sa
                  node_mirror(sandbox, api, "node"), node_mirror(sandbox, api, "listener", "yes")]
     watch.run(b"next 1", b"ack", b"flush")
     clone.run(b"next 1")
-    wait_statuses(node, c=(PRESENCE, None), python=(PRESENCE, None), node=(PRESENCE, None), listener=(0, None))
+    wait_statuses(node, c=(PRESENCE, None), python=(PRESENCE, None), node=(PRESENCE, None), listener=(PRESENCE, None))
     model.put(node, [("a/slow", b"x")])
     watch.process.stdin.write(b"poll 600\n")
     watch.process.stdin.flush()
     known_ms = max(row["known_ms"] for row in heard(node))
-    for name in "c", "python", "node":
+    for name in "c", "python", "node", "listener":
         wait_heard_for(node, name, known_ms + 6000)
     check([row["name"] for row in heard(node)] == ["c", "c", "listener", "node", "python"], heard(node))
     for process in processes:
@@ -113,6 +120,18 @@ def test_watchers_are_heard_while_they_are_busy_and_not_while_they_are_paused(sa
     for process in processes:
         process.send_signal(signal.SIGCONT)
     wait_for("their return", 60, lambda: sum(row["age_ms"] < 7000 for row in heard(node)) == 4, every=0.2)
+
+
+def test_a_node_program_exits_cleanly_from_a_listener_that_has_blocked(sandbox):
+    node = patient_node(sandbox)
+    sign(node, "edge", "--read-keys", "a/")
+    need_library()
+    process = sandbox.run(["node", "--input-type=module", "-e", NODE_READER, NODE_LIBRARY, node.api,
+                           node.authority.file("edge")], stdin=subprocess.PIPE, stderr=subprocess.PIPE)
+    wait_for("heartbeats", 60, lambda: any(row["known_ms"] - row["age_ms"] > 6000
+                                           for row in node.operator.ask("presence_page")["watchers"]), every=0.2)
+    errors = process.communicate(b"x", 60)[1]
+    check((process.returncode, errors) == (7, b""), (process.returncode, errors))
 
 
 def test_watchers_are_heard_during_a_slow_download(sandbox):
