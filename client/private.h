@@ -134,6 +134,15 @@ enum node_reach node_reach_of(const struct ca *ca, uint32_t slot);
 /* Sets the timeout of later calls, and returns the previous one. */
 uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms);
 
+/* A call for one slot normally reserves it for its endpoint for good. Between these two, calls have
+ * another timeout, and the slot is afterwards free again for when its member is replaced. */
+struct node_visit {
+    uint32_t slot, timeout_ms;
+    bool was_reserved;
+};
+struct node_visit node_visit_begin(struct ca *ca, uint32_t slot, uint32_t timeout_ms);
+void node_visit_end(struct ca *ca, const struct node_visit *visit);
+
 /* Looks up the SRV records of a name, and calls `add` for each server in the order of RFC 2782.
  * Without records, these are the addresses of the name at the default port for `has_keys`.
  * Blocks for at most wait_ms. Returns why there is no server, as a constant, or NULL. */

@@ -20,3 +20,16 @@ uint32_t node_reach_swap_timeout(struct ca *ca, uint32_t timeout_ms)
     ca->options.timeout_ms = timeout_ms;
     return previous_ms;
 }
+
+struct node_visit node_visit_begin(struct ca *ca, uint32_t slot, uint32_t timeout_ms)
+{
+    bool is_reserved = (ca->endpoints.at[slot].sources & ENDPOINT_FROM_PROGRAM) != 0;
+    return (struct node_visit){slot, node_reach_swap_timeout(ca, timeout_ms), is_reserved};
+}
+
+void node_visit_end(struct ca *ca, const struct node_visit *visit)
+{
+    node_reach_swap_timeout(ca, visit->timeout_ms);
+    if (!visit->was_reserved)
+        ca->endpoints.at[visit->slot].sources &= ~(uint32_t)ENDPOINT_FROM_PROGRAM;
+}
