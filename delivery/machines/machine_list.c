@@ -64,6 +64,7 @@ struct machine_facts machine_facts_of(const struct consumer_states *consumers,
                                   .rollout = consumer_states_of(consumers, info),
                                   .contact = presence_map_find(presence, info->name),
                                   .gap = presence->gap_count > 0 ? presence->gaps : NULL,
+                                  .is_cluster_starting = presence->is_starting,
                                   .now_ns = max_u64(consumers->now_ns, presence->now_ns)};
 }
 
@@ -129,13 +130,25 @@ static void write_machine(const struct machine *machine, struct json_out *json)
     json_out_end(json, '}');
 }
 
+static void write_counts(const uint64_t counts[MACHINE_STATES], struct json_out *json)
+{
+    uint64_t total = 0;
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+        total += counts[state];
+    json_out_number(json, "total", total);
+    json_out_begin(json, "counts", '{');
+    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
+        json_out_number(json, machine_state_name(state), counts[state]);
+    json_out_end(json, '}');
+}
+
 static void write_groups(const struct machine_list *list, struct json_out *json)
 {
     json_out_begin(json, "prefixes", '[');
     for (uint32_t i = 0; i < list->group_count; i++) {
         json_out_begin(json, NULL, '{');
         json_out_string(json, "prefix", list->groups[i].prefix);
-        machine_list_write_counts(list->groups[i].counts, json);
+        write_counts(list->groups[i].counts, json);
         json_out_end(json, '}');
     }
     json_out_end(json, ']');
@@ -163,7 +176,7 @@ void machine_list_write(const struct machine_list *list, const struct machine_se
 {
     uint64_t matched = 0;
     json_out_number(json, "now", list->now_ns);
-    machine_list_write_counts(list->counts, json);
+    write_counts(list->counts, json);
     write_groups(list, json);
     write_gaps(&list->presence, json);
     json_out_begin(json, "machines", '[');
@@ -177,16 +190,4 @@ void machine_list_write(const struct machine_list *list, const struct machine_se
     }
     json_out_end(json, ']');
     json_out_number(json, "matched", matched);
-}
-
-void machine_list_write_counts(const uint64_t counts[MACHINE_STATES], struct json_out *json)
-{
-    uint64_t total = 0;
-    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
-        total += counts[state];
-    json_out_number(json, "total", total);
-    json_out_begin(json, "counts", '{');
-    for (enum machine_state state = 0; state < MACHINE_STATES; state++)
-        json_out_number(json, machine_state_name(state), counts[state]);
-    json_out_end(json, '}');
 }

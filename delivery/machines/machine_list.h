@@ -81,7 +81,4 @@ bool machine_is_selected(const struct machine *machine, uint32_t states);
 void machine_list_write(const struct machine_list *list, const struct machine_selection *selection,
                         struct json_out *json);
 
-/* Writes only `total` and `counts`. */
-void machine_list_write_counts(const uint64_t counts[MACHINE_STATES], struct json_out *json);
-
 #endif

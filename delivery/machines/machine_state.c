@@ -5,7 +5,7 @@
 
 #include <strings.h>
 
-enum { NS_PER_MS = 1000000 };
+enum { NS_PER_MS = 1000000, SKEW_MS = 2000 };
 
 static const char *const state_names[] = {
     [MACHINE_SILENT] = "silent",       [MACHINE_FAILED] = "failed",
@@ -28,10 +28,24 @@ static bool is_unheard(const struct machine_facts *facts)
     return !has_flag(facts, CA_REPORT_ONCE) && machine_seen_ms(facts) >= PRESENCE_SILENT_MS;
 }
 
+/* The report of a mirror that is starting has no flags, but a heartbeat accompanies it. */
+static bool sends_heartbeats(const struct machine_facts *facts)
+{
+    return has_flag(facts, CA_REPORT_PRESENCE) ||
+           (facts->report->is_starting && facts->contact.age_ms <= report_age_ms(facts) + SKEW_MS);
+}
+
+static bool is_overdue(const struct machine_facts *facts)
+{
+    return is_unheard(facts) &&
+           (sends_heartbeats(facts) || report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS);
+}
+
+/* After a long outage, or the restore of an old backup, all reports are old. */
 static bool is_silent(const struct machine_facts *facts)
 {
-    return is_unheard(facts) && ((has_flag(facts, CA_REPORT_PRESENCE) && facts->gap == NULL) ||
-                                 report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS);
+    return is_overdue(facts) && !facts->is_cluster_starting &&
+           (facts->gap == NULL || report_age_ms(facts) >= MACHINE_REPORT_SILENT_MS);
 }
 
 /* A rollout also fails for a machine that has become unhealthy, which has no `failure`. */
@@ -72,7 +86,7 @@ enum machine_state machine_state_of(const struct machine_facts *facts)
         return MACHINE_UNHEALTHY;
     if (has_flag(facts, CA_REPORT_EDITED))
         return MACHINE_EDITED;
-    if (is_unheard(facts) && has_flag(facts, CA_REPORT_PRESENCE))
+    if (is_overdue(facts))
         return MACHINE_UNKNOWN;
     if (has_flag(facts, CA_REPORT_TRYING | CA_REPORT_REVERTING))
         return MACHINE_TRYING;

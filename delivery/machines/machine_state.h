@@ -27,6 +27,7 @@ struct machine_facts {
     enum rollout_state rollout; /* for the newest change */
     struct presence_contact contact;
     const struct presence_gap *gap; /* the first member that did not answer; NULL: all did */
+    bool is_cluster_starting;       /* as `is_starting` in presence_map.h */
     uint64_t now_ns;                /* log time */
 };
 

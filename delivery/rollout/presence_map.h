@@ -25,7 +25,9 @@ struct presence_gap {
 struct presence_map {
     struct presence_gap gaps[CA_MEMBERS_MAX];
     uint32_t gap_count;
-    uint64_t now_ns; /* the latest log time of a member */
+    bool lacks_endpoints; /* there are more members than endpoints */
+    bool is_starting;     /* every member that has answered has just started */
+    uint64_t now_ns;      /* the latest log time of a member */
     struct string_table names;
     struct bytes newest, processes;
 };

@@ -19,7 +19,8 @@ struct survey {
     const char *pattern;
     struct ca_members members; /* none if they could not be read */
     bool is_done[CA_MEMBERS_MAX];
-    uint32_t open_count, reply_count; /* of members to ask, and of endpoints that have replied */
+    uint32_t open_count, reply_count;  /* of members to ask, and of endpoints that have replied */
+    bool has_new_member, has_listened; /* among those that have answered */
     struct source sources[PRESENCE_HANDLES_MAX + 1];
     uint32_t source_count;
 };
@@ -47,6 +48,8 @@ static const char *read_pages(struct survey *survey, struct ca *ca, int slot)
         survey->presence->now_ns = max_u64(survey->presence->now_ns, page.now);
         ca_presence_page_close(&page);
     }
+    survey->has_new_member = survey->has_new_member || listening_ms < PRESENCE_SILENT_MS;
+    survey->has_listened = survey->has_listened || listening_ms >= PRESENCE_SILENT_MS;
     return listening_ms < PRESENCE_SILENT_MS ? "has just started" : NULL;
 }
 
@@ -65,7 +68,7 @@ static bool claim_member(struct survey *survey, const char *node)
 static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
 {
     struct ca_status status;
-    uint32_t timeout_ms = node_reach_swap_timeout(ca, REPLY_MS);
+    struct node_visit visit = node_visit_begin(ca, slot, REPLY_MS);
     bool has_replied = ca_status(ca, (int)slot, &status) == CA_OK;
     survey->reply_count += has_replied;
     if (has_replied && claim_member(survey, status.node)) {
@@ -75,7 +78,7 @@ static void ask_node(struct survey *survey, struct ca *ca, uint32_t slot)
                                  status.name[0] != '\0' ? status.name : status.node, reason);
     }
     ca_status_close(&status);
-    node_reach_swap_timeout(ca, timeout_ms);
+    node_visit_end(ca, &visit);
 }
 
 /* ---- all of them ----------------------------------------------------------------------------- */
@@ -126,6 +129,7 @@ static const char *explain_missing(const struct survey *survey)
     unanswered -= survey->reply_count;
     if (unanswered >= survey->open_count)
         return no_reply;
+    survey->presence->lacks_endpoints = true;
     return unanswered == 0 ? "is not among the endpoints"
                            : "does not reply, or is not among the endpoints";
 }
@@ -160,5 +164,6 @@ void presence_survey(struct presence_map *presence, struct ca *ca,
         for (uint32_t i = 0; i < survey->source_count; i++)
             ca_poll(survey->sources[i].ca, POLL_MS);
     note_missing(survey);
+    presence->is_starting = survey->has_new_member && !survey->has_listened;
     bytes_free(survey);
 }

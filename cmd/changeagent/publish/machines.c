@@ -117,6 +117,9 @@ static void print_notes(const struct machine_list *list, bool is_stale)
         print_stderr("%s %s, so the unknown machines may be connected there", gap.member,
                      gap.reason);
     }
+    if (list->counts[MACHINE_UNKNOWN] > 0 && list->presence.lacks_endpoints)
+        print_stderr("name all members in --endpoints, or use credentials, with which the command "
+                     "finds the API addresses that `changeagent member list` shows");
 }
 
 /* Only the machines that are listed count. */

@@ -47,6 +47,18 @@ TEST(an_earlier_watcher_is_silent_after_two_hours_and_a_single_sync_never)
     CHECK(is(facts, MACHINE_OK, ""));
 }
 
+TEST(a_mirror_that_dies_while_it_starts_is_silent)
+{
+    struct machine_facts facts = facts_of(0, 60000, 60000);
+    report.is_starting = true;
+    facts.rollout = ROLLOUT_BEHIND;
+    CHECK(is(facts, MACHINE_SILENT, ""));
+    facts.contact.age_ms = 70000; /* an earlier release has replaced the one that was heard */
+    CHECK(is(facts, MACHINE_BEHIND, "starting"));
+    facts.contact.age_ms = NEVER;
+    CHECK(is(facts, MACHINE_BEHIND, "starting"));
+}
+
 TEST(a_member_that_does_not_answer_is_named_until_the_report_is_two_hours_old)
 {
     struct machine_facts facts = facts_of(CA_REPORT_PRESENCE, NEVER, HOUR_MS);
