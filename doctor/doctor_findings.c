@@ -9,26 +9,13 @@ const char *doctor_level_name(enum doctor_level level)
     return names[level];
 }
 
-static const struct {
-    const char *name;
-    bool needs_person;
-} kinds[] = {
-#define ALERT(id, name) {#name, true},
-#define NOTE(id, name)  {#name, false},
+static const char *const kind_names[] = {
+#define ALERT(id, name) #name,
+#define NOTE(id, name)  #name,
 #include "doctor/finding_kinds.def"
 #undef ALERT
 #undef NOTE
 };
-
-const char *finding_kind_name(enum finding_kind kind)
-{
-    return kinds[kind].name;
-}
-
-bool finding_kind_needs_person(enum finding_kind kind)
-{
-    return kinds[kind].needs_person;
-}
 
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json)
 {
@@ -37,7 +24,7 @@ void doctor_write_finding(const struct doctor_finding *finding, struct json_out 
     json_out_string(json, "subject", finding->subject);
     json_out_string(json, "text", finding->text);
     json_out_string(json, "remedy", finding->remedy);
-    json_out_string(json, "kind", finding_kind_name(finding->kind));
+    json_out_string(json, "kind", kind_names[finding->kind]);
     json_out_end(json, '}');
 }
 

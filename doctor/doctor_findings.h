@@ -39,12 +39,6 @@ struct doctor_findings {
 /* Returns "ok", "warn" or "bad". */
 const char *doctor_level_name(enum doctor_level level);
 
-/* The name in JSON and in metrics, such as "member_down". */
-const char *finding_kind_name(enum finding_kind kind);
-
-/* Returns true for an ALERT of finding_kinds.def. */
-bool finding_kind_needs_person(enum finding_kind kind);
-
 /* Writes a finding as an object. */
 void doctor_write_finding(const struct doctor_finding *finding, struct json_out *json);
 
