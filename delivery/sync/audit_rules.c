@@ -124,6 +124,9 @@ void audit_rules_see(struct audit_rules *rules, const struct audit_facts *facts)
 {
     bool has_switched = facts->version != rules->facts.version;
     bool has_changed = has_switched || facts->is_loaded != rules->facts.is_loaded;
+    /* A version that is replaced before its first health run is presumed to have worked. */
+    if (has_switched && rules->facts.version != 0 && rules->health.state == HEALTH_UNKNOWN)
+        rules->health.state = HEALTH_PASSED;
     rules->facts = *facts;
     if (has_changed)
         note_change(rules, facts->now_ms);

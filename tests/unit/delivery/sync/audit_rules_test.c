@@ -61,11 +61,22 @@ TEST(a_failed_run_is_repeated_until_the_interval_has_passed)
     CHECK(!rules.is_verifying && rules.shown_health.state == HEALTH_REGRESSED);
 }
 
-TEST(only_a_change_after_a_pass_is_a_regression)
+TEST(the_first_version_of_a_machine_is_no_regression)
+{
+    facts = (struct audit_facts){.now_ms = 1000};
+    audit_rules_open(&rules, &(struct audit_options){true, 100, 15000}, &(struct health){0},
+                     &facts);
+    facts.is_loaded = true;
+    change();
+    run_health("no");
+    CHECK(rules.shown_health.state == HEALTH_FAILED);
+}
+
+TEST(a_change_is_a_regression_unless_health_has_failed_before_it)
 {
     static const enum health_state after[][3] = {
         /* stored, after a start, after a change */
-        {HEALTH_UNKNOWN, HEALTH_FAILED, HEALTH_FAILED},
+        {HEALTH_UNKNOWN, HEALTH_FAILED, HEALTH_REGRESSED},
         {HEALTH_PASSED, HEALTH_FAILED, HEALTH_REGRESSED},
         {HEALTH_CHANGED, HEALTH_REGRESSED, HEALTH_REGRESSED},
         {HEALTH_FAILED, HEALTH_FAILED, HEALTH_FAILED},
