@@ -13,7 +13,6 @@
 enum {
     PRESENCE_NAMES_MAX = 8 * CONSUMER_SET_MAX,
     PRESENCE_PROCESSES_MAX = 4, /* of one name; the one that was heard longest ago is replaced */
-    PRESENCE_SILENT_MS = 30000,
     PRESENCE_PAGE_NAMES_MAX = 1000,
     PRESENCE_PAGE_STEPS_MAX = 16384,
     PRESENCE_LEVELS = 12,

@@ -6,9 +6,9 @@
 
 #include "client/operate.h"
 #include "common/string_table.h"
+#include "protocol/tables/consumer_set.h"
 
 enum {
-    PRESENCE_SILENT_MS = 30000,
     PRESENCE_POLLING_MS = 15000, /* a process that has missed two polls has probably exited */
     /* Members are asked at different times, and a process may start before its predecessor exits.
      */

@@ -13,6 +13,7 @@ enum {
     CONSUMER_LONG_NAME_MAX = 128,
     CONSUMER_PREFIX_MAX = 1024,
     CONSUMER_FAILURE_MAX = 200,
+    PRESENCE_SILENT_MS = 30000, /* a watcher that no node has heard for this long is silent */
     CONSUMER_DETAIL_MAX = 200,
 };
 
