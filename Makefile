@@ -69,7 +69,7 @@ FOLDERS_changeagent-discovery     := discovery protocol common
 FOLDERS_changeagent-checkpointer  := checkpointer client/sqlite client/config client/c protocol common
 FOLDERS_changeagent-gateway       := gateway $(DELIVERY_SHARED) doctor client/config client/c protocol common
 FOLDERS_changeagent-validator     := validator protocol common
-FOLDERS_changeagent-outbox        := outbox delivery/diff delivery/format client/config client/c protocol common
+FOLDERS_changeagent-outbox        := outbox client/config client/c protocol common
 FOLDERS_changeagent               := cmd/changeagent delivery doctor client/program client/sqlite client/config client/c protocol common
 
 PROGRAMS := changeagentd changeagent-consensus changeagent-storage changeagent-api changeagent-discovery changeagent \

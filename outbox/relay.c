@@ -3,7 +3,6 @@
 #include "client/private.h"
 #include "common/log.h"
 #include "common/service.h"
-#include "delivery/diff/kept_marks.h"
 #include "outbox/outbox_options.h"
 #include "outbox/outbox_schema.h"
 #include "outbox/put_outcome.h"
@@ -115,20 +114,6 @@ static void new_write(struct relay *relay, struct ca_write *write)
     }
 }
 
-/* The changes then borrow from `marks`. */
-static void keep_marks(struct relay *relay, struct kept_marks *marks)
-{
-    struct outbox_changes *changes = &relay->changes;
-    for (;; kept_marks_close(marks)) {
-        marks->probes.is_linearizable = true;
-        if (kept_marks_read(marks, relay->ca, changes->at, changes->count))
-            break;
-        note_wait(relay, "log_waits", marks->probes.error.detail);
-        pause_ms(RETRY_MS);
-    }
-    memcpy(changes->at, marks->changes, changes->count * sizeof *changes->at);
-}
-
 /* Otherwise it lets rows gather: many small puts would take processor and disk from the writers. */
 static bool is_behind(const struct relay *relay)
 {
@@ -158,8 +143,6 @@ static enum err step(struct relay *relay)
     if (put->batch.count == 0)
         return ERR_NONE;
     outbox_changes_read(&relay->database, &relay->changes);
-    SCOPED(kept_marks) marks = {0};
-    keep_marks(relay, &marks);
     put->arrived = send_noted(relay, &outcome);
     if (put->arrived && !is_behind(relay))
         pause_ms(relay->options.poll_ms);
@@ -200,6 +183,7 @@ static int open_client(struct relay *relay)
     client_config_close(&relay->options.client);
     if (code == CA_OK) {
         timeout_restart_on_progress(relay->ca);
+        puts_keep_marks(relay->ca, false);
         return EXIT_DONE;
     }
     fprintf(stderr, "changeagent-outbox: cannot create a client for the cluster; check "

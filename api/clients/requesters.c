@@ -194,9 +194,7 @@ void requesters_filter(struct api *api, const struct frontend_route *route, stru
     bool is_known = limits != NULL || requesters_may_read(api, route);
     if (is_known && (limits == NULL || limits->read.all))
         return;
-    bool has_only_marks =
-        message->type == MESSAGE_KEY_HISTORY_IS && message->key_history_is.marks_only;
-    bool by_key = is_known && (has_only_marks || key_prefixes_cover(&limits->read_keys, key));
+    bool by_key = is_known && key_prefixes_cover(&limits->read_keys, key);
     uint64_t request = message->request;
     if ((!is_known && shows_changes(message->type)) ||
         (!by_key && reply_filter_is_all_or_nothing(message->type)) ||

@@ -272,15 +272,6 @@ static bool may_scan(const struct certificate *certificate, struct span prefix)
            key_prefixes_cover(&certificate->read_keys, prefix);
 }
 
-/* A writer needs the private mark of a key in order to keep it. */
-static bool may_read_marks(const struct certificate *certificate, const struct message *message)
-{
-    const struct message_key_history *history = &message->key_history;
-    return message->type == MESSAGE_KEY_HISTORY && history->marks_only &&
-           (certificate->write.all || terms_cover(&certificate->write, history->key) ||
-            key_prefixes_cover(&certificate->write_keys, history->key));
-}
-
 static struct refusal check_certificate(const struct requester *requester,
                                         const struct message *message, char detail[AUTH_DETAIL_MAX])
 {
@@ -291,8 +282,6 @@ static struct refusal check_certificate(const struct requester *requester,
     if (refusal.err != ERR_NONE || certificate->role == CERTIFICATE_OPERATOR)
         return refusal;
     struct span key;
-    if (may_read_marks(certificate, message))
-        return ALLOWED;
     if (needs_all_keys(message, &key))
         return check_all_keys(certificate, key, detail);
     if (message->type == MESSAGE_SCAN && certificate_may_read(certificate) &&
@@ -450,7 +439,7 @@ struct refusal auth_narrow(const struct certificate *certificate, struct read_qu
     if (read->all)
         return ALLOWED;
     query->has_since_hash = false;
-    if (query->marks_only || key_prefixes_cover(&certificate->read_keys, auth_key_of(query)))
+    if (key_prefixes_cover(&certificate->read_keys, auth_key_of(query)))
         return ALLOWED;
     if (!terms_allow_any(read))
         return deny_outside_keys(certificate, detail);

@@ -3,9 +3,10 @@
 #include "protocol/log/entry.h"
 #include "protocol/wire.h"
 
-/* Appends the changes, and notes in `mark` which of them inherit. The others keep their bytes. */
-static bool encode_changes(struct span body, struct inheritance *mark, struct key_tags *known,
-                           struct bytes *out, uint32_t *count)
+/* Appends the changes, and notes in `mark` which of them inherit tags. Those that inherit nothing
+ * keep their bytes. */
+static bool encode_changes(struct span body, bool keeps_marks, struct inheritance *mark,
+                           struct key_tags *known, struct bytes *out, uint32_t *count)
 {
     struct change_walk walk;
     struct change change;
@@ -13,28 +14,38 @@ static bool encode_changes(struct span body, struct inheritance *mark, struct ke
     *count = walk.left;
     struct span before = walk.rest;
     for (uint32_t i = 0; change_walk_next(&walk, &change); i++, before = walk.rest) {
-        if (!inheritance_is_needed_by(&change)) {
-            bytes_append(out, before.data, before.size - walk.rest.size);
-            if (change.key.size > 0)
-                key_tags_set(known, change.key, &change.tags);
-            continue;
-        }
-        if (out->size > ENTRY_BODY_MAX || !key_tags_find(known, change.key, &change.tags))
+        SCOPED(bytes) headers = {0};
+        bool is_heir = inheritance_is_needed_by(&change);
+        if (is_heir &&
+            (out->size > ENTRY_BODY_MAX || !key_tags_find(known, change.key, &change.tags)))
             return false;
-        inheritance_add_heir(mark, i);
-        change_body_add(out, &change);
+        if (inheritance_keeps_mark(&change, is_heir || keeps_marks) &&
+            key_tags_is_private(known, change.key)) {
+            private_mark_set(change.headers, &headers);
+            change.headers = bytes_span(&headers);
+        }
+        if (is_heir || headers.size > 0)
+            change_body_add(out, &change);
+        else
+            bytes_append(out, before.data, before.size - walk.rest.size);
+        if (is_heir)
+            inheritance_add_heir(mark, i);
+        else if (change.key.size > 0)
+            key_tags_set(known, change.key, &change.tags);
+        if (change.key.size > 0)
+            key_tags_set_private(known, change.key, private_mark_is_in(change.headers));
     }
     return true;
 }
 
-uint32_t inherited_body_list_keys(struct span body, struct bytes *keys)
+uint32_t inherited_body_list_keys(struct span body, bool keeps_marks, struct bytes *keys)
 {
     struct change_walk walk;
     struct change change;
     uint32_t count = 0;
     change_walk_begin(&walk, body);
     while (change_walk_next(&walk, &change)) {
-        if (!inheritance_is_needed_by(&change))
+        if (!inheritance_is_needed_by(&change) && !inheritance_keeps_mark(&change, keeps_marks))
             continue;
         wire_pack_text(keys, change.key);
         count++;
@@ -42,13 +53,13 @@ uint32_t inherited_body_list_keys(struct span body, struct bytes *keys)
     return count;
 }
 
-bool inherited_body_encode(struct span body, struct inheritance *mark, struct key_tags *known,
-                           struct bytes *out)
+bool inherited_body_encode(struct span body, bool keeps_marks, struct inheritance *mark,
+                           struct key_tags *known, struct bytes *out)
 {
     SCOPED(bytes) changes = {0}, encoded_mark = {0};
     struct change_terms terms = change_body_terms(body);
     uint32_t count;
-    if (!encode_changes(body, mark, known, &changes, &count))
+    if (!encode_changes(body, keeps_marks, mark, known, &changes, &count))
         return false;
     mark->body_hash = change_body_hash(body, true);
     mark->body_size = (uint32_t)body.size;

@@ -104,7 +104,6 @@ struct refusal key_requests_history(const struct node_state *state,
     out->read.key = history->key;
     out->read.before = history->before;
     out->read.headers_only = history->headers_only;
-    out->marks_only = history->marks_only;
     out->read.since = history->before > 0 ? history->before - 1 : 0;
     out->wait_for_id = max_u64(out->read.since, history->min_id);
     struct refusal refusal = set_page(history->limit, REQUEST_LIMIT_DEFAULT, history->bytes, out);

@@ -40,6 +40,7 @@ struct pending_write {
     uint64_t body_hash;   /* of a put: as in each of its waiters */
     bool counted;         /* against a quota */
     bool is_name;         /* records the name of a writer, which no client asked for */
+    bool keeps_marks;     /* its client has set `keep_private` */
     uint32_t copies;      /* proposed so far, each of which may still reach the log */
     struct write_waiter *waiters;
     uint32_t waiter_count, waiter_capacity;

@@ -60,7 +60,6 @@ struct read_query {
     bool allows_stale;    /* a stale replica may ignore max_lag_ms */
     bool may_be_partial;  /* changes before its end time may be missing here: the reply is stale */
     bool by_key;          /* it reads the collection; for get and scan `keys` is the query */
-    bool marks_only;      /* as in key_history */
     bool counts_only;     /* the changes of `read` are only counted */
     bool exact;           /* counts_only: and each is read for its size */
     struct message_scan_keys keys; /* without ticket */

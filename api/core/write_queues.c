@@ -39,6 +39,12 @@ static void unlink_write(struct queued_write *queued)
     queue->lookup = 0;
 }
 
+static void set_inheriting(struct queued_write *queued)
+{
+    queued->queue->inheriting += !queued->inherits;
+    queued->inherits = true;
+}
+
 static struct write_queue *add_queue(struct write_queues *queues, uint64_t connection)
 {
     struct write_queue *queue = bytes_zeroed(1, sizeof *queue);
@@ -69,7 +75,7 @@ struct write_queue *write_queues_add(struct write_queues *queues, uint64_t conne
                                      const struct pending_write *newest)
 {
     struct write_queue *queue = add_queue(queues, connection);
-    if (writes->table.count == queues->writes + 1)
+    if (newest != NULL && writes->table.count == queues->writes + 1)
         return queue; /* all older writes are in other queues */
     for (struct pending_write *at = hash_table_oldest(&writes->table); at != newest;
          at = hash_table_newer(&at->link)) {
@@ -176,8 +182,24 @@ void write_queues_set_stale(struct write_queues *queues, struct pending_write *w
 {
     if (write->queued == NULL || write->queued->ticket != ticket)
         return;
+    if (write->keeps_marks)
+        set_inheriting(write->queued);
     write->copies -= write->copies > 0;
     write->queued->queue->window = 1; /* every write after a stale one is logged in vain */
+    write_queues_set_waiting(queues, write->queued);
+}
+
+void write_queues_require_lookup(struct write_queues *queues, const struct pending_writes *writes,
+                                 struct pending_write *write)
+{
+    if (!write->keeps_marks || (write->queued != NULL && write->queued->proposal.size > 0))
+        return;
+    struct write_queue *queue = write_queues_find(queues, write->connection);
+    if (write->queued == NULL && queue == NULL)
+        queue = write_queues_add(queues, write->connection, writes, NULL);
+    if (write->queued == NULL)
+        write_queues_append(queues, queue, write, false);
+    set_inheriting(write->queued);
     write_queues_set_waiting(queues, write->queued);
 }
 
@@ -185,6 +207,7 @@ void write_queues_restart(struct write_queues *queues, const struct pending_writ
 {
     for (struct pending_write *at = hash_table_oldest(&writes->table); at != NULL;
          at = hash_table_newer(&at->link)) {
+        write_queues_require_lookup(queues, writes, at);
         if (at->queued == NULL)
             continue;
         at->queued->queue->lookup = 0;

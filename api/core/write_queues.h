@@ -16,7 +16,7 @@ struct queued_write {
     struct write_queue *queue;
     struct queued_write *previous, *next;
     uint64_t ticket;        /* rises in the order of the queue */
-    bool inherits;          /* it contains a deletion without tags */
+    bool inherits;          /* it needs a lookup, as a deletion without tags does */
     bool is_retry;          /* the client has sent it before */
     bool is_validated;      /* its last proposal, with the inherited tags, concerns a validator */
     bool in_flight;         /* it is proposed and has not come back as stale */
@@ -59,7 +59,7 @@ void write_queues_close(struct write_queues *queues);
 struct write_queue *write_queues_find(const struct write_queues *queues, uint64_t connection);
 
 /* Creates the queue of a connection that has none. It begins with the connection's writes that are
- * older than `newest`, which count as in flight. */
+ * older than `newest`, or with all if that is NULL; they count as in flight. */
 struct write_queue *write_queues_add(struct write_queues *queues, uint64_t connection,
                                      const struct pending_writes *writes,
                                      const struct pending_write *newest);
@@ -92,6 +92,11 @@ void write_queues_finish(struct write_queues *queues, struct pending_write *writ
 /* Apply has found a copy with this ticket stale. Copies of other nodes have other tickets. */
 void write_queues_set_stale(struct write_queues *queues, struct pending_write *write,
                             uint64_t ticket);
+
+/* Makes a write that keeps private marks wait for a lookup, because a copy that was proposed
+ * without one may be stale. */
+void write_queues_require_lookup(struct write_queues *queues, const struct pending_writes *writes,
+                                 struct pending_write *write);
 
 /* Storage has restarted, so lookups and stale effects may have been lost. */
 void write_queues_restart(struct write_queues *queues, const struct pending_writes *writes);

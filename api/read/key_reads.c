@@ -5,8 +5,6 @@
 
 #include "api/clients/clients.h"
 #include "common/time_text.h"
-#include "protocol/log/private_mark.h"
-#include "protocol/wire.h"
 
 #include <inttypes.h>
 #include <stdio.h>
@@ -292,22 +290,6 @@ static void answer_search(struct api *api, const struct message_past_read *read,
     out->head_is.contact_ms = status_contact_ms(api);
 }
 
-static void keep_only_marks(struct span rows, struct bytes *out)
-{
-    static const uint8_t no_hash[HASH_SIZE];
-    SCOPED(bytes) mark = {0};
-    struct span row, hash;
-    struct change change;
-    uint64_t id, ts;
-    private_mark_set((struct span){0}, PRIVATE_VALUE, &mark);
-    while (wire_take(&rows, &row) && change_row_decode(row, &id, &ts, &hash, &change) == ERR_NONE) {
-        struct change bare = {.has_key = true, .key = change.key, .removes = change.removes};
-        if (private_mark_is_in(change.headers))
-            bare.headers = bytes_span(&mark);
-        change_row_encode_without_data(id, ts, no_hash, &bare, out);
-    }
-}
-
 struct pending_read *key_reads_on_past(struct api *api, const struct message_past_read *read)
 {
     struct pending_read *pending = find_query(api, read->ticket, false);
@@ -318,12 +300,7 @@ struct pending_read *key_reads_on_past(struct api *api, const struct message_pas
     uint64_t cpu_us =
         cpu_limits_end_query(api, pending, read->cpu_us, read->count, read->rows.size);
     enum err err = answer_error_of(read->error);
-    SCOPED(bytes) marks = {0};
-    bool marks_only = pending->query.marks_only;
-    if (marks_only)
-        keep_only_marks(read->rows, &marks);
-    struct span changes =
-        answer_rows(read->count, marks_only ? bytes_span(&marks) : read->rows, &api->texts);
+    struct span changes = answer_rows(read->count, read->rows, &api->texts);
     if (err == ERR_TRUNCATED) {
         answer_too_early(api, read, detail, sizeof detail, &reply);
     } else if (err != ERR_NONE) {
@@ -333,9 +310,8 @@ struct pending_read *key_reads_on_past(struct api *api, const struct message_pas
     } else if (pending->verb == MESSAGE_HEAD) {
         answer_search(api, read, cpu_us, &reply);
     } else if (pending->verb == MESSAGE_KEY_HISTORY) {
-        reply.key_history_is =
-            (struct message_key_history_is){changes,       read->at_end, read->id, read->first_id,
-                                            api->state.ts, cpu_us,       false,    marks_only};
+        reply.key_history_is = (struct message_key_history_is){
+            changes, read->at_end, read->id, read->first_id, api->state.ts, cpu_us, false};
     } else {
         reply.type = MESSAGE_SCAN_AT_IS;
         reply.scan_at_is = (struct message_scan_at_is){

@@ -1,4 +1,5 @@
-/* deletions.c - proposes the writes of a connection that deletes keys without naming tags.
+/* deletions.c - proposes the writes of a connection that deletes keys without naming tags, or
+ * writes keys whose private marks it keeps.
  *
  * The queue of such a connection (write_queues.h) is proposed in rounds. A round begins when none
  * of its writes is in flight. It looks up the tags of the keys that its writes delete, puts them
@@ -23,6 +24,12 @@ static struct entry entry_of(const struct queued_write *queued)
     return entry;
 }
 
+static bool keeps_marks(const struct api *api, const struct queued_write *queued)
+{
+    return queued->write->keeps_marks &&
+           api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
+}
+
 /* Proposes the first write of a queue as the client sent it. */
 static void release_first(struct api *api, struct write_queue *queue)
 {
@@ -35,7 +42,7 @@ static void release_first(struct api *api, struct write_queue *queue)
 
 /* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
  * passed. */
-static bool concerns_validator(const struct api *api, const struct entry *entry)
+bool deletions_concerns_validator(const struct api *api, const struct entry *entry)
 {
     const struct validators *validators = &api->state.validators;
     struct change_walk walk;
@@ -70,7 +77,7 @@ static bool belongs_aside(const struct api *api, const struct queued_write *queu
     const struct entry entry = entry_of(queued);
     struct change_walk walk;
     struct change change;
-    if (queued->is_validated || concerns_validator(api, &entry))
+    if (queued->is_validated || deletions_concerns_validator(api, &entry))
         return true;
     if (entry.kind != ENTRY_DATA || keys->count == 0)
         return false;
@@ -123,7 +130,7 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
  * and none of them names a write of the other queue. */
 static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
 {
-    queued->is_validated = concerns_validator(api, proposal);
+    queued->is_validated = deletions_concerns_validator(api, proposal);
     if (queued->is_validated && queued->queue->side != NULL) {
         write_queues_set_ready(&api->write_queues, queued->queue);
         return false;
@@ -196,12 +203,15 @@ static bool send_next(struct api *api, struct queued_write *queued, struct key_t
     struct inheritance mark = {.ticket = queued->ticket};
     if (!set_after(queued, &mark))
         return false;
-    if (entry.kind != ENTRY_DATA || !inherited_body_encode(entry.body, &mark, known, &body)) {
+    bool is_kept = keeps_marks(api, queued);
+    if (entry.kind != ENTRY_DATA ||
+        !inherited_body_encode(entry.body, is_kept, &mark, known, &body)) {
         if (queued->previous == NULL)
             send_unchanged(api, queued);
         return false;
     }
     entry.body = bytes_span(&body);
+    entry.flags |= is_kept ? ENTRY_KEEPS_MARKS : 0;
     if (!fits_round(api, queued, &entry) || !charge_tags(api, queued, entry.body, &mark))
         return false;
     entry_encode(&entry, &queued->proposal);
@@ -231,7 +241,7 @@ static void look_up(struct api *api, struct write_queue *queue, uint32_t round_m
     queue->round = 0;
     for (struct queued_write *at = queue->first; at != NULL; at = at->next) {
         if (at->inherits)
-            key_count += inherited_body_list_keys(entry_of(at).body, &keys);
+            key_count += inherited_body_list_keys(entry_of(at).body, keeps_marks(api, at), &keys);
         bytes += at->write->record.size;
         if (++queue->round == round_max || key_count >= ROUND_KEYS || bytes >= ROUND_BYTES)
             break;

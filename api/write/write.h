@@ -63,6 +63,9 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
 void deletions_flush(struct api *api); /* once per turn */
 link_handler deletions_on_tags;
 
+/* Returns true if a validator checks an unordered put. */
+bool deletions_concerns_validator(const struct api *api, const struct entry *entry);
+
 /* ---- ack_all.c ------------------------------------------------------------------------------- */
 
 void ack_all_open(struct api *api);

@@ -223,6 +223,11 @@ void writes_on_effect(struct api *api, const struct effect *effect)
             pending_writes_find(&api->pending_writes, effect->txid, effect->scope);
         if (stale == NULL)
             return;
+        if (effect->first_id ==
+            0) { /* it has no ticket, so it was proposed as the client sent it */
+            write_queues_require_lookup(&api->write_queues, &api->pending_writes, stale);
+            return;
+        }
         limits_count_failure(api, stale);
         write_queues_set_stale(&api->write_queues, stale, effect->first_id);
         return;

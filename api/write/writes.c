@@ -196,7 +196,16 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         answer_sent(api, write);
 }
 
-/* Queues a new write for deletions.c if it deletes a key without tags, or if its connection has
+/* A put that keeps private marks is proposed without a lookup, and is stale if a key is private.
+ * But later puts must not pass an ordered one, and a validator must see the mark. */
+static bool needs_marks_first(const struct api *api, const struct entry *entry)
+{
+    if ((entry->flags & ENTRY_KEEPS_MARKS) == 0)
+        return !api->state.synced;
+    return entry->index != 0 || deletions_concerns_validator(api, entry);
+}
+
+/* Queues a new write for deletions.c if it needs a lookup, or if its connection has
  * such a write pending. A node that is catching up may not have applied the feature level yet. */
 static bool enqueue(struct api *api, uint64_t connection, struct pending_write *write,
                     const struct entry *entry, bool is_retry)
@@ -206,6 +215,7 @@ static bool enqueue(struct api *api, uint64_t connection, struct pending_write *
     bool may_inherit =
         api->state.settings.feature_level >= SETTINGS_LEVEL_INHERITANCE || !api->state.synced;
     bool inherits = entry->kind == ENTRY_DATA && may_inherit && inheritance_is_needed(entry->body);
+    inherits = inherits || (write->keeps_marks && needs_marks_first(api, entry));
     if (queue == NULL && !inherits)
         return false;
     if (queue == NULL)
@@ -256,12 +266,16 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
     bool counted;
     uint64_t wait_ms;
     const uint8_t *key = frontend_peer_key(&api->frontend, route);
+    bool keeps_marks =
+        refusal.err == ERR_NONE && entry.kind == ENTRY_DATA && message->put.keep_private;
     if (refusal.err == ERR_NONE)
         refusal = check_changes(api, route, &entry);
     if (refusal.err == ERR_NONE && entry.deadline != 0)
         refusal = check_deadline(api, &entry);
     if (refusal.err == ERR_NONE) {
         auth_set_writer(&api->state, key, &entry);
+        if (keeps_marks && api->state.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS)
+            entry.flags |= ENTRY_KEEPS_MARKS;
         entry.scope = auth_scope(&api->state, requesters_limits(api, route));
         consumers_set_sender(api, route, &entry, &report);
         if (!limits_check_put(api, route, message, &entry))
@@ -284,6 +298,8 @@ void writes_put(struct api *api, const struct frontend_route *route, const struc
         reply_refused(api, route, message, &refusal);
         return;
     }
+    if (write != NULL)
+        write->keeps_marks = keeps_marks;
     if (write != NULL && entry.deadline != 0)
         set_deadline(api, write, entry.deadline);
     if (write == NULL)

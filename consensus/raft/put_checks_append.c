@@ -31,7 +31,7 @@ static void ask(struct raft *raft, struct put_check *check)
     struct put_checks *checks = &raft->put_checks;
     if (check->ticket != 0 || !checks->has_checker || checks->validators == PUT_CHECKS_UNKNOWN)
         return;
-    check->record.data[ENTRY_FLAGS_OFFSET] &= ENTRY_CERTIFIED;
+    check->record.data[ENTRY_FLAGS_OFFSET] &= ENTRY_CERTIFIED | ENTRY_KEEPS_MARKS;
     check->ticket = ++checks->ticket;
     struct message *message = &core_emit(raft, OUTPUT_CHECK)->message;
     message->type = MESSAGE_CHECK;

@@ -4,7 +4,6 @@
 #include "client/operate.h"
 #include "client/private.h"
 #include "common/clock.h"
-#include "common/hash.h"
 #include "common/time_parse.h"
 #include "doctor/doctor_rules.h"
 #include "protocol/tables/settings.h"
@@ -34,32 +33,8 @@ static bool has_changed_nothing(const struct put *put)
            (put->is_named && strcmp(result->error.name, err_name(ERR_REJECTED)) == 0);
 }
 
-/* Counts the put as a writer of its keys, or with `step` -1 no longer. Returns true if it is the
- * only one. */
-static bool count_writer(struct put_thread *thread, const struct put *put, int step)
-{
-    bool is_alone = true;
-    for (uint32_t i = 0; i < put->marks.count; i++) {
-        const struct kept_mark *mark = &put->marks.at[i];
-        if (mark->is_stated || mark->source != i)
-            continue;
-        uint32_t *writers = &thread->writers[hash_short(SPAN_OF(mark->probe.key)) % PUT_KEY_SLOTS];
-        *writers += (uint32_t)step;
-        is_alone = is_alone && *writers == 1;
-    }
-    return is_alone;
-}
-
-static void forget_marks(struct put_thread *thread, struct put *put)
-{
-    (void)count_writer(thread, put, -1);
-    kept_marks_close(&put->marks);
-    put->first_guard = 0;
-}
-
 static void finish(struct put_thread *thread, struct put *put)
 {
-    forget_marks(thread, put);
     if (has_changed_nothing(put))
         fair_queue_charge(&thread->turns, &put->turn,
                           (put->turn.bytes / FAILED_UNIT_BYTES + 1) * FAILED_UNIT_BYTES,
@@ -69,10 +44,10 @@ static void finish(struct put_thread *thread, struct put *put)
 }
 
 /* The same txid with another `born` is the same write, for as long as its outcome is kept. */
-static enum ca_code start(struct ca *ca, struct put *put, struct span encoded, uint64_t *number)
+static enum ca_code start(struct ca *ca, struct put *put, uint64_t *number)
 {
     struct ca_write write;
-    struct ca_bytes body = {encoded.data, encoded.size};
+    struct ca_bytes body = {put->body.data, put->body.size};
     if (!put->is_named)
         return ca_put_body(ca, NULL, body, put, number);
     enum ca_code code = ca_write_new(ca, &write);
@@ -99,107 +74,24 @@ static const struct ca_error *check_inheritance(struct put_thread *thread, struc
     return thread->inherits ? NULL : &denied;
 }
 
-static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};
-
-static void fail(struct put_thread *thread, struct put *put, const struct ca_error *error)
+/* Returns NULL if the put is on its way. */
+static const struct ca_error *send_put(struct put_thread *thread, struct ca *ca, struct put *put)
 {
-    put->result.error = *error;
-    finish(thread, put);
-}
-
-static void send_body(struct put_thread *thread, struct ca *ca, struct put *put, struct span body)
-{
+    static const struct ca_error busy = {.code = CA_AGAIN, .name = "E_BUSY"};
+    put->missed_turn = clock_now_ms() + PUT_TIME_MIN_MS > put->deadline_ms;
+    if (put->missed_turn)
+        return &busy;
+    const struct ca_error *error = put->needs_inheritance ? check_inheritance(thread, ca) : NULL;
+    if (error != NULL)
+        return error;
     uint64_t number = 0;
-    enum ca_code code = start(ca, put, body, &number);
-    if (code != CA_OK) {
-        fail(thread, put, code == CA_AGAIN ? &busy : ca_last_error(ca));
-        return;
-    }
+    puts_keep_marks(ca, false);
+    enum ca_code code = start(ca, put, &number);
+    if (code != CA_OK)
+        return code == CA_AGAIN ? &busy : ca_last_error(ca);
     put_order_waive(ca, number);
     put_limit_wait(ca, number, put->deadline_ms, &put->retry_after_ms);
-}
-
-/* A named put must have the same body each time. Concurrent puts of one key would fail each other's
- * guards. */
-static void send_with_marks(struct put_thread *thread, struct ca *ca, struct put *put)
-{
-    SCOPED(bytes) body = {0};
-    bool wants_guards =
-        !put->is_named && put->conflicts < KEPT_MARKS_CONFLICTS_MAX && count_writer(thread, put, 0);
-    put->first_guard = kept_marks_encode(&put->marks, bytes_span(&put->body), wants_guards, &body);
-    send_body(thread, ca, put, bytes_span(&body));
-}
-
-static void start_probes(struct put_thread *thread, struct ca *ca, struct put *put)
-{
-    forget_marks(thread, put);
-    put->marks.probes =
-        (struct mark_probes){.is_linearizable = put->is_named, .end_ms = put->deadline_ms};
-    kept_marks_start(&put->marks, ca, bytes_span(&put->body));
-    (void)count_writer(thread, put, 1);
-    if (put->marks.probes.pending == 0 && put->marks.probes.error.code == CA_OK) {
-        put->is_sent_as_given = true;
-        send_with_marks(thread, ca, put);
-        return;
-    }
-    put->next_probing = NULL;
-    *thread->probing_end = put;
-    thread->probing_end = &put->next_probing;
-}
-
-static void finish_probes(struct put_thread *thread, struct ca *ca)
-{
-    struct put **link = &thread->probing;
-    while (*link != NULL) {
-        struct put *put = *link;
-        struct ca_error *error = &put->marks.probes.error;
-        if (put->marks.probes.pending > 0) {
-            link = &put->next_probing;
-            continue;
-        }
-        *link = put->next_probing;
-        if (error->code != CA_OK && put->is_named)
-            error->code = CA_OPEN; /* an earlier request may have sent it */
-        if (error->code != CA_OK)
-            fail(thread, put, error);
-        else
-            send_with_marks(thread, ca, put);
-    }
-    thread->probing_end = link;
-}
-
-static void start_put(struct put_thread *thread, struct ca *ca, struct put *put)
-{
-    put->missed_turn = clock_now_ms() + PUT_TIME_MIN_MS > put->deadline_ms;
-    const struct ca_error *error = put->missed_turn         ? &busy
-                                   : put->needs_inheritance ? check_inheritance(thread, ca)
-                                                            : NULL;
-    if (error != NULL)
-        fail(thread, put, error);
-    else if (put->keeps_marks)
-        start_probes(thread, ca, put);
-    else
-        send_body(thread, ca, put, bytes_span(&put->body));
-}
-
-/* Returns true if the put has failed only because of what was added to it, and is sent again. */
-static bool retry(struct put_thread *thread, struct ca *ca, struct put *put)
-{
-    const struct ca_error *error = &put->result.error;
-    if (put->first_guard > 0 && error->code == CA_CONFLICT && error->unmet >= put->first_guard) {
-        put->conflicts++;
-        start_probes(thread, ca, put);
-    } else if (put->first_guard > 0 && kept_marks_may_reject_guards(error)) {
-        put->conflicts = KEPT_MARKS_CONFLICTS_MAX;
-        send_with_marks(thread, ca, put);
-    } else if (put->keeps_marks && put->is_named && !put->is_sent_as_given &&
-               kept_marks_is_repetition(error)) {
-        put->is_sent_as_given = true;
-        send_body(thread, ca, put, bytes_span(&put->body));
-    } else {
-        return false;
-    }
-    return true;
+    return NULL;
 }
 
 static void take_puts(struct put_thread *thread, struct ca *ca)
@@ -211,8 +103,14 @@ static void take_puts(struct put_thread *thread, struct ca *ca)
         put->deadline_ms = now_ms + PUT_TIMEOUT_MS;
         fair_queue_add(&thread->turns, &put->turn);
     }
-    for (struct fair_item turn; fair_queue_start(&thread->turns, &turn);)
-        start_put(thread, ca, turn.owner);
+    for (struct fair_item turn; fair_queue_start(&thread->turns, &turn);) {
+        put = turn.owner;
+        const struct ca_error *error = send_put(thread, ca, put);
+        if (error != NULL) {
+            put->result.error = *error;
+            finish(thread, put);
+        }
+    }
 }
 
 static void finish_puts(struct put_thread *thread, struct ca *ca)
@@ -221,14 +119,8 @@ static void finish_puts(struct put_thread *thread, struct ca *ca)
     while (ca_next(ca, &result) == CA_OK) {
         struct put *put = result.token;
         put->result = result;
-        if (!retry(thread, ca, put))
-            finish(thread, put);
+        finish(thread, put);
     }
-}
-
-static bool is_idle(const struct put_thread *thread, struct ca *ca)
-{
-    return ca_outstanding(ca) == 0 && thread->probing == NULL;
 }
 
 static const uint64_t MS_NS = 1000000;
@@ -244,13 +136,12 @@ static int run(void *self)
     struct ca *ca = cluster_handle_get(&handle);
     if (ca == NULL)
         return 1;
-    while (!__atomic_load_n(&thread->stops, __ATOMIC_ACQUIRE) || !is_idle(thread, ca)) {
-        if (is_idle(thread, ca))
+    while (!__atomic_load_n(&thread->stops, __ATOMIC_ACQUIRE) || ca_outstanding(ca) > 0) {
+        if (ca_outstanding(ca) == 0)
             ca = cluster_handle_get(&handle);
         struct pollfd fds[] = {{queue_fd(&thread->queue), POLLIN, 0}, {ca_fd(ca), POLLIN, 0}};
         take_puts(thread, ca);
         uint32_t did = ca_poll(ca, 0);
-        finish_probes(thread, ca);
         finish_puts(thread, ca);
         __atomic_store_n(&thread->log_time_offset_ns, ca_log_time(ca) - clock_now_ms() * MS_NS,
                          __ATOMIC_RELAXED);
@@ -266,8 +157,6 @@ static int run(void *self)
 enum err put_thread_open(struct put_thread *thread, const struct cluster_access *access)
 {
     thread->access = access;
-    thread->probing_end = &thread->probing;
-    thread->writers = bytes_zeroed(PUT_KEY_SLOTS, sizeof *thread->writers);
     key_turns_open(&thread->key_turns);
     key_turns_open(&thread->guess_turns);
     TRY(queue_open(&thread->queue, QUEUE_BYTES));
@@ -280,8 +169,6 @@ void put_thread_close(struct put_thread *thread)
     worker_join(&thread->worker);
     if (thread->access != NULL)
         queue_close(&thread->queue);
-    bytes_free(thread->writers);
-    thread->writers = NULL;
 }
 
 void put_thread_submit(struct put_thread *thread, struct put *put)

@@ -8,7 +8,6 @@
 #define GATEWAY_CLUSTER_PUT_THREAD_H
 
 #include "common/worker.h"
-#include "delivery/diff/kept_marks.h"
 #include "gateway/cluster/cluster_access.h"
 #include "gateway/cluster/fair_queue.h"
 #include "gateway/cluster/key_turns.h"
@@ -18,7 +17,6 @@ struct put {
     struct bytes body;      /* the encoded changes */
     bool is_named;          /* has a txid */
     bool needs_inheritance; /* its token may write it only if deletions inherit tags */
-    bool keeps_marks;       /* the thread adds the private marks of its keys */
     uint8_t txid[16];
     uint64_t expected;     /* the id in its condition, if it has one */
     uint32_t tries;        /* with other ids, before this one */
@@ -29,14 +27,7 @@ struct put {
     struct ca_result result;
     void (*done)(struct put *put);
     void *owner;
-    /* For the thread, with `keeps_marks`. */
-    struct kept_marks marks;
-    struct put *next_probing;
-    uint32_t first_guard, conflicts; /* see kept_marks.h */
-    bool is_sent_as_given;
 };
-
-enum { PUT_KEY_SLOTS = 1 << 16 };
 
 struct put_thread {
     struct worker worker;
@@ -45,8 +36,6 @@ struct put_thread {
     struct key_turns key_turns;   /* for writers that read a key before they submit their put */
     struct key_turns guess_turns; /* of the clients whose plans read keys together */
     const struct cluster_access *access;
-    struct put *probing, **probing_end; /* those that wait for their marks, in order */
-    uint32_t *writers;                  /* puts with `keeps_marks` in flight, by hash of key */
     uint64_t log_time_offset_ns; /* atomic: log time less the monotonic clock; 0: not known */
     bool stops;                  /* atomic */
     bool inherits; /* the cluster has the feature level at which deletions inherit tags */

@@ -228,7 +228,6 @@ static struct put *encode_body(struct http_request *request)
     struct put *put = open_put(request);
     SCOPED(bytes) expect = {0};
     struct encode_options options;
-    put->keeps_marks = true;
     enum err err = read_options(request, NULL, &expect, &options, wrong);
     if (err == ERR_NONE)
         err = change_encode_json(bytes_span(&request->body), &options, &put->body, wrong);
@@ -385,7 +384,6 @@ enum http_next key_write_start(struct http_request *request)
         return HTTP_REPLY;
     struct put *put = open_put(request);
     put->done = on_key_done;
-    put->keeps_marks = true;
     put->expected = expected;
     enum err err = encode_key(request, put, wrong);
     return submit(request, check_put(request, put, err, wrong) ? put : NULL);

@@ -74,8 +74,10 @@ static inline bool entry_is_write(enum entry_kind kind)
 }
 
 /* Of `flags`: a validator failed, and lets puts pass then; the writer showed a certificate, so it
- * need not be in the list of clients; the leader deletes keys that have expired. */
-enum { ENTRY_UNCHECKED = 1, ENTRY_CERTIFIED = 2, ENTRY_EXPIRY = 4, ENTRY_FLAGS_OFFSET = 2 };
+ * need not be in the list of clients; the leader deletes keys that have expired; the put keeps
+ * private marks (inheritance.h). */
+enum { ENTRY_UNCHECKED = 1, ENTRY_CERTIFIED = 2, ENTRY_EXPIRY = 4, ENTRY_KEEPS_MARKS = 8 };
+enum { ENTRY_FLAGS_OFFSET = 2 };
 
 struct entry {
     enum entry_kind kind;

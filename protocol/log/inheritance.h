@@ -5,6 +5,10 @@
  * and apply verifies them (storage/apply/apply_inheritance.h). The api rejects a body in which a
  * client has set the mark.
  *
+ * From feature level 9 on, the private mark (private_mark.h) is inherited in the same way: by such
+ * a deletion, and by every change of an entry with ENTRY_KEEPS_MARKS. Few keys are private, so the
+ * api may first propose that entry as the client sent it.
+ *
  * The mark is the field `inherit` of the body, a bin with little-endian numbers:
  *
  *  at size                                at size
@@ -15,6 +19,7 @@
 #define PROTOCOL_LOG_INHERITANCE_H
 
 #include "protocol/log/change.h"
+#include "protocol/log/private_mark.h"
 
 struct inheritance {
     uint64_t body_hash; /* change_body_hash() of the body that the client sent */
@@ -34,6 +39,12 @@ static inline bool inheritance_is_needed_by(const struct change *change)
 
 /* Returns true if a valid body contains such a deletion. */
 bool inheritance_is_needed(struct span body);
+
+/* Returns true if the change must get the private mark in case its key has it. */
+static inline bool inheritance_keeps_mark(const struct change *change, bool is_heir_or_kept)
+{
+    return is_heir_or_kept && change->key.size > 0 && !private_mark_is_stated(change->headers);
+}
 
 /* Changes are numbered from 0. */
 static inline void inheritance_add_heir(struct inheritance *inheritance, uint32_t number)

@@ -2,12 +2,7 @@
 
 #include "protocol/wire.h"
 
-bool private_mark_is_in(struct span headers)
-{
-    return span_is(private_mark_value(headers), PRIVATE_VALUE);
-}
-
-struct span private_mark_value(struct span headers)
+static struct span find_value(struct span headers)
 {
     struct wire_value map, name, value;
     bool has_map = headers.size > 0 && wire_next(&headers, &map);
@@ -17,7 +12,18 @@ struct span private_mark_value(struct span headers)
     return SPAN("", 0);
 }
 
-void private_mark_set(struct span headers, const char *value, struct bytes *out)
+bool private_mark_is_in(struct span headers)
+{
+    return headers.size > 0 && span_is(find_value(headers), PRIVATE_VALUE);
+}
+
+bool private_mark_is_stated(struct span headers)
+{
+    struct span value = find_value(headers);
+    return span_is(value, PRIVATE_VALUE) || span_is(value, PUBLIC_VALUE);
+}
+
+void private_mark_set(struct span headers, struct bytes *out)
 {
     SCOPED(bytes) others = {0};
     struct wire_value map, name, text;
@@ -32,5 +38,5 @@ void private_mark_set(struct span headers, const char *value, struct bytes *out)
     wire_pack_map(out, count);
     bytes_append_span(out, bytes_span(&others));
     wire_pack_text(out, SPAN_TEXT(PRIVATE_HEADER));
-    wire_pack_text(out, SPAN_TEXT(value));
+    wire_pack_text(out, SPAN_TEXT(PRIVATE_VALUE));
 }

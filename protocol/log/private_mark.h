@@ -8,15 +8,15 @@
 
 #define PRIVATE_HEADER "changeagent-private"
 #define PRIVATE_VALUE  "true"
-#define PUBLIC_VALUE   "false" /* asks the programs that would keep the mark to remove it */
+#define PUBLIC_VALUE   "false" /* removes the mark in a put that would keep it */
 
 /* Returns true if the encoded headers, which may be empty, contain the mark. */
 bool private_mark_is_in(struct span headers);
 
-/* Returns the value of the header, which is empty if there is none. */
-struct span private_mark_value(struct span headers);
+/* Returns true if the header has one of its two values. */
+bool private_mark_is_stated(struct span headers);
 
-/* Appends the headers, with that of the mark replaced or added. */
-void private_mark_set(struct span headers, const char *value, struct bytes *out);
+/* Appends the headers with the mark, which replaces any other value. */
+void private_mark_set(struct span headers, struct bytes *out);
 
 #endif

@@ -63,8 +63,8 @@ static enum err apply_change(struct apply *apply, const struct apply_source *sou
     for (uint32_t i = 0; i < change->tags.count; i++)
         TRY(apply_tags_use(apply, source, change->tags.at[i], &previous[i]));
     if (change->key.size > 0) { /* at any feature level: it may rise before state.db has the key */
-        recent_keys_add(&apply->keys, change->key, (struct key_version){id, change->removes},
-                        &change->tags, apply->at.index + 1);
+        struct key_version version = {id, change->removes, private_mark_is_in(change->headers)};
+        recent_keys_add(&apply->keys, change->key, version, &change->tags, apply->at.index + 1);
         key_ranges_add(&apply->ranges, change->key, id);
     }
     effect_link_append(links, apply->at.hash, previous, (uint16_t)change->tags.count);
@@ -157,6 +157,8 @@ static bool has_unknown_fields(const struct apply *apply, const struct entry *en
     uint8_t known = apply->limits.conditional ? ENTRY_UNCHECKED | ENTRY_CERTIFIED : 0;
     if (is_expiry(apply, entry))
         known |= ENTRY_EXPIRY;
+    if (entry->kind == ENTRY_DATA && apply->at.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS)
+        known |= ENTRY_KEEPS_MARKS;
     return (entry->flags & ~known) != 0 || entry->scope != scope_of(apply, entry) || has_deadline;
 }
 
@@ -188,6 +190,8 @@ static enum err apply_write(struct apply *apply, const struct entry *entry,
     effect->err = check_write(apply, entry, inheritance != NULL, &count, &last);
     if (effect->err == ERR_NONE && inheritance != NULL)
         TRY(apply_inheritance_check(apply, entry, inheritance, source, effect));
+    else if (effect->err == ERR_NONE && (entry->flags & ENTRY_KEEPS_MARKS) != 0)
+        TRY(apply_inheritance_check(apply, entry, &(struct inheritance){0}, source, effect));
     if (effect->err == ERR_NONE && apply->limits.conditional && entry->kind == ENTRY_DATA)
         TRY(apply_conditions_check(apply, entry, source, effect));
     if (effect->err == ERR_NONE)

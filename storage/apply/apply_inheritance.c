@@ -3,11 +3,16 @@
 #include "protocol/log/key_tags.h"
 #include "protocol/wire.h"
 
+static bool has_marks(const struct apply *apply)
+{
+    return apply->at.settings.feature_level >= SETTINGS_LEVEL_KEPT_MARKS;
+}
+
 /* Finds the tags of the newest change of a key, even if that change is a deletion: it hides the
  * older ones from a reader who asks for the latest changes only. Each node removes a forgotten
- * deletion in its own time, so that one has no tags. */
+ * deletion in its own time, so that one has neither tags nor the private mark. */
 static enum err find_tags(const struct apply *apply, const struct apply_source *source,
-                          struct span key, struct texts *tags)
+                          struct span key, struct texts *tags, bool *is_private)
 {
     struct key_version version = {0};
     tags->count = 0;
@@ -17,6 +22,7 @@ static enum err find_tags(const struct apply *apply, const struct apply_source *
         TRY(source->key(source->owner, key, &version, tags));
     if (apply_is_forgotten(&apply->at, version))
         tags->count = 0;
+    *is_private = version.is_private && !apply_is_forgotten(&apply->at, version);
     return ERR_NONE;
 }
 
@@ -28,36 +34,46 @@ static bool has_tag(const struct texts *tags, struct span tag)
     return false;
 }
 
-/* `earlier` has the keys that the same put changes before this deletion. */
-static enum err check_heir(const struct apply *apply, const struct apply_source *source,
-                           const struct key_tags *earlier, const struct change *heir,
-                           struct effect *effect)
+/* `earlier` has the keys that the same put changes before. */
+static enum err check_change(const struct apply *apply, const struct apply_source *source,
+                             const struct key_tags *earlier, const struct change *change,
+                             bool is_heir, bool keeps_mark, struct effect *effect)
 {
-    struct texts removed;
-    if (!key_tags_find(earlier, heir->key, &removed))
-        TRY(find_tags(apply, source, heir->key, &removed));
-    for (uint32_t i = 0; i < removed.count; i++)
-        if (!has_tag(&heir->tags, removed.at[i]))
+    struct texts replaced;
+    bool was_private;
+    if (key_tags_find(earlier, change->key, &replaced))
+        was_private = key_tags_is_private(earlier, change->key);
+    else
+        TRY(find_tags(apply, source, change->key, &replaced, &was_private));
+    if (keeps_mark && was_private)
+        effect->err = EFFECT_STALE;
+    for (uint32_t i = 0; is_heir && i < replaced.count; i++)
+        if (!has_tag(&change->tags, replaced.at[i]))
             effect->err = EFFECT_STALE;
     return ERR_NONE;
 }
 
-static enum err check_changes(const struct apply *apply, struct span body,
+static enum err check_changes(const struct apply *apply, const struct entry *entry,
                               const struct inheritance *inheritance,
                               const struct apply_source *source, struct effect *effect)
 {
     SCOPED(key_tags) earlier = {0};
     struct change_walk walk;
     struct change change;
+    bool is_kept = (entry->flags & ENTRY_KEEPS_MARKS) != 0;
     key_tags_open(&earlier, apply->hash_key);
-    change_walk_begin(&walk, body);
+    change_walk_begin(&walk, entry->body);
     for (uint32_t i = 0; effect->err == ERR_NONE && change_walk_next(&walk, &change); i++) {
-        if (inheritance_has_heir(inheritance, i))
-            TRY(check_heir(apply, source, &earlier, &change, effect));
-        else if (change.tags.count > apply->limits.tags_max)
+        bool is_heir = inheritance_has_heir(inheritance, i);
+        bool keeps_mark = has_marks(apply) && inheritance_keeps_mark(&change, is_heir || is_kept);
+        if (!is_heir && change.tags.count > apply->limits.tags_max)
             effect->err = ERR_LIMIT;
-        if (change.key.size > 0 && walk.left > 0)
-            key_tags_set(&earlier, change.key, &change.tags);
+        else if (is_heir || keeps_mark)
+            TRY(check_change(apply, source, &earlier, &change, is_heir, keeps_mark, effect));
+        if (change.key.size == 0 || walk.left == 0)
+            continue;
+        key_tags_set(&earlier, change.key, &change.tags);
+        key_tags_set_private(&earlier, change.key, private_mark_is_in(change.headers));
     }
     return ERR_NONE;
 }
@@ -86,7 +102,7 @@ enum err apply_inheritance_check(const struct apply *apply, const struct entry *
     else if (inheritance->body_size > apply->limits.body_bytes_max)
         effect->err = ERR_LIMIT;
     else
-        TRY(check_changes(apply, entry->body, inheritance, source, effect));
+        TRY(check_changes(apply, entry, inheritance, source, effect));
     if (effect->err == EFFECT_STALE)
         effect->first_id = inheritance->ticket;
     return ERR_NONE;
@@ -97,8 +113,11 @@ enum err apply_inheritance_list(const struct apply *apply, struct span keys,
 {
     struct wire_value key;
     struct texts tags;
+    bool is_private;
     while (list->size <= ENTRY_BODY_MAX && wire_next(&keys, &key) && key.kind == WIRE_TEXT) {
-        TRY(find_tags(apply, source, key.bytes, &tags));
+        TRY(find_tags(apply, source, key.bytes, &tags, &is_private));
+        if (is_private && has_marks(apply))
+            wire_pack_bool(list, true);
         key_tags_encode(key.bytes, &tags, list);
     }
     return ERR_NONE;

@@ -1,6 +1,7 @@
 #include "storage/apply/expiry.h"
 
 #include "protocol/log/conditions.h"
+#include "protocol/log/private_mark.h"
 #include "protocol/log/ttl.h"
 #include "protocol/wire.h"
 
@@ -58,8 +59,14 @@ void expiry_batch_close(struct expiry_batch *batch)
 
 void expiry_batch_add(struct expiry_batch *batch, const struct change *change, uint64_t id)
 {
-    const struct change deletion = {
-        .has_key = true, .removes = true, .key = change->key, .tags = change->tags};
+    SCOPED(bytes) headers = {0};
+    if (private_mark_is_in(change->headers))
+        private_mark_set((struct span){0}, &headers);
+    const struct change deletion = {.has_key = true,
+                                    .removes = true,
+                                    .key = change->key,
+                                    .tags = change->tags,
+                                    .headers = bytes_span(&headers)};
     conditions_encode(&batch->conditions, &(struct condition){.name = change->key, .id = id});
     change_body_add(&batch->changes, &deletion);
     if (++batch->count == CONDITIONS_ANY_LEVEL_MAX)

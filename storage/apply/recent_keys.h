@@ -14,6 +14,7 @@
 struct key_version {
     uint64_t id; /* 0: the key has none */
     bool removed;
+    bool is_private; /* a source sets it only if it is asked for the tags too */
 };
 
 /* Returns false to end a walk. */

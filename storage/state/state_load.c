@@ -3,6 +3,7 @@
 
 #include "common/log.h"
 #include "common/worker.h"
+#include "protocol/log/private_mark.h"
 #include "storage/state/prefetch.h"
 #include "storage/state/state_damage.h"
 #include "storage/state/state_tables.h"
@@ -63,7 +64,7 @@ static enum err load(struct state *state, struct apply *apply)
     return ERR_NONE;
 }
 
-static enum err read_tags(const struct state_key *row, struct texts *tags)
+static enum err read_tags(const struct state_key *row, struct texts *tags, bool *is_private)
 {
     struct change change;
     struct span hash;
@@ -76,6 +77,7 @@ static enum err read_tags(const struct state_key *row, struct texts *tags)
     if (change_row_decode(stored, &id, &ts, &hash, &change) != ERR_NONE)
         return ERR_CORRUPT;
     *tags = change.tags;
+    *is_private = private_mark_is_in(change.headers);
     return ERR_NONE;
 }
 
@@ -87,7 +89,7 @@ static enum err walk_keys(struct state_keys *keys, struct span from, key_visitor
     TRY(state_keys_scan_begin(keys, from, (struct state_keys_skip){.values = true}));
     for (uint64_t count = 1;; count++) {
         TRY(state_keys_scan_next(keys, &key, &row));
-        if (key.size == 0 || !visit(visitor, key, (struct key_version){row.id, row.removed}))
+        if (key.size == 0 || !visit(visitor, key, (struct key_version){row.id, row.removed, false}))
             return ERR_NONE;
         if (count % YIELD_ROWS == 0)
             worker_show_alive();
@@ -123,9 +125,9 @@ enum err state_load_key(struct state *state, struct span key, struct key_version
 {
     struct state_key row = {0};
     enum err err = state_keys_read(&state->keys, key, &row);
-    *version = (struct key_version){row.id, row.removed};
+    *version = (struct key_version){.id = row.id, .removed = row.removed};
     if (err == ERR_NONE && tags != NULL)
-        err = read_tags(&row, tags);
+        err = read_tags(&row, tags, &version->is_private);
     return state_damage_on_corrupt(state->store.path, err);
 }
 

@@ -14,6 +14,12 @@ void put_order_waive(struct ca *ca, uint64_t number)
     requests_enqueue(ca, put);
 }
 
+void puts_keep_marks(struct ca *ca, bool is_ordered)
+{
+    ca->keeps_marks = true;
+    ca->is_unordered = !is_ordered;
+}
+
 void put_limit_wait(struct ca *ca, uint64_t number, uint64_t deadline_ms, uint64_t *retry_after_ms)
 {
     struct client_request *put = requests_find(ca, number);

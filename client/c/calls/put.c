@@ -23,6 +23,8 @@ enum ca_code put_open(struct ca *ca, const struct ca_write *write, struct client
         txid_draw(ca->txids, request->result.write.txid, TXID_SIZE);
     put->txid = SPAN(request->result.write.txid, TXID_SIZE);
     put->born = request->result.write.born;
+    put->keep_private = ca->keeps_marks;
+    put->unordered = ca->is_unordered;
     return CA_OK;
 }
 

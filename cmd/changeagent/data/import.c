@@ -6,10 +6,10 @@
 #include "cmd/changeagent/data/put_headers.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/verbs.h"
+#include "client/private.h"
 #include "common/digest.h"
 #include "common/progress.h"
 #include "common/text.h"
-#include "delivery/diff/kept_marks.h"
 
 #include <errno.h>
 #include <stdio.h>
@@ -202,9 +202,6 @@ static int send_batch(struct import *import, uint64_t last)
     struct import_state *state = &import->state;
     struct ca_result result;
     bool is_new = state->to == 0;
-    SCOPED(kept_marks) marks = {.probes.is_linearizable = true};
-    if (!kept_marks_read(&marks, import->ca, import->changes, import->count))
-        return explain(import, &marks.probes.error, is_new);
     if (is_new) {
         if (ca_write_new(import->ca, &state->write) != CA_OK)
             return explain(import, ca_last_error(import->ca), is_new);
@@ -213,12 +210,8 @@ static int send_batch(struct import *import, uint64_t last)
         if (code != EXIT_OK)
             return code;
     }
-    enum ca_code sent =
-        ca_put_named(import->ca, &state->write, marks.changes, marks.count, &result);
-    /* An earlier import has sent the same lines, when their keys had other marks. */
-    if (sent != CA_OK && !is_new && kept_marks_is_repetition(&result.error))
-        sent = ca_outcome(import->ca, &state->write, false, &result);
-    if (sent != CA_OK) {
+    puts_keep_marks(import->ca, false);
+    if (ca_put_named(import->ca, &state->write, import->changes, import->count, &result) != CA_OK) {
         /* A new name that was sent once has no other attempt that could still succeed. */
         if (is_new && result.attempts == 1 &&
             strcmp(result.error.name, err_name(ERR_REJECTED)) == 0)

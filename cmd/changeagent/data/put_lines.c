@@ -2,9 +2,9 @@
 
 #include "cmd/changeagent/data/line_reader.h"
 #include "cmd/changeagent/print.h"
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/write_name.h"
-#include "delivery/diff/kept_marks.h"
 #include "protocol/log/change.h"
 
 #include <errno.h>
@@ -16,8 +16,7 @@ struct put_lines {
     const struct put_terms *terms;
     enum output output;
     uint64_t failed;
-    int exit_code;           /* of the first failure */
-    struct kept_marks marks; /* read again for each part of the input, which may come much later */
+    int exit_code; /* of the first failure */
 };
 
 static void fail(struct put_lines *put, int exit_code)
@@ -70,16 +69,8 @@ static void put_line(struct put_lines *put, struct ca_change *change, uint64_t l
 {
     enum ca_code code;
     void *token = (void *)(uintptr_t)line;
-    if (put->marks.count == 0) {
-        put->marks.probes.is_linearizable = true;
-        (void)kept_marks_read(&put->marks, put->ca, change, 1);
-    }
-    if (put->marks.probes.error.code != CA_OK) {
-        fail_line(put, line, &put->marks.probes.error);
-        return;
-    }
-    put->marks.changes->data = (struct ca_bytes){data.data, data.size};
-    while ((code = put_terms_begin(put->terms, put->ca, put->marks.changes, 1, token)) == CA_AGAIN)
+    change->data = (struct ca_bytes){data.data, data.size};
+    while ((code = put_terms_begin(put->terms, put->ca, change, 1, token)) == CA_AGAIN)
         serve(put, 1000);
     if (code != CA_OK)
         fail_line(put, line, ca_last_error(put->ca));
@@ -112,7 +103,6 @@ static void put_all(struct put_lines *put, struct line_reader *reader, struct ca
             fail(put, EXIT_USAGE);
             break;
         case LINE_READER_WAIT:
-            kept_marks_close(&put->marks);
             wait_for_input(put, reader->fd);
             if (line_reader_fill(reader))
                 break;
@@ -133,8 +123,9 @@ int put_lines(struct ca *ca, const struct args *args, struct ca_change *change,
                             .output = args->output == OUTPUT_JSON ? OUTPUT_NDJSON : args->output};
     SCOPED(line_reader)
     reader = {.fd = fd, .size_max = change_limits_default.change_bytes_max};
+    if (change->key != NULL)
+        puts_keep_marks(ca, true);
     put_all(&put, &reader, change);
-    kept_marks_close(&put.marks);
     while (ca_outstanding(ca) > 0)
         serve(&put, 1000);
     if (put.failed > 0)

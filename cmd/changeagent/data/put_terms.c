@@ -1,12 +1,11 @@
 #include "cmd/changeagent/data/put_terms.h"
 
+#include "client/private.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/write_name.h"
 #include "common/bytes.h"
-#include "common/clock.h"
 #include "common/text.h"
 #include "common/time_parse.h"
-#include "delivery/diff/kept_marks.h"
 #include "delivery/publish/prefix_batch.h"
 #include "protocol/log/conditions.h"
 #include "protocol/log/tag.h"
@@ -234,76 +233,15 @@ void put_terms_explain(const struct put_terms *terms, const struct ca_error *err
                      (unsigned long long)error->current);
 }
 
-static enum ca_code send_put(const struct put_terms *terms, struct ca *ca,
-                             const struct ca_write *name, const struct ca_change *changes,
-                             size_t count, struct ca_result *result)
-{
-    struct cursor_list cursors;
-    return ca_put_cursors(ca, name, &terms->options, &terms->key_options,
-                          list_cursors(terms, &cursors), changes, count, result);
-}
-
-/* Returns false if a guard has failed. Otherwise the result reads as if there had been none. */
-static bool send_guarded(const struct put_terms *terms, struct ca *ca,
-                         const struct kept_marks *marks, struct ca_result *result)
-{
-    struct put_terms guarded = *terms;
-    uint32_t own = terms->options.expect_count, *unmet = &result->error.unmet;
-    uint64_t room = sub_or_zero(min_u64(CONDITIONS_ANY_LEVEL_MAX, COUNT_OF(guarded.expect)),
-                                own + terms->key_options.expect_count);
-    uint32_t added = kept_marks_list_guards(marks, guarded.expect + own, (uint32_t)room);
-    guarded.options.expect = guarded.expect;
-    guarded.options.expect_count += added;
-    if (send_put(&guarded, ca, NULL, marks->changes, marks->count, result) == CA_OK || added == 0)
-        return true;
-    if (kept_marks_may_reject_guards(&result->error)) {
-        (void)send_put(terms, ca, NULL, marks->changes, marks->count, result);
-    } else if (result->error.code == CA_CONFLICT && *unmet > own) {
-        if (*unmet <= own + added)
-            return false;
-        *unmet -= added;
-    }
-    return true;
-}
-
-/* Guards need a reply that has the outcome, and a body that need not be the same in a later run. */
-static enum ca_code send_with_marks(const struct put_terms *terms, struct ca *ca,
-                                    const struct ca_write *name, const struct ca_change *changes,
-                                    size_t count, struct ca_result *result)
-{
-    uint32_t deadline_ms = terms->options.deadline_ms;
-    uint64_t end_ms = deadline_ms > 0 ? clock_now_ms() + deadline_ms : 0;
-    struct put_terms rest = *terms;
-    for (uint32_t conflicts = 0;; conflicts++) {
-        bool can_guard = name == NULL && terms->options.ack != CA_ACK_SENT &&
-                         conflicts < KEPT_MARKS_CONFLICTS_MAX;
-        SCOPED(kept_marks) marks = {.probes = {.is_linearizable = !can_guard, .end_ms = end_ms}};
-        if (!kept_marks_read(&marks, ca, changes, count)) {
-            *result = (struct ca_result){.error = marks.probes.error};
-            if (name != NULL) { /* an earlier run may have sent it */
-                result->error.code = CA_OPEN;
-                result->write = *name;
-            }
-            break;
-        }
-        if (end_ms != 0)
-            rest.options.deadline_ms = (uint32_t)max_u64(sub_or_zero(end_ms, clock_now_ms()), 1);
-        if (can_guard && !send_guarded(&rest, ca, &marks, result))
-            continue;
-        if (!can_guard && send_put(&rest, ca, name, marks.changes, count, result) != CA_OK &&
-            name != NULL && kept_marks_is_repetition(&result->error))
-            (void)send_put(&rest, ca, name, changes, count, result);
-        break;
-    }
-    return result->error.code;
-}
-
 int put_terms_write(struct put_terms *terms, struct ca *ca, const struct ca_write *name,
                     const struct ca_change *changes, size_t count, struct ca_result *result)
 {
     const struct ca_error *error = &result->error;
+    struct cursor_list cursors;
     uint32_t attempts = 0;
-    while (send_with_marks(terms, ca, name, changes, count, result) != CA_OK) {
+    puts_keep_marks(ca, false);
+    while (ca_put_cursors(ca, name, &terms->options, &terms->key_options,
+                          list_cursors(terms, &cursors), changes, count, result) != CA_OK) {
         struct ca_expect_prefix *unmet = unmet_prefix(terms, error);
         struct cursor base =
             unmet != NULL ? cursor_of(terms, error->unmet - 1) : (struct cursor){0};

@@ -4,7 +4,6 @@
 #include "client/private.h"
 #include "cmd/changeagent/data/change_command.h"
 #include "cmd/changeagent/data/put_headers.h"
-#include "delivery/diff/kept_marks.h"
 #include "cmd/changeagent/data/put_terms.h"
 #include "cmd/changeagent/keys/guard.h"
 #include "client/program/print_text.h"
@@ -36,7 +35,6 @@ struct lock {
     uint64_t wait_end_ms; /* of --wait; UINT64_MAX: no limit */
     struct put_headers headers;
     struct ca_change template;
-    struct kept_marks marks; /* of the template, as of the last attempt to acquire the lock */
     struct ca *ca;
     struct lease lease;
     char cursor[192];        /* of lease.id */
@@ -153,7 +151,8 @@ static enum ca_code begin_write(struct lock *lock, bool removes)
     const struct ca_expect expect = {.key = lock->key, .id = lock->lease.id};
     const struct ca_put_options options = {.expect = &expect, .expect_count = 1};
     const struct ca_key_options key_options = {.ttl_s = removes ? 0 : lock->ttl_s};
-    struct ca_change change = lock->marks.changes[0];
+    struct ca_change change = lock->template;
+    puts_keep_marks(lock->ca, false);
     change.removes = removes;
     change.data = (struct ca_bytes){lock->holder, removes ? 0 : strlen(lock->holder)};
     const struct ca_write *name = lock->lease.is_unknown ? &lock->result.write : NULL;
@@ -194,32 +193,12 @@ static enum ca_code finish_write(struct lock *lock)
     return code;
 }
 
-/* Reads the private mark of the key, and then tries to acquire the lock. */
-static enum ca_code begin_first_write(struct lock *lock)
-{
-    struct kept_marks *marks = &lock->marks;
-    if (marks->count == 0 || marks->changes != NULL) {
-        kept_marks_close(marks);
-        kept_marks_begin(marks, lock->ca, &lock->template, 1);
-    }
-    if (marks->probes.pending > 0) {
-        wait_until(lock, clock_now_ms() + TICK_MS);
-        return CA_AGAIN;
-    }
-    if (kept_marks_end(marks, &lock->template))
-        return begin_write(lock, false);
-    lock->result.error = marks->probes.error;
-    lease_failed(&lock->lease, false, clock_now_ms());
-    return marks->probes.error.code;
-}
-
 /* Writes the key if that is due, and waits for one event. Returns the outcome of a write, or
  * CA_AGAIN. */
 static enum ca_code keep_writing(struct lock *lock)
 {
-    bool is_first = lock->lease.id == 0 && !lock->lease.is_unknown;
     if (clock_now_ms() >= lease_write_ms(&lock->lease))
-        return is_first ? begin_first_write(lock) : begin_write(lock, false);
+        return begin_write(lock, false);
     wait_until(lock, lease_write_ms(&lock->lease));
     return finish_write(lock);
 }
@@ -377,7 +356,6 @@ int verb_lock(const struct args *args)
         exit = EXIT_TIMEOUT;
     }
     ca_close(lock.ca);
-    kept_marks_close(&lock.marks);
     put_headers_close(&lock.headers);
     return exit;
 }

@@ -38,9 +38,9 @@ WORDS = {
     "bench": ["--seconds", "1", "--warm", "0", "--rate", "40", "--tags", "1", "--distinct-tags", "4", "-o", "json"],
 }
 WORDS_WITH = {
-    "put --if-absent": ["x", "--key", "k1", "--mark-public"], "put --changes": [], "put --file": [], "put --lines": [],
-    "put --outstanding": ["--lines"], "put --delete": ["x", "--key", "k", "--mark-public"],
-    "put --ttl": ["x", "--key", "k", "--mark-public"], "get --at": ["k1"],
+    "put --if-absent": ["x", "--key", "k1"], "put --changes": [], "put --file": [], "put --lines": [],
+    "put --outstanding": ["--lines"], "put --delete": ["x", "--key", "k"],
+    "put --ttl": ["x", "--key", "k"], "get --at": ["k1"],
     "rule set --prefix": ["--changes-per-second", "1000"], "rule remove --prefix": [],
     "get --key": [], "list --limit": [], "list --last": [], "scan --limit": [], "follow --count": [],
     "consumer set --position": ["c", "--for", "1h"], "load --file": [],

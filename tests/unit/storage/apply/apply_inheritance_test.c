@@ -76,7 +76,7 @@ static enum err marked(struct bench *bench, uint64_t txid, uint64_t after, const
     kit_txid(after, mark.after);
     key_tags_set(&known, SPAN_TEXT("k"), &tags);
     encode(words, &sent);
-    CHECK(inherited_body_encode(bytes_span(&sent), &mark, &known, &body));
+    CHECK(inherited_body_encode(bytes_span(&sent), false, &mark, &known, &body));
     return apply_body(bench, txid, bytes_span(&body));
 }
 
@@ -163,7 +163,7 @@ TEST(below_feature_level_3_the_mark_is_an_unknown_field)
 static enum err read_stored(void *owner, struct span key, struct key_version *version,
                             struct texts *tags)
 {
-    *version = (struct key_version){1, false};
+    *version = (struct key_version){.id = 1};
     *tags = tags_of("s");
     return span_is(key, "damaged") ? ERR_IO : ERR_NONE;
 }

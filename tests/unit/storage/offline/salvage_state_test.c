@@ -130,7 +130,7 @@ static void take_deletion(struct node *node, const struct texts *found)
     change_body_begin(&sent, 1);
     change_body_add(&sent, &change);
     key_tags_set(&known, change.key, found);
-    CHECK(inherited_body_encode(bytes_span(&sent), &(struct inheritance){0}, &known, &body));
+    CHECK(inherited_body_encode(bytes_span(&sent), false, &(struct inheritance){0}, &known, &body));
     take(node, kit_raw(&node->kit, 90003, node->kit.ts, bytes_span(&body)), 1);
 }
 
