@@ -1,14 +1,21 @@
 """Only an explicit request removes the private mark, whichever program writes the key."""
 import base64
+import http.server
 import json
+import subprocess
+import threading
+import time
 from concurrent.futures import ThreadPoolExecutor
 
+from kit.backups import backup, restore_in_place
 from kit.commands import cli
 from kit.consul import Consul
 from kit.credentials import Node
 from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, token_flags
 from kit.harness import wait_for
+from kit.keys import trim
+from kit.nodes import wait_level
 from kit.outbox import Postgres, Relay
 from kit.releases import LEVEL7, older_programs
 from kit.shell import Shell, same
@@ -23,6 +30,12 @@ def is_marked(row):
 def marks(shell, key):
     """Whether each value of the key is private, oldest first."""
     return [is_marked(row) for row in shell.rows("list", "--key", key, "--all") if not row.get("delete")]
+
+
+def new_shell(sandbox):
+    shell = Shell(sandbox)
+    wait_level(shell.node, 9)
+    return shell
 
 
 def check_writers(shell, writers):
@@ -41,7 +54,7 @@ def check_writers(shell, writers):
 
 
 def test_commands_keep_the_private_mark(sandbox):
-    shell = Shell(sandbox)
+    shell = new_shell(sandbox)
 
     def lock(key):
         if not key.endswith("/new"):
@@ -69,7 +82,7 @@ def test_commands_keep_the_private_mark(sandbox):
 
 
 def test_gateway_routes_keep_the_private_mark(sandbox):
-    shell = Shell(sandbox)
+    shell = new_shell(sandbox)
     gateway = Gateway(sandbox, [shell.node])
     consul = Consul(gateway)
     call(gateway, "GET", "/keys")
@@ -107,23 +120,83 @@ def test_gateway_routes_keep_the_private_mark(sandbox):
 
 
 def test_a_private_mark_survives_concurrent_writers(sandbox):
-    shell = Shell(sandbox)
+    shell = new_shell(sandbox)
     gateway = Gateway(sandbox, [shell.node])
     call(gateway, "GET", "/keys")
-    with ThreadPoolExecutor(3) as pool:
-        for key in ("key%d" % number for number in range(10)):
-            writes = [pool.submit(lambda key: [gateway.json("PUT", "/keys/" + key, "") for _ in range(12)], key),
-                      pool.submit(shell.put, key, ""), pool.submit(shell.put, key, "", "--header", MARK + "=true")]
-            for write in writes:
-                write.result()
+
+    def write(key, number):
+        if number % 7 == 6:
+            return gateway.json("DELETE", "/keys/other")
+        return gateway.json("PUT", "/keys/%s%s" % (key, "?private=true" * (number == 8)), "",
+                            {"Idempotency-Key": "%s-%d" % (key, number)} if number % 2 else {})
+    with ThreadPoolExecutor(8) as pool:
+        for key in ("key%d" % number for number in range(5)):
+            list(pool.map(write, [key] * 28, range(28)))
             seen = marks(shell, key)
-            same((len(seen), seen), (14, sorted(seen)))
-        list(pool.map(lambda _: gateway.json("PUT", "/keys/hot", ""), range(60)))
-    same(marks(shell, "hot"), [False] * 60)
+            same((len(seen), seen[-1], seen), (24, True, sorted(seen)))
+
+
+def test_lines_keep_their_order_and_the_private_mark(sandbox):
+    shell = new_shell(sandbox)
+    lines = sandbox.run(shell.argv + ["put", "--key", "a", "--lines"], stdin=subprocess.PIPE, stdout=subprocess.DEVNULL)
+    with ThreadPoolExecutor(1) as pool:
+        flips = pool.submit(lambda: [shell.put("a", "flip", flag) for flag in ["--mark-private", "--mark-public"] * 3])
+        count = 0
+        while not flips.done() and count < 5000:
+            lines.stdin.write(b"".join(b"%d\n" % number for number in range(count, count + 20)))
+            lines.stdin.flush()
+            count += 20
+            time.sleep(0.005)
+        flips.result()
+    lines.stdin.close()
+    same(lines.wait(60), 0)
+    rows = shell.rows("list", "--key", "a", "--all")
+    same([str(row["data"]) for row in rows if row["data"] != "flip"], [str(number) for number in range(count)])
+    same([row["id"] for before, row in zip(rows, rows[1:])
+          if row["data"] != "flip" and is_marked(before) and not is_marked(row)], [])
+
+
+def test_the_private_mark_survives_expiry_a_trim_and_a_restore(sandbox):
+    shell = new_shell(sandbox)
+    keys = ["small", "large", "deleted", "tagged", "expired"]
+    shell.write(*({"key": key, "data": "old", "tags": ["t"], "headers": {MARK: "true"}} for key in keys))
+    shell.put("large", "x" * 5000)
+    shell.run("delete", "deleted")
+    shell.run("delete", "tagged", "--tag", "t")
+    shell.put("expired", "old", "--ttl", "1s")
+    wait_for("the expiry", 60, lambda: "expired" not in shell.state())
+    shell.put("plain", "old")
+    trim(shell.node)
+    same(backup(shell.node, sandbox.dir + "/backup")[0], 0)
+    restore_in_place(sandbox, shell.node, sandbox.dir + "/backup")
+    for key in keys + ["plain"]:
+        shell.put(key, "new")
+    same({key for key, row in shell.state().items() if is_marked(row)}, set(keys))
+
+
+def test_a_validator_does_not_quote_a_value_that_keeps_the_private_mark(sandbox):
+    shell = new_shell(sandbox)
+
+    class Quote(http.server.BaseHTTPRequestHandler):
+        def do_POST(self):
+            is_short = b"hunter1" in self.rfile.read(int(self.headers["Content-Length"]))
+            self.send_response(422 if is_short else 200)
+            self.end_headers()
+            self.wfile.write(b"hunter1 is too short" * is_short)
+
+        def log_message(self, *_unused):
+            pass
+    server = http.server.HTTPServer(("127.0.0.1", 0), Quote)
+    threading.Thread(target=server.serve_forever, daemon=True).start()
+    shell.put("t/a", "old", "--mark-private")
+    shell.run("validator", "set", "rules", "--url", "http://127.0.0.1:%d/" % server.server_port, "--prefix", "t/")
+    shell.fails(1, "******* is too short", "put", "t/a", "PW=hunter1")
+    shell.put("t/a", "new")
+    same(marks(shell, "t/a"), [True, True])
 
 
 def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):
-    shell = Shell(sandbox)
+    shell = new_shell(sandbox)
     token, line = new_token("rotator", "--write-keys", "t/")
     gateway = Gateway(sandbox, [shell.node], *token_flags(sandbox, line))
     shell.put("t/a", "old", "--header", MARK + "=true")
@@ -133,6 +206,7 @@ def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):
 
 def test_a_certificate_without_read_permission_keeps_the_private_mark(sandbox):
     node = Node(sandbox)
+    wait_for("level 9", 60, lambda: node.operator.ask("settings")["settings"]["cluster.feature_level"] >= 9)
     cli("authority", "sign", node.authority.dir, "client", "reader", "--read-keys", "t/", "--write-keys", "t/")
     cli("authority", "sign", node.authority.dir, "client", "rotator", "--write-keys", "t/")
     node.run("reader", "put", "t/a", "old", "--header", MARK + "=true")
@@ -143,7 +217,7 @@ def test_a_certificate_without_read_permission_keeps_the_private_mark(sandbox):
 
 
 def test_the_outbox_keeps_the_private_mark(sandbox):
-    shell = Shell(sandbox)
+    shell = new_shell(sandbox)
     with Postgres() as postgres:
         Relay(sandbox, postgres, [shell.node])
 
@@ -157,8 +231,17 @@ def test_the_outbox_keeps_the_private_mark(sandbox):
 def test_the_private_mark_with_an_earlier_release(sandbox):
     earlier = older_programs(LEVEL7)
     shell = Shell(sandbox, earlier)
-    check_writers(shell, {"put": lambda key: shell.put(key, "new")})
-    source = write_files(sandbox.dir + "/source", {"live": "public"})
-    shell.argv[0] = earlier + "/changeagent"
-    shell.run("publish", source, "put/", "--public", "live")
-    same(marks(shell, "put/live"), [True, True, False])
+    program, old_program = shell.argv[0], earlier + "/changeagent"
+    for key in "t/live", "t/deleted":
+        shell.put(key, "old", "--mark-private")
+    shell.put("plain", "old")
+    shell.node.stop()
+    shell.node.start()
+    wait_level(shell.node, 9)
+    shell.put("t/live", "new")
+    shell.argv[0] = old_program
+    shell.run("delete", "t/deleted")
+    shell.run("publish", write_files(sandbox.dir + "/source", {"live": "public"}), "t/", "--public", "live")
+    shell.argv[0] = program
+    shell.put("t/deleted", "new")
+    same((marks(shell, "t/live"), marks(shell, "t/deleted")), ([True, True, False], [True, True]))
