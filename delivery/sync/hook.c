@@ -4,6 +4,7 @@
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
 #include "delivery/sync/output_summary.h"
+#include "delivery/sync/private_text.h"
 #include "delivery/sync/tree_walk.h"
 #include "common/clock.h"
 #include "common/file.h"
@@ -34,6 +35,8 @@ struct process {
     bool is_in_line;  /* its output so far does not end in a newline */
     bool is_canceled; /* by its poll */
     struct output_summary output;
+    const char *roots[4];        /* whose private files it may quote; some are NULL */
+    struct private_text secrets; /* read at its first output */
 };
 
 static void close_fd(int *fd)
@@ -99,6 +102,7 @@ static void process_close(struct process *process)
     close_fd(&process->read_fd);
     close_fd(&process->write_fd);
     output_summary_close(&process->output);
+    private_text_close(&process->secrets);
 }
 
 /* One read takes all that a pipe can hold. The pipe is closed when it has no writer left. */
@@ -111,6 +115,10 @@ static void copy_output(struct process *process)
     if (size <= 0)
         return;
     output_summary_add(&process->output, SPAN(buffer, (size_t)size));
+    if (process->secrets.runs == NULL)
+        private_text_open(&process->secrets, S_IRGRP | S_IROTH, process->roots,
+                          COUNT_OF(process->roots));
+    private_text_mask(&process->secrets, buffer, (size_t)size);
     (void)file_write_all(STDERR_FILENO, SPAN(buffer, (size_t)size));
     process->is_in_line = buffer[size - 1] != '\n';
 }
@@ -176,13 +184,10 @@ static void finish_output(struct process *process)
 /* The report is stored in the cluster, and `publish` prints it. */
 static const char *mask_output(struct process *process, struct secret_mask *mask)
 {
-    const struct hook_call *call = process->call;
-    const char *const roots[] = {call->directory, call->source, call->live,
-                                 call->view != NULL ? call->view->candidate : NULL};
     secret_mask_begin(mask, output_summary_finish(&process->output));
-    for (size_t i = 0; i < COUNT_OF(roots); i++)
-        if (roots[i] != NULL && mask->text[0] != '\0')
-            tree_walk_mask(roots[i], mask);
+    for (size_t i = 0; i < COUNT_OF(process->roots); i++)
+        if (process->roots[i] != NULL && mask->text[0] != '\0')
+            tree_walk_mask(process->roots[i], mask);
     return mask->text;
 }
 
@@ -224,7 +229,12 @@ static enum err fail_to_start(const struct process *process, int error, struct f
 
 static enum err run(const struct hook *hook, const struct hook_call *call, struct failure *failure)
 {
-    SCOPED(process) process = {.hook = hook, .call = call, .parent = getpid()};
+    SCOPED(process)
+    process = {.hook = hook,
+               .call = call,
+               .parent = getpid(),
+               .roots = {call->directory, call->source, call->live,
+                         call->view != NULL ? call->view->candidate : NULL}};
     char directory[PATH_MAX], source[PATH_MAX], watched[PATH_MAX];
     int status = -1;
     hook_reap();

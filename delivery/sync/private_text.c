@@ -11,14 +11,6 @@
 
 enum { RUN_BYTES = 6, FILE_RUNS_MAX = KiB(64), RUNS_MAX = MiB(1), FILTER_SIZE = 1048573 };
 
-struct search {
-    mode_t readers;
-    uint64_t *runs; /* of the private files, sorted */
-    bool *is_public;
-    size_t count;
-    bool *filter; /* by hash, for `runs` */
-};
-
 /* Reads the runs of a file. Set `fd`, and zero the rest. */
 struct run_reader {
     int fd;
@@ -26,6 +18,11 @@ struct run_reader {
     ssize_t at, size;
     uint64_t total, run;
 };
+
+static uint64_t shift_in(uint64_t run, uint8_t byte)
+{
+    return (run << 8 | byte) & ((UINT64_C(1) << 8 * RUN_BYTES) - 1);
+}
 
 static bool next_run(struct run_reader *reader)
 {
@@ -36,8 +33,7 @@ static bool next_run(struct run_reader *reader)
             if (reader->size <= 0)
                 return false;
         }
-        reader->run = reader->run << 8 | reader->buffer[reader->at++];
-        reader->run &= (UINT64_C(1) << 8 * RUN_BYTES) - 1;
+        reader->run = shift_in(reader->run, reader->buffer[reader->at++]);
     } while (++reader->total < RUN_BYTES);
     return true;
 }
@@ -49,7 +45,7 @@ static int compare_runs(const void *a, const void *b)
 }
 
 /* Returns NULL unless a private file has the run. */
-static bool *find_is_public(const struct search *search, uint64_t run)
+static bool *find_is_public(const struct private_text *search, uint64_t run)
 {
     if (!search->filter[run % FILTER_SIZE])
         return NULL;
@@ -59,7 +55,7 @@ static bool *find_is_public(const struct search *search, uint64_t run)
 
 static void add_private(void *owner, const char *name, mode_t mode, int fd)
 {
-    struct search *search = owner;
+    struct private_text *search = owner;
     if ((mode & search->readers) != 0)
         return;
     struct run_reader reader = {.fd = fd};
@@ -73,7 +69,7 @@ static void add_private(void *owner, const char *name, mode_t mode, int fd)
 static void note_public(void *owner, const char *name, mode_t mode, int fd)
 {
     struct run_reader reader = {.fd = fd};
-    const struct search *search = owner;
+    const struct private_text *search = owner;
     while ((mode & search->readers) != 0 && next_run(&reader)) {
         bool *is_public = find_is_public(search, reader.run);
         if (is_public != NULL)
@@ -84,7 +80,7 @@ static void note_public(void *owner, const char *name, mode_t mode, int fd)
 static void check_output(void *owner, const char *name, mode_t mode, int fd)
 {
     struct run_reader reader = {.fd = fd};
-    const struct search *search = owner;
+    const struct private_text *search = owner;
     while ((mode & search->readers) == search->readers && next_run(&reader)) {
         const bool *is_public = find_is_public(search, reader.run);
         if (is_public != NULL && !*is_public) {
@@ -97,25 +93,46 @@ static void check_output(void *owner, const char *name, mode_t mode, int fd)
     }
 }
 
-static void search_close(struct search *search)
+void private_text_open(struct private_text *search, mode_t readers, const char *const *roots,
+                       size_t count)
+{
+    search->readers = readers;
+    search->runs = bytes_zeroed(RUNS_MAX, sizeof *search->runs);
+    search->is_public = bytes_zeroed(RUNS_MAX, sizeof *search->is_public);
+    search->filter = bytes_zeroed(FILTER_SIZE, sizeof *search->filter);
+    for (size_t i = 0; i < count; i++)
+        if (roots[i] != NULL)
+            tree_walk_read(roots[i], add_private, search);
+    qsort(search->runs, search->count, sizeof *search->runs, compare_runs);
+}
+
+void private_text_close(struct private_text *search)
 {
     bytes_free(search->runs);
     bytes_free(search->is_public);
     bytes_free(search->filter);
+    *search = (struct private_text){0};
+}
+
+void private_text_mask(struct private_text *search, uint8_t *data, size_t size)
+{
+    for (size_t end = 1; search->count > 0 && end <= size; end++) {
+        search->window = shift_in(search->window, data[end - 1]);
+        if (find_is_public(search, search->window) == NULL)
+            continue;
+        for (size_t i = sub_or_zero(end, RUN_BYTES); i < end; i++)
+            data[i] = data[i] == '\n' ? '\n' : '*';
+    }
 }
 
 void private_text_warn(const char *source, const char *output, mode_t plain_mode)
 {
-    SCOPED(search) search = {.readers = plain_mode & (S_IRGRP | S_IROTH)};
-    if (search.readers == 0)
-        return;
-    search.runs = bytes_zeroed(RUNS_MAX, sizeof *search.runs);
-    search.is_public = bytes_zeroed(RUNS_MAX, sizeof *search.is_public);
-    search.filter = bytes_zeroed(FILTER_SIZE, sizeof *search.filter);
-    tree_walk_read(source, add_private, &search);
+    SCOPED(private_text) search = {0};
+    mode_t readers = plain_mode & (S_IRGRP | S_IROTH);
+    if (readers != 0)
+        private_text_open(&search, readers, &source, 1);
     if (search.count == 0)
         return;
-    qsort(search.runs, search.count, sizeof *search.runs, compare_runs);
     tree_walk_read(source, note_public, &search);
     tree_walk_read(output, check_output, &search);
 }

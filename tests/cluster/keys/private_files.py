@@ -237,6 +237,17 @@ def test_sync_warns_of_rendered_private_text(sandbox: Any) -> None:
     check("hunter" not in shell.err, shell.err)
 
 
+def test_sync_masks_private_text_in_the_output_of_commands(sandbox: Any) -> None:
+    shell = Shell(sandbox)
+    os.umask(0o022)
+    source = write_files(sandbox.dir + "/source", {"env": "PW=hunter1\n", "conf": "listen = all\n"})
+    publish(shell, source, "t/", "--private", "env")
+    show = 'cat "$CHANGEAGENT_DIR"/env "$CHANGEAGENT_DIR"/conf'
+    shell.run("sync", "t/", sandbox.dir + "/live", "--once", "--check", show, "--reload", show + " >&2")
+    same(shell.err.count("**********\nlisten = all\n"), 2)
+    check("hunter" not in shell.err, shell.err)
+
+
 def test_a_validator_does_not_quote_private_values(sandbox: Any) -> None:
     shell = Shell(sandbox)
 
