@@ -3,8 +3,10 @@
 #include "client/program/print_text.h"
 #include "common/bytes.h"
 #include "common/err.h"
+#include "common/text.h"
 #include "delivery/sync/tree_walk.h"
 
+#include <limits.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -100,9 +102,11 @@ void private_text_open(struct private_text *search, mode_t readers, const char *
     search->runs = bytes_zeroed(RUNS_MAX, sizeof *search->runs);
     search->is_public = bytes_zeroed(RUNS_MAX, sizeof *search->is_public);
     search->filter = bytes_zeroed(FILTER_SIZE, sizeof *search->filter);
-    for (size_t i = 0; i < count; i++)
+    for (size_t i = 0; i < count; i++) {
+        char inside[PATH_MAX]; /* a root may be a link */
         if (roots[i] != NULL)
-            tree_walk_read(roots[i], add_private, search);
+            tree_walk_read(path_join(inside, sizeof inside, roots[i], "."), add_private, search);
+    }
     qsort(search->runs, search->count, sizeof *search->runs, compare_runs);
 }
 
