@@ -93,6 +93,49 @@ TEST(a_stale_deletion_has_no_effect_and_no_outcome)
     bench_close(&bench);
 }
 
+/* Applies a write of the key "k". If `was_private`, the api has rewritten it after that lookup. */
+static enum err write_key(struct bench *bench, uint64_t txid, uint8_t flags, bool is_private,
+                          bool was_private)
+{
+    SCOPED(bytes) headers = {0}, sent = {0}, body = {0};
+    SCOPED(key_tags) known = {0};
+    if (is_private)
+        private_mark_set((struct span){0}, &headers);
+    struct change change = {
+        .has_key = true, .key = SPAN_TEXT("k"), .headers = bytes_span(&headers)};
+    change_body_begin(&sent, 1);
+    change_body_add(&sent, &change);
+    key_tags_set(&known, change.key, &change.tags);
+    key_tags_set_private(&known, change.key, true);
+    CHECK(inherited_body_encode(bytes_span(&sent), true, &(struct inheritance){0}, &known, &body));
+    struct entry entry = {.kind = ENTRY_DATA,
+                          .flags = flags,
+                          .born = bench->apply.at.ts,
+                          .body = bytes_span(was_private ? &body : &sent)};
+    kit_txid(txid, entry.txid);
+    CHECK(run(bench, kit_append(&bench->kit, &entry)) == ERR_NONE);
+    return bench->effect.err;
+}
+
+TEST(a_change_that_would_lose_the_private_mark_is_stale_from_level_9_on)
+{
+    struct bench bench;
+    begin(&bench, 8);
+    CHECK(write_key(&bench, 1, ENTRY_KEEPS_MARKS, false, false) == ERR_UNSUPPORTED);
+    CHECK(write_key(&bench, 2, 0, true, false) == ERR_NONE);
+    CHECK(marked(&bench, 3, 0, "", CHANGES("-")) == ERR_NONE);
+    CHECK(write_key(&bench, 4, 0, true, false) == ERR_NONE);
+    set(&bench, 98, "cluster.feature_level", 9);
+    CHECK(marked(&bench, 5, 0, "", CHANGES("-")) == EFFECT_STALE);
+    CHECK(write_key(&bench, 6, ENTRY_KEEPS_MARKS, false, false) == EFFECT_STALE);
+    CHECK(write_key(&bench, 6, ENTRY_KEEPS_MARKS, false, true) == ERR_NONE);
+    CHECK(write_key(&bench, 6, ENTRY_KEEPS_MARKS, false, false) == ERR_NONE);
+    CHECK(bench.effect.first_id == 4 && bench.apply.at.last_id == 4);
+    CHECK(write_key(&bench, 7, 0, false, false) == ERR_NONE);
+    CHECK(write_key(&bench, 8, ENTRY_KEEPS_MARKS, false, false) == ERR_NONE);
+    bench_close(&bench);
+}
+
 TEST(all_copies_of_a_deletion_get_the_first_outcome)
 {
     struct bench bench;
