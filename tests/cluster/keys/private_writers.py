@@ -15,7 +15,7 @@ from kit.files import write_files
 from kit.gateway import Gateway, call, new_token, token_flags
 from kit.harness import wait_for
 from kit.keys import trim
-from kit.nodes import wait_level
+from kit.nodes import cluster_and_leader, kill_process, wait_level
 from kit.outbox import Postgres, Relay
 from kit.releases import LEVEL7, older_programs
 from kit.shell import Shell, same
@@ -193,6 +193,24 @@ def test_a_validator_does_not_quote_a_value_that_keeps_the_private_mark(sandbox)
     shell.fails(1, "******* is too short", "put", "t/a", "PW=hunter1")
     shell.put("t/a", "new")
     same(marks(shell, "t/a"), [True, True])
+
+
+def test_the_private_mark_is_kept_at_a_follower_whose_storage_restarts(sandbox):
+    cluster, leader = cluster_and_leader(sandbox)
+    follower = next(node for node in cluster.nodes if node is not leader)
+    wait_level(follower, 9)
+    gateway = Gateway(sandbox, [follower])
+    call(gateway, "GET", "/keys")
+    gateway.json("PUT", "/keys/a?private=true", "")
+
+    def write(number):
+        if number == 20:
+            kill_process(follower, "storage")
+        wait_for("the write", 60, lambda: gateway.ask("PUT", "/keys/a", "", {"Idempotency-Key": str(number)})[0] == 200)
+    with ThreadPoolExecutor(4) as pool:
+        list(pool.map(write, range(60)))
+    rows = cli("list", "--key", "a", "--all", "-o", "ndjson", "--linearizable", "-e", leader.places()["api"])
+    same([is_marked(json.loads(row)) for row in rows.splitlines()], [True] * 61)
 
 
 def test_a_token_without_read_permission_keeps_the_private_mark(sandbox):
