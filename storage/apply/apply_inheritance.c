@@ -70,7 +70,9 @@ static enum err check_changes(const struct apply *apply, const struct entry *ent
             effect->err = ERR_LIMIT;
         else if (is_heir || keeps_mark)
             TRY(check_change(apply, source, &earlier, &change, is_heir, keeps_mark, effect));
-        if (change.key.size == 0 || walk.left == 0)
+        bool is_irrelevant =
+            keeps_mark && inheritance->body_size == 0; /* no heirs, the same mark */
+        if (change.key.size == 0 || walk.left == 0 || is_irrelevant)
             continue;
         key_tags_set(&earlier, change.key, &change.tags);
         key_tags_set_private(&earlier, change.key, private_mark_is_in(change.headers));
