@@ -40,23 +40,6 @@ static void release_first(struct api *api, struct write_queue *queue)
 
 /* ---- the side queue -------------------------------------------------------------------------- */
 
-/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
- * passed. */
-bool deletions_concerns_validator(const struct api *api, const struct entry *entry)
-{
-    const struct validators *validators = &api->state.validators;
-    struct change_walk walk;
-    struct change change;
-    if (entry->kind != ENTRY_DATA || entry->index != 0 || validators->count == 0)
-        return false;
-    change_walk_begin(&walk, entry->body);
-    while (change_walk_next(&walk, &change))
-        for (uint64_t i = 0; i < validators->count; i++)
-            if (selector_matches(validator_tag(&validators->at[i]), &change))
-                return true;
-    return false;
-}
-
 static void add_keys(struct string_table *keys, const struct queued_write *queued)
 {
     const struct entry entry = entry_of(queued);
@@ -77,7 +60,7 @@ static bool belongs_aside(const struct api *api, const struct queued_write *queu
     const struct entry entry = entry_of(queued);
     struct change_walk walk;
     struct change change;
-    if (queued->is_validated || deletions_concerns_validator(api, &entry))
+    if (queued->is_validated || writes_concerns_validator(api, &entry))
         return true;
     if (entry.kind != ENTRY_DATA || keys->count == 0)
         return false;
@@ -130,7 +113,7 @@ static uint32_t set_aside(struct api *api, struct write_queue *queue)
  * and none of them names a write of the other queue. */
 static bool fits_round(struct api *api, struct queued_write *queued, const struct entry *proposal)
 {
-    queued->is_validated = deletions_concerns_validator(api, proposal);
+    queued->is_validated = writes_concerns_validator(api, proposal);
     if (queued->is_validated && queued->queue->side != NULL) {
         write_queues_set_ready(&api->write_queues, queued->queue);
         return false;

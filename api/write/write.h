@@ -16,6 +16,7 @@ void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint
 /* Replies with `err` if no copy of the write is in flight, and with E_OPEN otherwise. */
 void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
 bool writes_may_propose(const struct api *api);
+bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
 /* After a change of leader, of the link to it, or a restart of consensus. */
 void writes_propose_again(struct api *api);
@@ -62,9 +63,6 @@ void outcomes_look_up_refused(struct api *api, const struct write_waiter *waiter
 
 void deletions_flush(struct api *api); /* once per turn */
 link_handler deletions_on_tags;
-
-/* Returns true if a validator checks an unordered put. */
-bool deletions_concerns_validator(const struct api *api, const struct entry *entry);
 
 /* ---- ack_all.c ------------------------------------------------------------------------------- */
 

@@ -196,13 +196,30 @@ static void join(struct api *api, const struct entry *entry, const struct write_
         answer_sent(api, write);
 }
 
+/* Only unordered puts count, whose sender is 0 (consensus/raft/put_checks.h). No other put may be
+ * passed. */
+bool writes_concerns_validator(const struct api *api, const struct entry *entry)
+{
+    const struct validators *validators = &api->state.validators;
+    struct change_walk walk;
+    struct change change;
+    if (entry->kind != ENTRY_DATA || entry->index != 0 || validators->count == 0)
+        return false;
+    change_walk_begin(&walk, entry->body);
+    while (change_walk_next(&walk, &change))
+        for (uint64_t i = 0; i < validators->count; i++)
+            if (selector_matches(validator_tag(&validators->at[i]), &change))
+                return true;
+    return false;
+}
+
 /* A put that keeps private marks is proposed without a lookup, and is stale if a key is private.
  * But later puts must not pass an ordered one, and a validator must see the mark. */
 static bool needs_marks_first(const struct api *api, const struct entry *entry)
 {
     if ((entry->flags & ENTRY_KEEPS_MARKS) == 0)
         return !api->state.synced;
-    return entry->index != 0 || deletions_concerns_validator(api, entry);
+    return entry->index != 0 || writes_concerns_validator(api, entry);
 }
 
 /* Queues a new write for deletions.c if it needs a lookup, or if its connection has
