@@ -16,6 +16,7 @@ void writes_refuse_over_quota(struct api *api, struct pending_write *write, uint
 /* Replies with `err` if no copy of the write is in flight, and with E_OPEN otherwise. */
 void writes_give_up(struct api *api, struct pending_write *write, enum err err, const char *detail);
 bool writes_may_propose(const struct api *api);
+bool writes_concerns_validator(const struct api *api, const struct entry *entry);
 void writes_propose(struct api *api, struct pending_write *write);
 /* After a change of leader, of the link to it, or a restart of consensus. */
 void writes_propose_again(struct api *api);
