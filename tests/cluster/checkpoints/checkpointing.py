@@ -102,7 +102,7 @@ def test_a_checkpointer_names_what_is_wrong_and_runs_once(sandbox):
     cluster, node = cluster_and_leader(sandbox, 1)
     maker = Maker(sandbox, cluster.nodes, "one", directory_in(sandbox, "store"))
     for name, value in (("scope", "coke*"), ("store", "store"), ("work", "work"), ("every_s", 0), ("no_such", 1),
-                        ("url", "http://me:secret@host/"), ("url", "http://host/" + "x" * 96)):
+                        ("url", "http://me:secret@host/"), ("url", "http://host/" + "x" * 300)):
         before = dict(maker.settings)
         maker.write(**{name: value})
         code, said = maker.once("--check-config")
