@@ -4,6 +4,7 @@
 #define DELIVERY_SYNC_DIRECTORY_H
 
 #include "delivery/sync/hook.h"
+#include "delivery/sync/new_connection.h"
 #include "delivery/sync/version_manifest.h"
 #include "delivery/sync/version_tree.h"
 #include "delivery/sync/version_set.h"
@@ -12,6 +13,7 @@ struct directory {
     const struct state_dir *state;
     struct file_modes modes;
     struct hook render, check, reload, health;
+    struct new_connection connection;
     bool allow_empty, check_at_dir;
     uint64_t keep_s;             /* how long a replaced version stays */
     struct source_list ignored;  /* changes to these files are not edits */

@@ -167,6 +167,11 @@ static void log_commands(const struct args *args)
     }
 }
 
+static enum ca_code open_again(const void *args, const struct ca_options *options, struct ca **ca)
+{
+    return args_open(args, options, ca);
+}
+
 static int run(const struct args *args, const struct settings *settings, struct ca *ca)
 {
     const struct sync_args *flags = &args->sync;
@@ -181,6 +186,7 @@ static int run(const struct args *args, const struct settings *settings, struct 
         .check = {"check", flags->check, settings->command_timeout_s, user_umask, ca},
         .reload = {"reload", flags->reload, settings->command_timeout_s, user_umask, ca},
         .health = {"health", flags->health, settings->command_timeout_s, user_umask, ca},
+        .connection = {open_again, args, args->words[0], ca},
         .allow_empty = flags->allow_empty,
         .check_at_dir = flags->check_at_dir,
         .keep_s = settings->keep_s};

@@ -1,0 +1,24 @@
+/* new_connection.h - finds out whether this machine can still connect to the cluster.
+ *
+ * The connection in use proves nothing: a firewall usually spares it, and it needs neither a name
+ * lookup nor the credentials again. */
+#ifndef DELIVERY_SYNC_NEW_CONNECTION_H
+#define DELIVERY_SYNC_NEW_CONNECTION_H
+
+#include "delivery/sync/hook.h"
+
+struct new_connection {
+    /* Opens a handle as a start of `sync` does, and reports its errors on stderr. */
+    enum ca_code (*open)(const void *owner, const struct ca_options *options, struct ca **ca);
+    const void *owner;
+    const char *prefix; /* that the credentials must be allowed to read */
+    struct ca *in_use;  /* is kept alive meanwhile */
+};
+
+/* Tries for `wait_ms` to get a reply from any node through a new handle. Returns ERR_UNREACHABLE
+ * with the reason in `failure`, or ERR_ABORTED after a stop signal or if `poll` ends it. */
+MUST_USE enum err new_connection_check(const struct new_connection *connection,
+                                       struct hook_poll poll, uint64_t wait_ms,
+                                       struct failure *failure);
+
+#endif
