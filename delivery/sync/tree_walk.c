@@ -118,9 +118,8 @@ static bool have_equal_bytes(int fd, int other_fd)
     }
 }
 
-static bool are_equal_files(const struct walk *walk, const char *name)
+static bool compare_and_close(int fd, int other_fd)
 {
-    int fd = open_at(walk->root_fd, name), other_fd = open_at(walk->other_fd, name);
     bool is_equal = fd >= 0 && other_fd >= 0 && have_equal_bytes(fd, other_fd);
     if (fd >= 0)
         close(fd);
@@ -146,7 +145,8 @@ static bool compare(struct walk *walk, const char *name, const struct stat *info
         return false;
     if (S_ISLNK(info->st_mode))
         return are_equal_links(walk, name);
-    return !S_ISREG(info->st_mode) || are_equal_files(walk, name);
+    return !S_ISREG(info->st_mode) ||
+           compare_and_close(open_at(walk->root_fd, name), open_at(walk->other_fd, name));
 }
 
 static bool unlock_at(int directory_fd, const char *name, const struct stat *info)
@@ -213,6 +213,12 @@ bool tree_walk_equal(const char *root, const char *other)
     struct tree_size size;
     return walk.other_fd >= 0 && walk_run(&walk, root) && tree_walk_count(other, &size) &&
            size.files == walk.size.files && size.directories == walk.size.directories;
+}
+
+bool tree_walk_equal_files(const char *path, const char *other)
+{
+    int flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;
+    return compare_and_close(open(path, flags), open(other, flags));
 }
 
 bool tree_walk_unlock(const char *root)

@@ -20,6 +20,9 @@ bool tree_walk_count(const char *root, struct tree_size *size);
 /* Returns true if both trees can be read, and have the same names, modes, owners and contents. */
 bool tree_walk_equal(const char *root, const char *other);
 
+/* Returns true if both files can be read, and have the same bytes. This follows links. */
+bool tree_walk_equal_files(const char *path, const char *other);
+
 /* Gives the owner all permissions for every directory, so that the tree can be moved or removed. */
 bool tree_walk_unlock(const char *root);
 

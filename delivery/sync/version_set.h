@@ -6,6 +6,7 @@
  *   STATE/versions/V.files    the manifest of V; see version_manifest.h
  *   STATE/next                link to the candidate; renaming it to DIR is the switch
  *   STATE/good                during a trial: link to the version to go back to
+ *   STATE/times               see file_times.h
  *
  * All of this is created before the switch, so there is nothing to record after it, and a crash at
  * any point leaves enough to continue. The modification time of a replaced version is the time at

@@ -1,0 +1,22 @@
+/* file_times.h - sets the modification times of a version just before it goes live.
+ *
+ * BIND loads a zone only if its file is newer than the last one, and the ETag of nginx and the
+ * Last-Modified of every web server count whole seconds. So a file that differs from the live one
+ * gets a later second than any that this directory has shown, even if that is in the future. The
+ * last such time is the modification time of the empty file STATE/times. */
+#ifndef DELIVERY_SYNC_FILE_TIMES_H
+#define DELIVERY_SYNC_FILE_TIMES_H
+
+#include "delivery/sync/state_dir.h"
+
+#include <stdint.h>
+
+/* Gives each file of the tree `next` a new time, or that of the equal file in the tree `live`,
+ * which may be missing. Directories always get a new one. This needs no free space, and can be
+ * repeated after a crash. A failure must not prevent a revert, so it is only logged. */
+void file_times_set(const struct state_dir *state, const char *next, const char *live);
+
+/* Returns how far the last new time is ahead of the clock. */
+uint64_t file_times_lead_s(const struct state_dir *state);
+
+#endif

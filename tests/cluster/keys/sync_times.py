@@ -1,0 +1,125 @@
+"""Every switch of `changeagent sync` gives the changed files a later second, and leaves the others alone."""
+import contextlib
+import os
+import pathlib
+import signal
+import time
+
+from kit.clocks import HOUR, SHIM
+from kit.commands import execute
+from kit.files import text_of, write_file
+from kit.harness import check, wait_for
+from kit.keys import node_and_model
+from kit.machine import isolate
+from kit.stages import start_fleet, version
+from kit.sync import Target, put_files
+
+SECOND = 1000000000
+
+
+class Observer:
+    """Remembers each file as a service would, also after it has been deleted."""
+
+    def __init__(self, path):
+        self.path, self.seen = pathlib.Path(path), {}
+
+    def look(self, *changed):
+        now = {str(path.relative_to(self.path)): path.stat().st_mtime_ns for path in self.path.rglob("*")}
+        for name, after in now.items():
+            before = self.seen.get(name)
+            if name in changed:
+                check(after // SECOND > before // SECOND, "%s went from %d to %d" % (name, before, after))
+            elif before and (self.path / name).is_file():
+                check(after == before, "%s is unchanged, but has a new time" % name)
+        self.seen |= now
+        return self
+
+
+def check_switches(sandbox, *flags):
+    _, node, model = node_and_model(sandbox)
+    target = Target(sandbox, node, "live")
+
+    def switch(files, **more):
+        put_files(model, node, files)
+        target.once(*flags, **more)
+    switch({"d/a": b"0", "same": b"s"})
+    observer = Observer(target.path).look()
+    check(abs(observer.seen["same"] / SECOND - time.time()) < 60, "the first version has a wrong time")
+    for value in b"1", b"2", b"1":
+        switch({"d/a": value})
+        observer.look("d/a", "d")
+    switch({"d/a": None})
+    switch({"d/a": b"3"})
+    observer.look("d/a", "d")
+
+    edited = os.path.join(target.path, "d/a")
+    for edit_time in 1, time.time() + HOUR:
+        write_file(edited, "x")
+        os.utime(edited, (edit_time, edit_time))
+        observer.seen["d/a"] = max(observer.seen["d/a"], os.stat(edited).st_mtime_ns)
+        target.once(*flags)
+        observer.look("d/a")
+    write_file(clock := os.path.join(sandbox.dir, "clock"), str(-HOUR))
+    switch({"same": b"t"}, env=dict(os.environ, LD_PRELOAD=SHIM, CLOCK_FILE=clock))
+    observer.look("same")
+
+
+def test_each_switch_gives_changed_files_a_later_second(sandbox):
+    check_switches(sandbox)
+
+
+def test_rendered_files_get_the_same_times(sandbox):
+    check_switches(sandbox, "--render", "cp -r $CHANGEAGENT_SOURCE/. $CHANGEAGENT_DIR")
+
+
+def test_a_rendered_link_to_another_file_shows_a_later_second(sandbox):
+    _, node, model = node_and_model(sandbox)
+    target, render = Target(sandbox, node, "live"), "cd $CHANGEAGENT_DIR; echo a >a; echo b >b; ln -s %s link"
+    put_files(model, node, {"x": b""})
+    target.once("--render", render % "a")
+    observer = Observer(target.path).look()
+    target.once("--render", render % "b")
+    observer.look("link", "b")
+
+
+def check_revert(fleet, end_trial):
+    machine = fleet.machines[0]
+    fleet.publish(version("v2", "same", "deleted"))
+    machine.wait_live(version("v2", "same", "deleted"))
+    observer = Observer(machine.home / "live").look()
+    fleet.publish(version("v3", "same"), "--stages", "100%", "--bake", "0s", "--no-promote")
+    observer.look("0-first", "z-last")
+    end_trial(machine)
+    machine.wait_live(version("v2", "same", "deleted"))
+    observer.look("0-first", "z-last", "deleted")
+    return machine, observer
+
+
+def test_a_revert_after_a_crash_gives_new_times_that_are_no_edits(sandbox):
+    def crash(machine):
+        machine.end(signal.SIGKILL)
+        machine.start()
+    fleet = start_fleet(sandbox, ["edge.a"])
+    machine, observer = check_revert(fleet, crash)
+    fleet.run("release", "abort", fleet.prefix)
+    fleet.publish(version("v4", "same", "deleted"), "--stages", "100%", "--bake", "0s", "--wait-for", "edge.a")
+    observer.look("0-first", "z-last")
+    log = text_of(fleet.home / "edge.a.log")
+    check("edit" not in log, log)
+
+
+def test_a_revert_on_a_full_disk_gives_new_times(sandbox):
+    def fill_and_abort(machine):
+        with contextlib.suppress(OSError), open(machine.home / "filler", "wb", buffering=0) as filler:
+            for _ in range(4096):
+                filler.write(bytes(4096))
+        check(os.statvfs(machine.home).f_bavail == 0, "the disk has room")
+        fleet.run("release", "abort", fleet.prefix)
+    isolate()
+    fleet = start_fleet(sandbox, [])
+    machine = fleet.add("edge.a")
+    execute("mount", "-t", "tmpfs", "-o", "size=4m", "tmpfs", str(machine.home), code=0)
+    sandbox.mounts.insert(0, str(machine.home))
+    machine.start()
+    wait_for("the first version", 60, lambda: machine.noted("healthy"))
+    check_revert(fleet, fill_and_abort)
