@@ -3,6 +3,7 @@
 #include "client/program/exec.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "delivery/sync/hook_url.h"
 #include "delivery/sync/output_summary.h"
 #include "delivery/sync/private_text.h"
 #include "delivery/sync/tree_walk.h"
@@ -219,8 +220,9 @@ static enum err fail_to_start(const struct process *process, int error, struct f
 {
     const char *name = process->hook->name;
     if (process->call->view == NULL || access("/bin/sh", X_OK) != 0)
-        return failure_set(failure, ERR_SYSTEM, "%s: cannot run /bin/sh: %s", name,
-                           strerror(error));
+        return failure_set(failure, ERR_SYSTEM, "%s: cannot run /bin/sh: %s%s", name,
+                           strerror(error),
+                           error == ENOENT ? "; --health and --reload also take a URL" : "");
     return failure_set(
         failure, ERR_SYSTEM,
         "%s: cannot create a mount namespace: %s; --check-at-dir needs root or user namespaces",
@@ -264,7 +266,7 @@ enum err hook_run(const struct hook *hook, const struct hook_call *call, struct 
     if (hook->command == NULL)
         return ERR_NONE;
     bool was_active = keepalive_set(call->keepalive, false);
-    enum err err = run(hook, call, failure);
+    enum err err = (hook_url_is_meant(hook->command) ? hook_url_run : run)(hook, call, failure);
     keepalive_set(call->keepalive, was_active);
     return err;
 }

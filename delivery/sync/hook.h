@@ -1,7 +1,8 @@
 /* hook.h - runs the command of --render, --check, --reload or --health.
  *
  * The command runs through `sh -c` in its own process group, with /dev/null as its input. Its
- * output is copied to stderr. Nothing from the cluster becomes part of the command's text. */
+ * output is copied to stderr. Nothing from the cluster becomes part of the command's text.
+ * A URL in its place is requested by hook_url.h. */
 #ifndef DELIVERY_SYNC_HOOK_H
 #define DELIVERY_SYNC_HOOK_H
 
@@ -17,6 +18,7 @@ struct hook {
     uint64_t timeout_s;
     mode_t umask;
     struct ca *ca; /* its connections are kept alive while the command runs */
+    bool posts;    /* if the command is a URL: the method is POST, not GET */
 };
 
 /* What the caller does while a command runs. `call` is called at least ten times a second, may use

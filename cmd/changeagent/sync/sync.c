@@ -2,6 +2,7 @@
 #include "client/private.h"
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
+#include "delivery/sync/hook_url.h"
 #include "delivery/sync/sync_loop.h"
 #include "delivery/sync/trial.h"
 #include "cmd/changeagent/sync/consumer_name.h"
@@ -46,6 +47,21 @@ static bool parse_modes(const char *text, struct file_modes *modes)
 static bool parse_time(const char *text, uint64_t *seconds)
 {
     return text == NULL || (duration_parse(text, seconds) && *seconds <= HOLD_MAX_S);
+}
+
+static int check_urls(const struct args *args)
+{
+    const struct sync_args *flags = &args->sync;
+    const char *const commands[] = {flags->health, flags->reload};
+    if (hook_url_is_meant(flags->check) || hook_url_is_meant(flags->render))
+        return args_usage(args, "--check and --render cannot be a URL");
+    for (size_t i = 0; i < COUNT_OF(commands); i++)
+        if (hook_url_is_meant(commands[i]) && !hook_url_is_valid(commands[i]))
+            return args_usage(
+                args,
+                "a URL for --health or --reload must be http://HOST[:PORT][/PATH], with at most "
+                "2048 ASCII characters and no spaces; for TLS or a password, use a command");
+    return EXIT_OK;
 }
 
 static int read_audit_settings(const struct args *args, struct settings *settings)
@@ -182,10 +198,10 @@ static int run(const struct args *args, const struct settings *settings, struct 
     struct directory directory = {
         .state = &state,
         .modes = settings->modes,
-        .render = {"render", flags->render, settings->command_timeout_s, user_umask, ca},
-        .check = {"check", flags->check, settings->command_timeout_s, user_umask, ca},
-        .reload = {"reload", flags->reload, settings->command_timeout_s, user_umask, ca},
-        .health = {"health", flags->health, settings->command_timeout_s, user_umask, ca},
+        .render = {"render", flags->render, settings->command_timeout_s, user_umask, ca, false},
+        .check = {"check", flags->check, settings->command_timeout_s, user_umask, ca, false},
+        .reload = {"reload", flags->reload, settings->command_timeout_s, user_umask, ca, true},
+        .health = {"health", flags->health, settings->command_timeout_s, user_umask, ca, false},
         .connection = {open_again, args, args->words[0], ca},
         .allow_empty = flags->allow_empty,
         .check_at_dir = flags->check_at_dir,
@@ -229,6 +245,8 @@ int verb_sync(const struct args *args)
                                 .health_interval_ms = HEALTH_INTERVAL_DEFAULT_MS};
     struct ca *ca;
     int exit = read_settings(args, &settings);
+    if (exit == EXIT_OK)
+        exit = check_urls(args);
     if (exit != EXIT_OK)
         return exit;
     /* sh does not set $HOSTNAME, and machines that share a name count as one in a rollout. */

@@ -1,6 +1,6 @@
 # A web server whose files are the keys under site/. It needs Kubernetes 1.29 or later, and this Secret:
 #
-#   changeagent authority sign ca client web --read-keys site/ --limit consumers=2000
+#   changeagent authority sign ca client web --read-keys site/ --read-keys .release/site/ --limit consumers=2000
 #   kubectl create secret generic web --from-file=ca/web.cred
 apiVersion: apps/v1
 kind: Deployment
@@ -41,10 +41,12 @@ spec:
             - {name: files, mountPath: /srv}
             - {name: credentials, mountPath: /etc/changeagent, readOnly: true}
         # Keeps them current, and reports its version to `changeagent rollout` for as long as the pod exists.
+        # With --health, it takes part in staged releases. The image has no shell, so that is a URL; so can --reload be.
         - name: sync
           image: changeagent
           restartPolicy: Always
-          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=1m]
+          command: [changeagent, sync, site/, /srv/site, --consumer=web.$(POD_NAME), --expire=1m,
+                    "--health=http://127.0.0.1:8080/index.html"]
           env: *environment
           securityContext: *restricted
           volumeMounts: *mounts
