@@ -153,6 +153,19 @@ void node_visit_end(struct ca *ca, const struct node_visit *visit);
 const char *srv_name_list(const char *name, bool has_keys, uint64_t wait_ms,
                           void (*add)(void *owner, const char *endpoint), void *owner);
 
+/* Where a watch continues, which may be in the middle of a state. It has one of the two. */
+struct watch_place {
+    char cursor[193];
+    uint8_t resume[2048];
+    size_t resume_size;
+};
+
+/* Returns the place after the last event, or false if that was not the last one of a reply. */
+bool watch_place_get(const struct ca_watch *watch, struct watch_place *place);
+
+/* Makes a watch that was just opened continue at a place of the same prefix. */
+void watch_place_set(struct ca_watch *watch, const struct watch_place *place);
+
 /* The state of a watch between two steps. It belongs to no handle. To begin, zero it, set `prefix`,
  * and copy the cursor into it if there is one. */
 struct watch_step {

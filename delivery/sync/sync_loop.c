@@ -5,6 +5,8 @@
 #include "client/program/print_text.h"
 #include "client/program/stop_signal.h"
 #include "delivery/sync/audit.h"
+#include "delivery/sync/download.h"
+#include "delivery/sync/file_times.h"
 #include "delivery/sync/marker_hold.h"
 #include "delivery/sync/trial.h"
 #include "common/clock.h"
@@ -28,7 +30,8 @@ enum {
     WAIT_MAX_MS = 1000,
     HOLD_POLL_MS = 100,
     FLUSH_MS = 500, /* while a command runs */
-    RUNNING = -1,   /* instead of an exit code */
+    LEAD_MAX_S = 3600,
+    RUNNING = -1, /* instead of an exit code */
 };
 
 /* A step that is attempted until it succeeds. */
@@ -44,6 +47,7 @@ struct sync_loop {
     const struct sync_options *options;
     struct ca_watch *watch;
     struct local_copy copy;
+    struct download download;
     struct keepalive keepalive;
     struct audit audit;
     struct trial trial;
@@ -59,6 +63,7 @@ struct sync_loop {
     uint64_t hold_began_ms;
     uint64_t history; /* of the last cursor that was seen; 0: none yet */
     struct marker_hold marker;
+    bool is_continued;  /* this watch began at a saved download, and has had no event */
     bool is_synced;     /* this watch has had a synced event */
     bool is_current;    /* and it was not stale */
     bool has_announced; /* since the watch was opened or reset */
@@ -118,6 +123,8 @@ static void drop_copy(struct sync_loop *loop, enum err err)
 {
     const struct local_copy_options *options = &loop->options->copy;
     bool is_invalid = err == ERR_CORRUPT || err == ERR_DENIED || err == ERR_VERSION;
+    if (has_copy(loop) && err == ERR_IO) /* the next attempt may need its space */
+        download_remove(&loop->download, loop->options->state);
     local_copy_close(&loop->copy);
     loop->update.due_ms = 0;
     loop->marker = (struct marker_hold){0};
@@ -134,7 +141,16 @@ static void drop_copy(struct sync_loop *loop, enum err err)
         loop->exit = EXIT_SYSTEM;
 }
 
-static enum err open_copy(struct sync_loop *loop)
+static enum err open_with_download(struct sync_loop *loop, struct watch_place *place)
+{
+    TRY(local_copy_open(&loop->copy, &loop->options->copy, &loop->failure));
+    if (download_load(&loop->download, &loop->copy, place))
+        return ERR_NONE;
+    local_copy_close(&loop->copy);
+    return local_copy_open(&loop->copy, &loop->options->copy, &loop->failure);
+}
+
+static enum err open_copy(struct sync_loop *loop, struct watch_place *place)
 {
     struct state_dir *state = loop->options->state;
     enum err err = state_dir_is_intact(state) ? ERR_NONE : state_dir_open(state, &loop->failure);
@@ -144,7 +160,7 @@ static enum err open_copy(struct sync_loop *loop)
         return err;
     }
     if (err == ERR_NONE)
-        err = local_copy_open(&loop->copy, &loop->options->copy, &loop->failure);
+        err = open_with_download(loop, place);
     if (err != ERR_NONE)
         drop_copy(loop, err);
     return err;
@@ -166,8 +182,9 @@ static void schedule_offline_render(struct sync_loop *loop)
 static void restart(struct sync_loop *loop)
 {
     struct ca_watch_options watch = loop->options->watch;
+    struct watch_place place = {0};
     loop->restart.due_ms = 0;
-    enum err err = open_copy(loop);
+    enum err err = open_copy(loop, &place);
     if (loop->exit != RUNNING || (err != ERR_NONE && loop->watch != NULL))
         return;
     ca_watch_close(loop->watch);
@@ -175,8 +192,33 @@ static void restart(struct sync_loop *loop)
     loop->held_ms = 0;
     schedule_offline_render(loop);
     watch.cursor = loop->copy.cursor[0] != '\0' ? loop->copy.cursor : NULL;
+    loop->is_continued = loop->copy.has_staged;
     if (ca_watch_open(loop->options->ca, &watch, &loop->watch) != CA_OK)
         loop->exit = loop->options->report_error(ca_last_error(loop->options->ca));
+    else if (loop->is_continued)
+        watch_place_set(loop->watch, &place);
+}
+
+/* The saved position may be of another cluster. */
+static void restart_without_download(struct sync_loop *loop)
+{
+    download_remove(&loop->download, loop->options->state);
+    local_copy_close(&loop->copy);
+    loop->update.due_ms = 0;
+    loop->restart.due_ms = clock_now_ms();
+}
+
+static void save_download(struct sync_loop *loop)
+{
+    struct watch_place place;
+    if (!has_copy(loop) || !download_is_due(&loop->download) ||
+        !watch_place_get(loop->watch, &place))
+        return;
+    keepalive_set(&loop->keepalive, true);
+    enum err err = download_save(&loop->download, &loop->copy, &place);
+    keepalive_set(&loop->keepalive, false);
+    if (err != ERR_NONE)
+        drop_copy(loop, err);
 }
 
 static bool has_timed_out(const struct sync_loop *loop)
@@ -233,6 +275,7 @@ static enum err store_state(struct sync_loop *loop, const struct ca_watch_event 
     TRY(local_copy_check_files(&loop->copy));
     if (loop->copy.has_staged || (has_moved && (is_new || clock_now_ms() >= loop->save_ms))) {
         TRY(commit(loop, event->cursor));
+        download_remove(&loop->download, loop->options->state);
         loop->save_ms = clock_now_ms() + CURSOR_SAVE_MS;
     }
     if (loop->options->directory == NULL)
@@ -255,6 +298,13 @@ static void look_at_directory(struct sync_loop *loop)
         loop->has_reverted = false;
 }
 
+/* Each switch takes a new second for its files, so their times could run away from the clock. */
+static void begin_rest(struct sync_loop *loop)
+{
+    bool is_ahead = file_times_lead_s(loop->options->state) > LEAD_MAX_S;
+    loop->rest_end_ms = clock_now_ms() + max_u64(loop->options->interval_ms, is_ahead ? 1000 : 0);
+}
+
 static void schedule_reload(struct sync_loop *loop)
 {
     loop->reload = (struct task){0};
@@ -271,7 +321,7 @@ static void update_directory(struct sync_loop *loop)
         credentials_read_again(loop->options->ca); /* the version may contain them */
         schedule_reload(loop);
         if (directory->reload.command == NULL)
-            loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
+            begin_rest(loop);
     }
     if (loop->copy.database.has_failed) {
         drop_copy(loop, err);
@@ -293,7 +343,7 @@ static void reload(struct sync_loop *loop)
 {
     look_at_directory(loop); /* a crash during the reload must not hide the change */
     enum err err = directory_reload(loop->options->directory, &loop->failure);
-    loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
+    begin_rest(loop);
     if (err == ERR_NONE)
         loop->reload = (struct task){0};
     else if (err != ERR_ABORTED)
@@ -467,7 +517,7 @@ static bool advance_trial(struct sync_loop *loop)
     if (step == TRIAL_BUILD)
         report(loop);
     if (step == TRIAL_SWITCH)
-        loop->rest_end_ms = clock_now_ms() + loop->options->interval_ms;
+        begin_rest(loop);
     if (step == TRIAL_FOLLOW && loop->trial.rules.phase == TRIAL_FOLLOWED)
         loop->update = (struct task){0};
     if ((step != TRIAL_KEEP && step != TRIAL_REVERT) || loop->trial.rules.phase == TRIAL_TRYING) {
@@ -581,6 +631,8 @@ static void on_event(struct sync_loop *loop, const struct ca_watch_event *event)
         err = is_synced ? store_state(loop, event) : local_copy_stage(&loop->copy, event);
     if (err != ERR_NONE)
         drop_copy(loop, err);
+    if (!is_synced && has_copy(loop))
+        download_note(&loop->download, &loop->copy, event);
     if (!is_synced)
         return;
     loop->id = event->id;
@@ -623,10 +675,14 @@ static const struct ca_watch_event *read_event(struct sync_loop *loop)
     const struct ca_watch_event *event;
     enum ca_code code = holds_states(loop) ? CA_AGAIN : ca_watch_next(loop->watch, 0, &event);
     if (code == CA_OK) {
+        loop->is_continued = false;
         on_event(loop, event);
+        save_download(loop);
         return event;
     }
-    if (code != CA_AGAIN)
+    if (code != CA_AGAIN && loop->is_continued)
+        restart_without_download(loop);
+    else if (code != CA_AGAIN)
         loop->exit = watch_failed(loop);
     return NULL;
 }

@@ -99,7 +99,7 @@ static struct ca_watch_event take_event(struct watch_events *events)
     events->synced = false;
     return (struct ca_watch_event){.kind = CA_WATCH_SYNCED,
                                    .id = events->id,
-                                   .cursor = events->cursor,
+                                   .cursor = events->place.cursor,
                                    .stale = events->stale};
 }
 
@@ -130,7 +130,9 @@ static void turn_page(struct ca_watch *watch)
                                     .synced = step->synced,
                                     .stale = step->stale,
                                     .id = step->id};
-    span_to_string(events->cursor, sizeof events->cursor, SPAN_TEXT(step->cursor));
+    memcpy(events->place.cursor, step->cursor, sizeof step->cursor);
+    memcpy(events->place.resume, step->resume, step->resume_size);
+    events->place.resume_size = step->resume_size;
     if (!step->synced && watch_needs_request(watch, clock_now_ms())) {
         start_request(watch);
         client_poll(watch->ca, 0);
@@ -206,6 +208,21 @@ enum ca_code ca_watch_next(struct ca_watch *watch, uint32_t wait_ms,
     watch_report_note(watch->report, &watch->event);
     *event = &watch->event;
     return CA_OK;
+}
+
+bool watch_place_get(const struct ca_watch *watch, struct watch_place *place)
+{
+    if (watch_has_event(&watch->events))
+        return false;
+    *place = watch->events.place;
+    return place->cursor[0] != '\0' || place->resume_size > 0;
+}
+
+void watch_place_set(struct ca_watch *watch, const struct watch_place *place)
+{
+    memcpy(watch->step.cursor, place->cursor, sizeof place->cursor);
+    memcpy(watch->step.resume, place->resume, place->resume_size);
+    watch->step.resume_size = place->resume_size;
 }
 
 void ca_watch_close(struct ca_watch *watch)

@@ -11,7 +11,7 @@ struct watch_events {
     uint32_t next_row;
     bool reset, synced, stale;
     uint64_t id;
-    char cursor[CLIENT_TEXT_MAX];
+    struct watch_place place; /* after them; empty if more pages belong to the same group */
 };
 
 struct ca_watch {
