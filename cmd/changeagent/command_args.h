@@ -51,12 +51,16 @@ struct rollback_args {
 
 /* --stages and the flags that depend on it. */
 struct stages_args {
-    const char *list, *bake, *tolerate, *expire;
-    bool no_promote;
+    const char *list, *bake, *tolerate, *expire, *at_once;
+    bool no_promote, includes_unhealthy, supersedes;
+    bool is_off; /* publish --no-stages, or release policy --none */
 };
 
 struct release_args {
     const char *id;
+    bool shows_diff;
+    uint64_t limit;
+    struct stages_args stages;   /* of the action policy */
     struct rollout_args rollout; /* --wait-for and the flags that depend on it */
 };
 

@@ -1,0 +1,57 @@
+/* release_log.h - reads the past and present releases of a prefix, and their changes, from the log.
+ *
+ * The record is the history of the plan's key and of the slices, so it ends where the log is
+ * trimmed. Functions that return enum ca_code leave the detail in ca_last_error. */
+#ifndef DELIVERY_RELEASE_RELEASE_LOG_H
+#define DELIVERY_RELEASE_RELEASE_LOG_H
+
+#include "delivery/diff/differences.h"
+#include "delivery/diff/writer.h"
+#include "delivery/format/release_plan.h"
+
+/* A zeroed record is empty. */
+struct release_record {
+    struct release_plan plan;        /* as it was written last; it has the message and the reason */
+    const char *state;               /* calling, running, promoted, aborted, expired or void */
+    uint64_t first_change, began_ns; /* of the oldest plan that is still in the log */
+    uint64_t last_change, written_ns;      /* of the last plan, or of its expiry */
+    char writer[CA_WRITER_FULL_NAME_SIZE]; /* who began it: a name, a key id, or empty */
+};
+
+/* Set the first two members, and zero the rest. */
+struct release_log {
+    struct ca *ca;
+    const char *prefix;
+    bool is_partial; /* after the last record: older releases may have existed */
+
+    uint64_t history, before, pages;
+    struct ca_page *page;
+    uint32_t slot;
+    bool at_end;
+    struct writer_cache writers;
+};
+
+/* Replaces `record` by the next release, newest first. Returns CA_AGAIN after the last one. */
+enum ca_code release_log_next(struct release_log *log, struct release_record *record);
+void release_log_close(struct release_log *log);
+
+/* Replaces `record` by the release `id`, or by the newest one if that is NULL. Returns CA_NOT_FOUND
+ * if the log does not have it. */
+enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
+                              struct release_record *record);
+
+/* Calls `visit` for each key that the release changes, in the order of its changes, also after its
+ * end. The difference is borrowed during the call. Do not show the data of one that
+ * difference_is_secret. `*is_available` is false, and nothing is visited, if the log no longer has
+ * the change or the state before it, or if the publisher never stored all of it. */
+enum ca_code release_log_diff(struct ca *ca, const char *prefix,
+                              const struct release_record *record,
+                              void (*visit)(void *owner, const struct difference *difference),
+                              void *owner, bool *is_available);
+
+/* Writes id, state, stage, stages, reason, message, writer, change, began, began_time, written and
+ * written_time into an object that is open. */
+void release_record_write(const struct release_record *record, struct json_out *json);
+void release_record_close(struct release_record *record);
+
+#endif
