@@ -13,6 +13,7 @@
 struct release_record {
     struct release_plan plan;        /* as it was written last; it has the message and the reason */
     const char *state;               /* calling, running, promoted, aborted, expired or void */
+    bool is_open;
     uint64_t first_change, began_ns; /* of the oldest plan that is still in the log */
     uint64_t last_change, written_ns;      /* of the last plan, or of its expiry */
     char writer[CA_WRITER_FULL_NAME_SIZE]; /* who began it: a name, a key id, or empty */
@@ -24,9 +25,8 @@ struct release_log {
     const char *prefix;
     bool is_partial; /* after the last record: older releases may have existed */
 
-    uint64_t history, before, pages;
+    uint64_t history, before;
     struct ca_page *page;
-    uint32_t slot;
     bool at_end;
     struct writer_cache writers;
 };
@@ -41,7 +41,7 @@ enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
                               struct release_record *record);
 
 /* Calls `visit` for each key that the release changes, in the order of its changes, also after its
- * end. The difference is borrowed during the call. Do not show the data of one that
+ * end. The difference is borrowed during the call. The parts of a large file are left out. Do not show the data of one that
  * difference_is_secret. `*is_available` is false, and nothing is visited, if the log no longer has
  * the change or the state before it, or if the publisher never stored all of it. */
 enum ca_code release_log_diff(struct ca *ca, const char *prefix,

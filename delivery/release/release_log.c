@@ -1,0 +1,280 @@
+#include "delivery/release/release_log.h"
+
+#include "common/text.h"
+#include "delivery/format/release_body.h"
+#include "delivery/format/split_file.h"
+#include "protocol/log/cursor.h"
+
+/* A node replies with an empty page when it has searched for a while without a result. */
+enum { EMPTY_PAGES_MAX = 100, PAGE_ROWS = 2 };
+
+/* ---- records --------------------------------------------------------------------------------- */
+
+static enum ca_code read_history(struct release_log *log)
+{
+    struct ca_head head;
+    struct cursor cursor = {0};
+    enum ca_code code = ca_head(log->ca, &head);
+    if (code == CA_OK && cursor_parse(SPAN_TEXT(head.cursor), &cursor) == ERR_NONE)
+        log->history = cursor.history;
+    log->writers.ca = log->ca;
+    return code;
+}
+
+/* Reads the newest change of the key before `log->before`, which is borrowed until the next call.
+ * `*row` is NULL if there is none. */
+static enum ca_code read_previous(struct release_log *log, const char *key,
+                                  const struct ca_row **row)
+{
+    *row = NULL;
+    for (uint32_t pages = 0; *row == NULL && !log->at_end; pages++) {
+        const struct ca_history query = {.key = key, .before = log->before, .limit = 1};
+        struct ca_page_info info;
+        ca_page_close(log->page);
+        enum ca_code code = ca_history(log->ca, &query, &log->page);
+        if (code != CA_OK)
+            return code;
+        ca_page_info(log->page, &info);
+        *row = ca_page_row(log->page, 0);
+        log->before = *row != NULL ? (*row)->id : info.next_before;
+        log->at_end = info.at_end || (*row == NULL && pages == EMPTY_PAGES_MAX);
+        log->is_partial = info.first_id > 1 || !info.at_end;
+    }
+    return CA_OK;
+}
+
+static void note_beginning(struct release_log *log, const struct ca_row *row,
+                           const struct release_plan *plan, struct release_record *record)
+{
+    record->first_change = row->id;
+    record->began_ns = row->ts;
+    record->writer[0] = '\0';
+    /* Any later plan may be the work of someone who has only resumed or aborted the release. */
+    if (plan->state != RELEASE_CALLING || row->writer.size == 0)
+        return;
+    struct span name = writer_name(&log->writers, row->writer);
+    if (name.size > 0)
+        span_to_string(record->writer, sizeof record->writer, name);
+    else
+        writer_key_id(row->writer, record->writer);
+}
+
+/* A release can have thousands of plans. They all follow its base, so a search from there finds the
+ * first one without reading the others. */
+static enum ca_code find_beginning(struct release_log *log, const char *key,
+                                   struct release_record *record)
+{
+    SCOPED(release_plan) plan = {0};
+    struct ca_query query = {.since = record->plan.base, .limit = PAGE_ROWS};
+    while (query.since + 1 < record->first_change) {
+        struct ca_page *page;
+        struct ca_page_info info;
+        enum ca_code code = ca_list_keys(log->ca, &query, &(struct ca_key_filter){.key = key}, &page);
+        if (code == CA_TRUNCATED && ca_last_error(log->ca)->first_id > query.since + 1) {
+            query.since = ca_last_error(log->ca)->first_id - 1;
+            continue;
+        }
+        if (code != CA_OK)
+            return code;
+        for (uint32_t i = 0; i < ca_page_count(page); i++) {
+            const struct ca_row *row = ca_page_row(page, i);
+            if (row->id < record->first_change && release_plan_decode(&plan, SPAN_OF(row->data)) &&
+                strcmp(plan.id, record->plan.id) == 0)
+                note_beginning(log, row, &plan, record);
+        }
+        ca_page_info(page, &info);
+        query.since = info.at_end ? record->first_change : info.scanned_to;
+        ca_page_close(page);
+    }
+    return CA_OK;
+}
+
+/* Only a restore lets a release begin while the previous plan is open. */
+static const char *state_of(const struct release_log *log, const struct release_plan *plan,
+                            bool is_removed)
+{
+    if (!release_plan_is_open(plan, plan->history))
+        return release_state_name(plan->state);
+    if (is_removed)
+        return "expired";
+    return plan->history == log->history ? release_state_name(plan->state) : "void";
+}
+
+enum ca_code release_log_next(struct release_log *log, struct release_record *record)
+{
+    char key[RELEASE_KEY_SIZE];
+    const struct ca_row *row;
+    uint64_t removed_id = 0, removed_ns = 0;
+    enum ca_code code = log->writers.ca == NULL ? read_history(log) : CA_OK;
+    release_plan_key(log->prefix, key);
+    release_record_close(record);
+    for (;;) {
+        code = code == CA_OK ? read_previous(log, key, &row) : code;
+        if (code != CA_OK || row == NULL)
+            return code != CA_OK ? code : CA_AGAIN;
+        if (release_plan_decode(&record->plan, SPAN_OF(row->data)))
+            break;
+        removed_id = row->id;
+        removed_ns = row->ts;
+    }
+    bool has_expired = removed_id != 0 && release_plan_is_open(&record->plan, record->plan.history);
+    record->state = state_of(log, &record->plan, removed_id != 0);
+    record->is_open = removed_id == 0 && release_plan_is_open(&record->plan, log->history);
+    record->last_change = has_expired ? removed_id : row->id;
+    record->written_ns = has_expired ? removed_ns : row->ts;
+    note_beginning(log, row, &record->plan, record);
+    code = find_beginning(log, key, record);
+    log->before = record->first_change;
+    return code;
+}
+
+void release_log_close(struct release_log *log)
+{
+    ca_page_close(log->page);
+    *log = (struct release_log){0};
+}
+
+enum ca_code release_log_find(struct ca *ca, const char *prefix, const char *id,
+                              struct release_record *record)
+{
+    SCOPED(release_log) log = {.ca = ca, .prefix = prefix};
+    enum ca_code code;
+    do
+        code = release_log_next(&log, record);
+    while (code == CA_OK && id != NULL && strcmp(id, record->plan.id) != 0);
+    return code == CA_AGAIN ? CA_NOT_FOUND : code;
+}
+
+/* ---- the change ------------------------------------------------------------------------------ */
+
+struct reading {
+    struct ca *ca;
+    const char *prefix;
+    const struct release_record *record;
+    struct ca_point *base; /* NULL: the present */
+    void (*visit)(void *owner, const struct difference *difference);
+    void *owner;
+};
+
+static enum ca_code read_key(struct ca *ca, const char *key, struct ca_point *point,
+                             struct ca_page **page)
+{
+    return point != NULL ? ca_get_key_at(ca, key, point, page) : ca_get_key(ca, key, page);
+}
+
+static struct ca_bytes bytes_of(struct span span)
+{
+    return (struct ca_bytes){span.data, span.size};
+}
+
+static void compare(const struct reading *reading, const struct ca_row *from,
+                    const struct change *change)
+{
+    struct ca_bytes tags[TEXTS_MAX];
+    for (uint32_t i = 0; i < change->tags.count; i++)
+        tags[i] = bytes_of(change->tags.at[i]);
+    const struct ca_row to = {.type = change->type,
+                              .has_key = true,
+                              .data_size = change->data.size,
+                              .key = bytes_of(change->key),
+                              .ctype = bytes_of(change->ctype),
+                              .data = bytes_of(change->data),
+                              .headers = bytes_of(change->headers),
+                              .tags = tags,
+                              .tag_count = change->tags.count};
+    struct difference difference = {
+        .key = change->key, .from = from, .to = change->removes ? NULL : &to};
+    if (difference.from == NULL && difference.to == NULL)
+        return;
+    difference.parts = differences_compare(difference.from, difference.to);
+    reading->visit(reading->owner, &difference);
+}
+
+/* The index of a large file stands for its parts. */
+static enum ca_code visit_change(const struct reading *reading, const struct change *change)
+{
+    char key[RELEASE_KEY_SIZE];
+    struct ca_page *page = NULL;
+    struct span file;
+    if (reading->visit == NULL || split_file_parse_key(change->key, &file, NULL) == SPLIT_KEY_PART)
+        return CA_OK;
+    span_to_string(key, sizeof key, change->key);
+    enum ca_code code = read_key(reading->ca, key, reading->base, &page);
+    if (code == CA_OK || code == CA_NOT_FOUND)
+        compare(reading, code == CA_OK ? ca_page_row(page, 0) : NULL, change);
+    ca_page_close(page);
+    return code == CA_NOT_FOUND ? CA_OK : code;
+}
+
+/* The slices are deleted only after the last plan. Returns CA_NOT_FOUND unless they are the body. */
+static enum ca_code read_body(const struct reading *reading)
+{
+    const struct release_record *record = reading->record;
+    struct ca_point end = {.id = record->last_change};
+    SCOPED(release_decoder) decoder = {0};
+    enum ca_code code = CA_OK;
+    while (code == CA_OK && decoder.slices < record->plan.slices && !decoder.is_corrupt) {
+        char key[RELEASE_KEY_SIZE];
+        struct ca_page *page = NULL;
+        struct change change;
+        release_plan_slice_key(reading->prefix, decoder.slices, key);
+        code = read_key(reading->ca, key, record->is_open ? NULL : &end, &page);
+        if (code == CA_OK)
+            release_decoder_add(&decoder, SPAN_OF(ca_page_row(page, 0)->data));
+        ca_page_close(page);
+        while (code == CA_OK && release_decoder_next(&decoder, &change))
+            code = span_starts_with(change.key, SPAN_TEXT(reading->prefix))
+                       ? visit_change(reading, &change)
+                       : CA_NOT_FOUND;
+    }
+    return code == CA_OK && !release_decoder_end(&decoder, &record->plan) ? CA_NOT_FOUND : code;
+}
+
+/* While a release is open, the prefix is as it was at the base. */
+static enum ca_code check_base(struct reading *reading)
+{
+    struct ca_page *page = NULL;
+    enum ca_code code = read_key(reading->ca, reading->prefix, reading->base, &page);
+    ca_page_close(page);
+    if (code == CA_TRUNCATED && reading->record->is_open)
+        reading->base = NULL;
+    return code == CA_NOT_FOUND || reading->base == NULL ? CA_OK : code;
+}
+
+enum ca_code release_log_diff(struct ca *ca, const char *prefix,
+                              const struct release_record *record,
+                              void (*visit)(void *owner, const struct difference *difference),
+                              void *owner, bool *is_available)
+{
+    struct ca_point base = {.id = record->plan.base};
+    struct reading reading = {
+        .ca = ca, .prefix = prefix, .record = record, .base = &base, .owner = owner};
+    enum ca_code code = check_base(&reading);
+    if (code == CA_OK)
+        code = read_body(&reading);
+    reading.visit = visit;
+    if (code == CA_OK)
+        code = read_body(&reading);
+    *is_available = code == CA_OK;
+    return code == CA_NOT_FOUND || code == CA_TRUNCATED ? CA_OK : code;
+}
+
+void release_record_write(const struct release_record *record, struct json_out *json)
+{
+    json_out_string(json, "id", record->plan.id);
+    json_out_string(json, "state", record->state);
+    json_out_number(json, "stage", record->plan.stage);
+    json_out_string(json, "stages", record->plan.stages);
+    json_out_string(json, "reason", record->plan.reason);
+    json_out_string(json, "message", record->plan.message);
+    json_out_string(json, "writer", record->writer);
+    json_out_number(json, "change", record->last_change);
+    json_out_time(json, "began", "began_time", record->began_ns);
+    json_out_time(json, "written", "written_time", record->written_ns);
+}
+
+void release_record_close(struct release_record *record)
+{
+    release_plan_close(&record->plan);
+    *record = (struct release_record){0};
+}
