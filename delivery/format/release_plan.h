@@ -9,12 +9,15 @@
  *   none, or not open         the machine exists            -
  *   calling                   it is ready                   it is left out
  *   running, for a member     it has passed this plan       its trial has failed
- *   running, for the others   ignored                       ignored */
+ *   running, for the others   ignored                       it has dropped out
+ *
+ * If the plan asks for them, the flags of a report say more; see release_answer.h. */
 #ifndef DELIVERY_FORMAT_RELEASE_PLAN_H
 #define DELIVERY_FORMAT_RELEASE_PLAN_H
 
 #include "common/err.h"
 #include "common/hash.h"
+#include "delivery/format/release_answer.h"
 #include "protocol/log/change.h"
 
 #define RELEASE_ROOT            ".release/"
@@ -29,6 +32,8 @@ enum {
     RELEASE_REASON_SIZE = 512,
     RELEASE_STAGES_MAX = 32,
     RELEASE_STAGES_SIZE = 1024,
+    RELEASE_MESSAGE_SIZE = 1025,
+    RELEASE_WRITER_SIZE = 257,
 };
 
 enum release_state { RELEASE_CALLING, RELEASE_RUNNING, RELEASE_PROMOTED, RELEASE_ABORTED };
@@ -43,24 +48,40 @@ enum release_cause {
     RELEASE_CAUSE_CHANGED,    /* the prefix */
     RELEASE_CAUSE_INCOMPLETE, /* the body */
     RELEASE_CAUSE_REJECTED,   /* the cluster did not accept the body or the promotion */
+    RELEASE_CAUSE_SHRUNK,     /* too many machines have dropped out or left */
+    RELEASE_CAUSE_UNTESTED,   /* no machine is known to be affected, and some have not answered */
 };
+
+/* If no member is affected by the change, the other machines render it without switching. */
+enum release_survey { RELEASE_SURVEY_NONE, RELEASE_SURVEY_OPEN, RELEASE_SURVEY_DONE };
 
 /* Identifies a state of a prefix. Every key counts, also one with a TTL. */
 struct release_fingerprint {
     uint64_t keys, highest_id;
 };
 
+/* What has become of a machine that was ready at the call. */
+enum release_role {
+    RELEASE_ROLE_WAITING,
+    RELEASE_ROLE_ADMITTED, /* only these may try the change */
+    RELEASE_ROLE_UNAFFECTED,
+    RELEASE_ROLE_DROPPED,   /* it went away while it was waiting */
+    RELEASE_ROLE_WITHDRAWN, /* it went away after its admission, but before it switched */
+    RELEASE_ROLE_LEFT,      /* it signed off while it was healthy on the new version */
+};
+
 struct release_member {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
-    uint32_t stage;               /* that adds it; the first is 1 */
+    uint32_t stage; /* that adds it, or is expected to; the first is 1, and 0 is none */
+    enum release_role role;
 };
 
 /* A zeroed plan is empty. Only `members` is allocated. */
 struct release_plan {
     char id[RELEASE_ID_SIZE];
     enum release_state state;
-    uint32_t stage;  /* 0 while calling, and then from 1 */
-    bool has_passed; /* all stages, and it waits for `release promote` */
+    uint32_t stage;  /* from 1; 0 during the first call. A later call keeps it. */
+    bool has_passed; /* it waits for `release approve`, or after the last stage for `promote` */
     bool is_hurried; /* by `release promote`: this stage has no bake, and is the last */
     enum release_cause cause;
     char reason[RELEASE_REASON_SIZE];
@@ -69,13 +90,22 @@ struct release_plan {
     uint64_t bake_s, wait_s, expire_s, expect, tolerate_percent;
     bool no_promote, is_large;
 
+    /* An earlier publisher knows none of these, and drops them if it writes the plan. */
+    char message[RELEASE_MESSAGE_SIZE], writer[RELEASE_WRITER_SIZE]; /* UTF-8; may be empty */
+    uint64_t at_once;                                                /* 0: a stage is one round */
+    bool is_at_once_percent, include_unhealthy;
+    bool is_ordered; /* `members` has all ready machines, and their stages may still change */
+    bool asks;       /* for release_answer.h; false after a call in which no machine has used it */
+    enum release_survey survey;
+    uint32_t approved; /* the last stage `approve` that was approved, or 0 */
+
     uint64_t history, base; /* the diff was read at the change `base` of this history */
     struct release_fingerprint fingerprint; /* at `base` */
     uint8_t tree[HASH_SIZE];                /* digest of the files and --delete */
     uint64_t slices;
     uint8_t sha256[HASH_SIZE]; /* of the body */
 
-    /* In the order of their names. A plan that is calling or promoted has none. */
+    /* In the order of their names. There are none during the first call, or after the promotion. */
     struct release_member *members;
     size_t member_count;
 };
@@ -83,7 +113,12 @@ struct release_plan {
 /* One item of --stages. */
 struct release_stage {
     struct span text;
-    enum { RELEASE_STAGE_PATTERN, RELEASE_STAGE_COUNT, RELEASE_STAGE_PERCENT } kind;
+    enum {
+        RELEASE_STAGE_PATTERN,
+        RELEASE_STAGE_COUNT,
+        RELEASE_STAGE_PERCENT,
+        RELEASE_STAGE_APPROVE
+    } kind;
     uint64_t amount;
 };
 
@@ -103,6 +138,15 @@ bool release_plan_is_watched(const char *watched_prefix);
 uint32_t release_plan_parse_stages(const char *text,
                                    struct release_stage stages[RELEASE_STAGES_MAX]);
 
+/* Sets `at_once` from a number or a percentage. Returns false if the text is neither. */
+bool release_plan_parse_at_once(struct release_plan *plan, const char *text);
+
+/* Returns the current stage. Its text is empty during the first call. */
+struct release_stage release_plan_current_stage(const struct release_plan *plan);
+
+/* Returns true if the current stage is an `approve` that has not been approved. */
+bool release_plan_awaits_approval(const struct release_plan *plan);
+
 /* Counts a key whose newest change is `id`. */
 void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id);
 bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other);
@@ -116,14 +160,23 @@ bool release_plan_decode(struct release_plan *plan, struct span text);
 void release_plan_copy(struct release_plan *to, const struct release_plan *from);
 void release_plan_close(struct release_plan *plan);
 
-/* Adds a machine that is not yet a member. Call release_plan_sort_members after the last one. */
-void release_plan_add_member(struct release_plan *plan, struct span name, uint32_t stage);
+/* Adds a machine that is not yet listed. It is admitted if the plan has reached its stage. Call
+ * release_plan_sort_members after the last one. */
+struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
+                                               uint32_t stage);
 void release_plan_sort_members(struct release_plan *plan);
+
+/* Returns NULL if the machine is not listed. */
+const struct release_member *release_plan_find(const struct release_plan *plan, const char *name);
+size_t release_plan_count(const struct release_plan *plan, enum release_role role);
+
+/* Returns true if machines of the current stage still wait for their round. */
+bool release_plan_has_next_round(const struct release_plan *plan);
 
 /* Returns the stage that adds a machine, or 0. */
 uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name);
 
-/* Returns true if the machine belongs to the current stage or to an earlier one. */
+/* Returns true if the machine is admitted. */
 bool release_plan_is_member(const struct release_plan *plan, const char *name);
 
 /* Returns true if the plan is calling or running, and is of this history. */

@@ -19,17 +19,24 @@ enum release_drive_end {
 /* Set `run` and `promotion`, and zero the rest. To start a release, the target must hold its
  * changes. The callback may read this struct: at RELEASE_EVENT_WAIT, `seen` has the answers to the
  * run's plan so far; at RELEASE_EVENT_STEP, `action` has succeeded, but `run` does not yet show it;
- * and at RELEASE_EVENT_STOP, `action` has the outcome. */
+ * and at RELEASE_EVENT_STOP, `action` has the outcome.
+ *
+ * After an abort, and after the step RELEASE_SUPERSEDE, the driver waits for the members to revert.
+ * `aborted` is then that plan, and `seen` has the answers for release_rules_return. At each
+ * RELEASE_EVENT_REVERTING, `done` of `total` are back; RELEASE_EVENT_REVERTED ends the wait, and
+ * precedes RELEASE_EVENT_STOP. */
 struct release_driver {
     struct release_run *run;
     struct release_promotion promotion;
     struct release seen;
     struct release_action action;
+    struct release_plan aborted;
     struct ca_error error;        /* may be CA_OK if `promotion.is_body_lost` is set */
     uint64_t reached_ms;          /* when the facts were last read */
     uint32_t rounds;              /* how often */
-    struct presence_map presence; /* read once, during the call */
-    bool has_surveyed, has_promoted;
+    struct presence_map presence; /* as of `surveyed_ms` */
+    uint64_t surveyed_ms;
+    bool has_promoted;
 };
 
 /* After a promotion, the target is at a change that includes all of it. */

@@ -9,12 +9,14 @@
 /* A live writer rewrites its marker with every put, which is far more often than this. */
 enum { RELEASE_PROMOTION_PATIENCE_MS = 60000 };
 
-/* The progress of a publisher. The first three kinds are described in release_drive.h. */
+/* The progress of a publisher. The first five kinds are described in release_drive.h. */
 struct release_event {
     enum release_event_kind {
         RELEASE_EVENT_WAIT,
         RELEASE_EVENT_STEP,
         RELEASE_EVENT_STOP,
+        RELEASE_EVENT_REVERTING,
+        RELEASE_EVENT_REVERTED,
         RELEASE_EVENT_SLICES,  /* `done` of `total` slices of the body are stored */
         RELEASE_EVENT_LOCK,    /* `key` is left out of the promotion, because it is a lock */
         RELEASE_EVENT_WRITE,   /* `write` begins */

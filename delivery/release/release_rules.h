@@ -16,6 +16,7 @@ enum release_intent {
     RELEASE_INTENT_RESUME,
     RELEASE_INTENT_PROMOTE,
     RELEASE_INTENT_ABORT,
+    RELEASE_INTENT_APPROVE, /* resumes a release that has already been approved */
 };
 
 enum release_outcome {
@@ -27,6 +28,10 @@ enum release_outcome {
     RELEASE_IS_MISSING,  /* there is no release */
     RELEASE_IS_OTHER,    /* another release is open, or the id differs */
     RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
+    RELEASE_AWAITS_APPROVAL,
+    RELEASE_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an `approve` */
+    RELEASE_HAS_OTHER_STAGES,  /* the given ones omit a stage that has passed, or an `approve` */
+    RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
 };
 
 /* The answer of a machine: ROLLOUT_BEHIND is silence. */
@@ -34,6 +39,36 @@ struct release_report {
     char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
     enum rollout_state state;
     const char *failure; /* may be NULL */
+    uint64_t answers;    /* enum release_answer; 0 unless they are about this release */
+    const char *detail;  /* the reason that came with them, or NULL */
+    bool is_silent;      /* the cluster no longer hears from it */
+};
+
+/* What a plan and a report together say about a machine. */
+enum release_standing {
+    /* During a call. */
+    RELEASE_MACHINE_READY,
+    RELEASE_MACHINE_CHECKING,
+    RELEASE_MACHINE_SILENT,
+    RELEASE_MACHINE_LEFT_OUT, /* also later, if it was not ready */
+    /* Members. */
+    RELEASE_MACHINE_TRYING, /* it has not answered this plan */
+    RELEASE_MACHINE_PASSED,
+    RELEASE_MACHINE_FAILED,
+    RELEASE_MACHINE_LEFT,
+    /* The other machines that were ready. */
+    RELEASE_MACHINE_WAITING,
+    RELEASE_MACHINE_UNAFFECTED,
+    RELEASE_MACHINE_DROPPED, /* it went away before it switched */
+};
+
+/* Where a machine is after an abort. */
+enum release_return {
+    RELEASE_RETURN_NEEDLESS, /* it has not switched */
+    RELEASE_RETURN_PENDING,
+    RELEASE_RETURN_HEALTHY,
+    RELEASE_RETURN_UNHEALTHY, /* see `detail` of its report */
+    RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot give this answer */
 };
 
 /* Read the reports first, so that whatever made a machine answer is among the other facts. */
@@ -55,6 +90,9 @@ struct release_facts {
  * and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
 struct release_run {
     enum release_intent intent;
+    /* For RELEASE_INTENT_START. Both abort an open release of other files. */
+    bool supersedes;
+    bool is_empty;                 /* there is nothing to write */
     struct release_plan plan;      /* as it was last written or seen */
     uint64_t change;               /* of this publisher's last write of the plan; 0: none */
     bool has_joined;               /* it has written the plan, or tried to take it over */
@@ -70,6 +108,7 @@ enum release_step {
     RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
     RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
     RELEASE_STOP,
+    RELEASE_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its members */
 };
 
 /* A zeroed action is empty. Close `plan` at the end. */
@@ -84,7 +123,9 @@ struct release_action {
 /* The answers of the members of a running plan, or of all machines during the call. */
 struct release_tally {
     uint64_t total, passed, failed, silent;
-    const struct release_report *first_failed; /* or NULL */
+    const struct release_report *first_failed;   /* or NULL */
+    uint64_t checking;                           /* of `silent`, during a call */
+    uint64_t waiting, unaffected, dropped, left; /* these are not part of `total` */
 };
 
 /* Returns the plan of the release that this run is about, given the stored one. Both may be NULL.
@@ -109,5 +150,15 @@ void release_rules_reject(const struct release_run *run, const char *reason,
 
 struct release_tally release_rules_tally(const struct release_plan *plan,
                                          const struct release_report *reports, size_t count);
+
+/* `report` is NULL if the consumer of the machine does not exist. */
+enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
+                                             const struct release_report *report);
+enum release_return release_rules_return(const struct release_plan *plan, const char *name,
+                                         const struct release_report *report);
+
+/* Returns why a machine is left out, has dropped out or has failed. Borrowed from `report`, which
+ * may be NULL. */
+const char *release_rules_reason(const struct release_report *report);
 
 #endif
