@@ -9,8 +9,11 @@
 #include <inttypes.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <strings.h>
 
 #define PLAN_SUFFIX "/plan"
+/* No consumer can have this name. An earlier publisher prints it as that of a silent member. */
+#define GUARD_NAME "(this release needs a newer changeagent)"
 
 enum { OVERDUE_MARGIN_S = 30, MEMBERS_STEP = 256 };
 
@@ -26,7 +29,17 @@ static const char *const cause_names[] = {[RELEASE_CAUSE_NONE] = "",
                                           [RELEASE_CAUSE_TOO_FEW] = "too_few",
                                           [RELEASE_CAUSE_CHANGED] = "changed",
                                           [RELEASE_CAUSE_INCOMPLETE] = "incomplete",
-                                          [RELEASE_CAUSE_REJECTED] = "rejected"};
+                                          [RELEASE_CAUSE_REJECTED] = "rejected",
+                                          [RELEASE_CAUSE_SHRUNK] = "shrunk",
+                                          [RELEASE_CAUSE_UNTESTED] = "untested"};
+
+static const char *const survey_names[] = {
+    [RELEASE_SURVEY_NONE] = "", [RELEASE_SURVEY_OPEN] = "open", [RELEASE_SURVEY_DONE] = "done"};
+
+static const char *const role_names[] = {
+    [RELEASE_ROLE_WAITING] = "waiting",       [RELEASE_ROLE_ADMITTED] = "admitted",
+    [RELEASE_ROLE_UNAFFECTED] = "unaffected", [RELEASE_ROLE_DROPPED] = "dropped",
+    [RELEASE_ROLE_WITHDRAWN] = "withdrawn",   [RELEASE_ROLE_LEFT] = "left"};
 
 /* ---- keys ------------------------------------------------------------------------------------ */
 
@@ -70,6 +83,9 @@ static bool parse_stage(struct span text, struct release_stage *stage)
         stage->kind = RELEASE_STAGE_COUNT;
         return stage->amount > 0;
     }
+    if (text.size == strlen("approve") &&
+        strncasecmp((const char *)text.data, "approve", text.size) == 0)
+        stage->kind = RELEASE_STAGE_APPROVE;
     for (size_t i = 0; i < text.size; i++)
         if (text.data[i] <= ' ' || text.data[i] > '~')
             return false;
@@ -90,6 +106,40 @@ uint32_t release_plan_parse_stages(const char *text,
     return count;
 }
 
+bool release_plan_parse_at_once(struct release_plan *plan, const char *text)
+{
+    struct release_stage size;
+    if (!parse_stage(SPAN_TEXT(text), &size) ||
+        (size.kind != RELEASE_STAGE_COUNT && size.kind != RELEASE_STAGE_PERCENT))
+        return false;
+    plan->at_once = size.amount;
+    plan->is_at_once_percent = size.kind == RELEASE_STAGE_PERCENT;
+    return true;
+}
+
+struct release_stage release_plan_current_stage(const struct release_plan *plan)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    return plan->stage > 0 && plan->stage <= count ? stages[plan->stage - 1]
+                                                   : (struct release_stage){.text = SPAN("", 0)};
+}
+
+bool release_plan_awaits_approval(const struct release_plan *plan)
+{
+    return release_plan_current_stage(plan).kind == RELEASE_STAGE_APPROVE &&
+           plan->approved < plan->stage;
+}
+
+uint32_t release_plan_last_approval(const struct release_plan *plan)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t stage = release_plan_parse_stages(plan->stages, stages);
+    while (stage > 0 && stages[stage - 1].kind != RELEASE_STAGE_APPROVE)
+        stage--;
+    return stage;
+}
+
 void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id)
 {
     fingerprint->keys++;
@@ -103,8 +153,47 @@ bool release_fingerprint_equal(struct release_fingerprint one, struct release_fi
 
 /* ---- JSON ------------------------------------------------------------------------------------ */
 
+static bool is_unfinished(const struct release_plan *plan)
+{
+    return plan->state == RELEASE_CALLING || plan->state == RELEASE_RUNNING;
+}
+
+/* Returns true if an earlier publisher would admit machines, or promote, too early. */
+static bool needs_guard(const struct release_plan *plan)
+{
+    return plan->is_ordered && is_unfinished(plan) &&
+           (release_plan_last_approval(plan) >= max_u64(plan->stage, 1) || plan->at_once > 0 ||
+            plan->survey != RELEASE_SURVEY_NONE || release_plan_has_next_round(plan) ||
+            (plan->state == RELEASE_CALLING && plan->stage > 0));
+}
+
+/* An earlier `sync` finds what it needs in these flags. An earlier publisher takes them for another
+ * tree, finds no later stage, and can end neither the call nor, with GUARD_NAME, a stage. */
+static void guard_flags(struct release_plan *plan)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    if (release_plan_parse_stages(plan->stages, stages) == 0)
+        return;
+    struct span last = stages[max_u64(plan->stage, 1) - 1].text;
+    plan->bake_s = release_plan_bake_s(plan);
+    plan->stages[last.data + last.size - stages[0].text.data] = '\0';
+    plan->tree[0] ^= 1;
+    plan->no_promote = true;
+    plan->tolerate_percent = 0;
+    if (plan->state == RELEASE_CALLING)
+        plan->expect = UINT32_MAX;
+}
+
+/* Whoever reads `members` takes those up to the current stage for admitted. */
+static bool is_in_members(const struct release_plan *plan, const struct release_member *member,
+                          bool is_guarded)
+{
+    return member->role == RELEASE_ROLE_ADMITTED ||
+           (member->role == RELEASE_ROLE_WAITING && member->stage > plan->stage && !is_guarded);
+}
+
 /* For each stage, the names that it adds. */
-static void encode_members(const struct release_plan *plan, struct json_out *json)
+static void encode_members(const struct release_plan *plan, bool is_guarded, struct json_out *json)
 {
     struct release_stage stages[RELEASE_STAGES_MAX];
     uint32_t count = release_plan_parse_stages(plan->stages, stages);
@@ -112,17 +201,63 @@ static void encode_members(const struct release_plan *plan, struct json_out *jso
     for (uint32_t stage = 1; stage <= count; stage++) {
         json_out_begin(json, NULL, '[');
         for (size_t i = 0; i < plan->member_count; i++)
-            if (plan->members[i].stage == stage)
+            if (plan->members[i].stage == stage &&
+                is_in_members(plan, &plan->members[i], is_guarded))
                 json_out_string(json, NULL, plan->members[i].name);
+        if (is_guarded && stage == 1)
+            json_out_string(json, NULL, GUARD_NAME);
         json_out_end(json, ']');
     }
     json_out_end(json, ']');
 }
 
+static void encode_flags(const struct release_plan *plan, struct json_out *json)
+{
+    json_out_string(json, "stages", plan->stages);
+    json_out_number(json, "bake_s", plan->bake_s);
+    json_out_number(json, "wait_s", plan->wait_s);
+    json_out_number(json, "expire_s", plan->expire_s);
+    json_out_number(json, "expect", plan->expect);
+    json_out_number(json, "tolerate_percent", plan->tolerate_percent);
+    json_out_flag(json, "no_promote", plan->no_promote);
+    json_out_flag(json, "large", plan->is_large);
+    json_out_hex(json, "tree", SPAN(plan->tree, HASH_SIZE));
+}
+
+static void encode_extension(const struct release_plan *plan, bool is_guarded,
+                             struct json_out *json)
+{
+    json_out_begin(json, "extension", '{');
+    encode_flags(plan, json);
+    json_out_number(json, "at_once", plan->at_once);
+    json_out_flag(json, "at_once_percent", plan->is_at_once_percent);
+    json_out_flag(json, "include_unhealthy", plan->include_unhealthy);
+    json_out_flag(json, "asks", plan->asks);
+    json_out_string(json, "survey", survey_names[plan->survey]);
+    json_out_number(json, "approved", plan->approved);
+    json_out_begin(json, "others", '[');
+    for (size_t i = 0; i < plan->member_count; i++) {
+        const struct release_member *member = &plan->members[i];
+        if (is_in_members(plan, member, is_guarded))
+            continue;
+        json_out_begin(json, NULL, '[');
+        json_out_string(json, NULL, member->name);
+        json_out_string(json, NULL, role_names[member->role]);
+        json_out_number(json, NULL, member->stage);
+        json_out_end(json, ']');
+    }
+    json_out_end(json, ']');
+    json_out_end(json, '}');
+}
+
 void release_plan_encode(const struct release_plan *plan, struct bytes *out)
 {
     struct json_out json = {.to = out};
+    struct release_plan shown = *plan;
+    bool is_guarded = needs_guard(plan);
     char history[17];
+    if (is_guarded)
+        guard_flags(&shown);
     snprintf(history, sizeof history, "%016" PRIx64, plan->history);
     json_out_begin(&json, NULL, '{');
     json_out_number(&json, "format", RELEASE_FORMAT);
@@ -133,22 +268,18 @@ void release_plan_encode(const struct release_plan *plan, struct bytes *out)
     json_out_flag(&json, "hurried", plan->is_hurried);
     json_out_string(&json, "cause", cause_names[plan->cause]);
     json_out_string(&json, "reason", plan->reason);
-    json_out_string(&json, "stages", plan->stages);
-    json_out_number(&json, "bake_s", plan->bake_s);
-    json_out_number(&json, "wait_s", plan->wait_s);
-    json_out_number(&json, "expire_s", plan->expire_s);
-    json_out_number(&json, "expect", plan->expect);
-    json_out_number(&json, "tolerate_percent", plan->tolerate_percent);
-    json_out_flag(&json, "no_promote", plan->no_promote);
-    json_out_flag(&json, "large", plan->is_large);
+    json_out_string(&json, "message", plan->message);
+    json_out_string(&json, "writer", plan->writer);
+    encode_flags(&shown, &json);
     json_out_string(&json, "history", history);
     json_out_number(&json, "base", plan->base);
     json_out_number(&json, "keys", plan->fingerprint.keys);
     json_out_number(&json, "highest_id", plan->fingerprint.highest_id);
-    json_out_hex(&json, "tree", SPAN(plan->tree, HASH_SIZE));
     json_out_number(&json, "slices", plan->slices);
     json_out_hex(&json, "sha256", SPAN(plan->sha256, HASH_SIZE));
-    encode_members(plan, &json);
+    encode_members(&shown, is_guarded, &json);
+    if (plan->is_ordered)
+        encode_extension(plan, is_guarded, &json);
     json_out_end(&json, '}');
 }
 
@@ -207,11 +338,58 @@ static bool decode_members(struct release_plan *plan, struct span stages)
         while (json_next_item(&names, &value)) {
             if (!decode_string(value, name, sizeof name))
                 return false;
-            release_plan_add_member(plan, SPAN_TEXT(name), stage);
+            if (!plan->is_ordered || strcmp(name, GUARD_NAME) != 0)
+                release_plan_add_member(plan, SPAN_TEXT(name), stage);
         }
     }
-    release_plan_sort_members(plan);
     return true;
+}
+
+static bool decode_others(struct release_plan *plan, struct span others)
+{
+    struct span row, name, role, stage;
+    if (!is_kind(others, '['))
+        return false;
+    while (json_next_item(&others, &row)) {
+        struct release_member *member = release_plan_add_member(plan, SPAN("", 0), 0);
+        uint64_t number;
+        if (!is_kind(row, '[') || !json_next_item(&row, &name) || !json_next_item(&row, &role) ||
+            !json_next_item(&row, &stage) ||
+            !decode_string(name, member->name, sizeof member->name) ||
+            !decode_number(stage, RELEASE_STAGES_MAX, &number))
+            return false;
+        size_t slot = decode_name(role, role_names, COUNT_OF(role_names));
+        member->role = slot < COUNT_OF(role_names) ? (enum release_role)slot : RELEASE_ROLE_DROPPED;
+        member->stage = (uint32_t)number;
+    }
+    return true;
+}
+
+static bool decode_extension(struct release_plan *plan, struct span object)
+{
+    size_t survey = decode_name(find(object, "survey"), survey_names, COUNT_OF(survey_names));
+    uint64_t approved;
+    if (survey == COUNT_OF(survey_names) ||
+        !decode_number(find(object, "approved"), RELEASE_STAGES_MAX, &approved))
+        return false;
+    plan->survey = (enum release_survey)survey;
+    plan->approved = (uint32_t)approved;
+    plan->is_ordered = true;
+    plan->asks = span_is(find(object, "asks"), "true");
+    plan->include_unhealthy = span_is(find(object, "include_unhealthy"), "true");
+    plan->is_at_once_percent = span_is(find(object, "at_once_percent"), "true");
+    return decode_number(find(object, "at_once"), plan->is_at_once_percent ? 100 : UINT64_MAX,
+                         &plan->at_once) &&
+           decode_others(plan, find(object, "others"));
+}
+
+/* A text that does not fit is no reason to ignore a release. */
+static void decode_record(struct release_plan *plan, struct span object)
+{
+    if (!decode_string(find(object, "message"), plan->message, sizeof plan->message))
+        plan->message[0] = '\0';
+    if (!decode_string(find(object, "writer"), plan->writer, sizeof plan->writer))
+        plan->writer[0] = '\0';
 }
 
 static bool decode_flags(struct release_plan *plan, struct span object)
@@ -219,6 +397,7 @@ static bool decode_flags(struct release_plan *plan, struct span object)
     plan->no_promote = span_is(find(object, "no_promote"), "true");
     plan->is_large = span_is(find(object, "large"), "true");
     return decode_string(find(object, "stages"), plan->stages, sizeof plan->stages) &&
+           decode_hash(find(object, "tree"), plan->tree) &&
            decode_number(find(object, "bake_s"), TTL_MAX_S, &plan->bake_s) &&
            decode_number(find(object, "wait_s"), TTL_MAX_S, &plan->wait_s) &&
            decode_number(find(object, "expire_s"), TTL_MAX_S, &plan->expire_s) &&
@@ -254,9 +433,21 @@ static bool decode_identity(struct release_plan *plan, struct span object)
            parse_u64(find(object, "base"), &plan->base) &&
            parse_u64(find(object, "keys"), &plan->fingerprint.keys) &&
            parse_u64(find(object, "highest_id"), &plan->fingerprint.highest_id) &&
-           decode_hash(find(object, "tree"), plan->tree) &&
            parse_u64(find(object, "slices"), &plan->slices) &&
            decode_hash(find(object, "sha256"), plan->sha256);
+}
+
+static bool decode_object(struct release_plan *plan, struct span object)
+{
+    struct span extension = find(object, "extension");
+    bool is_extended = is_kind(extension, '{');
+    if (!decode_identity(plan, object) || !decode_flags(plan, is_extended ? extension : object) ||
+        !decode_progress(plan, object) || (is_extended && !decode_extension(plan, extension)) ||
+        !decode_members(plan, find(object, "members")))
+        return false;
+    decode_record(plan, object);
+    release_plan_sort_members(plan);
+    return true;
 }
 
 bool release_plan_decode(struct release_plan *plan, struct span text)
@@ -266,8 +457,7 @@ bool release_plan_decode(struct release_plan *plan, struct span text)
     release_plan_close(plan);
     struct span object = json_check(text, &fault) ? json_trim(text) : SPAN("", 0);
     if (is_kind(object, '{') && parse_u64(find(object, "format"), &format) &&
-        format == RELEASE_FORMAT && decode_identity(plan, object) && decode_flags(plan, object) &&
-        decode_progress(plan, object) && decode_members(plan, find(object, "members")))
+        format == RELEASE_FORMAT && decode_object(plan, object))
         return true;
     release_plan_close(plan);
     return false;
@@ -282,7 +472,7 @@ void release_plan_copy(struct release_plan *to, const struct release_plan *from)
     to->members = NULL;
     to->member_count = 0;
     for (size_t i = 0; i < from->member_count; i++)
-        release_plan_add_member(to, SPAN_TEXT(from->members[i].name), from->members[i].stage);
+        *release_plan_add_member(to, SPAN("", 0), 0) = from->members[i];
 }
 
 void release_plan_close(struct release_plan *plan)
@@ -291,14 +481,18 @@ void release_plan_close(struct release_plan *plan)
     *plan = (struct release_plan){0};
 }
 
-void release_plan_add_member(struct release_plan *plan, struct span name, uint32_t stage)
+struct release_member *release_plan_add_member(struct release_plan *plan, struct span name,
+                                               uint32_t stage)
 {
     if (plan->member_count % MEMBERS_STEP == 0)
         plan->members =
             bytes_resize(plan->members, plan->member_count + MEMBERS_STEP, sizeof *plan->members);
     struct release_member *member = &plan->members[plan->member_count++];
-    *member = (struct release_member){.stage = stage};
+    *member = (struct release_member){
+        .stage = stage,
+        .role = stage > 0 && stage <= plan->stage ? RELEASE_ROLE_ADMITTED : RELEASE_ROLE_WAITING};
     span_to_string(member->name, sizeof member->name, name);
+    return member;
 }
 
 /* A member begins with its name. */
@@ -313,27 +507,48 @@ void release_plan_sort_members(struct release_plan *plan)
         qsort(plan->members, plan->member_count, sizeof *plan->members, compare_names);
 }
 
-uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name)
+const struct release_member *release_plan_find(const struct release_plan *plan, const char *name)
 {
     if (plan->member_count == 0)
-        return 0;
-    const struct release_member *member =
-        bsearch(name, plan->members, plan->member_count, sizeof *member, compare_names);
+        return NULL;
+    return bsearch(name, plan->members, plan->member_count, sizeof *plan->members, compare_names);
+}
+
+size_t release_plan_count(const struct release_plan *plan, enum release_role role)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < plan->member_count; i++)
+        count += plan->members[i].role == role;
+    return count;
+}
+
+bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member)
+{
+    return member->role == RELEASE_ROLE_WAITING && member->stage > 0 &&
+           member->stage <= plan->stage;
+}
+
+bool release_plan_has_next_round(const struct release_plan *plan)
+{
+    for (size_t i = 0; i < plan->member_count; i++)
+        if (release_plan_is_due(plan, &plan->members[i]))
+            return true;
+    return false;
+}
+
+uint32_t release_plan_stage_of(const struct release_plan *plan, const char *name)
+{
+    const struct release_member *member = release_plan_find(plan, name);
     return member != NULL ? member->stage : 0;
 }
 
 bool release_plan_is_member(const struct release_plan *plan, const char *name)
 {
-    uint32_t stage = release_plan_stage_of(plan, name);
-    return stage > 0 && stage <= plan->stage;
+    const struct release_member *member = release_plan_find(plan, name);
+    return member != NULL && member->role == RELEASE_ROLE_ADMITTED;
 }
 
 /* ---- state ----------------------------------------------------------------------------------- */
-
-static bool is_unfinished(const struct release_plan *plan)
-{
-    return plan->state == RELEASE_CALLING || plan->state == RELEASE_RUNNING;
-}
 
 bool release_plan_is_open(const struct release_plan *plan, uint64_t history)
 {
@@ -342,7 +557,9 @@ bool release_plan_is_open(const struct release_plan *plan, uint64_t history)
 
 uint64_t release_plan_bake_s(const struct release_plan *plan)
 {
-    return plan->is_hurried ? 0 : plan->bake_s;
+    bool is_brief = plan->is_hurried || release_plan_has_next_round(plan) ||
+                    release_plan_current_stage(plan).kind == RELEASE_STAGE_APPROVE;
+    return is_brief ? 0 : plan->bake_s;
 }
 
 uint64_t release_plan_ttl_s(const struct release_plan *plan)

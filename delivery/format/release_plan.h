@@ -147,6 +147,9 @@ struct release_stage release_plan_current_stage(const struct release_plan *plan)
 /* Returns true if the current stage is an `approve` that has not been approved. */
 bool release_plan_awaits_approval(const struct release_plan *plan);
 
+/* Returns the number of the last stage `approve`, or 0. */
+uint32_t release_plan_last_approval(const struct release_plan *plan);
+
 /* Counts a key whose newest change is `id`. */
 void release_fingerprint_add(struct release_fingerprint *fingerprint, uint64_t id);
 bool release_fingerprint_equal(struct release_fingerprint one, struct release_fingerprint other);
@@ -170,7 +173,8 @@ void release_plan_sort_members(struct release_plan *plan);
 const struct release_member *release_plan_find(const struct release_plan *plan, const char *name);
 size_t release_plan_count(const struct release_plan *plan, enum release_role role);
 
-/* Returns true if machines of the current stage still wait for their round. */
+/* Return true if this machine, or any, belongs to the current stage but waits for its round. */
+bool release_plan_is_due(const struct release_plan *plan, const struct release_member *member);
 bool release_plan_has_next_round(const struct release_plan *plan);
 
 /* Returns the stage that adds a machine, or 0. */

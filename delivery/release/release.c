@@ -42,8 +42,33 @@ static void close_reports(struct release *release)
     release->report_count = 0;
 }
 
+/* A name that expires is renewed three times as often, so this one is about to vanish. */
+static bool is_expiring(const struct ca_consumer_info *info, uint64_t now_ns)
+{
+    return info->expire_s > 0 &&
+           sub_or_zero(now_ns, info->acked) / 1000000 > info->expire_s * UINT64_C(2000) / 3;
+}
+
+static void take_answers(struct release_report *report, const struct ca_consumer_info *info,
+                         const char *id)
+{
+    if (id[0] == '\0' || info->detail == NULL || !string_starts_with(info->detail, id))
+        return;
+    const char *rest = info->detail + strlen(id);
+    report->answers = info->flags & ~(uint64_t)(RELEASE_ANSWER_CHECKING - 1);
+    report->detail = rest[0] == ' ' ? rest + 1 : NULL;
+    if ((report->answers & RELEASE_ANSWER_GONE) != 0)
+        report->failure = info->failure;
+}
+
 enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
                                   uint64_t change)
+{
+    return release_read_answers(release, ca, prefix, release->plan.id, change);
+}
+
+enum ca_code release_read_answers(struct release *release, struct ca *ca, const char *prefix,
+                                  const char *id, uint64_t change)
 {
     const struct ca_consumer_page *all = &release->consumers.all;
     const struct span suffix = SPAN_TEXT(RELEASE_CONSUMER_SUFFIX);
@@ -68,6 +93,10 @@ enum ca_code release_read_reports(struct release *release, struct ca *ca, const 
             report->state = ROLLOUT_FAILED;
         report->failure =
             report->state == ROLLOUT_FAILED || info->is_rejected ? info->failure : NULL;
+        report->has_heartbeats = (info->flags & CA_REPORT_PRESENCE) != 0;
+        report->age_ms = sub_or_zero(all->now, info->acked) / 1000000;
+        report->is_silent = is_expiring(info, all->now);
+        take_answers(report, info, id);
     }
     return CA_OK;
 }
@@ -94,18 +123,20 @@ const char *release_state(const struct release *release)
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report)
 {
-    static const char *const calling[] = {
-        [ROLLOUT_HAS] = "ready", [ROLLOUT_BEHIND] = "silent", [ROLLOUT_FAILED] = "left_out"};
-    static const char *const running[] = {
-        [ROLLOUT_HAS] = "passed", [ROLLOUT_BEHIND] = "trying", [ROLLOUT_FAILED] = "failed"};
+    static const char *const names[] = {
+        [RELEASE_MACHINE_READY] = "ready",     [RELEASE_MACHINE_CHECKING] = "checking",
+        [RELEASE_MACHINE_SILENT] = "silent",   [RELEASE_MACHINE_LEFT_OUT] = "left_out",
+        [RELEASE_MACHINE_TRYING] = "trying",   [RELEASE_MACHINE_PASSED] = "passed",
+        [RELEASE_MACHINE_FAILED] = "failed",   [RELEASE_MACHINE_LEFT] = "left",
+        [RELEASE_MACHINE_WAITING] = "waiting", [RELEASE_MACHINE_UNAFFECTED] = "unaffected",
+        [RELEASE_MACHINE_DROPPED] = "left_out"};
     const struct release_plan *plan = &release->plan;
     if (!release_is_open(release))
         return "idle";
-    if (plan->state == RELEASE_CALLING)
-        return calling[report->state];
-    if (release_plan_is_member(plan, report->name))
-        return running[report->state];
-    return release_plan_stage_of(plan, report->name) > 0 ? "waiting" : "left_out";
+    enum release_standing standing = release_rules_standing(plan, report->name, report);
+    bool has_no_stage =
+        standing == RELEASE_MACHINE_WAITING && release_plan_stage_of(plan, report->name) == 0;
+    return names[has_no_stage ? RELEASE_MACHINE_LEFT_OUT : standing];
 }
 
 static void write_stages(const struct release_plan *plan, struct json_out *json)
@@ -116,7 +147,8 @@ static void write_stages(const struct release_plan *plan, struct json_out *json)
     for (uint32_t stage = 1; stage <= count; stage++) {
         uint64_t machines = 0;
         for (size_t i = 0; i < plan->member_count; i++)
-            machines += plan->members[i].stage <= stage;
+            machines += plan->members[i].role <= RELEASE_ROLE_ADMITTED &&
+                        plan->members[i].stage > 0 && plan->members[i].stage <= stage;
         json_out_begin(json, NULL, '{');
         json_out_text(json, "stage", stages[stage - 1].text);
         json_out_number(json, "machines", machines);
@@ -149,6 +181,8 @@ void release_write_status(const struct release *release, struct json_out *json)
     json_out_number(json, "stage", plan->stage);
     json_out_string(json, "reason", plan->reason);
     json_out_flag(json, "passed", plan->has_passed);
+    json_out_flag(json, "awaits_approval",
+                  release_is_open(release) && release_plan_awaits_approval(plan));
     json_out_number(json, "base", plan->base);
     json_out_time(json, "written", "written_time", release->written_ns);
     json_out_number(json, "bake_s", release_plan_bake_s(plan));

@@ -24,9 +24,12 @@ struct release {
 /* Reads the plan, and replaces the previous one. It is no error if there is none. */
 enum ca_code release_read(struct release *release, struct ca *ca, const char *prefix);
 
-/* Reads what the machines have answered to the plan that was written as `change`. */
+/* Reads what the machines have answered to the plan that was written as `change`. The first
+ * function is for the release that was read last, and the second for the release `id`. */
 enum ca_code release_read_reports(struct release *release, struct ca *ca, const char *prefix,
                                   uint64_t change);
+enum ca_code release_read_answers(struct release *release, struct ca *ca, const char *prefix,
+                                  const char *id, uint64_t change);
 void release_close(struct release *release);
 
 bool release_is_open(const struct release *release);
@@ -34,17 +37,17 @@ bool release_is_open(const struct release *release);
 /* Returns the name of the plan's state, or "void" for one that was open before a restore. */
 const char *release_state(const struct release *release);
 
-/* Returns "ready", "left_out" or "silent" during the call; "passed", "failed" or "trying" for a
- * member; "waiting" for a machine of a later stage, and "left_out" for one of none. Returns "idle"
- * if the release is not open. */
+/* Returns "ready", "checking", "left_out" or "silent" during the call; "passed", "failed", "trying"
+ * or "left" for a member; "unaffected"; "waiting" for a machine of a later stage or round, and
+ * "left_out" for one of none. Returns "idle" if the release is not open. */
 const char *release_machine_state(const struct release *release,
                                   const struct release_report *report);
 
 /* Writes machines (`name`, `state`, `stage`, `failure`) into an object that is open. */
 void release_write_machines(const struct release *release, struct json_out *json);
 
-/* Writes id, state, stage, reason, passed, base, written, written_time, bake_s, stages (`stage`,
- * `machines`) and machines into an object that is open. */
+/* Writes id, state, stage, reason, passed, awaits_approval, base, written, written_time, bake_s,
+ * stages (`stage`, `machines`) and machines into an object that is open. */
 void release_write_status(const struct release *release, struct json_out *json);
 
 /* Calls `visit` for each change of the body, in bounded memory. `visit` may be NULL, and the change

@@ -6,7 +6,13 @@
 
 #include <stdio.h>
 
-enum { PAUSE_MIN_MS = 10, PAUSE_MAX_MS = 1000, OUTAGE_MAX_MS = 120000, HISTORY_ROWS = 200 };
+enum {
+    PAUSE_MIN_MS = 10,
+    PAUSE_MAX_MS = 1000,
+    OUTAGE_MAX_MS = 120000,
+    HISTORY_ROWS = 200,
+    PRESENCE_REFRESH_MS = 10000
+};
 
 /* ---- the facts ------------------------------------------------------------------------------- */
 
@@ -34,23 +40,48 @@ static void recall_end(struct release_driver *driver)
     ca_page_close(page);
 }
 
-/* One answer would stand for all machines that share a name, and hide the failures of the others.
- */
-static void leave_out_clones(struct release_driver *driver)
+static void survey_presence(struct release_driver *driver)
 {
-    if (!driver->has_surveyed)
-        presence_survey(&driver->presence, driver->promotion.target->ca, NULL,
-                        "*" RELEASE_CONSUMER_SUFFIX);
-    driver->has_surveyed = true;
+    if (driver->surveyed_ms != 0 && clock_now_ms() < driver->surveyed_ms + PRESENCE_REFRESH_MS)
+        return;
+    presence_map_close(&driver->presence);
+    presence_survey(&driver->presence, driver->promotion.target->ca, NULL,
+                    "*" RELEASE_CONSUMER_SUFFIX);
+    driver->surveyed_ms = clock_now_ms();
+}
+
+/* One answer would stand for all machines that share a name, and hide the failures of the others,
+ * so the call leaves them out. A member of the cluster that was not asked may hear a machine. */
+static void apply_presence(struct release_driver *driver, const struct release_plan *plan)
+{
+    const struct presence_map *presence = &driver->presence;
+    survey_presence(driver);
+    bool is_complete = presence->gap_count == 0 && !presence->is_starting;
+    uint64_t limit_ms = PRESENCE_SILENT_MS + (clock_now_ms() - driver->surveyed_ms);
     for (size_t i = 0; i < driver->seen.report_count; i++) {
         struct release_report *report = &driver->seen.reports[i];
         char name[RELEASE_NAME_SIZE + sizeof RELEASE_CONSUMER_SUFFIX];
         snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, report->name);
-        if (presence_map_find(&driver->presence, name).processes < 2)
+        struct presence_contact contact = presence_map_find(presence, name);
+        report->is_silent |= is_complete && report->has_heartbeats && report->age_ms >= limit_ms &&
+                             contact.age_ms >= PRESENCE_SILENT_MS;
+        if (contact.processes < 2 || !release_rules_is_called(plan, report->name))
             continue;
         report->state = ROLLOUT_FAILED;
+        report->answers = 0;
         report->failure = "several processes run under this name; give each its own --consumer";
     }
+}
+
+static enum ca_code read_answers(struct release_driver *driver, const struct release_plan *plan,
+                                 uint64_t change)
+{
+    const struct publication *target = driver->promotion.target;
+    enum ca_code code =
+        release_read_answers(&driver->seen, target->ca, target->prefix, plan->id, change);
+    if (code == CA_OK)
+        apply_presence(driver, plan);
+    return code;
 }
 
 static enum ca_code read_facts(struct release_driver *driver, struct release_facts *facts)
@@ -61,11 +92,9 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     const char *prefix = driver->promotion.target->prefix;
     uint64_t now_ms = clock_now_ms();
     enum ca_code reports_code =
-        run->change != 0 ? release_read_reports(seen, ca, prefix, run->change) : CA_OK;
+        run->change != 0 ? read_answers(driver, &run->plan, run->change) : CA_OK;
     if (reports_code != CA_OK && error_is_temporary(ca_last_error(ca)))
         return reports_code;
-    if (reports_code == CA_OK && run->change != 0 && run->plan.state == RELEASE_CALLING)
-        leave_out_clones(driver);
     enum ca_code code = release_read(seen, ca, prefix);
     if (code != CA_OK)
         return code;
@@ -85,7 +114,7 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
     const struct release_plan *subject = release_rules_subject(run, facts->plan, facts->history);
     if (subject == NULL || !release_plan_is_open(subject, facts->history))
         return CA_OK;
-    if (!run->has_joined && subject == facts->plan)
+    if (run->change == 0 && (run->has_joined || subject == facts->plan))
         code = release_read_body(ca, prefix, subject, NULL, NULL, &facts->is_body_complete);
     return code != CA_OK ? code
                          : release_promotion_check(&driver->promotion, subject, seen->head,
@@ -95,13 +124,18 @@ static enum ca_code read_facts(struct release_driver *driver, struct release_fac
 /* ---- the steps ------------------------------------------------------------------------------- */
 
 /* Pauses grow with the age of the stage, so that a long bake costs the node little. */
-static void pause_briefly(const struct release_driver *driver)
+static void pause_since(const struct release_driver *driver, uint64_t since_ms)
 {
     uint64_t now_ms = clock_now_ms();
-    uint64_t age_ms = driver->run->since_ms != 0 ? now_ms - driver->run->since_ms : PAUSE_MAX_MS;
+    uint64_t age_ms = since_ms != 0 ? now_ms - since_ms : PAUSE_MAX_MS;
     uint64_t until_ms = now_ms + min_u64(PAUSE_MIN_MS + age_ms / 10, PAUSE_MAX_MS);
     for (; now_ms < until_ms; now_ms = clock_now_ms())
         ca_poll(driver->promotion.target->ca, (uint32_t)(until_ms - now_ms));
+}
+
+static void pause_briefly(const struct release_driver *driver)
+{
+    pause_since(driver, driver->run->since_ms);
 }
 
 static void notify(const struct release_driver *driver, enum release_event_kind kind)
@@ -146,18 +180,51 @@ static void write_slices(struct release_driver *driver, struct ca_result *result
     driver->promotion.is_body_lost = walk.error != 0;
 }
 
+static struct release_event count_returns(const struct release_driver *driver)
+{
+    struct release_event event = {.kind = RELEASE_EVENT_REVERTING};
+    for (size_t i = 0; i < driver->seen.report_count; i++) {
+        const struct release_report *report = &driver->seen.reports[i];
+        enum release_return where = release_rules_return(&driver->aborted, report->name, report);
+        event.done += where == RELEASE_RETURN_HEALTHY || where == RELEASE_RETURN_UNHEALTHY;
+        event.total += where != RELEASE_RETURN_NEEDLESS && where != RELEASE_RETURN_UNKNOWN;
+    }
+    return event;
+}
+
+/* The release is aborted whatever happens here, so an error only ends the wait. */
+static void await_revert(struct release_driver *driver, const struct release_plan *plan,
+                         uint64_t change)
+{
+    uint64_t since_ms = clock_now_ms();
+    release_plan_copy(&driver->aborted, plan);
+    if (plan->stage == 0)
+        return;
+    while (read_answers(driver, plan, change) == CA_OK) {
+        struct release_event event = count_returns(driver);
+        if (event.done == event.total || clock_now_ms() >= since_ms + plan->wait_s * 1000)
+            break;
+        release_promotion_notify(&driver->promotion, event);
+        pause_since(driver, since_ms);
+    }
+    notify(driver, RELEASE_EVENT_REVERTED);
+}
+
 static void record(struct release_driver *driver, uint64_t change)
 {
+    const struct release_plan *plan = &driver->action.plan;
     const struct publication *target = driver->promotion.target;
     struct release_run *run = driver->run;
     struct ca_result ignored; /* the next release deletes what remains */
     notify(driver, RELEASE_EVENT_STEP);
     release_rules_done(run, &driver->action, change, clock_now_ms());
     driver->has_promoted = driver->action.step == RELEASE_PROMOTE;
-    if (!release_plan_is_open(&run->plan, run->plan.history))
+    if (!release_plan_is_open(plan, plan->history))
         release_delete_body(target->ca, target->prefix, change, &ignored);
-    if (run->plan.state == RELEASE_ABORTED && run->plan.is_large)
+    if (plan->state == RELEASE_ABORTED && plan->is_large)
         release_delete_claim(target->ca, target->prefix, change, &ignored);
+    if (driver->action.step == RELEASE_SUPERSEDE)
+        await_revert(driver, plan, change);
 }
 
 /* The machines would otherwise keep trying a change that can never be promoted. */
@@ -179,12 +246,15 @@ static enum release_drive_end perform(struct release_driver *driver)
     const struct release_action *action = &driver->action;
     struct prefix_outcome outcome = {0};
     const struct ca_error *error = &outcome.result.error;
-    if (!driver->run->has_joined)
-        release_promotion_rehearse(&driver->promotion, &action->plan, &outcome.result);
+    if (!driver->run->has_joined && !driver->run->is_empty)
+        release_promotion_rehearse(&driver->promotion,
+                                   action->step == RELEASE_SUPERSEDE ? &driver->run->plan
+                                                                     : &action->plan,
+                                   &outcome.result);
     if (error->code != CA_OK)
         return fail(driver, RELEASE_DRIVE_UNSTARTED, error);
     outcome = (struct prefix_outcome){0};
-    if (action->step == RELEASE_WRITE_PLAN)
+    if (action->step == RELEASE_WRITE_PLAN || action->step == RELEASE_SUPERSEDE)
         release_put_plan(target->ca, target->prefix, action, &outcome.result);
     else if (action->step == RELEASE_WRITE_BODY)
         write_slices(driver, &outcome.result);
@@ -239,6 +309,8 @@ static enum release_drive_end conclude(struct release_driver *driver)
 {
     const struct publication *target = driver->promotion.target;
     struct ca_result ignored;
+    if (driver->action.outcome == RELEASE_IS_ABORTED && driver->run->change != 0)
+        await_revert(driver, &driver->run->plan, max_u64(driver->run->change, driver->seen.change));
     notify(driver, RELEASE_EVENT_STOP);
     if (driver->action.outcome == RELEASE_IS_PROMOTED && !driver->has_promoted)
         return finish_promotion(driver);
@@ -284,4 +356,5 @@ void release_driver_close(struct release_driver *driver)
     presence_map_close(&driver->presence);
     release_close(&driver->seen);
     release_plan_close(&driver->action.plan);
+    release_plan_close(&driver->aborted);
 }

@@ -5,10 +5,9 @@
 #ifndef DELIVERY_RELEASE_RELEASE_RULES_H
 #define DELIVERY_RELEASE_RELEASE_RULES_H
 
-#include "delivery/format/release_plan.h"
-#include "delivery/rollout/rollout.h"
+#include "delivery/release/release_standing.h"
 
-/* The call ends when no further machine has answered for this long. */
+/* The call ends when no further machine has answered for this long, and none is checking. */
 enum { RELEASE_QUIET_MS = 5000 };
 
 enum release_intent {
@@ -34,43 +33,6 @@ enum release_outcome {
     RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
 };
 
-/* The answer of a machine: ROLLOUT_BEHIND is silence. */
-struct release_report {
-    char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
-    enum rollout_state state;
-    const char *failure; /* may be NULL */
-    uint64_t answers;    /* enum release_answer; 0 unless they are about this release */
-    const char *detail;  /* the reason that came with them, or NULL */
-    bool is_silent;      /* the cluster no longer hears from it */
-};
-
-/* What a plan and a report together say about a machine. */
-enum release_standing {
-    /* During a call. */
-    RELEASE_MACHINE_READY,
-    RELEASE_MACHINE_CHECKING,
-    RELEASE_MACHINE_SILENT,
-    RELEASE_MACHINE_LEFT_OUT, /* also later, if it was not ready */
-    /* Members. */
-    RELEASE_MACHINE_TRYING, /* it has not answered this plan */
-    RELEASE_MACHINE_PASSED,
-    RELEASE_MACHINE_FAILED,
-    RELEASE_MACHINE_LEFT,
-    /* The other machines that were ready. */
-    RELEASE_MACHINE_WAITING,
-    RELEASE_MACHINE_UNAFFECTED,
-    RELEASE_MACHINE_DROPPED, /* it went away before it switched */
-};
-
-/* Where a machine is after an abort. */
-enum release_return {
-    RELEASE_RETURN_NEEDLESS, /* it has not switched */
-    RELEASE_RETURN_PENDING,
-    RELEASE_RETURN_HEALTHY,
-    RELEASE_RETURN_UNHEALTHY, /* see `detail` of its report */
-    RELEASE_RETURN_UNKNOWN,   /* it has stopped, is silent, or cannot give this answer */
-};
-
 /* Read the reports first, so that whatever made a machine answer is among the other facts. */
 struct release_facts {
     uint64_t now_ms;
@@ -80,9 +42,17 @@ struct release_facts {
     uint64_t history;
     const struct release_plan *plan; /* the stored one; NULL if there is none, or it is not valid */
     uint64_t plan_change;            /* the last change of its key; 0 if the key does not exist */
-    /* These two are about the plan that release_rules_subject returns. */
+    /* These two are about the plan that release_rules_subject returns. The second is needed only
+     * until the run has written the plan. */
     bool has_prefix_changed; /* after `base` */
     bool is_body_complete;
+};
+
+/* What a repeated `publish` changes in the release that it resumes. */
+struct release_wishes {
+    char stages[RELEASE_STAGES_SIZE];
+    uint64_t at_once;
+    bool is_at_once_percent, include_unhealthy;
 };
 
 /* One publisher. Set `intent`, and zero the rest. RELEASE_INTENT_START needs the whole `plan`, in
@@ -92,11 +62,12 @@ struct release_run {
     enum release_intent intent;
     /* For RELEASE_INTENT_START. Both abort an open release of other files. */
     bool supersedes;
-    bool is_empty;                 /* there is nothing to write */
-    struct release_plan plan;      /* as it was last written or seen */
-    uint64_t change;               /* of this publisher's last write of the plan; 0: none */
-    bool has_joined;               /* it has written the plan, or tried to take it over */
-    bool no_promote;               /* what this publisher wants, whatever others write */
+    bool is_empty;            /* there is nothing to write */
+    struct release_plan plan; /* as it was last written or seen */
+    uint64_t change;          /* of this publisher's last write of the plan; 0: none */
+    bool has_joined;          /* it has written the plan, or tried to take it over */
+    bool no_promote;          /* what this publisher wants, whatever others write */
+    struct release_wishes wishes;
     bool owns_body;                /* it has begun the release, and has yet to write the body */
     uint64_t since_ms;             /* when it wrote the plan or the body */
     uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
@@ -120,14 +91,6 @@ struct release_action {
     enum release_outcome outcome; /* of RELEASE_STOP */
 };
 
-/* The answers of the members of a running plan, or of all machines during the call. */
-struct release_tally {
-    uint64_t total, passed, failed, silent;
-    const struct release_report *first_failed;   /* or NULL */
-    uint64_t checking;                           /* of `silent`, during a call */
-    uint64_t waiting, unaffected, dropped, left; /* these are not part of `total` */
-};
-
 /* Returns the plan of the release that this run is about, given the stored one. Both may be NULL.
  */
 const struct release_plan *release_rules_subject(const struct release_run *run,
@@ -147,18 +110,5 @@ void release_rules_done(struct release_run *run, const struct release_action *ac
  * the body or the promotion. */
 void release_rules_reject(const struct release_run *run, const char *reason,
                           struct release_action *action);
-
-struct release_tally release_rules_tally(const struct release_plan *plan,
-                                         const struct release_report *reports, size_t count);
-
-/* `report` is NULL if the consumer of the machine does not exist. */
-enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
-                                             const struct release_report *report);
-enum release_return release_rules_return(const struct release_plan *plan, const char *name,
-                                         const struct release_report *report);
-
-/* Returns why a machine is left out, has dropped out or has failed. Borrowed from `report`, which
- * may be NULL. */
-const char *release_rules_reason(const struct release_report *report);
 
 #endif

@@ -35,7 +35,7 @@ static bool has_base(const struct trial_rules *rules, const struct trial_facts *
 
 static bool has_candidate(const struct trial_rules *rules)
 {
-    return rules->phase >= TRIAL_BUILT && rules->phase <= TRIAL_FOLLOWED;
+    return rules->phase >= TRIAL_RENDERED && rules->phase <= TRIAL_FOLLOWED;
 }
 
 /* A watch may skip the promotion if the next release follows immediately. The base of that release
@@ -45,6 +45,12 @@ static bool is_overtaken(const struct trial_rules *rules)
     const struct trial_plan *plan = &rules->plan;
     return plan->history == rules->joined.history && !is_joined(rules, plan) &&
            !are_equal(plan->fingerprint, rules->joined.fingerprint);
+}
+
+/* Any report would replace the evidence of whether an earlier process has switched. */
+static bool must_recall(const struct trial_rules *rules)
+{
+    return !rules->has_recalled && rules->plan.asks && is_open(&rules->plan);
 }
 
 static uint64_t bake_end_ms(const struct trial_rules *rules)
@@ -69,6 +75,7 @@ static void join_new_release(struct trial_rules *rules)
     if (has_candidate(rules) || !is_open(&rules->plan) || is_joined(rules, &rules->plan))
         return;
     rules->joined = rules->plan;
+    rules->part = (struct trial_part){.is_asked = rules->plan.asks};
     rules->phase = TRIAL_IDLE;
     rules->failure = TRIAL_SILENT;
     rules->retry_ms = 0;
@@ -100,15 +107,27 @@ static enum trial_step step_at(struct trial_rules *rules, const struct trial_fac
 
 static enum trial_step next_at_call(struct trial_rules *rules, const struct trial_facts *facts)
 {
+    rules->part.is_obstructed = rules->plan.asks && facts->obstacle != NULL;
     if (rules->plan.state != TRIAL_PLAN_CALLING || !has_base(rules, facts) || !facts->is_live)
         return TRIAL_WAIT;
+    if (rules->plan.includes_unhealthy && rules->phase == TRIAL_IDLE) {
+        rules->phase = TRIAL_HEALTHY;
+        rules->failure = TRIAL_SILENT;
+    }
     return step_at(rules, facts, rules->retry_ms,
                    rules->phase == TRIAL_IDLE ? TRIAL_HEALTH : TRIAL_CONFIRM);
 }
 
+static bool is_excused(const struct trial_rules *rules)
+{
+    return rules->plan.asks && rules->part.effect == RELEASE_ANSWER_UNAFFECTED;
+}
+
 static enum trial_step next_when_ready(struct trial_rules *rules, const struct trial_facts *facts)
 {
-    if (rules->plan.state != TRIAL_PLAN_RUNNING || !rules->plan.is_member)
+    bool must_try = rules->plan.is_member && !is_excused(rules);
+    bool must_render = rules->plan.is_surveyed && rules->part.effect == 0;
+    if (rules->plan.state != TRIAL_PLAN_RUNNING || !(must_try || must_render))
         return TRIAL_WAIT;
     if (!has_base(rules, facts)) {
         fail(rules, TRIAL_PREFIX_CHANGED);
@@ -126,9 +145,39 @@ static enum trial_step next_when_built(struct trial_rules *rules, const struct t
         fail(rules, TRIAL_RELEASE_ENDED);
     if (!has_base(rules, facts))
         fail(rules, TRIAL_PREFIX_CHANGED);
-    if (rules->failure != TRIAL_SILENT)
+    if (rules->failure != TRIAL_SILENT || rules->phase == TRIAL_RENDERED)
         return TRIAL_DISCARD;
-    return rules->phase == TRIAL_BUILT ? TRIAL_CONFIRM : TRIAL_SWITCH;
+    if (rules->phase == TRIAL_BUILT && rules->part.is_asked)
+        return TRIAL_ANNOUNCE;
+    return rules->phase != TRIAL_CONFIRMED ? TRIAL_CONFIRM : TRIAL_SWITCH;
+}
+
+static void note_stop(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    if (rules->failure == TRIAL_SILENT)
+        rules->part.has_left = facts->signs_off && rules->part.was_healthy;
+    fail(rules, TRIAL_STOPPED);
+}
+
+/* A machine that merely removed its name could not be told from one that has switched and died. */
+static void stop_outside_trial(struct trial_rules *rules)
+{
+    if (rules->plan.asks && is_open(&rules->plan) && rules->phase <= TRIAL_READY) {
+        fail(rules, TRIAL_STOPPED);
+        leave_release(rules);
+    }
+}
+
+static void note_return(struct trial_rules *rules, const struct trial_facts *facts)
+{
+    bool has_switched =
+        rules->part.has_switched || (rules->part.inherited & RELEASE_ANSWER_SWITCHING) != 0;
+    if (!has_switched || facts->is_stopping)
+        return;
+    if (facts->obstacle != NULL || (!facts->is_reverting && facts->ailment != NULL))
+        rules->part.back = RELEASE_ANSWER_BACK | RELEASE_ANSWER_UNHEALTHY;
+    else
+        rules->part.back = facts->is_reverting ? 0 : RELEASE_ANSWER_BACK;
 }
 
 /* A new state of the prefix may be the promotion, so it comes before any reason to revert. */
@@ -140,13 +189,15 @@ static enum trial_step next_in_trial(struct trial_rules *rules, const struct tri
     if (!is_restored && !has_base(rules, facts) && !rules->has_followed && !facts->is_stopping)
         return TRIAL_FOLLOW;
     if (facts->is_stopping)
-        fail(rules, TRIAL_STOPPED);
+        note_stop(rules, facts);
     if (is_restored || (!is_joined_and_open(rules, &rules->plan) && !is_overtaken(rules)))
         fail(rules, TRIAL_RELEASE_ENDED);
     if (facts->now_ms >= rules->contact_ms + TRIAL_SILENCE_MS)
         fail(rules, TRIAL_CUT_OFF);
     if (rules->failure != TRIAL_SILENT)
         return step_at(rules, facts, rules->retry_ms, TRIAL_REVERT);
+    if (rules->must_connect)
+        return TRIAL_CONNECT;
     rules->due_ms = rules->contact_ms + TRIAL_SILENCE_MS;
     return step_at(rules, facts, health_due_ms(rules), TRIAL_HEALTH);
 }
@@ -162,19 +213,59 @@ static void finish_health(struct trial_rules *rules, const struct trial_outcome 
         return;
     }
     rules->health_ms = outcome->end_ms;
-    if (!outcome->is_ok)
+    rules->part.was_healthy = outcome->is_ok;
+    if (!outcome->is_ok) {
         fail(rules, TRIAL_STEP_FAILED);
-    else if (outcome->begin_ms >= bake_end_ms(rules))
-        rules->has_passed = true;
+    } else if (outcome->begin_ms >= bake_end_ms(rules) && !rules->has_passed) {
+        rules->is_baked = true;
+        rules->must_connect = rules->plan.needs_connection;
+        rules->has_passed = !rules->must_connect;
+    }
 }
 
-/* Only a plan that is still calling proves that no earlier process has tried this release. */
+static void finish_connect(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->must_connect = false;
+    rules->has_passed = outcome->is_ok && rules->is_baked;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_STEP_FAILED);
+}
+
+static void finish_recall(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->has_recalled = outcome->is_ok;
+    rules->retry_ms = outcome->is_ok ? 0 : outcome->end_ms + TRIAL_RETRY_MS;
+    rules->part.inherited =
+        outcome->answers & (RELEASE_ANSWER_UNSWITCHED | RELEASE_ANSWER_SWITCHING |
+                            RELEASE_ANSWER_UNAFFECTED | RELEASE_ANSWER_LEFT);
+}
+
+static void finish_announce(struct trial_rules *rules, const struct trial_outcome *outcome)
+{
+    rules->phase = TRIAL_ANNOUNCED;
+    if (!outcome->is_ok)
+        fail(rules, TRIAL_CUT_OFF);
+}
+
+static void finish_discard(struct trial_rules *rules)
+{
+    if (rules->failure == TRIAL_SILENT)
+        rules->phase = TRIAL_READY;
+    else
+        leave_release(rules);
+}
+
+/* Only a plan that is still calling, and has never admitted this machine, proves that no earlier
+ * process has tried this release. */
 static void finish_first_confirm(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     if (!outcome->is_ok) {
         rules->retry_ms = outcome->end_ms + TRIAL_RETRY_MS;
-    } else if (outcome->plan.state == TRIAL_PLAN_CALLING && is_joined(rules, &outcome->plan)) {
+    } else if (outcome->plan.state == TRIAL_PLAN_CALLING && is_joined(rules, &outcome->plan) &&
+               !outcome->plan.was_admitted) {
         rules->phase = TRIAL_READY;
+        rules->part.was_ready = true;
+        rules->part.inherited = 0;
     } else {
         fail(rules, TRIAL_NOT_READY);
         leave_release(rules);
@@ -188,20 +279,27 @@ static void finish_second_confirm(struct trial_rules *rules, const struct trial_
         fail(rules, TRIAL_STEP_FAILED);
     else if (!is_joined_and_open(rules, &outcome->plan))
         fail(rules, TRIAL_RELEASE_ENDED);
+    else if (!outcome->plan.is_member)
+        fail(rules, TRIAL_WITHDRAWN);
 }
 
 static void finish_build(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
-    rules->phase = TRIAL_BUILT;
-    if (!outcome->is_ok)
-        fail(rules, TRIAL_STEP_FAILED);
+    if (outcome->is_ok)
+        rules->part.effect =
+            outcome->is_unchanged ? RELEASE_ANSWER_UNAFFECTED : RELEASE_ANSWER_AFFECTED;
+    else
+        fail(rules, outcome->is_interrupted ? TRIAL_STOPPED : TRIAL_STEP_FAILED);
+    rules->phase = rules->plan.is_member && !is_excused(rules) ? TRIAL_BUILT : TRIAL_RENDERED;
 }
 
 static void finish_switch(struct trial_rules *rules, const struct trial_outcome *outcome)
 {
     rules->phase = TRIAL_TRYING;
     rules->reloaded_ms = rules->health_ms = rules->contact_ms = outcome->end_ms;
-    rules->has_passed = rules->has_followed = false;
+    rules->has_passed = rules->is_baked = rules->has_followed = false;
+    rules->part.has_switched = true;
+    rules->must_connect = rules->plan.needs_connection;
     rules->promoted_id = rules->retry_ms = 0;
     if (!outcome->is_ok)
         fail(rules, TRIAL_STEP_FAILED);
@@ -244,9 +342,11 @@ void trial_rules_see(struct trial_rules *rules, const struct trial_plan *plan, u
     rules->is_ignored = is_void && (is_open(plan) || plan->state == TRIAL_PLAN_UNREADABLE);
     if (seen.change != rules->plan.change || seen.history != rules->plan.history) {
         rules->arrived_ms = now_ms;
-        rules->has_passed = false;
+        rules->has_passed = rules->is_baked = false;
     }
     rules->plan = seen;
+    rules->has_recalled |= !must_recall(rules);
+    rules->part.is_asked |= seen.asks && is_joined(rules, &seen);
     if (!is_stale && is_joined_and_open(rules, &seen))
         rules->contact_ms = now_ms;
     if (rules->phase == TRIAL_TRYING && seen.state == TRIAL_PLAN_PROMOTED &&
@@ -266,6 +366,13 @@ enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_f
         return next_in_trial(rules, facts);
     if (has_candidate(rules))
         return next_when_built(rules, facts);
+    if (must_recall(rules))
+        return facts->is_stopping ? TRIAL_WAIT
+                                  : step_at(rules, facts, rules->retry_ms, TRIAL_RECALL);
+    note_return(rules, facts);
+    rules->is_stopping = facts->is_stopping;
+    if (facts->is_stopping)
+        stop_outside_trial(rules);
     if (facts->is_stopping || rules->phase == TRIAL_DONE || !is_open(&rules->plan))
         return TRIAL_WAIT;
     return rules->phase == TRIAL_READY ? next_when_ready(rules, facts) : next_at_call(rules, facts);
@@ -277,7 +384,15 @@ void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *o
     case TRIAL_WAIT:
         break;
     case TRIAL_HEALTH:
-        finish_health(rules, outcome);
+    case TRIAL_CONNECT:
+        if (!outcome->is_interrupted)
+            (outcome->step == TRIAL_HEALTH ? finish_health : finish_connect)(rules, outcome);
+        break;
+    case TRIAL_RECALL:
+        finish_recall(rules, outcome);
+        break;
+    case TRIAL_ANNOUNCE:
+        finish_announce(rules, outcome);
         break;
     case TRIAL_CONFIRM:
         (rules->phase == TRIAL_HEALTHY ? finish_first_confirm : finish_second_confirm)(rules,
@@ -287,7 +402,7 @@ void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *o
         finish_build(rules, outcome);
         break;
     case TRIAL_DISCARD:
-        leave_release(rules);
+        finish_discard(rules);
         break;
     case TRIAL_SWITCH:
         finish_switch(rules, outcome);
@@ -306,7 +421,7 @@ void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *o
 enum trial_answer trial_rules_answer(const struct trial_rules *rules)
 {
     const struct trial_plan *plan = &rules->plan;
-    if (!rules->has_event)
+    if (!rules->has_event || must_recall(rules))
         return TRIAL_SILENT;
     if (!is_open(plan))
         return rules->is_ignored ? TRIAL_IGNORED : TRIAL_ACKNOWLEDGE;
@@ -314,11 +429,46 @@ enum trial_answer trial_rules_answer(const struct trial_rules *rules)
         return TRIAL_SILENT;
     if (rules->failure != TRIAL_SILENT)
         return rules->failure;
+    if (plan->state == TRIAL_PLAN_CALLING && rules->part.is_obstructed)
+        return TRIAL_OBSTRUCTED;
     if (plan->state == TRIAL_PLAN_CALLING)
         return rules->phase == TRIAL_READY ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
-    if (plan->is_member && rules->phase < TRIAL_READY)
+    if ((plan->is_member || plan->is_listed) && rules->phase < TRIAL_READY)
         return TRIAL_NOT_READY;
     return rules->phase == TRIAL_TRYING && rules->has_passed ? TRIAL_ACKNOWLEDGE : TRIAL_SILENT;
+}
+
+/* The flags of a process that has not been ready. */
+static uint64_t flags_of_newcomer(const struct trial_rules *rules)
+{
+    const struct trial_part *part = &rules->part;
+    if (rules->plan.state == TRIAL_PLAN_CALLING && trial_rules_answer(rules) == TRIAL_SILENT)
+        return part->inherited | RELEASE_ANSWER_CHECKING;
+    return part->inherited != 0 ? part->inherited | part->back | RELEASE_ANSWER_GONE : 0;
+}
+
+uint64_t trial_rules_flags(const struct trial_rules *rules)
+{
+    const struct trial_part *part = &rules->part;
+    if (!part->is_asked || must_recall(rules))
+        return 0;
+    if (!part->was_ready)
+        return flags_of_newcomer(rules);
+    if (part->has_switched)
+        return RELEASE_ANSWER_SWITCHING | part->back | (part->has_left ? RELEASE_ANSWER_LEFT : 0) |
+               (rules->is_stopping ? RELEASE_ANSWER_GONE : 0);
+    if (rules->failure == TRIAL_SILENT && rules->phase >= TRIAL_BUILT)
+        return RELEASE_ANSWER_SWITCHING;
+    bool is_gone = rules->failure == TRIAL_STOPPED || rules->failure == TRIAL_CUT_OFF ||
+                   rules->failure == TRIAL_WITHDRAWN;
+    return RELEASE_ANSWER_UNSWITCHED | part->effect | (is_gone ? RELEASE_ANSWER_GONE : 0);
+}
+
+bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan)
+{
+    return rules->phase == TRIAL_TRYING &&
+           (plan->state != TRIAL_PLAN_PROMOTED || !is_joined(rules, plan)) &&
+           !is_joined_and_open(rules, plan) && is_joined_and_open(rules, &rules->plan);
 }
 
 bool trial_rules_allows_update(const struct trial_rules *rules, const struct trial_facts *facts)

@@ -7,6 +7,8 @@
 #ifndef DELIVERY_RELEASE_TRIAL_RULES_H
 #define DELIVERY_RELEASE_TRIAL_RULES_H
 
+#include "delivery/format/release_answer.h"
+
 #include <stdbool.h>
 #include <stdint.h>
 
@@ -33,7 +35,14 @@ struct trial_plan {
     uint64_t history; /* that the plan names */
     struct trial_fingerprint fingerprint;
     uint64_t bake_ms;
-    bool is_member; /* of the current stage or an earlier one */
+    bool is_member; /* it is admitted */
+    /* All of these are false in the plan of an earlier publisher. */
+    bool asks;             /* for release_answer.h */
+    bool needs_connection; /* a pass needs TRIAL_CONNECT */
+    bool includes_unhealthy;
+    bool is_listed;    /* it was ready at a call */
+    bool was_admitted; /* now or earlier */
+    bool is_surveyed;  /* it must say whether the change affects it */
 };
 
 struct trial_facts {
@@ -43,19 +52,25 @@ struct trial_facts {
     struct trial_fingerprint fingerprint;
     bool is_live;         /* the directory was brought to that state, and reloaded */
     uint64_t rest_end_ms; /* no trial begins earlier */
-    bool is_stopping;
+    bool is_stopping, signs_off;
+    const char *obstacle; /* why an update or a reload keeps failing, or NULL */
+    bool is_reverting;    /* the reload or the health run after a revert is not over */
+    const char *ailment;  /* why the health command fails outside a trial, or NULL */
 };
 
 enum trial_step {
-    TRIAL_WAIT,    /* for an event, or until `due_ms` */
-    TRIAL_HEALTH,  /* run the health command */
-    TRIAL_CONFIRM, /* read the plan linearizably */
-    TRIAL_BUILD,   /* verify the body, build the copy plus the changes, and run the check */
-    TRIAL_DISCARD, /* remove what was built */
-    TRIAL_SWITCH,  /* point `good` at the live version, switch, and reload */
-    TRIAL_FOLLOW,  /* bring the directory to the copy, comparing all files; `good` stays */
-    TRIAL_KEEP,    /* drop `good` */
-    TRIAL_REVERT,  /* rename `good` to the directory, and reload; only the rename can fail */
+    TRIAL_WAIT,     /* for an event, or until `due_ms` */
+    TRIAL_HEALTH,   /* run the health command */
+    TRIAL_CONFIRM,  /* read the plan linearizably */
+    TRIAL_BUILD,    /* verify the body, build the copy plus the changes, and run the check */
+    TRIAL_DISCARD,  /* remove what was built */
+    TRIAL_SWITCH,   /* point `good` at the live version, switch, and reload */
+    TRIAL_FOLLOW,   /* bring the directory to the copy, comparing all files; `good` stays */
+    TRIAL_KEEP,     /* drop `good` */
+    TRIAL_REVERT,   /* rename `good` to the directory, and reload; only the rename can fail */
+    TRIAL_RECALL,   /* read the answers that an earlier process has stored */
+    TRIAL_ANNOUNCE, /* wait until the report is stored */
+    TRIAL_CONNECT,  /* open a new connection to the cluster, trying for TRIAL_SILENCE_MS */
 };
 
 struct trial_outcome {
@@ -63,6 +78,9 @@ struct trial_outcome {
     bool is_ok;
     uint64_t begin_ms, end_ms;
     struct trial_plan plan; /* TRIAL_CONFIRM: what was read */
+    bool is_interrupted;    /* by a stop signal, or because of trial_rules_interrupts */
+    bool is_unchanged;      /* TRIAL_BUILD: the candidate equals the live version */
+    uint64_t answers;       /* TRIAL_RECALL: those about the release `joined` */
 };
 
 /* What is reported for the plan. All values from TRIAL_STEP_FAILED on are failures. */
@@ -76,17 +94,30 @@ enum trial_answer {
     TRIAL_CUT_OFF,
     TRIAL_STOPPED,
     TRIAL_RELEASE_ENDED,
+    TRIAL_OBSTRUCTED, /* see `obstacle` */
+    TRIAL_WITHDRAWN,
 };
 
 enum trial_phase {
     TRIAL_IDLE,
     TRIAL_HEALTHY, /* at the call; the plan is not confirmed yet */
     TRIAL_READY,
+    TRIAL_RENDERED, /* built only to compare */
     TRIAL_BUILT,
+    TRIAL_ANNOUNCED,
     TRIAL_CONFIRMED,
     TRIAL_TRYING,
     TRIAL_FOLLOWED, /* the directory equals the copy, and `good` still exists */
     TRIAL_DONE,     /* with this release */
+};
+
+/* What a machine knows about its part in the release `joined`. */
+struct trial_part {
+    bool is_asked; /* by any of its plans */
+    bool was_ready, has_switched, was_healthy, has_left, is_obstructed;
+    uint64_t effect;    /* RELEASE_ANSWER_AFFECTED, RELEASE_ANSWER_UNAFFECTED or 0 */
+    uint64_t back;      /* RELEASE_ANSWER_BACK and RELEASE_ANSWER_UNHEALTHY */
+    uint64_t inherited; /* the answers of an earlier process */
 };
 
 struct trial_rules {
@@ -95,7 +126,10 @@ struct trial_rules {
     enum trial_answer failure; /* in the release `joined`; TRIAL_SILENT: none */
     struct trial_plan plan;    /* of the last event; zeroed if it is ignored */
     struct trial_plan joined;  /* the release to which `phase` refers */
+    struct trial_part part;
     bool has_event, is_ignored;
+    bool has_recalled; /* or it is too late, because a report may have replaced those answers */
+    bool is_baked, must_connect, is_stopping;
     bool has_passed;     /* the bake of `plan` */
     bool has_followed;   /* TRIAL_FOLLOW was attempted in this trial */
     uint64_t arrived_ms; /* of `plan` */
@@ -116,6 +150,13 @@ enum trial_step trial_rules_next(struct trial_rules *rules, const struct trial_f
 void trial_rules_finish(struct trial_rules *rules, const struct trial_outcome *outcome);
 
 enum trial_answer trial_rules_answer(const struct trial_rules *rules);
+
+/* Returns the flags of enum release_answer to report with it, or also with TRIAL_SILENT. They are
+ * about the release `joined`. */
+uint64_t trial_rules_flags(const struct trial_rules *rules);
+
+/* Returns true if a plan that arrives during TRIAL_HEALTH or TRIAL_CONNECT ends that step. */
+bool trial_rules_interrupts(const struct trial_rules *rules, const struct trial_plan *plan);
 
 /* Returns true if, apart from the steps above, the directory may be brought to the copy and
  * reloaded. After TRIAL_KEEP and TRIAL_REVERT, the next update must compare all files. */

@@ -437,13 +437,13 @@ static void reload_after_trial(struct sync_loop *loop)
     directory->ignored_stops = 0;
 }
 
-/* A candidate is built only on a machine that has passed its health command at the call. */
-static void note_trial_health(struct sync_loop *loop, enum trial_step step)
+static void note_troubles(struct sync_loop *loop)
 {
-    const struct trial *trial = &loop->trial;
-    if ((step == TRIAL_HEALTH && trial->rules.phase == TRIAL_TRYING) ||
-        (step == TRIAL_BUILD && trial->has_succeeded))
-        audit_rules_note_trial(&loop->audit.rules, trial->has_succeeded, clock_now_ms());
+    const struct task *failed = failed_task(loop);
+    const struct health *health = &loop->audit.rules.health;
+    loop->facts.obstacle = failed != NULL ? failed->failure.text : NULL;
+    loop->facts.is_reverting = loop->has_reverted;
+    loop->facts.ailment = health->state >= HEALTH_FAILED ? health->reason : NULL;
 }
 
 /* Returns false if no step was due. */
@@ -456,12 +456,15 @@ static bool advance_trial(struct sync_loop *loop)
                      !is_pending(loop) && failed_task(loop) == NULL;
     facts->rest_end_ms = loop->rest_end_ms;
     facts->is_stopping = loop->exit != RUNNING || stop_signal_received();
+    facts->signs_off = loop->options->watch.expire_s > 0 && stop_signal_received();
+    note_troubles(loop);
     enum trial_step step = trial_advance(&loop->trial, facts);
     if (step == TRIAL_WAIT)
         return false;
     if (loop->copy.database.has_failed)
         drop_copy(loop, ERR_IO);
-    note_trial_health(loop, step);
+    if (loop->trial.shows_health)
+        audit_rules_note_trial(&loop->audit.rules, loop->trial.has_succeeded, clock_now_ms());
     if (step == TRIAL_SWITCH || step == TRIAL_FOLLOW || step == TRIAL_REVERT)
         credentials_read_again(loop->options->ca);
     if (step == TRIAL_BUILD)

@@ -2,6 +2,7 @@
 
 #include "client/private.h"
 #include "client/program/print_text.h"
+#include "client/program/stop_signal.h"
 #include "delivery/sync/overlay.h"
 #include "common/clock.h"
 #include "common/text.h"
@@ -10,7 +11,7 @@
 #include <inttypes.h>
 #include <stdio.h>
 
-enum { REOPEN_MS = 60000 };
+enum { REOPEN_MS = 60000, ANNOUNCE_POLL_MS = 100 };
 
 static const char *const reasons[] = {
     [TRIAL_IGNORED] = "the plan is from before a restore, or from a newer version of changeagent",
@@ -19,25 +20,54 @@ static const char *const reasons[] = {
     [TRIAL_CUT_OFF] = "no contact with the cluster for 30 s",
     [TRIAL_STOPPED] = "sync was stopped",
     [TRIAL_RELEASE_ENDED] = "the release was aborted, or has expired",
+    [TRIAL_WITHDRAWN] = "another machine has taken its place",
 };
 
 /* ---- reports --------------------------------------------------------------------------------- */
 
 static const char *reason_of(const struct trial *trial, enum trial_answer answer)
 {
+    if (answer == TRIAL_OBSTRUCTED)
+        return trial->trouble.text;
     return answer == TRIAL_STEP_FAILED ? trial->failure.text : reasons[answer];
 }
 
-/* The publisher is waiting, so the report does not wait for the library's next turn. */
-static void report(const struct trial *trial)
+static void set_flags(const struct trial *trial, const char *release, uint64_t flags)
+{
+    char detail[256];
+    bool has_reason = (flags & RELEASE_ANSWER_UNHEALTHY) != 0;
+    snprintf(detail, sizeof detail, "%s%s%.180s", release, has_reason ? " " : "",
+             has_reason ? trial->trouble.text : "");
+    ca_watch_set_status(trial->watch, flags, flags != 0 ? detail : NULL);
+}
+
+/* The publisher is waiting, so the report does not wait for the library's next turn. The library
+ * sends flags only after a first answer. */
+static void report(struct trial *trial)
 {
     enum trial_answer answer = trial_rules_answer(&trial->rules);
-    if (trial->watch == NULL || answer == TRIAL_SILENT)
+    uint64_t flags = trial_rules_flags(&trial->rules);
+    if (trial->watch == NULL || (answer == TRIAL_SILENT && flags == 0))
         return;
+    set_flags(trial, trial->rules.joined.release, flags);
     if (answer == TRIAL_ACKNOWLEDGE)
         ca_watch_ack(trial->watch);
-    else
+    else if (answer != TRIAL_SILENT)
         ca_watch_fail(trial->watch, reason_of(trial, answer));
+    else if (!trial->has_answered && (flags & RELEASE_ANSWER_CHECKING) != 0)
+        ca_watch_fail(trial->watch, "not ready yet: sync has just started");
+    trial->has_answered = true;
+    (void)ca_watch_flush(trial->watch, 0);
+}
+
+/* The rules see a call only after the command that is running, which may take long. */
+static void report_busy(const struct trial *trial)
+{
+    const struct trial_plan *plan = &trial->last.plan;
+    if (plan->state != TRIAL_PLAN_CALLING || !plan->asks ||
+        strcmp(plan->release, trial->rules.joined.release) == 0)
+        return;
+    set_flags(trial, plan->release, RELEASE_ANSWER_CHECKING);
     (void)ca_watch_flush(trial->watch, 0);
 }
 
@@ -52,13 +82,22 @@ static struct trial_plan summarize(const struct trial *trial, const struct relea
                                                    [RELEASE_ABORTED] = TRIAL_PLAN_ABORTED};
     if (change == 0 || !is_readable)
         return (struct trial_plan){.state = change == 0 ? TRIAL_PLAN_NONE : TRIAL_PLAN_UNREADABLE};
+    const struct release_member *own = release_plan_find(plan, trial->options.watch->consumer);
     struct trial_plan summary = {
         .state = states[plan->state],
         .change = change,
         .history = plan->history,
         .fingerprint = {plan->fingerprint.keys, plan->fingerprint.highest_id},
         .bake_ms = 1000 * min_u64(release_plan_bake_s(plan), UINT32_MAX),
-        .is_member = release_plan_is_member(plan, trial->options.watch->consumer)};
+        .is_member = own != NULL && own->role == RELEASE_ROLE_ADMITTED,
+        .asks = plan->asks,
+        .needs_connection = plan->is_ordered,
+        .includes_unhealthy = plan->include_unhealthy,
+        .is_listed = own != NULL && plan->is_ordered,
+        .was_admitted =
+            own != NULL && own->role != RELEASE_ROLE_WAITING && own->role != RELEASE_ROLE_DROPPED,
+        .is_surveyed = own != NULL && own->role == RELEASE_ROLE_WAITING &&
+                       plan->survey == RELEASE_SURVEY_OPEN};
     span_to_string(summary.release, sizeof summary.release, SPAN_TEXT(plan->id));
     return summary;
 }
@@ -112,6 +151,7 @@ static void drop_watch(struct trial *trial)
     trial->has_warned = true;
     ca_watch_close(trial->watch);
     trial->watch = NULL;
+    trial->has_answered = false;
     trial->open_ms = clock_now_ms() + REOPEN_MS;
 }
 
@@ -175,6 +215,23 @@ static enum err confirm(const struct trial *trial, struct trial_plan *plan, stru
     TRY(end_reads(ca, release_read(&release, ca, trial->options.watch->prefix), failure));
     if (release.plan.history == release.history)
         *plan = summarize(trial, &release.plan, release.change, release.has_plan);
+    return ERR_NONE;
+}
+
+/* If the row may not be read, there is no evidence, and the publisher assumes the worst. */
+static enum err recall(const struct trial *trial, uint64_t *answers, struct failure *failure)
+{
+    struct ca *ca = trial->options.ca;
+    SCOPED(consumer_list) list = {0};
+    char name[RELEASE_NAME_SIZE];
+    snprintf(name, sizeof name, "%s" RELEASE_CONSUMER_SUFFIX, trial->options.watch->consumer);
+    begin_reads(ca);
+    enum ca_code code = consumer_list_read(&list, ca, name, 0);
+    TRY(end_reads(ca, code != CA_OK && error_is_temporary(ca_last_error(ca)) ? code : CA_OK,
+                  failure));
+    if (list.all.count > 0 && list.all.at[0].detail != NULL &&
+        string_starts_with(list.all.at[0].detail, trial->rules.joined.release))
+        *answers = list.all.at[0].flags;
     return ERR_NONE;
 }
 
@@ -265,13 +322,39 @@ static enum err revert(const struct trial *trial, struct failure *failure)
     return ERR_NONE;
 }
 
-static enum err perform(const struct trial *trial, const struct trial_facts *facts,
+static enum err announce(const struct trial *trial, struct failure *failure)
+{
+    enum ca_code code = trial->watch != NULL ? CA_TIMEOUT : CA_REFUSED;
+    uint64_t end_ms = clock_now_ms() + TRIAL_SILENCE_MS;
+    while (code == CA_TIMEOUT && clock_now_ms() < end_ms && !stop_signal_received())
+        code = ca_watch_flush(trial->watch, ANNOUNCE_POLL_MS);
+    if (code == CA_OK)
+        return ERR_NONE;
+    return failure_set(failure, ERR_IO, "cannot report the switch: %s",
+                       ca_last_error(trial->options.ca)->detail);
+}
+
+static bool poll_until_abort(void *owner)
+{
+    const struct trial *trial = owner;
+    const struct hook_poll *poll = &trial->options.directory->poll;
+    return poll->call(poll->owner) && !trial_rules_interrupts(&trial->rules, &trial->last.plan);
+}
+
+static enum err perform(struct trial *trial, const struct trial_facts *facts,
                         struct trial_outcome *outcome, struct failure *failure)
 {
+    const struct hook_poll poll = {poll_until_abort, trial};
     switch (outcome->step) {
     case TRIAL_HEALTH:
-        return directory_check_health(trial->options.directory, trial->options.directory->poll,
-                                      failure);
+        return directory_check_health(trial->options.directory, poll, failure);
+    case TRIAL_CONNECT:
+        return new_connection_check(&trial->options.directory->connection, poll, TRIAL_SILENCE_MS,
+                                    failure);
+    case TRIAL_RECALL:
+        return recall(trial, &outcome->answers, failure);
+    case TRIAL_ANNOUNCE:
+        return announce(trial, failure);
     case TRIAL_CONFIRM:
         return confirm(trial, &outcome->plan, failure);
     case TRIAL_BUILD:
@@ -303,6 +386,16 @@ static void note_failure(struct trial *trial, enum err err, const struct failure
         failure_set(&trial->failure, err, "%s", text);
     const char *release = trial->rules.joined.release;
     print_stderr("sync: release %s: %s", release[0] != '\0' ? release : "of an earlier run", text);
+}
+
+/* A candidate is built only on a machine that has passed its health command at the call. */
+static bool shows_health(const struct trial *trial, const struct trial_outcome *outcome,
+                         enum err err)
+{
+    if (outcome->step == TRIAL_BUILD)
+        return err == ERR_NONE && !trial->rules.plan.includes_unhealthy;
+    return outcome->step == TRIAL_HEALTH && trial->rules.phase == TRIAL_TRYING &&
+           !outcome->is_interrupted;
 }
 
 /* ---- the public functions -------------------------------------------------------------------- */
@@ -337,7 +430,8 @@ void trial_read(struct trial *trial)
 void trial_poll(struct trial *trial)
 {
     while (receive(trial))
-        continue;
+        if (trial->has_answered)
+            report_busy(trial);
 }
 
 enum sync_release trial_release(const struct trial *trial)
@@ -360,14 +454,24 @@ enum trial_step trial_advance(struct trial *trial, const struct trial_facts *fac
     if (see_last(trial))
         report(trial);
     enum trial_answer before = trial_rules_answer(&trial->rules);
+    uint64_t flags_before = trial_rules_flags(&trial->rules);
+    const char *trouble = facts->obstacle != NULL ? facts->obstacle : facts->ailment;
+    if (trouble != NULL)
+        failure_set(&trial->trouble, ERR_REJECTED, "%s", trouble);
     struct trial_outcome outcome = {.step = trial_rules_next(&trial->rules, facts),
                                     .begin_ms = facts->now_ms};
     struct failure failure = {0};
+    if (trial_rules_flags(&trial->rules) != flags_before)
+        report(trial);
     trial->step = outcome.step;
     enum err err = perform(trial, facts, &outcome, &failure);
     trial->step = TRIAL_WAIT;
-    if (err != ERR_NONE)
+    outcome.is_interrupted = err == ERR_ABORTED;
+    outcome.is_unchanged =
+        outcome.step == TRIAL_BUILD && trial->options.directory->prepared.path[0] == '\0';
+    if (err != ERR_NONE && (!outcome.is_interrupted || stop_signal_received()))
         note_failure(trial, err, &failure);
+    trial->shows_health = shows_health(trial, &outcome, err);
     outcome.is_ok = trial->has_succeeded = err == ERR_NONE;
     outcome.end_ms = clock_now_ms();
     trial_rules_finish(&trial->rules, &outcome);

@@ -43,6 +43,9 @@ struct trial {
     bool has_new_plan;      /* nor its version of the plan */
     enum trial_step step;   /* that is being performed, or TRIAL_WAIT */
     bool has_succeeded;     /* the last step */
+    bool shows_health;      /* `has_succeeded` says whether the service is healthy */
+    bool has_answered;      /* on this watch */
+    struct failure trouble; /* the last `obstacle` or `ailment` */
     struct failure failure; /* of the step that rules.failure refers to */
 };
 

@@ -1,0 +1,129 @@
+#include "delivery/release/release_admission.h"
+
+#include "protocol/tables/consumer_listing.h"
+
+#include <stdlib.h>
+
+struct candidate {
+    uint8_t rank[HASH_SIZE];
+    struct release_member *member;
+};
+
+/* The waiting machines, in their order. */
+struct queue {
+    struct candidate *at;
+    size_t count;
+};
+
+static int compare_ranks(const void *one, const void *other)
+{
+    return memcmp(one, other, HASH_SIZE);
+}
+
+static void queue_open(struct queue *queue, struct release_plan *plan)
+{
+    queue->at = bytes_zeroed(plan->member_count + 1, sizeof *queue->at);
+    for (size_t i = 0; i < plan->member_count; i++) {
+        struct sha256_state state;
+        if (plan->members[i].role != RELEASE_ROLE_WAITING)
+            continue;
+        queue->at[queue->count].member = &plan->members[i];
+        sha256_begin(&state);
+        sha256_add(&state, SPAN_TEXT(plan->id));
+        sha256_add(&state, SPAN_TEXT(plan->members[i].name));
+        sha256_end(&state, queue->at[queue->count++].rank);
+    }
+    qsort(queue->at, queue->count, sizeof *queue->at, compare_ranks);
+}
+
+static void queue_close(struct queue *queue)
+{
+    bytes_free(queue->at);
+}
+
+/* After a survey, unaffected machines count neither toward a stage nor toward its percentage. */
+static size_t count_excluded(const struct release_plan *plan)
+{
+    return plan->survey == RELEASE_SURVEY_DONE ? release_plan_count(plan, RELEASE_ROLE_UNAFFECTED)
+                                               : 0;
+}
+
+static uint64_t share_of(const struct release_plan *plan, uint64_t percent)
+{
+    return ((plan->member_count - count_excluded(plan)) * percent + 99) / 100;
+}
+
+static bool wants(const struct release_stage *stage, const char *name, size_t taken, uint64_t size)
+{
+    if (stage->kind == RELEASE_STAGE_PATTERN)
+        return consumer_listing_matches(stage->text, SPAN_TEXT(name));
+    return taken < size;
+}
+
+/* The plan of an earlier publisher lists too few machines to compute its percentages again. */
+static void assign(struct release_plan *plan, const struct queue *queue)
+{
+    struct release_stage stages[RELEASE_STAGES_MAX];
+    uint32_t count = release_plan_parse_stages(plan->stages, stages);
+    size_t taken = release_plan_count(plan, RELEASE_ROLE_ADMITTED) +
+                   release_plan_count(plan, RELEASE_ROLE_LEFT) +
+                   release_plan_count(plan, RELEASE_ROLE_UNAFFECTED) - count_excluded(plan);
+    if (!plan->is_ordered)
+        return;
+    for (size_t i = 0; i < queue->count; i++)
+        queue->at[i].member->stage = 0;
+    for (uint32_t number = plan->stage; number <= count; number++) {
+        const struct release_stage *stage = &stages[number - 1];
+        uint64_t size =
+            stage->kind == RELEASE_STAGE_PERCENT ? share_of(plan, stage->amount) : stage->amount;
+        for (size_t i = 0; i < queue->count; i++) {
+            struct release_member *member = queue->at[i].member;
+            if (member->stage == 0 && wants(stage, member->name, taken, size)) {
+                member->stage = number;
+                taken++;
+            }
+        }
+    }
+}
+
+static uint64_t round_size(const struct release_plan *plan)
+{
+    if (plan->at_once == 0)
+        return UINT64_MAX;
+    return plan->is_at_once_percent ? share_of(plan, plan->at_once) : plan->at_once;
+}
+
+void release_admission_assign(struct release_plan *plan)
+{
+    SCOPED(queue) queue = {0};
+    queue_open(&queue, plan);
+    assign(plan, &queue);
+}
+
+void release_admission_admit(struct release_plan *plan)
+{
+    SCOPED(queue) queue = {0};
+    uint64_t room = round_size(plan);
+    queue_open(&queue, plan);
+    assign(plan, &queue);
+    for (size_t i = 0; i < queue.count && room > 0; i++)
+        if (release_plan_is_due(plan, queue.at[i].member)) {
+            queue.at[i].member->role = RELEASE_ROLE_ADMITTED;
+            room--;
+        }
+}
+
+void release_admission_admit_one(struct release_plan *plan, const bool *is_eligible)
+{
+    SCOPED(queue) queue = {0};
+    queue_open(&queue, plan);
+    for (size_t i = 0; i < queue.count; i++) {
+        struct release_member *member = queue.at[i].member;
+        if (is_eligible == NULL || is_eligible[member - plan->members]) {
+            member->role = RELEASE_ROLE_ADMITTED;
+            member->stage = plan->stage;
+            break;
+        }
+    }
+    release_admission_assign(plan);
+}

@@ -1,0 +1,161 @@
+#include "delivery/release/release_standing.h"
+
+static bool says(const struct release_report *report, uint64_t answers)
+{
+    return report != NULL && (report->answers & answers) != 0;
+}
+
+static bool is_away(const struct release_report *report)
+{
+    return report == NULL || report->is_silent || says(report, RELEASE_ANSWER_GONE);
+}
+
+static enum release_standing standing_at_call(const struct release_report *report)
+{
+    if (report == NULL || report->is_silent)
+        return RELEASE_MACHINE_SILENT;
+    if (report->state == ROLLOUT_HAS)
+        return RELEASE_MACHINE_READY;
+    if (says(report, RELEASE_ANSWER_CHECKING))
+        return RELEASE_MACHINE_CHECKING;
+    return report->state == ROLLOUT_FAILED ? RELEASE_MACHINE_LEFT_OUT : RELEASE_MACHINE_SILENT;
+}
+
+/* During a survey, a failure is that of the render or the check. */
+static enum release_standing standing_in_queue(const struct release_plan *plan,
+                                               const struct release_report *report)
+{
+    if (!plan->is_ordered)
+        return RELEASE_MACHINE_WAITING;
+    if (says(report, RELEASE_ANSWER_UNAFFECTED))
+        return RELEASE_MACHINE_UNAFFECTED;
+    if (is_away(report))
+        return RELEASE_MACHINE_DROPPED;
+    if (report->state != ROLLOUT_FAILED)
+        return RELEASE_MACHINE_WAITING;
+    return plan->survey == RELEASE_SURVEY_OPEN && says(report, RELEASE_ANSWER_UNSWITCHED)
+               ? RELEASE_MACHINE_FAILED
+               : RELEASE_MACHINE_DROPPED;
+}
+
+/* Without a word to the contrary, an admitted machine may have switched. */
+static enum release_standing standing_of_member(const struct release_plan *plan,
+                                                const struct release_report *report)
+{
+    if (report == NULL)
+        return RELEASE_MACHINE_TRYING;
+    if (plan->asks && says(report, RELEASE_ANSWER_UNAFFECTED))
+        return RELEASE_MACHINE_UNAFFECTED;
+    if (plan->asks && says(report, RELEASE_ANSWER_LEFT))
+        return RELEASE_MACHINE_LEFT;
+    if (plan->asks && says(report, RELEASE_ANSWER_UNSWITCHED) && is_away(report))
+        return RELEASE_MACHINE_DROPPED;
+    if (report->state == ROLLOUT_FAILED)
+        return RELEASE_MACHINE_FAILED;
+    return report->state == ROLLOUT_HAS ? RELEASE_MACHINE_PASSED : RELEASE_MACHINE_TRYING;
+}
+
+bool release_rules_is_called(const struct release_plan *plan, const char *name)
+{
+    const struct release_member *member = release_plan_find(plan, name);
+    return (plan->state == RELEASE_CALLING || plan->stage == 0) &&
+           (member == NULL || member->role == RELEASE_ROLE_WAITING ||
+            member->role == RELEASE_ROLE_DROPPED);
+}
+
+enum release_standing release_rules_standing(const struct release_plan *plan, const char *name,
+                                             const struct release_report *report)
+{
+    const struct release_member *member = release_plan_find(plan, name);
+    if (release_rules_is_called(plan, name))
+        return standing_at_call(report);
+    if (member == NULL)
+        return RELEASE_MACHINE_LEFT_OUT;
+    switch (member->role) {
+    case RELEASE_ROLE_WAITING:
+        return standing_in_queue(plan, report);
+    case RELEASE_ROLE_ADMITTED:
+        return standing_of_member(plan, report);
+    case RELEASE_ROLE_UNAFFECTED:
+        return RELEASE_MACHINE_UNAFFECTED;
+    case RELEASE_ROLE_LEFT:
+        return RELEASE_MACHINE_LEFT;
+    case RELEASE_ROLE_WITHDRAWN: /* it may have switched just before that plan was written */
+        if (says(report, RELEASE_ANSWER_SWITCHING))
+            return standing_of_member(plan, report);
+        break;
+    case RELEASE_ROLE_DROPPED:
+        break;
+    }
+    return RELEASE_MACHINE_DROPPED;
+}
+
+enum release_return release_rules_return(const struct release_plan *plan, const char *name,
+                                         const struct release_report *report)
+{
+    if (says(report, RELEASE_ANSWER_BACK))
+        return says(report, RELEASE_ANSWER_UNHEALTHY) ? RELEASE_RETURN_UNHEALTHY
+                                                      : RELEASE_RETURN_HEALTHY;
+    if (says(report, RELEASE_ANSWER_SWITCHING))
+        return is_away(report) ? RELEASE_RETURN_UNKNOWN : RELEASE_RETURN_PENDING;
+    return release_plan_is_member(plan, name) && !says(report, RELEASE_ANSWER_UNSWITCHED)
+               ? RELEASE_RETURN_UNKNOWN
+               : RELEASE_RETURN_NEEDLESS;
+}
+
+const char *release_rules_reason(const struct release_report *report)
+{
+    if (report == NULL)
+        return "its consumer no longer exists";
+    if (says(report, RELEASE_ANSWER_CHECKING) && !report->is_silent)
+        return "it was still busy with its health command, or with an update";
+    if (report->failure != NULL)
+        return report->failure;
+    return report->is_silent ? "the cluster no longer hears from it" : "no answer";
+}
+
+const struct release_report **release_rules_match(const struct release_plan *plan,
+                                                  const struct release_report *reports,
+                                                  size_t count)
+{
+    const struct release_report **matched = bytes_zeroed(plan->member_count + 1, sizeof(void *));
+    for (size_t i = 0; i < count; i++) {
+        const struct release_member *member = release_plan_find(plan, reports[i].name);
+        if (member != NULL)
+            matched[member - plan->members] = &reports[i];
+    }
+    return matched;
+}
+
+static void add(struct release_tally *tally, enum release_standing standing,
+                const struct release_report *report)
+{
+    bool has_failed = standing == RELEASE_MACHINE_FAILED || standing == RELEASE_MACHINE_LEFT_OUT;
+    if (has_failed && tally->failed++ == 0)
+        tally->first_failed = report;
+    tally->total += standing <= RELEASE_MACHINE_FAILED;
+    tally->passed += standing == RELEASE_MACHINE_READY || standing == RELEASE_MACHINE_PASSED;
+    tally->checking += standing == RELEASE_MACHINE_CHECKING;
+    tally->waiting += standing == RELEASE_MACHINE_WAITING;
+    tally->unaffected += standing == RELEASE_MACHINE_UNAFFECTED;
+    tally->dropped += standing == RELEASE_MACHINE_DROPPED;
+    tally->left += standing == RELEASE_MACHINE_LEFT;
+    tally->silent = tally->total - tally->passed - tally->failed;
+}
+
+struct release_tally release_rules_tally(const struct release_plan *plan,
+                                         const struct release_report *reports, size_t count)
+{
+    struct release_tally tally = {0};
+    if (plan->state == RELEASE_CALLING || plan->stage == 0) {
+        for (size_t i = 0; i < count; i++)
+            if (release_rules_is_called(plan, reports[i].name))
+                add(&tally, standing_at_call(&reports[i]), &reports[i]);
+        return tally;
+    }
+    const struct release_report **matched = release_rules_match(plan, reports, count);
+    for (size_t i = 0; i < plan->member_count; i++)
+        add(&tally, release_rules_standing(plan, plan->members[i].name, matched[i]), matched[i]);
+    bytes_free((void *)matched);
+    return tally;
+}
