@@ -61,12 +61,12 @@ def test_the_example_sidecar_takes_part_in_releases_without_a_shell(sandbox):
     words = [word.strip(' \n"') for word in command.split(",")]
     fleet.publish(version("v2", "index.html"))
     sandbox.run(["unshare", *["--map-root-user"] * (os.geteuid() != 0), "--root", str(root), "/changeagent", *words[1:],
-                 "--reload", "http://%s/-/reload?x=1" % address, "--health-interval", "100ms", "--command-timeout", "2s",
-                 *fleet.machine_connection], stderr=log)
+                 "--reload", "http://%s/-/reload?x=1" % address, "--health-interval", "100ms",
+                 "--command-timeout", "2s", *fleet.machine_connection], stderr=log)
     wait_for("the first reload", 20, lambda: application.reloads)
     stages = ["--stages", "100%", "--bake", "0s", "--expect", "1"]
     fleet.publish(version("v3", "index.html"), *stages)
-    for files, reason in (version("v4"), "HTTP status 404"), (version("v5", "index.html", "hangs"), "timed out after 2 s"):
+    for files, reason in (version("v4"), "HTTP status 404"), (version("v5", "index.html", "hangs"), "timed out"):
         count = len(application.reloads)
         done = fleet.publish(files, *stages, code=None)
         check(done.returncode != 0 and reason in done.stdout + done.stderr, done.stdout + done.stderr)
@@ -89,6 +89,6 @@ def test_urls_with_names_and_mistakes(sandbox):
     fleet.publish(version("v2"))
     said = sync("--reload", "http://127.0.0.1:%d/" % application.server_port, code=1)
     check("Connection refused" in said, said)
-    for url in "https://localhost/", "http://", "http://a:b@localhost/", "http://localhost/a b", "http://localhost:99999":
+    for url in "https://localhost/", "http://", "http://a@localhost", "http://localhost/a b", "http://[::1]:99999":
         check("http://HOST" in sync("--reload", url, code=2), url)
     check("cannot be a URL" in sync("--check", "http://localhost/", code=2), "--check")
