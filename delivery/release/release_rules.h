@@ -5,10 +5,9 @@
 #ifndef DELIVERY_RELEASE_RELEASE_RULES_H
 #define DELIVERY_RELEASE_RELEASE_RULES_H
 
-#include "delivery/format/release_plan.h"
-#include "delivery/rollout/rollout.h"
+#include "delivery/release/release_standing.h"
 
-/* The call ends when no further machine has answered for this long. */
+/* The call ends when no further machine has answered for this long, and none is checking. */
 enum { RELEASE_QUIET_MS = 5000 };
 
 enum release_intent {
@@ -16,6 +15,7 @@ enum release_intent {
     RELEASE_INTENT_RESUME,
     RELEASE_INTENT_PROMOTE,
     RELEASE_INTENT_ABORT,
+    RELEASE_INTENT_APPROVE, /* resumes a release that has already been approved */
 };
 
 enum release_outcome {
@@ -27,13 +27,10 @@ enum release_outcome {
     RELEASE_IS_MISSING,  /* there is no release */
     RELEASE_IS_OTHER,    /* another release is open, or the id differs */
     RELEASE_IS_OUTDATED, /* the prefix changed before the plan was written */
-};
-
-/* The answer of a machine: ROLLOUT_BEHIND is silence. */
-struct release_report {
-    char name[RELEASE_NAME_SIZE]; /* without RELEASE_CONSUMER_SUFFIX */
-    enum rollout_state state;
-    const char *failure; /* may be NULL */
+    RELEASE_AWAITS_APPROVAL,
+    RELEASE_NEEDS_NO_APPROVAL, /* RELEASE_INTENT_APPROVE, but it has not reached an `approve` */
+    RELEASE_HAS_OTHER_STAGES,  /* the given ones omit a stage that has passed, or an `approve` */
+    RELEASE_IS_NEEDLESS,       /* `is_empty`, and no release is open any more */
 };
 
 /* Read the reports first, so that whatever made a machine answer is among the other facts. */
@@ -45,9 +42,17 @@ struct release_facts {
     uint64_t history;
     const struct release_plan *plan; /* the stored one; NULL if there is none, or it is not valid */
     uint64_t plan_change;            /* the last change of its key; 0 if the key does not exist */
-    /* These two are about the plan that release_rules_subject returns. */
+    /* These two are about the plan that release_rules_subject returns. The second is needed only
+     * until the run has written the plan. */
     bool has_prefix_changed; /* after `base` */
     bool is_body_complete;
+};
+
+/* What a repeated `publish` changes in the release that it resumes. */
+struct release_wishes {
+    char stages[RELEASE_STAGES_SIZE];
+    uint64_t at_once;
+    bool is_at_once_percent, include_unhealthy;
 };
 
 /* One publisher. Set `intent`, and zero the rest. RELEASE_INTENT_START needs the whole `plan`, in
@@ -55,10 +60,14 @@ struct release_facts {
  * and RELEASE_INTENT_ABORT writes `plan.reason`. Close `plan` at the end. */
 struct release_run {
     enum release_intent intent;
-    struct release_plan plan;      /* as it was last written or seen */
-    uint64_t change;               /* of this publisher's last write of the plan; 0: none */
-    bool has_joined;               /* it has written the plan, or tried to take it over */
-    bool no_promote;               /* what this publisher wants, whatever others write */
+    /* For RELEASE_INTENT_START. Both abort an open release of other files. */
+    bool supersedes;
+    bool is_empty;            /* there is nothing to write */
+    struct release_plan plan; /* as it was last written or seen */
+    uint64_t change;          /* of this publisher's last write of the plan; 0: none */
+    bool has_joined;          /* it has written the plan, or tried to take it over */
+    bool no_promote;          /* what this publisher wants, whatever others write */
+    struct release_wishes wishes;
     bool owns_body;                /* it has begun the release, and has yet to write the body */
     uint64_t since_ms;             /* when it wrote the plan or the body */
     uint64_t answers, answered_ms; /* during the call: their number, and when it last rose */
@@ -70,6 +79,7 @@ enum release_step {
     RELEASE_WRITE_BODY, /* delete the slices that exist, and write the new ones */
     RELEASE_PROMOTE,    /* write the changes of the body and `plan` in one put */
     RELEASE_STOP,
+    RELEASE_SUPERSEDE, /* write `plan`, which aborts another release, and wait for its members */
 };
 
 /* A zeroed action is empty. Close `plan` at the end. */
@@ -79,12 +89,6 @@ struct release_action {
     uint64_t plan_change; /* every put requires that this is the last change of the plan's key */
     bool checks_prefix;   /* and, if set, that the prefix has not changed after plan.base */
     enum release_outcome outcome; /* of RELEASE_STOP */
-};
-
-/* The answers of the members of a running plan, or of all machines during the call. */
-struct release_tally {
-    uint64_t total, passed, failed, silent;
-    const struct release_report *first_failed; /* or NULL */
 };
 
 /* Returns the plan of the release that this run is about, given the stored one. Both may be NULL.
@@ -106,8 +110,5 @@ void release_rules_done(struct release_run *run, const struct release_action *ac
  * the body or the promotion. */
 void release_rules_reject(const struct release_run *run, const char *reason,
                           struct release_action *action);
-
-struct release_tally release_rules_tally(const struct release_plan *plan,
-                                         const struct release_report *reports, size_t count);
 
 #endif
