@@ -23,7 +23,7 @@ struct confirm_args {
 
 /* How a diff is shown. */
 struct diff_args {
-    bool stat, shows_secrets;
+    bool stat, is_full, shows_secrets;
 };
 
 struct rollout_args {
@@ -38,7 +38,7 @@ struct machines_args {
 /* What publish and rollback have in common; see publish/prefix_command.h. */
 struct plan_args {
     const char *message;
-    bool in_parts, is_large, validates;
+    bool in_parts, is_large, validates, allows_unvalidated;
     struct diff_args diff;
 };
 
