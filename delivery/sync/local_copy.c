@@ -323,11 +323,15 @@ enum err local_copy_stage(struct local_copy *copy, const struct ca_watch_event *
         copy->has_reset = true;
         return sqlite_file_run(database, "DELETE FROM staged; DELETE FROM markers");
     }
-    if (prefix_marker_is_key(SPAN_OF(event->row->key)))
-        TRY(note_marker(copy, event->row));
+    struct ca_row row = *event->row;
+    if (prefix_marker_is_key(SPAN_OF(row.key))) {
+        /* A claim guards nothing, and a release on trial must not take it for a change. */
+        row.removes = row.removes || !prefix_marker_decode(SPAN_OF(row.data)).has_base;
+        TRY(note_marker(copy, &row));
+    }
     copy->has_private = copy->has_private || row_is_private(event->row);
     int result = checkpoint_tables_bind_row(copy->stage, event->row, &copy->tags, &copy->headers);
-    result |= sqlite3_bind_int(copy->stage, 10, event->row->removes);
+    result |= sqlite3_bind_int(copy->stage, 10, row.removes);
     TRY(sqlite_file_check(database, result));
     return sqlite_file_execute(database, copy->stage);
 }

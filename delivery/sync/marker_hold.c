@@ -11,8 +11,8 @@
 
 enum { OVERDUE_MS = 60000 };
 
-/* Finds the marker with the oldest base, or else a claim. */
-static enum err find_marker(struct local_copy *copy, bool *exists, struct prefix_marker *oldest)
+/* Finds the marker with the oldest base. A claim guards nothing, and is ignored. */
+static enum err find_marker(struct local_copy *copy, struct prefix_marker *oldest)
 {
     size_t own_size = strlen(copy->options.prefix) + strlen(PREFIX_MARKER_NAME);
     for (;;) {
@@ -27,7 +27,6 @@ static enum err find_marker(struct local_copy *copy, bool *exists, struct prefix
             prefix_marker_decode(sqlite_file_column(copy->each_marker, 1));
         if (!oldest->has_base || (marker.has_base && marker.base < oldest->base))
             *oldest = marker;
-        *exists = true;
     }
 }
 
@@ -95,9 +94,8 @@ enum err marker_hold_check(struct marker_hold *hold, struct local_copy *copy, st
 {
     struct prefix_marker marker = {0};
     struct cursor base;
-    bool exists = false;
-    TRY(find_marker(copy, &exists, &marker));
-    if (!exists || (!has_version && !marker.has_base)) {
+    TRY(find_marker(copy, &marker));
+    if (!marker.has_base) {
         *hold = (struct marker_hold){0};
         return ERR_NONE;
     }

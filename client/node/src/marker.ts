@@ -31,11 +31,13 @@ export class MarkerHold {
     return isReset || updates.has(key) ? updates.get(key)?.data : state?.get(key);
   }
 
-  /** Call it for every "synced" event. A mirror without a state does not wait for a claim. */
+  /** Call it for every "synced" event. A claim guards nothing, so it is removed from the updates. */
   holds(state: Snapshot | undefined, updates: Updates, isReset: boolean, nowMs: number): boolean {
     const marker = this.#find(state, updates, isReset);
     this.base = marker && baseOf(marker);
-    if (!marker || (this.base === undefined && !state)) {
+    if (this.base === undefined) {
+      if (marker && isReset) updates.delete(`${this.prefix}/incomplete`);
+      else if (marker) updates.set(`${this.prefix}/incomplete`, null);
       this.#sinceMs = this.error = undefined;
       return false;
     }

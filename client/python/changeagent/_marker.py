@@ -24,23 +24,26 @@ def base_of(marker: bytes) -> Optional[int]:
 
 class MarkerHold:
     def __init__(self, prefix: str) -> None:
-        self._prefix = prefix
+        self._prefix, self._key = prefix, prefix + "/incomplete"
         self._since_ms: Optional[int] = None
         self.base: Optional[int] = None     # the last complete state, if the marker names one
         self.error: Optional[Error] = None  # is set once the marker has existed for too long
 
     def _find(self, state: State, update: Update) -> Optional[bytes]:
-        key = self._prefix + "/incomplete"
+        key = self._key
         if not self._prefix.endswith("/"):
             return None
         is_replaced = update.is_reset or key in update.deleted or key in update.written.values
         return (update.written if is_replaced else state.rows).values.get(key)
 
     def holds(self, state: State, update: Update, now_ms: int) -> bool:
-        """Call it for every Synced event. A mirror without a state does not wait for a claim."""
+        """Call it for every Synced event. A claim guards nothing, so it is removed from the update."""
         marker = self._find(state, update)
         self.base = None if marker is None else base_of(marker)
-        if marker is None or (self.base is None and not state.cursor):
+        if self.base is None:
+            if marker is not None:
+                update.written.set(self._key, None, b"")
+                update.deleted.add(self._key)
             self._since_ms = self.error = None
             return False
         if self._since_ms is None:

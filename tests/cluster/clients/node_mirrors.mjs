@@ -306,7 +306,7 @@ async function beginLargePublish(prefix) {
   const running = client.mirror(prefix, { consumer: prefix[0] }), states = [];
   running.on("change", (_, snapshot) => states.push(texts(snapshot)));
   await running.waitReady();
-  await client.put("{}", { key: prefix + "/incomplete" });
+  await running.waitFor((await client.put("{}", { key: prefix + "/incomplete" })).id, { timeout: 10000 });
   await client.putMany([{ key: prefix + "/incomplete", data: JSON.stringify({ base }) }, { key: prefix + "a", data: "2" }]);
   return { base, running, states };
 }

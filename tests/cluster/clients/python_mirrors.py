@@ -422,7 +422,7 @@ def test_python_mirror_holds_back_behind_a_marker(sandbox):
         running = client.mirror("f/")
         running.on_change(lambda keys: states.append(dict(running)), initial=True)
         wait_for("the first state", 60, lambda: states)
-        client.put("{}", key="f//incomplete")
+        running.wait_for(client.put("{}", key="f//incomplete").id, 10)
         at_claim = client.mirror("f/")
         at_claim.wait_ready(60)
         client.put_many([Change('{"base":%d}' % base, "f//incomplete"), Change("2", "f/a")])
@@ -450,7 +450,7 @@ def test_python_mirror_reports_a_marker_that_stays_for_a_minute(sandbox):
     with changeagent.Client(server.api) as client:
         mirror = client.mirror("f/", consumer="web.1")
         mirror.wait_ready(60)
-        client.put("{}", key="f//incomplete")
+        client.put('{"base":0}', key="f//incomplete")
         wait_for("the report", 120, is_reported, every=0.5)
         check(mirror.error.name == "E_INCOMPLETE", repr(mirror.error))
         mirror.wait_for(client.put_many([Change(key="f//incomplete", delete=True)]).id, 60)
