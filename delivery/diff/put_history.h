@@ -1,7 +1,10 @@
 /* put_history.h - lists the puts that have changed keys under a prefix, newest first.
  *
  * The changes of a put have the same log time, and no two puts do. They are read without their
- * data, and found through the index of keys. The name of a writer comes from writer.h. */
+ * data, and found through the index of keys. The name of a writer comes from writer.h.
+ *
+ * The puts that one writer has made behind a marker (prefix_marker.h) are summarized as one. Puts
+ * of others in between follow that summary. Changes of markers are not counted. */
 #ifndef DELIVERY_DIFF_PUT_HISTORY_H
 #define DELIVERY_DIFF_PUT_HISTORY_H
 
@@ -11,32 +14,46 @@
 /* Describes only those changes of a put that are under the prefix. Any writer can set the headers
  * from which the token, the message and the mark of a rollback are taken. */
 struct put_summary {
-    uint64_t first_id, last_id, ts;
+    uint64_t first_id, last_id;
+    uint64_t first_ts, ts;  /* of these two changes */
     uint64_t count;         /* of changes; 0: there are no more puts */
     uint64_t deleted_count; /* of these */
     struct ca_bytes writer; /* as in struct ca_row */
     struct span token, message;
     bool is_rollback;
     uint64_t rollback_to; /* the id of the point that was restored */
+    bool is_large;        /* it stands for the puts behind a marker */
+    bool is_incomplete;   /* these have not deleted the marker */
 };
 
-/* Set the first three members, and zero the rest. */
-struct put_history {
-    struct ca *ca;
-    const char *prefix;
-    uint64_t before; /* 0: start with the newest put; else `first_id` of the last one seen */
-
-    uint64_t first_id; /* of the log, once a page was read; above 1, older puts may be missing */
+struct put_reader {
+    uint64_t before;
     struct ca_page *page;
     uint32_t slot;
     bool at_end;
-    struct bytes writer, token, message;
+    struct bytes writer, token, message, marker;
+};
+
+/* Set the first four members, and zero the rest. */
+struct put_history {
+    struct ca *ca;
+    const char *prefix;
+    uint64_t before;  /* 0: start with the newest put; else `first_id` of the last one seen */
+    bool skips_locks; /* leave out the puts that only take, renew or release locks */
+
+    uint64_t first_id; /* of the log, once a page was read; above 1, older puts may be missing */
+    struct put_reader reader;
+    struct put_group *groups; /* the large publishes that `reader` is inside of */
+    size_t group_count;
 };
 
 /* Reads the next put, whose strings are borrowed until the next call. Returns the errors of
  * ca_list_keys, except CA_TRUNCATED: the history ends where the log begins. */
-enum ca_code put_history_next(struct put_history *history, struct put_summary *put);
+enum ca_code put_history_next(struct put_history *history, struct put_summary *summary);
 
 void put_history_close(struct put_history *history);
+
+/* Returns true if the change takes, renews or releases a lock. It may read the key's past. */
+bool put_history_is_locking(struct ca *ca, const struct ca_row *row);
 
 #endif

@@ -68,3 +68,9 @@ void prefix_steps_fail(struct prefix_steps *steps)
     else
         steps->kind = PREFIX_STEP_STOPPED;
 }
+
+void prefix_steps_undo(struct prefix_steps *steps)
+{
+    steps->kind = steps->markers->keys.count > 1 ? PREFIX_STEP_UNMARK : PREFIX_STEP_END;
+    steps->written = 0;
+}

@@ -57,4 +57,8 @@ void prefix_steps_succeed(struct prefix_steps *steps, uint64_t count, uint64_t l
 /* Reports that the step has failed, or that its outcome is unknown. */
 void prefix_steps_fail(struct prefix_steps *steps);
 
+/* Reports that a put was rejected before any key other than the writer's own markers was changed.
+ * The remaining steps delete them. */
+void prefix_steps_undo(struct prefix_steps *steps);
+
 #endif

@@ -12,6 +12,9 @@
  * The overhead is that of the conditions and the marker. */
 enum { PUT_BYTES = 1 << 20, OVERHEAD_BYTES = 4 * CHANGE_KEY_MAX + 512 };
 
+/* If other clients get ahead of one put this often, the puts no longer depend on the prefix. */
+enum { REPLANS_MAX = 8 };
+
 struct writer {
     const struct prefix_write *write;
     struct prefix_outcome *outcome;
@@ -21,6 +24,9 @@ struct writer {
     struct bytes marker_key;
     struct bytes changes; /* of the next put, encoded */
     uint32_t count;
+    struct prefix_edits edits;
+    struct prefix_edit_totals totals; /* as they will be after the next put */
+    bool is_contended;                /* REPLANS_MAX was reached */
     bool is_rehearsal;
     uint64_t next_rehearsal_ms;
 };
@@ -29,6 +35,7 @@ static void writer_close(struct writer *writer)
 {
     prefix_markers_close(&writer->own_markers);
     prefix_changes_walk_close(&writer->walk);
+    prefix_edits_close(&writer->edits);
     bytes_close(&writer->marker_key);
     bytes_close(&writer->changes);
 }
@@ -54,6 +61,16 @@ static void add_marker(struct writer *writer, uint32_t number, const struct pref
                                 .data = bytes_span(&json)});
 }
 
+static void add_unless_edited(struct writer *writer, const struct change *change)
+{
+    if (!prefix_edits_has_key(&writer->edits, change->key)) {
+        add_change(writer, change);
+        return;
+    }
+    writer->totals.kept_count++;
+    span_to_string(writer->totals.kept_key, sizeof writer->totals.kept_key, change->key);
+}
+
 static bool add_item(struct writer *writer, enum prefix_step_kind kind, uint64_t item)
 {
     struct change change;
@@ -61,7 +78,7 @@ static bool add_item(struct writer *writer, enum prefix_step_kind kind, uint64_t
         const struct prefix_marker marker = prefix_steps_marker(&writer->steps, (uint32_t)item);
         add_marker(writer, (uint32_t)item, kind == PREFIX_STEP_MARK ? &marker : NULL);
     } else if (prefix_changes_next(writer->write->changes, &writer->walk, &change)) {
-        add_change(writer, &change);
+        add_unless_edited(writer, &change);
     }
     return writer->walk.error == 0;
 }
@@ -77,7 +94,7 @@ static uint64_t add_items(struct writer *writer, const struct prefix_step *step)
         size_t size = writer->changes.size;
         if (!add_item(writer, step->kind, item))
             break;
-        if (item > step->first &&
+        if (size > 0 && writer->changes.size > size &&
             (writer->changes.size > size_max || writer->count >= limits->changes_max)) {
             writer->walk.offset = offset;
             writer->changes.size = size;
@@ -116,6 +133,12 @@ static void send_on(struct writer *writer, const struct condition *conditions, u
         prefix_batch_send_body(writer->write->ca, &body, &writer->outcome->result);
 }
 
+static bool is_behind_marker(const struct writer *writer)
+{
+    return !writer->is_rehearsal && writer->steps.kind > PREFIX_STEP_BEGIN &&
+           writer->steps.kind <= PREFIX_STEP_END;
+}
+
 /* The condition on the prefix comes last, so it is the only one that has failed if it is named. */
 static void send_conditional(struct writer *writer, const struct condition *marker,
                              const struct condition *extra, const uint64_t *since)
@@ -141,6 +164,10 @@ static void send_conditional(struct writer *writer, const struct condition *mark
         if (error->code != CA_CONFLICT)
             return;
         outcome->is_extra_unmet = extra != NULL && error->unmet == 1;
+        if (is_behind_marker(writer)) {
+            outcome->verdict = error->unmet == 1 ? PREFIX_CHANGED : PREFIX_UNKNOWN;
+            return;
+        }
         outcome->verdict =
             since == NULL || error->unmet != count
                 ? PREFIX_CHANGED
@@ -210,6 +237,58 @@ static bool take_step(struct writer *writer, const struct prefix_step *step, uin
                     step->has_since ? &step->since : NULL);
 }
 
+static bool read_edits(struct writer *writer)
+{
+    struct prefix_outcome *outcome = writer->outcome;
+    if (prefix_edits_read(&writer->edits, &outcome->verdict) != CA_OK)
+        outcome->result.error = *ca_last_error(writer->write->ca);
+    else if (outcome->verdict != PREFIX_UNCHANGED)
+        fail_locally(writer, CA_CONFLICT, ERR_PRECONDITION, "the prefix has changed",
+                     writer->write->prefix);
+    else
+        return true;
+    return false;
+}
+
+/* Stopping would leave the marker, so the put is built again without the keys that others have
+ * changed. */
+static bool take_step_behind_marker(struct writer *writer, struct prefix_step step, uint64_t *count)
+{
+    struct prefix_outcome *outcome = writer->outcome;
+    uint64_t offset = writer->walk.offset;
+    if (!writer->is_contended)
+        writer->edits.read_to = step.since;
+    for (uint32_t replans = 0;; replans++) {
+        writer->is_contended |= replans == REPLANS_MAX;
+        if ((replans > 0 || writer->is_contended) && !read_edits(writer))
+            return false;
+        step.has_since = !writer->is_contended;
+        step.since = writer->edits.read_to;
+        writer->walk.offset = offset;
+        writer->totals = outcome->edits;
+        writer->totals.count = writer->edits.count;
+        if (take_step(writer, &step, count)) {
+            outcome->edits = writer->totals;
+            writer->edits.own_first = outcome->result.id;
+            writer->edits.own_last = outcome->result.last_id;
+            return true;
+        }
+        if (outcome->result.error.code != CA_CONFLICT || outcome->verdict != PREFIX_UNKNOWN)
+            return false;
+    }
+}
+
+/* Returns true if a put was rejected while the markers guard nothing: no key has changed, no
+ * earlier writer has left any, and no release was promoted. */
+static bool may_undo(const struct writer *writer)
+{
+    const struct prefix_steps *steps = &writer->steps;
+    return writer->outcome->result.error.code == CA_REFUSED && writer->write->extra == NULL &&
+           prefix_markers_find_foreign(steps->markers, NULL) == STRING_TABLE_NONE &&
+           (steps->kind == PREFIX_STEP_MARK ||
+            (steps->kind == PREFIX_STEP_CHANGE && steps->written == 0));
+}
+
 static void begin_steps(struct writer *writer)
 {
     const struct prefix_write *write = writer->write;
@@ -223,6 +302,11 @@ static void begin_steps(struct writer *writer)
         prefix_markers_cover(markers, change.key);
     writer->walk.offset = 0;
     prefix_marker_key(SPAN_TEXT(write->prefix), &writer->marker_key);
+    writer->edits = (struct prefix_edits){.ca = write->ca,
+                                          .prefix = write->prefix,
+                                          .history = write->history,
+                                          .markers = &markers->keys};
+    random_fill(writer->edits.keys.key, sizeof writer->edits.keys.key);
     writer->steps = (struct prefix_steps){.markers = markers,
                                           .tree = write->tree,
                                           .diff_id = write->base,
@@ -237,15 +321,17 @@ static void run_steps(struct writer *writer)
     while (writer->steps.kind < PREFIX_STEP_DONE) {
         const struct prefix_step step = prefix_steps_next(&writer->steps);
         uint64_t count = 0;
-        if (take_step(writer, &step, &count)) {
+        if (is_behind_marker(writer) ? take_step_behind_marker(writer, step, &count)
+                                     : take_step(writer, &step, &count)) {
             prefix_steps_succeed(&writer->steps, count, writer->outcome->result.last_id);
         } else if (writer->is_rehearsal) {
             break;
         } else {
-            prefix_steps_fail(&writer->steps);
+            (may_undo(writer) ? prefix_steps_undo : prefix_steps_fail)(&writer->steps);
             writer->outcome = &ignored;
         }
     }
+    outcome->is_undone = writer->outcome != outcome && writer->steps.kind == PREFIX_STEP_DONE;
     writer->outcome = outcome;
 }
 

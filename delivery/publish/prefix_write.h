@@ -5,6 +5,7 @@
 
 #include "delivery/publish/prefix_changes.h"
 #include "delivery/publish/prefix_check.h"
+#include "delivery/publish/prefix_edits.h"
 #include "delivery/publish/prefix_steps.h"
 #include "protocol/log/conditions.h"
 
@@ -36,7 +37,9 @@ struct prefix_outcome {
     enum prefix_verdict verdict; /* after CA_CONFLICT, as with prefix_batch_write */
     bool is_extra_unmet;         /* the conflict is that of `extra_condition` */
     bool has_begun;              /* `extra` was written; after a failure, the marker remains */
+    bool is_undone;              /* after a failure, the markers were deleted again */
     uint32_t put_count;
+    struct prefix_edit_totals edits; /* by other clients, behind the marker */
 };
 
 /* Returns true if the write takes several puts. */

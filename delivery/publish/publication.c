@@ -82,6 +82,7 @@ void publication_write(struct publication *target, const struct prefix_write *wr
 {
     prefix_write_run(write, outcome);
     target->put_count = outcome->put_count;
+    target->edits = outcome->edits;
     if (outcome->result.error.code == CA_OK)
         publication_move_to(target, outcome->result.last_id, outcome->result.cursor);
 }

@@ -14,6 +14,7 @@ struct publication {
     struct prefix_markers markers;      /* the caller notes those that it reads */
     char tree[PREFIX_MARKER_TREE_SIZE]; /* the caller sets it for the marker of a large batch */
     uint32_t put_count;
+    struct prefix_edit_totals edits; /* during the last write */
     uint64_t id; /* at which the prefix is read, and then of the last change written */
     char cursor[CURSOR_TEXT_MAX]; /* of `id` */
 };

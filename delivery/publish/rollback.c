@@ -77,7 +77,7 @@ static bool encode_headers(const struct difference *difference, const char *poin
     return count <= HEADERS_MAX && headers->size <= CHANGE_HEADERS_MAX;
 }
 
-enum ca_code rollback_resolve_point(struct differences *differences)
+enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *inside)
 {
     SCOPED(bytes) key = {0};
     struct ca_page *page = NULL;
@@ -88,8 +88,10 @@ enum ca_code rollback_resolve_point(struct differences *differences)
     if (code != CA_OK)
         return code == CA_NOT_FOUND ? CA_OK : code;
     struct prefix_marker marker = prefix_marker_decode(SPAN_OF(ca_page_row(page, 0)->data));
-    if (marker.has_base)
+    if (marker.has_base) {
+        *inside = differences->to.point.id;
         differences->to.point.id = marker.base;
+    }
     ca_page_close(page);
     return CA_OK;
 }

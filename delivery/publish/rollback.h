@@ -14,8 +14,8 @@ enum rollback_action {
 };
 
 /* If the earlier point is behind the marker of the prefix, moves it to the last complete state
- * before it. Returns an error of ca_get_key_at. */
-enum ca_code rollback_resolve_point(struct differences *differences);
+ * before it, and sets `*inside` to the id that it had. Returns an error of ca_get_key_at. */
+enum ca_code rollback_resolve_point(struct differences *differences, uint64_t *inside);
 
 /* `differences` leads from the current state to the earlier one. Returns the next key as
  * differences_next_key does, and what to do with it. A private key stays private, also if it has

@@ -1,12 +1,14 @@
 /* diff.c - the verb diff: shows how the keys under a prefix differ between two points. */
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/keys/print_difference.h"
+#include "cmd/changeagent/keys/version_note.h"
 #include "cmd/changeagent/verbs.h"
+#include "common/err.h"
 
 static enum ca_code print_all(struct differences *differences, const struct args *args)
 {
-    struct difference_printer printer = {
-        .file = stdout, .output = args->output, .flags = args->diff};
+    SCOPED(difference_printer)
+    printer = {.file = stdout, .output = args->output, .flags = args->diff};
     struct difference difference;
     enum ca_code code = CA_OK;
     if (args->to_point == NULL)
@@ -16,9 +18,14 @@ static enum ca_code print_all(struct differences *differences, const struct args
         if (code == CA_OK)
             print_difference(&printer, &difference, false);
     }
-    if (code == CA_AGAIN)
-        print_difference_totals(&printer);
-    return code == CA_AGAIN ? CA_OK : code;
+    if (code != CA_AGAIN)
+        return code;
+    print_difference_totals(&printer);
+    if (!differences->is_key) {
+        version_note_inside(differences, differences->from.point.id, false);
+        version_note_inside(differences, differences->to.point.id, false);
+    }
+    return CA_OK;
 }
 
 int verb_diff(const struct args *args)

@@ -29,7 +29,7 @@ struct history {
 /* What is shown about the origin of a change. Each part may be empty. */
 struct origin {
     struct span writer, key_id, token, message;
-    bool is_rollback;
+    bool is_rollback, is_incomplete;
     uint64_t rollback_to;
 };
 
@@ -68,6 +68,8 @@ static void add_origin(struct grid *table, const struct origin *origin)
         print_escaped_append(&writer, origin->token);
         bytes_append(&writer, ")", 1);
     }
+    if (origin->is_incomplete)
+        bytes_append_span(&message, SPAN_TEXT("(incomplete) "));
     if (origin->is_rollback) {
         char mark[48];
         snprintf(mark, sizeof mark, "(rollback to %" PRIu64 ")%s", origin->rollback_to,
@@ -161,6 +163,8 @@ static void print_summary_json(const struct put_summary *put, const struct origi
     write_writer(&json, origin);
     json_out_number(&json, "files", put->count);
     json_out_number(&json, "deleted", put->deleted_count);
+    if (put->is_incomplete)
+        json_out_flag(&json, "incomplete", true);
     write_optional(&json, "message", origin->message);
     if (origin->is_rollback)
         json_out_number(&json, "rollback_to", origin->rollback_to);
@@ -174,6 +178,7 @@ static void print_summary(struct history *history, const struct put_summary *put
     struct origin origin = {.token = put->token,
                             .message = put->message,
                             .is_rollback = put->is_rollback,
+                            .is_incomplete = put->is_incomplete,
                             .rollback_to = put->rollback_to};
     find_writer(history, put->writer, key_id, &origin);
     history->count++;

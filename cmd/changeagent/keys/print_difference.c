@@ -102,39 +102,117 @@ static void print_json(FILE *file, const struct difference *difference, const st
     fwrite(line.data, 1, line.size, file);
 }
 
-static void print_stat(struct difference_printer *printer, const struct difference *difference)
+/* ---- the two forms of a table ---------------------------------------------------------------- */
+
+/* What is printed about one key. */
+struct entry {
+    FILE *file;
+    char *text;
+    size_t size;
+};
+
+static bool is_stat(const struct difference_printer *printer)
 {
-    bool is_added = difference->from == NULL, is_deleted = difference->to == NULL;
-    printer->added += is_added;
-    printer->deleted += is_deleted;
-    printer->changed += !is_added && !is_deleted;
-    fprintf(printer->file, "%-9s", is_added ? "added" : is_deleted ? "deleted" : "changed");
-    print_name(printer->file, difference->key);
-    fputc('\n', printer->file);
+    return printer->flags.stat || printer->is_shortened;
 }
+
+static bool is_holding(const struct difference_printer *printer)
+{
+    return !is_stat(printer) && !printer->flags.is_full;
+}
+
+static void release_held(struct difference_printer *printer)
+{
+    const struct bytes *held = is_stat(printer) ? &printer->held_stat : &printer->held_diff;
+    if (held->size > 0)
+        fwrite(held->data, 1, held->size, printer->file);
+    difference_printer_close(printer);
+}
+
+/* Returns where the entry is to be printed. */
+static FILE *begin_entry(struct difference_printer *printer, struct entry *entry)
+{
+    if (is_holding(printer) && (entry->file = open_memstream(&entry->text, &entry->size)) == NULL) {
+        release_held(printer);
+        printer->flags.is_full = true;
+    }
+    return entry->file != NULL ? entry->file : printer->file;
+}
+
+static void end_entry(struct entry *entry, struct bytes *held)
+{
+    if (entry->file != NULL && fclose(entry->file) == 0)
+        bytes_append(held, entry->text, entry->size);
+    bytes_free(entry->text);
+}
+
+/* Follows the diff of the same key. */
+static void print_stat(struct difference_printer *printer, const char *action, struct span key)
+{
+    struct entry entry = {0};
+    if (!is_stat(printer) && !is_holding(printer))
+        return;
+    FILE *file = begin_entry(printer, &entry);
+    fprintf(file, "%-9s", action);
+    print_name(file, key);
+    fputc('\n', file);
+    end_entry(&entry, &printer->held_stat);
+    if (printer->held_diff.size > DIFFERENCE_TABLE_BYTES_MAX) {
+        printer->is_shortened = true;
+        release_held(printer);
+    }
+}
+
+/* ---- the interface --------------------------------------------------------------------------- */
 
 void print_difference(struct difference_printer *printer, const struct difference *difference,
                       bool looks_secret)
 {
     SCOPED(bytes) hunks = {0};
+    struct entry entry = {0};
+    bool is_added = difference->from == NULL, is_deleted = difference->to == NULL;
     bool is_hidden = printer->flags.shows_secrets
                          ? difference_is_private(difference)
                          : looks_secret || difference_is_secret(difference);
-    bool has_hunks = !is_hidden && !printer->flags.stat && !is_of_large_file(difference) &&
+    bool has_hunks = !is_hidden && !is_stat(printer) && !is_of_large_file(difference) &&
                      difference_hunks(difference, &hunks);
-    if (printer->output != OUTPUT_TABLE)
+    if (printer->output != OUTPUT_TABLE) {
         print_json(printer->file, difference, has_hunks ? &hunks : NULL, is_hidden);
-    else if (printer->flags.stat)
-        print_stat(printer, difference);
-    else
-        print_table(printer->file, difference, has_hunks ? &hunks : NULL, is_hidden);
+        return;
+    }
+    if (!is_stat(printer))
+        print_table(begin_entry(printer, &entry), difference, has_hunks ? &hunks : NULL, is_hidden);
+    end_entry(&entry, &printer->held_diff);
+    printer->added += is_added;
+    printer->deleted += is_deleted;
+    printer->changed += !is_added && !is_deleted;
+    print_stat(printer, is_added ? "added" : is_deleted ? "deleted" : "changed", difference->key);
 }
 
-void print_difference_totals(const struct difference_printer *printer)
+void print_difference_totals(struct difference_printer *printer)
 {
-    if (printer->added + printer->changed + printer->deleted > 0)
+    release_held(printer);
+    if (is_stat(printer) && printer->added + printer->changed + printer->deleted > 0)
         fprintf(printer->file, "%" PRIu64 " added, %" PRIu64 " changed, %" PRIu64 " deleted\n",
                 printer->added, printer->changed, printer->deleted);
+    if (printer->is_shortened)
+        print_stderr("note: the diff is longer than %d MiB, so only the keys are listed; "
+                     "--full-diff shows all of it",
+                     DIFFERENCE_TABLE_BYTES_MAX >> 20);
+}
+
+static void print_repair_table(struct difference_printer *printer, struct span name)
+{
+    struct entry entry = {0};
+    if (!is_stat(printer)) {
+        FILE *file = begin_entry(printer, &entry);
+        fputs("Parts of a large file differ: ", file);
+        print_name(file, name);
+        fputc('\n', file);
+    }
+    end_entry(&entry, &printer->held_diff);
+    printer->changed++;
+    print_stat(printer, "repaired", name);
 }
 
 void print_difference_repair(struct difference_printer *printer, struct span name)
@@ -142,10 +220,7 @@ void print_difference_repair(struct difference_printer *printer, struct span nam
     SCOPED(bytes) line = {0};
     struct json_out json = {.to = &line};
     if (printer->output == OUTPUT_TABLE) {
-        printer->changed += printer->flags.stat;
-        fputs(printer->flags.stat ? "repaired " : "Parts of a large file differ: ", printer->file);
-        print_name(printer->file, name);
-        fputc('\n', printer->file);
+        print_repair_table(printer, name);
         return;
     }
     json_out_begin(&json, NULL, '{');
@@ -153,4 +228,10 @@ void print_difference_repair(struct difference_printer *printer, struct span nam
     json_out_flag(&json, "repaired", true);
     json_out_end_line(&json, '}');
     fwrite(line.data, 1, line.size, printer->file);
+}
+
+void difference_printer_close(struct difference_printer *printer)
+{
+    bytes_close(&printer->held_diff);
+    bytes_close(&printer->held_stat);
 }

@@ -7,12 +7,17 @@
 
 #include <stdio.h>
 
-/* Set the first three members, and zero the rest. */
+enum { DIFFERENCE_TABLE_BYTES_MAX = 1 << 20 };
+
+/* Set the first three members, and zero the rest. Unless a flag chooses its form, a table is held
+ * back until print_difference_totals, and becomes that of --stat if it exceeds the limit. */
 struct difference_printer {
     FILE *file;
     enum output output;
     struct diff_args flags;
     uint64_t added, changed, deleted;
+    struct bytes held_diff, held_stat;
+    bool is_shortened;
 };
 
 /* OUTPUT_TABLE prints a unified diff with control characters escaped, or only the sizes if a value
@@ -22,10 +27,13 @@ struct difference_printer {
 void print_difference(struct difference_printer *printer, const struct difference *difference,
                       bool looks_secret);
 
-/* Ends a table of --stat with the totals. */
-void print_difference_totals(const struct difference_printer *printer);
+/* Prints what was held back, and ends a table of --stat with the totals. */
+void print_difference_totals(struct difference_printer *printer);
 
 /* Prints a large file of which only parts change, and not the index. */
 void print_difference_repair(struct difference_printer *printer, struct span name);
+
+/* Discards what was held back. It is not needed after print_difference_totals. */
+void difference_printer_close(struct difference_printer *printer);
 
 #endif

@@ -61,6 +61,7 @@ void marker_hint_print(const struct prefix_write *write, const struct prefix_out
 {
     enum ca_code code = outcome->result.error.code;
     bool may_have_claim = code == CA_OPEN || (code != CA_CONFLICT && outcome->put_count > 0);
-    if (prefix_write_needs_marker(write) && (outcome->has_begun || may_have_claim))
+    if (prefix_write_needs_marker(write) && !outcome->is_undone &&
+        (outcome->has_begun || may_have_claim))
         print_stderr("%s", hint);
 }

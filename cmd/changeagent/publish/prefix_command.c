@@ -9,6 +9,7 @@
 #include "common/progress.h"
 #include "common/text.h"
 #include "delivery/format/split_file.h"
+#include "delivery/publish/split_check.h"
 #include "protocol/tables/settings.h"
 
 #include <errno.h>
@@ -125,9 +126,42 @@ static bool check_level(struct prefix_command *command)
     return false;
 }
 
+static void report_split_file(const struct prefix_command *command, struct span key,
+                              bool is_covered)
+{
+    SCOPED(bytes) name = {0};
+    print_escaped_append(&name, key);
+    if (is_covered)
+        print_stderr("%s: nothing was written, because a validator covers %.*s, and cannot check "
+                     "it in parts; make the file smaller, or give --allow-unvalidated",
+                     name_of(command), (int)name.size, (const char *)name.data);
+    else
+        print_stderr("%s: warning: %.*s is too large for one key, and is stored in parts; sync "
+                     "joins them, but get, mirrors and validators do not see the file",
+                     name_of(command), (int)name.size, (const char *)name.data);
+}
+
+static int check_split_files(const struct prefix_command *command)
+{
+    SCOPED(split_check) check = {.ca = command->target->ca};
+    SCOPED(prefix_changes_walk) walk = {0};
+    struct change file;
+    int exit = EXIT_OK;
+    while (prefix_changes_next(&command->split_files, &walk, &file)) {
+        bool is_covered = false;
+        if (!command->flags->allows_unvalidated &&
+            !split_check_is_covered(&check, &file, &is_covered))
+            return args_fail(&check.error);
+        report_split_file(command, file.key, is_covered);
+        exit = is_covered ? EXIT_REFUSED : exit;
+    }
+    return walk.error != 0 ? report_no_room(command, walk.error) : exit;
+}
+
 static FILE *open_diff(struct prefix_command *command)
 {
-    if (!command->flags->is_large)
+    command->has_diff_file = command->flags->is_large;
+    if (!command->has_diff_file)
         return open_memstream(&command->diff, &command->diff_size);
     SCOPED(temporary_file) file = {.fd = -1};
     FILE *stream = temporary_file_open(&file) == ERR_NONE ? fdopen(file.fd, "w+") : NULL;
@@ -142,7 +176,7 @@ static bool copy_diff(const struct prefix_command *command, FILE *file)
     char buffer[BUFSIZ];
     if (fflush(diff) != 0 || ferror(diff))
         return false;
-    if (!command->flags->is_large) {
+    if (!command->has_diff_file) {
         fwrite(command->diff, 1, command->diff_size, file);
         return true;
     }
@@ -218,6 +252,8 @@ void prefix_command_close(struct prefix_command *command)
 {
     if (command->printer.file != NULL)
         fclose(command->printer.file);
+    difference_printer_close(&command->printer);
+    prefix_changes_close(&command->split_files);
     bytes_free(command->diff);
     bytes_close(&command->unshown_file);
     *command = (struct prefix_command){0};
@@ -240,6 +276,9 @@ void prefix_command_add(struct prefix_command *command, const struct difference 
     enum split_key kind = split_file_parse_key(difference->key, &name, NULL);
     bool is_part = command->flags->is_large && kind == SPLIT_KEY_PART;
     show_repair(command, kind != SPLIT_KEY_NONE ? name : difference->key);
+    if (kind == SPLIT_KEY_INDEX && difference->from == NULL)
+        prefix_changes_add(&command->split_files,
+                           &(struct change){.has_key = true, .key = name, .tags = change->tags});
     if (is_part)
         bytes_append_span(&command->unshown_file, name);
     if (prefix_batch_add(&command->target->batch, change) && !is_part)
@@ -254,6 +293,9 @@ int prefix_command_show(struct prefix_command *command, FILE *file)
         return EXIT_REFUSED;
     if (command->target->batch.changes.error != 0)
         return report_no_room(command, command->target->batch.changes.error);
+    int exit = check_split_files(command);
+    if (exit != EXIT_OK)
+        return exit;
     show_repair(command, SPAN_TEXT(""));
     print_difference_totals(&command->printer);
     if (!copy_diff(command, file))
@@ -316,14 +358,33 @@ int prefix_command_write_large(struct prefix_command *command, const struct pref
     return exit;
 }
 
+/* With --base, the caller has asked to learn of every edit. */
+static int report_edits(const struct prefix_command *command)
+{
+    const struct prefix_edit_totals *edits = &command->target->edits;
+    const struct publish_args *publish = &command->args->publish;
+    if (edits->count > 0)
+        print_stderr("%s: warning: another client changed keys under %s during the write, and its "
+                     "changes are kept; see: changeagent history %s",
+                     name_of(command), command->target->prefix, command->target->prefix);
+    if (edits->kept_count > 0)
+        print_stderr("%s: everything was written except %" PRIu64 " %s that another client had "
+                     "just changed or locked, such as %s; to overwrite that, run the command again",
+                     name_of(command), edits->kept_count, edits->kept_count == 1 ? "key" : "keys",
+                     edits->kept_key);
+    bool has_base = command->flags == &publish->plan && publish->base != NULL;
+    return edits->kept_count > 0 || (has_base && edits->count > 0) ? EXIT_CONFLICT : EXIT_OK;
+}
+
 /* The id stays the last line of a table on stdout. */
 int prefix_command_wait(struct prefix_command *command)
 {
     bool is_table = command->args->output == OUTPUT_TABLE;
     if (!print_flush())
         return EXIT_SYSTEM;
-    if (command->rollout->consumers == NULL)
-        return EXIT_OK;
+    int exit = report_edits(command);
+    if (exit != EXIT_OK || command->rollout->consumers == NULL)
+        return exit;
     command->wait.change = command->target->id;
     command->wait.writer = name_of(command);
     return rollout_wait_run(&command->wait, command->target->ca, is_table ? stderr : stdout,

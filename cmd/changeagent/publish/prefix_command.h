@@ -20,6 +20,8 @@ struct prefix_command {
     struct rollout_wait wait;
     struct difference_printer printer; /* writes to `diff`, or with --large to a temporary file */
     struct bytes unshown_file;         /* has a changed part, and is not yet in the diff */
+    struct prefix_changes split_files; /* the key and the tags of each file that becomes parts */
+    bool has_diff_file;
     char *diff;
     size_t diff_size;
     bool takes_over; /* the changes determine every key, so they may follow an unfinished publish */
@@ -36,7 +38,7 @@ void prefix_command_close(struct prefix_command *command);
 void prefix_command_add(struct prefix_command *command, const struct difference *difference,
                         const struct change *change, bool looks_secret);
 
-/* Checks the markers and the limits, and then prints the diff. */
+/* Checks the markers, the limits and the files that become parts, and then prints the diff. */
 int prefix_command_show(struct prefix_command *command, FILE *file);
 
 /* Does nothing without --validate. */
@@ -51,7 +53,8 @@ int prefix_command_write(struct prefix_command *command, uint32_t part,
 int prefix_command_write_large(struct prefix_command *command, const struct prefix_needs *needs,
                                struct ca_result *result);
 
-/* Flushes stdout and, with --wait-for, waits until the consumers have the target's id. */
+/* Flushes stdout and, with --wait-for, waits until the consumers have the target's id. Returns
+ * EXIT_CONFLICT instead if an edit by another client has kept a change from being written. */
 int prefix_command_wait(struct prefix_command *command);
 
 #endif

@@ -1,14 +1,17 @@
 /* rollback.c - the command rollback: restores the keys under a prefix to an earlier point. */
 #include "delivery/publish/rollback.h"
 #include "cmd/changeagent/confirm.h"
+#include "cmd/changeagent/keys/version_note.h"
 #include "cmd/changeagent/point.h"
 #include "cmd/changeagent/print.h"
 #include "client/program/print_text.h"
 #include "cmd/changeagent/publish/prefix_command.h"
 #include "cmd/changeagent/publish/release_start.h"
 #include "cmd/changeagent/verbs.h"
+#include "delivery/diff/put_history.h"
 #include "delivery/format/row_header.h"
 #include "delivery/format/row_lock.h"
+#include "delivery/release/release.h"
 
 #include <inttypes.h>
 
@@ -16,6 +19,8 @@ enum { SKIPPED_KEYS_SHOWN = 10 };
 
 struct rollback {
     const struct args *args;
+    struct plan_args flags;
+    bool is_previous;               /* --to previous */
     struct differences differences; /* from the current state to the earlier one */
     struct publication target;
     struct prefix_command command;
@@ -24,6 +29,67 @@ struct rollback {
         unfinished;    /* of a subdirectory at the earlier point, with the lowest base */
     bool leaves_a_key; /* that is no lock */
 };
+
+/* ---- the previous version -------------------------------------------------------------------- */
+
+/* A release that began after the last put is the last publish, although it has changed no key. */
+static int check_release(struct rollback *rollback, const struct put_summary *last)
+{
+    const struct publication *target = &rollback->target;
+    SCOPED(release) release = {0};
+    if (strlen(target->prefix) > RELEASE_PREFIX_MAX)
+        return EXIT_OK;
+    if (release_read(&release, target->ca, target->prefix) != CA_OK)
+        return strcmp(ca_last_error(target->ca)->name, err_name(ERR_DENIED)) == 0
+                   ? EXIT_OK
+                   : args_fail(ca_last_error(target->ca));
+    if (!release.has_plan || release.plan.state == RELEASE_PROMOTED ||
+        release.plan.base < last->last_id)
+        return EXIT_OK;
+    print_stderr("rollback: the last publish is release %s, which was not promoted, so the keys "
+                 "stay as they are; to go back further, take an id from: changeagent history %s",
+                 release.plan.id, target->prefix);
+    rollback->differences.to.point.id = target->id;
+    rollback->is_previous = false;
+    return EXIT_OK;
+}
+
+static int report_trimmed(const struct rollback *rollback)
+{
+    print_stderr("rollback: nothing was written, because the version before the last publish under "
+                 "%s was trimmed from the log; publish its files again, or take them from a backup",
+                 rollback->target.prefix);
+    return EXIT_TRUNCATED;
+}
+
+static int find_previous(struct rollback *rollback)
+{
+    struct publication *target = &rollback->target;
+    SCOPED(put_history)
+    history = {
+        .ca = target->ca, .prefix = target->prefix, .before = target->id + 1, .skips_locks = true};
+    struct put_summary last;
+    char name[VERSION_NOTE_SIZE];
+    if (put_history_next(&history, &last) != CA_OK)
+        return args_fail(ca_last_error(target->ca));
+    int exit = check_release(rollback, &last);
+    if (exit != EXIT_OK || !rollback->is_previous)
+        return exit;
+    if (last.count == 0 && history.first_id > 1)
+        return report_trimmed(rollback);
+    if (last.count == 0) {
+        print_stderr("rollback: there is no publish under %s to undo", target->prefix);
+        return EXIT_NOT_FOUND;
+    }
+    if (last.is_large && !rollback->flags.in_parts &&
+        span_ends_with(SPAN_TEXT(target->prefix), SPAN_TEXT("/")))
+        rollback->flags.is_large = target->batch.is_large = true;
+    /* The id before `first_id` may be in the same put, and would then stand for its end. */
+    rollback->differences.to.point.time = last.first_ts - 1;
+    version_note_name(&rollback->differences, last.last_id, name);
+    print_stderr("rollback: undoing %s", name);
+    return EXIT_OK;
+}
 
 /* ---- planning -------------------------------------------------------------------------------- */
 
@@ -63,6 +129,13 @@ static int check_point(struct rollback *rollback)
 {
     snprintf(rollback->target.tree, sizeof rollback->target.tree, "rollback-%" PRIu64,
              rollback->differences.to.point.id);
+    if (rollback->is_previous && !rollback->leaves_a_key &&
+        rollback->target.markers.found_count == 0) {
+        print_stderr("rollback: nothing was written, because there is no earlier version of %s; to "
+                     "delete all its keys, give --to %" PRIu64,
+                     rollback->target.prefix, rollback->differences.to.point.id);
+        return EXIT_REFUSED;
+    }
     if (!rollback->unfinished.has_base)
         return EXIT_OK;
     print_stderr("rollback: nothing was written, because a large publish of a subdirectory was "
@@ -76,9 +149,11 @@ static int plan_keys(struct rollback *rollback)
     struct differences *differences = &rollback->differences;
     struct difference difference;
     enum rollback_action action;
-    differences->ca = rollback->target.ca;
+    uint64_t inside = 0;
     differences->from.point.id = rollback->target.id;
-    enum ca_code code = rollback_resolve_point(differences);
+    enum ca_code code = rollback_resolve_point(differences, &inside);
+    if (inside != 0 && !rollback->is_previous)
+        version_note_inside(differences, inside, true);
     while (code == CA_OK && (code = rollback_next(differences, &difference, &action)) == CA_OK)
         if (prefix_marker_is_key(difference.key))
             note_marker(rollback, &difference);
@@ -87,6 +162,8 @@ static int plan_keys(struct rollback *rollback)
     if (rollback->skipped_count > SKIPPED_KEYS_SHOWN)
         print_stderr("rollback: skipping %" PRIu64 " more locks or keys with a TTL",
                      rollback->skipped_count - SKIPPED_KEYS_SHOWN);
+    if (code == CA_TRUNCATED && rollback->is_previous)
+        return report_trimmed(rollback);
     return code == CA_AGAIN ? check_point(rollback) : args_fail(ca_last_error(differences->ca));
 }
 
@@ -149,6 +226,9 @@ static int roll_back(struct rollback *rollback)
     const struct confirm_args *flags = &rollback->args->rollback.confirm;
     struct prefix_command *command = &rollback->command;
     int exit = prefix_command_open(command);
+    rollback->differences.ca = rollback->target.ca;
+    if (exit == EXIT_OK && rollback->is_previous)
+        exit = find_previous(rollback);
     if (exit == EXIT_OK)
         exit = plan_keys(rollback);
     if (exit == EXIT_OK)
@@ -175,7 +255,8 @@ static int roll_back(struct rollback *rollback)
 static int check_arguments(const struct args *args)
 {
     if (args->rollback.to == NULL && *args->words[0] != '\0')
-        return args_usage(args, "--to is missing: give a change id or a time, such as -1d");
+        return args_usage(args,
+                          "--to is missing: give a change id, a time such as -1d, or previous");
     return confirm_check_prefix(args, &args->rollback.confirm, args->words[0]);
 }
 
@@ -190,16 +271,20 @@ int verb_rollback(const struct args *args)
 {
     SCOPED(rollback)
     rollback = {.args = args,
+                .flags = args->rollback.plan,
+                .is_previous =
+                    args->rollback.to != NULL && strcmp(args->rollback.to, "previous") == 0,
                 .differences.prefix = args->words[0],
                 .target.prefix = args->words[0],
                 .command = {.args = args,
-                            .flags = &args->rollback.plan,
+                            .flags = &rollback.flags,
                             .rollout = &args->rollback.rollout,
                             .target = &rollback.target,
                             .takes_over = true}};
     if (check_arguments(args) != EXIT_OK ||
         prefix_command_read_flags(&rollback.command) != EXIT_OK ||
-        !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point))
+        (!rollback.is_previous &&
+         !point_read(args, "--to", args->rollback.to, &rollback.differences.to.point)))
         return EXIT_USAGE;
     int exit = roll_back(&rollback);
     return print_flush() ? exit : EXIT_SYSTEM;

@@ -1,0 +1,39 @@
+/* prefix_edits.h - the keys that other clients change while a writer is behind its marker.
+ *
+ * The writer leaves these keys out of its remaining puts. The result is the same as if the edits
+ * had followed its last put. */
+#ifndef DELIVERY_PUBLISH_PREFIX_EDITS_H
+#define DELIVERY_PUBLISH_PREFIX_EDITS_H
+
+#include "client/changeagent.h"
+#include "common/string_table.h"
+#include "delivery/publish/prefix_check.h"
+
+struct prefix_edit_totals {
+    uint64_t count;                    /* of changes, except those of locks */
+    uint64_t kept_count;               /* of keys that the writer has left out */
+    char kept_key[CHANGE_KEY_MAX + 1]; /* one of these */
+};
+
+/* Set the first four members, which are borrowed, and zero the rest. */
+struct prefix_edits {
+    struct ca *ca;
+    const char *prefix;
+    uint64_t history;                   /* 0: not compared */
+    const struct string_table *markers; /* the keys of the writer's markers */
+    uint64_t read_to;                   /* the caller sets it before the first read */
+    uint64_t own_first, own_last;       /* the writer's last put, which is no edit */
+    uint64_t count;                     /* of changes, except those of locks */
+    struct string_table keys;
+    struct bytes is_kept; /* a flag for each key; it is cleared when a lock is released */
+};
+
+/* Reads the changes up to the head. The verdict is PREFIX_UNCHANGED if the writer may continue,
+ * PREFIX_CHANGED if another one has taken over a marker, or PREFIX_RESTORED. Returns an error of
+ * ca_head or ca_list_keys. */
+enum ca_code prefix_edits_read(struct prefix_edits *edits, enum prefix_verdict *verdict);
+
+bool prefix_edits_has_key(const struct prefix_edits *edits, struct span key);
+void prefix_edits_close(struct prefix_edits *edits);
+
+#endif

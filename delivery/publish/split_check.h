@@ -1,0 +1,26 @@
+/* split_check.h - finds out whether a validator covers a file that is about to be stored in parts.
+ *
+ * The validator would see the parts, but never the file. Only operators may list validators. Any
+ * other client rehearses a put of a meaningless value under the file's key, and so finds only a
+ * validator that rejects that value. */
+#ifndef DELIVERY_PUBLISH_SPLIT_CHECK_H
+#define DELIVERY_PUBLISH_SPLIT_CHECK_H
+
+#include "client/operate.h"
+#include "protocol/log/change.h"
+
+/* Set the first member, and zero the rest. */
+struct split_check {
+    struct ca *ca;
+    struct ca_validators *validators; /* NULL until the first question */
+    bool is_listed;                   /* false: this client may not list them */
+    uint64_t next_rehearsal_ms;
+    struct ca_error error;
+};
+
+/* `file` has the key and the tags of the file. Returns false, with `error`, if the cluster has not
+ * answered. */
+bool split_check_is_covered(struct split_check *check, const struct change *file, bool *is_covered);
+void split_check_close(struct split_check *check);
+
+#endif

@@ -1,0 +1,188 @@
+"""A large publish as one version: its history, the way back, edits by others, validators, and long diffs."""
+import json
+import subprocess
+from pathlib import Path
+
+from kit.credentials import Node
+from kit.commands import cli
+from kit.files import write_files
+from kit.gate import Gate
+from kit.harness import Sandbox, check, wait_for
+from kit.keys import trim
+from kit.shell import Shell, head, publish, same
+from kit.stages import Fleet, staged, start_fleet, version
+from kit.validators import StatusValidator, set_validator
+
+LARGE = b"x" * ((1 << 20) + 1)
+
+
+def publish_version(shell: Shell, name: str, is_large: bool = True) -> int:
+    source = write_files("%s/%s" % (shell.sandbox.dir, name), version(name, is_large=is_large))
+    return publish(shell, source, "app/", "--large", "--delete", "--stat", "--message", name)
+
+
+def live(shell: Shell) -> str:
+    return str(shell.run("get", "app/0-first", "--raw")).strip()
+
+
+def hold_behind_marker(fleet: Fleet, words: list[str], first: bytes) -> tuple[Gate, subprocess.Popen[bytes]]:
+    gate = Gate(fleet.endpoint, lambda: fleet.value("app/0-first") == first)
+    (log := fleet.home / "publisher.log").write_text("")
+    process = fleet.sandbox.run([fleet.program, *words, "--large", "--stat", "-e", gate.endpoint], stdout=log, stderr=log)
+    check(gate.wait_held(process), "the command has exited")
+    return gate, process
+
+
+def test_history_has_one_line_that_restores_a_large_publish(sandbox: Sandbox) -> None:
+    shell = Shell(sandbox)
+    ids = [publish_version(shell, name) for name in ("v1", "v2", "v3")]
+    for prefix, files in ("app/", 1102), ("app/d1/", 367), ("a", 1102):
+        rows = shell.rows("history", "--prefix", prefix)
+        same([(row["message"], row["files"], row["deleted"]) for row in rows],
+             [(name, files, 0) for name in ("v3", "v2", "v1")])
+    rows = shell.rows("history", "app/")
+    same([row["id"] for row in rows], ids[::-1])
+    shell.run("diff", "app/", "--from", ids[1] - 5, "--stat")
+    check("inside a large publish" in shell.err, shell.err)
+    shell.run("rollback", "app/", "--to", ids[1] - 5, "--large", "--yes", "--stat")
+    check("restoring" in shell.err and "(v1)" in shell.err and "ends at change %d" % ids[1] in shell.err, shell.err)
+    same(live(shell), "v1")
+    shell.run("rollback", "app/", "--to", rows[1]["id"], "--large", "--yes", "--stat")
+    same((live(shell), shell.err.count("inside")), ("v2", 0))
+
+
+def test_previous_undoes_the_last_publish(sandbox: Sandbox) -> None:
+    shell, previous = Shell(sandbox), ["rollback", "app/", "--to", "previous", "--yes", "--stat"]
+    shell.fails(3, "no publish", *previous)
+    publish_version(shell, "v1", False)
+    shell.fails(1, "no earlier version", *previous)
+    for name, is_large in ("v2", False), ("v3", True):
+        publish_version(shell, name, is_large)
+        shell.run("lock", "app/lock", "--", "true")
+        shell.put("app/other", "up", "--ttl", "1h")
+        shell.run(*previous)
+        same((live(shell), len(shell.state("--prefix", "app/"))), ("v1", 3))
+    shell.put("elsewhere", "")
+    trim(shell.node)
+    shell.fails(7, "trimmed", *previous)
+
+
+def test_previous_undoes_a_staged_release_and_nothing_before_it(sandbox: Sandbox) -> None:
+    fleet, previous = start_fleet(sandbox, ["edge.canary"]), ["rollback", "app/", "--to", "previous", "--yes"]
+    fleet.publish(version("v2", is_large=True), "--large", "--message", "v2", *staged(1))
+    same(len(fleet.run("history", "app/", "-o", "ndjson").stdout.splitlines()), 2)
+    fleet.publish(version("v3"), "--large", "--no-promote", *staged(1))
+    for _ in "open", "aborted":
+        check("was not promoted" in fleet.run(*previous).stderr, "the release is not named")
+        same((fleet.value("app/0-first"), fleet.document(fleet.plan_key)["state"]), (b"v2\n", "aborted"))
+    fleet.publish(version("v4"), "--large", *staged(1))
+    fleet.run(*previous)
+    same(fleet.value("app/0-first"), b"v2\n")
+
+
+def test_a_put_by_someone_else_does_not_stop_a_large_write(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    v2, v3 = version("v2", is_large=True), version("v3", is_large=True)
+    steps = [(fleet.publish_words(v2), v2), (fleet.publish_words(v3) + staged(1), v3),
+             (["rollback", "app/", "--to", "previous", "--yes"], v2)]
+    for number, (words, files) in enumerate(steps):
+        gate, process = hold_behind_marker(fleet, words, files["0-first"])
+        fleet.run("put", "app/note%d" % number, "edit")
+        gate.open()
+        check("another client" in fleet.finish(process, 0), "there is no warning")
+        gate.close()
+        fleet.machines[0].wait_live({**files, "note%d" % number: b"edit", **({"note0": b"edit"} if number == 2 else {})})
+    same([json.loads(line)["files"] == 1 for line in fleet.run("history", "app/", "-o", "ndjson").stdout.splitlines()],
+         [False, True] * 3 + [False])
+
+    gate, process = hold_behind_marker(fleet, fleet.publish_words(v3), b"v3\n")
+    fleet.run("put", "app/z-last", "edit")
+    gate.open()
+    check("app/z-last" in fleet.finish(process, 10), "the key is not named")
+    gate.close()
+    same([fleet.value(key) for key in ("app/z-last", "app/d2/998", fleet.marker_key)], [b"edit", b"v3\n", None])
+
+
+def test_a_client_that_writes_all_the_time_does_not_stop_a_large_write(sandbox: Sandbox) -> None:
+    fleet, files = start_fleet(sandbox, []), version("v2", is_large=True)
+
+    def edit() -> None:
+        if fleet.value("app/0-first") == b"v2\n":
+            fleet.run("put", "app/note", "edit")
+    gate = Gate(fleet.endpoint, edit)
+    fleet.finish(fleet.start_publisher(files, "--large", "--stat", gate=gate), 0)
+    gate.close()
+    same([fleet.value(key) for key in ("app/z-last", "app/note", fleet.marker_key)], [b"v2\n", b"edit", None])
+
+
+def test_a_large_write_that_is_rejected_before_its_first_change_removes_its_markers(sandbox: Sandbox) -> None:
+    fleet, validator = start_fleet(sandbox, []), StatusValidator()
+    validator.status = 422
+    gate = Gate(fleet.endpoint, lambda: fleet.value(fleet.marker_key))
+    process = fleet.start_publisher(version("v2", is_large=True), "--large", "--stat", gate=gate)
+    check(gate.wait_held(process), "publish has exited")
+    set_validator(fleet.node, url=validator.url, prefix="app/0-first", timeout_ms=3000)
+    gate.open()
+    check("may be incomplete" not in fleet.finish(process, 1), "the hint is wrong")
+    gate.close()
+    same([fleet.value(key) for key in ("app/0-first", "app/d1//incomplete", fleet.marker_key)], [b"v1\n", None, None])
+
+
+def test_a_claim_holds_no_machine_back(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.run("put", fleet.marker_key, "{}")
+    fleet.run("put", "app/note", "edit")
+    wait_for("the edit", 10, lambda: "note" in fleet.machines[0].files())
+    fleet.machines[0].check_reloads("v1", "v1")
+
+
+def test_a_claim_does_not_end_a_trial(sandbox: Sandbox) -> None:
+    fleet = start_fleet(sandbox, ["edge.canary"])
+    fleet.publish(version("v2"), "--large", "--no-promote", *staged(1))
+    fleet.run("put", fleet.marker_key, "{}")
+    runs = len(fleet.machines[0].noted("healthy"))
+    wait_for("more health runs", 60, lambda: len(fleet.machines[0].noted("healthy")) > runs + 2)
+    fleet.release("promote", "--wait-for", "edge.*")
+    fleet.machines[0].check_reloads("v1", "v2")
+
+
+def test_a_validated_key_turns_into_parts_only_with_a_flag(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", {"a.json": "{}", "free": LARGE})
+    publish(shell, source, "app/", "--large", "--tag", "t")
+    check("warning: app/free" in shell.err, shell.err)
+    write_files(source, {"a.json": LARGE})
+    for selector in {"tag": "t"}, {"prefix": "app/a"}:
+        set_validator(shell.node, url=StatusValidator().url, timeout_ms=3000, **selector)
+        before = head(shell)
+        for flags in [], ["--stages", "100%"]:
+            shell.fails(1, "--allow-unvalidated", "publish", source, "app/", "--large", *flags)
+        same(head(shell), before)
+    split = publish(shell, source, "app/", "--large", "--allow-unvalidated")
+    check("warning: app/a.json" in shell.err and "free" not in shell.err, shell.err)
+    publish(shell, write_files(source, {"a.json": "{}"}), "app/", "--large")
+    shell.fails(1, "--allow-unvalidated", "rollback", "app/", "--to", split, "--yes")
+    shell.run("rollback", "app/", "--to", split, "--yes", "--allow-unvalidated")
+
+
+def test_a_publisher_that_cannot_list_validators_finds_the_one_of_its_key(sandbox: Sandbox) -> None:
+    node, validator = Node(sandbox), StatusValidator()
+    cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "app/", "--write-keys", "app/")
+    node.run("operator", "validator", "set", "json", "--url", validator.url, "--prefix", "app/a", "--check-timeout", "3000")
+    validator.status = 422
+    node.run("ci", "validator", "list", code=1)
+    source = str(write_files(sandbox.dir + "/source", {"free": LARGE}))
+    node.run("ci", "publish", source, "app/", "--large")
+    write_files(Path(source), {"a.json": LARGE})
+    node.run("ci", "publish", source, "app/", "--large", "--dry-run", code=1)
+    node.run("ci", "publish", source, "app/", "--large", "--dry-run", "--allow-unvalidated")
+
+
+def test_a_long_diff_becomes_one_line_for_each_key(sandbox: Sandbox) -> None:
+    shell, source = Shell(sandbox), write_files(sandbox.dir + "/source", dict.fromkeys("abc", "a line\n" * 60000))
+    publish(shell, source, "app/")
+    for words in (["publish", source, "new/", "--dry-run"], ["diff", "app/", "--from", 0],
+                  ["rollback", "app/", "--to", 0, "--dry-run"]):
+        same(len(shell.run(*words).splitlines()), 4)
+        check("--full-diff" in shell.err, shell.err)
+        same(shell.run(*words, "--full-diff").count("a line"), 180000)
+        check(all("diff" in row for row in shell.rows(*words)), "JSON is not complete")
