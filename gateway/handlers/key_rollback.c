@@ -23,6 +23,7 @@ struct plan {
     struct differences differences; /* from the state at the base to the earlier one */
     struct prefix_put put;
     uint64_t key_id; /* of a single key at the base, or 0 */
+    uint64_t inside; /* the point that was asked for, if it is inside a large publish */
     uint64_t begin_ms;
     bool is_preview;
     bool had_keys;                 /* other than locks, at the earlier point */
@@ -110,7 +111,7 @@ static enum ca_code collect(struct plan *plan)
 {
     struct difference difference;
     enum rollback_action action;
-    enum ca_code code = rollback_resolve_point(&plan->differences);
+    enum ca_code code = rollback_resolve_point(&plan->differences, &plan->inside);
     while (code == CA_OK && plan->err == ERR_NONE &&
            (code = rollback_next(&plan->differences, &difference, &action)) == CA_OK) {
         plan->key_id = difference.from != NULL ? difference.from->id : 0;
@@ -149,6 +150,8 @@ static void end_preview(struct plan *plan)
         json_out_flag(json, "deletesAll", true);
     json_out_number(json, "base", plan->differences.from.point.id);
     json_out_number(json, "to", plan->differences.to.point.id);
+    if (plan->inside != 0)
+        json_out_number(json, "inside", plan->inside);
     json_out_string(json, "history", plan->differences.from.point.history);
     json_out_end_line(json, '}');
 }

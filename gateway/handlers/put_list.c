@@ -30,13 +30,13 @@ static enum ca_code write_put(struct json_out *json, struct put_history *history
                               struct put_summary *put, struct version_names *names)
 {
     version_json_put(json, put, names);
-    uint64_t ts = put->ts;
+    uint64_t ts = put->first_ts, first_id = put->first_id;
     enum ca_code code = put_history_next(history, put);
     if (code != CA_OK)
         return code;
     if (put->count == 0 && history->first_id > 1)
         return write_point_before(json, history, ts);
-    json_out_number(json, "previousId", put->last_id);
+    json_out_number(json, "previousId", min_u64(put->last_id, first_id - 1));
     return CA_OK;
 }
 
@@ -57,14 +57,14 @@ static bool read_puts(struct http_request *request, struct reader *reader)
         return read_job_fail(request, reader, ca);
     json_out_begin(&json, NULL, '{');
     json_out_begin(&json, "puts", '[');
-    for (uint32_t room = params_limit(params); room > 0 && put.count > 0; room--) {
-        next = put.first_id;
+    /* A page does not end before the puts that others have made during a large publish. */
+    for (uint32_t room = params_limit(params); put.count > 0 && (room > 0 || put.last_id > next);) {
+        next = next == 0 ? put.first_id : min_u64(next, put.first_id);
         json_out_begin(&json, NULL, '{');
         if (write_put(&json, &history, &put, &names) != CA_OK)
             return read_job_fail(request, reader, ca);
         json_out_end(&json, '}');
-        if (clock_now_us() >= deadline_us)
-            break;
+        room = room > 0 && clock_now_us() < deadline_us ? room - 1 : 0;
     }
     json_out_end(&json, ']');
     json_out_flag(&json, "atEnd", put.count == 0);
