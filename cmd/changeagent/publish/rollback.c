@@ -62,7 +62,14 @@ static int report_trimmed(const struct rollback *rollback)
     return EXIT_TRUNCATED;
 }
 
-static int find_previous(struct rollback *rollback)
+static void imply_large(struct rollback *rollback)
+{
+    if (!rollback->flags.in_parts &&
+        span_ends_with(SPAN_TEXT(rollback->target.prefix), SPAN_TEXT("/")))
+        rollback->flags.is_large = rollback->target.batch.is_large = true;
+}
+
+static int find_before_last_put(struct rollback *rollback)
 {
     struct publication *target = &rollback->target;
     SCOPED(put_history)
@@ -81,13 +88,26 @@ static int find_previous(struct rollback *rollback)
         print_stderr("rollback: there is no publish under %s to undo", target->prefix);
         return EXIT_NOT_FOUND;
     }
-    if (last.is_large && !rollback->flags.in_parts &&
-        span_ends_with(SPAN_TEXT(target->prefix), SPAN_TEXT("/")))
-        rollback->flags.is_large = target->batch.is_large = true;
+    if (last.is_large)
+        imply_large(rollback);
     /* The id before `first_id` may be in the same put, and would then stand for its end. */
-    rollback->differences.to.point.time = last.first_ts - 1;
+    rollback->differences.to.point = (struct ca_point){.time = last.first_ts - 1};
     version_note_name(&rollback->differences, last.last_id, name);
     print_stderr("rollback: undoing %s", name);
+    return EXIT_OK;
+}
+
+/* An unfinished large publish is the last one, even if it has not changed a key yet. */
+static int find_previous(struct rollback *rollback)
+{
+    uint64_t inside = 0;
+    rollback->differences.to.point.id = rollback->target.id;
+    if (rollback_resolve_point(&rollback->differences, &inside) != CA_OK)
+        return args_fail(ca_last_error(rollback->target.ca));
+    if (inside == 0)
+        return find_before_last_put(rollback);
+    imply_large(rollback);
+    print_stderr("rollback: undoing a large publish that has not finished");
     return EXIT_OK;
 }
 
