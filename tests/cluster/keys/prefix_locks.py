@@ -102,7 +102,7 @@ def test_a_lock_that_is_taken_after_the_diff_is_kept(sandbox: Sandbox) -> None:
     scene.acquire("app/released")
     for name, key, code in ("v2", "app/other", 0), ("v3", "app/free", 10):
         scene.consul.put("app/free")
-        words = scene.publish_words(version(name) | {"big": (name + " fills the pipe\n").encode() * 40000})
+        words = scene.publish_words(version(name) | {"big": (name + " fills the pipe\n").encode() * 10000})
         process = sandbox.run([CHANGEAGENT, *words, "-e", scene.endpoint], stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE)
         process.stdout.read(1)
