@@ -7,7 +7,13 @@
 
 #include <stdlib.h>
 
-enum { SINGLE_QUESTIONS_MAX = 16, PAGE_ROWS = 10000 };
+/* A question about one key costs about as much as listing ROWS_PER_QUESTION keys. */
+enum {
+    SINGLE_QUESTIONS_MIN = 16,
+    ROWS_PER_QUESTION = 16,
+    FIRST_PAGE_ROWS = 5000,
+    PAGE_ROWS = 10000
+};
 
 static void add_deletions(struct private_history *history, const struct ca_page *page)
 {
@@ -28,12 +34,33 @@ static int compare_keys(const void *one, const void *other)
     return strcmp(*(const char *const *)one, *(const char *const *)other);
 }
 
+static void forget_keys(struct private_history *history)
+{
+    for (size_t i = 0; i < history->count; i++)
+        bytes_free(history->keys[i]);
+    bytes_free(history->keys);
+    history->keys = NULL;
+    history->count = 0;
+}
+
+/* The list grows with the past of the prefix, and the two questions for each key do not. A part of
+ * their cost is spent on estimating the length of the list. */
+static bool is_list_too_long(const struct private_history *history, uint64_t rows,
+                             const struct ca_page_info *info)
+{
+    uint64_t rows_max = 2 * history->key_count * ROWS_PER_QUESTION;
+    double share = (double)(info->scanned_to + 1 - info->first_id) /
+                   (double)(info->last_id + 1 - info->first_id);
+    return !info->at_end && rows > rows_max / 16 && (double)rows > share * (double)rows_max;
+}
+
+/* `keys` stays NULL if single questions are cheaper. */
 static enum ca_code list_deletions(struct private_history *history)
 {
     const struct ca_key_filter filter = {.prefix = history->prefix};
-    struct ca_query query = {.limit = PAGE_ROWS, .headers_only = true, .latest = true};
+    struct ca_query query = {.limit = FIRST_PAGE_ROWS, .headers_only = true, .latest = true};
     struct ca_page_info info = {0};
-    while (!info.at_end) {
+    for (uint64_t rows = 0; !info.at_end;) {
         struct ca_page *page;
         enum ca_code code = ca_list_keys(history->ca, &query, &filter, &page);
         if (code == CA_TRUNCATED && ca_last_error(history->ca)->first_id > query.since + 1) {
@@ -45,7 +72,13 @@ static enum ca_code list_deletions(struct private_history *history)
         add_deletions(history, page);
         ca_page_info(page, &info);
         query.since = info.scanned_to;
+        query.limit = PAGE_ROWS;
+        rows += ca_page_count(page);
         ca_page_close(page);
+        if (is_list_too_long(history, rows, &info)) {
+            forget_keys(history);
+            return CA_OK;
+        }
     }
     qsort(history->keys, history->count, sizeof *history->keys, compare_keys);
     return CA_OK;
@@ -104,7 +137,7 @@ enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct s
 static enum ca_code find_key(struct private_history *history, const char *key, bool *is_private)
 {
     enum ca_code code =
-        history->question_count++ == SINGLE_QUESTIONS_MAX ? list_deletions(history) : CA_OK;
+        history->question_count++ == SINGLE_QUESTIONS_MIN ? list_deletions(history) : CA_OK;
     *is_private = false;
     if (code != CA_OK || (history->keys != NULL && bsearch(&key, history->keys, history->count,
                                                            sizeof key, compare_keys) == NULL))
@@ -125,8 +158,6 @@ enum ca_code private_history_find(struct private_history *history, const char *k
 
 void private_history_close(struct private_history *history)
 {
-    for (size_t i = 0; i < history->count; i++)
-        bytes_free(history->keys[i]);
-    bytes_free(history->keys);
+    forget_keys(history);
     *history = (struct private_history){0};
 }

@@ -15,10 +15,11 @@ enum ca_code private_history_of_key(struct ca *ca, struct span key, bool *is_pri
 enum ca_code private_history_of_file(struct ca *ca, const char *prefix, struct span key,
                                      bool *is_private);
 
-/* For many keys, most of which never existed. Set the first two members, and zero the rest. */
+/* For many keys, most of which never existed. Set the first three members, and zero the rest. */
 struct private_history {
     struct ca *ca;
     const char *prefix;
+    uint64_t key_count; /* at most this many keys are asked about */
     uint64_t question_count;
     char **keys; /* the deleted ones and the indexes, sorted; listed only after many questions */
     size_t count;

@@ -3,10 +3,11 @@ import json
 import subprocess
 from pathlib import Path
 
-from kit.credentials import Node
 from kit.commands import cli
+from kit.credentials import Node
 from kit.files import write_files
 from kit.gate import Gate
+from kit.gateway import call, node_and_gateway, put_keys
 from kit.harness import Sandbox, check, wait_for
 from kit.keys import trim
 from kit.shell import Shell, head, publish, same
@@ -28,7 +29,8 @@ def live(shell: Shell) -> str:
 def hold_behind_marker(fleet: Fleet, words: list[str], first: bytes) -> tuple[Gate, subprocess.Popen[bytes]]:
     gate = Gate(fleet.endpoint, lambda: fleet.value("app/0-first") == first)
     (log := fleet.home / "publisher.log").write_text("")
-    process = fleet.sandbox.run([fleet.program, *words, "--large", "--stat", "-e", gate.endpoint], stdout=log, stderr=log)
+    argv = [fleet.program, *words, "--large", "--stat", "-e", gate.endpoint]
+    process = fleet.sandbox.run(argv, stdout=log, stderr=log)
     check(gate.wait_held(process), "the command has exited")
     return gate, process
 
@@ -51,6 +53,23 @@ def test_history_has_one_line_that_restores_a_large_publish(sandbox: Sandbox) ->
     same((live(shell), shell.err.count("inside")), ("v2", 0))
 
 
+def test_the_gateway_pages_through_a_large_publish_and_an_edit_inside_it(sandbox: Sandbox) -> None:
+    gateway, marker = node_and_gateway(sandbox)[1], "app//incomplete"
+    base = put_keys(gateway, {"app/a": 1})
+    for changes in {}, {}, {"app/a": 2}:
+        put_keys(gateway, {**changes, marker: {"base": base}})
+    same(call(gateway, "GET", "/puts?prefix=app/")["puts"][0]["incomplete"], True)
+    edit = put_keys(gateway, {"app/note": 1})
+    put_keys(gateway, {"app/b": 2, marker: {"base": base}})
+    end = put_keys(gateway, {marker: None})
+    first = call(gateway, "GET", "/puts?prefix=app/&limit=1")
+    puts = first["puts"] + call(gateway, "GET", "/puts?prefix=app/&before=%d" % first["next"])["puts"]
+    same([(put["lastId"], put["previousId"], put["count"]) for put in puts],
+         [(end, base, 2), (edit, base, 1), (base, 0, 1)])
+    preview = call(gateway, "GET", "/rollback?prefix=app/&to=%d" % edit)
+    same((preview["inside"], preview["to"]), (edit, base))
+
+
 def test_previous_undoes_the_last_publish(sandbox: Sandbox) -> None:
     shell, previous = Shell(sandbox), ["rollback", "app/", "--to", "previous", "--yes", "--stat"]
     shell.fails(3, "no publish", *previous)
@@ -62,6 +81,9 @@ def test_previous_undoes_the_last_publish(sandbox: Sandbox) -> None:
         shell.put("app/other", "up", "--ttl", "1h")
         shell.run(*previous)
         same((live(shell), len(shell.state("--prefix", "app/"))), ("v1", 3))
+    shell.put("app//incomplete", json.dumps({"base": head(shell), "tree": "interrupted"}))
+    shell.run(*previous)
+    same((live(shell), len(shell.state("--prefix", "app/"))), ("v1", 3))
     shell.put("elsewhere", "")
     trim(shell.node)
     shell.fails(7, "trimmed", *previous)
@@ -91,7 +113,8 @@ def test_a_put_by_someone_else_does_not_stop_a_large_write(sandbox: Sandbox) -> 
         gate.open()
         check("another client" in fleet.finish(process, 0), "there is no warning")
         gate.close()
-        fleet.machines[0].wait_live({**files, "note%d" % number: b"edit", **({"note0": b"edit"} if number == 2 else {})})
+        notes = ["note0", "note2"] if number == 2 else ["note%d" % number]
+        fleet.machines[0].wait_live(files | dict.fromkeys(notes, b"edit"))
     same([json.loads(line)["files"] == 1 for line in fleet.run("history", "app/", "-o", "ndjson").stdout.splitlines()],
          [False, True] * 3 + [False])
 
@@ -167,7 +190,8 @@ def test_a_validated_key_turns_into_parts_only_with_a_flag(sandbox: Sandbox) -> 
 def test_a_publisher_that_cannot_list_validators_finds_the_one_of_its_key(sandbox: Sandbox) -> None:
     node, validator = Node(sandbox), StatusValidator()
     cli("authority", "sign", node.authority.dir, "client", "ci", "--read-keys", "app/", "--write-keys", "app/")
-    node.run("operator", "validator", "set", "json", "--url", validator.url, "--prefix", "app/a", "--check-timeout", "3000")
+    node.run("operator", "validator", "set", "json", "--url", validator.url, "--prefix", "app/a",
+             "--check-timeout", "3000")
     validator.status = 422
     node.run("ci", "validator", "list", code=1)
     source = str(write_files(sandbox.dir + "/source", {"free": LARGE}))
@@ -175,6 +199,16 @@ def test_a_publisher_that_cannot_list_validators_finds_the_one_of_its_key(sandbo
     write_files(Path(source), {"a.json": LARGE})
     node.run("ci", "publish", source, "app/", "--large", "--dry-run", code=1)
     node.run("ci", "publish", source, "app/", "--large", "--dry-run", "--allow-unvalidated")
+
+
+def test_a_file_that_returns_is_private_although_the_prefix_has_a_long_past(sandbox: Sandbox) -> None:
+    shell, files = Shell(sandbox), dict.fromkeys("abcdefghijkl", "new")
+    for part in range(6):
+        shell.write(*({"key": "app/%d.%d" % (part, number), "delete": True} for number in range(1000)))
+    shell.put("app/l", "secret", "--mark-private")
+    shell.run("delete", "app/l")
+    publish(shell, write_files(sandbox.dir + "/source", files), "app/")
+    same([key for key, row in shell.state().items() if "headers" in row], ["app/l"])
 
 
 def test_a_long_diff_becomes_one_line_for_each_key(sandbox: Sandbox) -> None:
