@@ -446,8 +446,8 @@ static int prepare(struct publish *publish)
 {
     publish->keys = (struct differences){
         .ca = publish->target.ca, .prefix = publish->prefix, .from.point.id = publish->target.id};
-    publish->private_history =
-        (struct private_history){.ca = publish->target.ca, .prefix = publish->prefix};
+    publish->private_history = (struct private_history){
+        .ca = publish->target.ca, .prefix = publish->prefix, .key_count = publish->tree.count};
     publish->large = (struct large_files){.target = &publish->target,
                                           .tree = &publish->tree,
                                           .options = &publish->options,
